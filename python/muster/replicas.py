@@ -9,7 +9,7 @@ from __future__ import annotations
 import ctypes
 import hashlib
 from collections.abc import Iterator
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 import torch
 import torch.distributed as dist
@@ -20,10 +20,12 @@ from .skeleton import REST
 from .spread import gather
 from .tensors import as_bytes
 
-Found = dict[str, Any]  # what a rank holds, by name: tensors, and parts of some
-Box = tuple[tuple[int, ...], tuple[int, ...]]  # where a part begins, and its shape
-Piece = tuple[str, Box | None]  # of a tensor; None: all that is there
-Asks = dict[int, list[Piece] | None]  # by rank that has them; None: all that it has
+if TYPE_CHECKING:  # Python 3.8 cannot evaluate these
+    Found = dict[str, Any]  # what a rank holds, by name: tensors, and parts of some
+    Box = tuple[tuple[int, ...], tuple[int, ...]]  # where a part begins, and its shape
+    Piece = tuple[str, Box | None]  # of a tensor; None: all that is there
+    Asks = dict[int, list[Piece] | None]  # by rank that has them; None: all that it has
+
 LOOKED_AT = 4  # elements of each tensor
 
 

@@ -1,6 +1,8 @@
 """Who signals a whole job, as Slurm does, reaches each rank of it, which has to live on until what it holds is
 saved. The agent decides: it knows whether the job ends or one rank was asked to."""
 
+from __future__ import annotations
+
 import os
 import signal
 import threading

@@ -6,7 +6,7 @@ from __future__ import annotations
 import math
 import statistics
 from collections.abc import Generator
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 GAIN = 0.97  # of what a step took before: else no change is worth it
 HOPELESS = 1.3  # times the fastest: what is smaller still is not tried
@@ -24,7 +24,8 @@ class Try(NamedTuple):
     steps: int
 
 
-Course = Generator[Try, float, int]
+if TYPE_CHECKING:  # Python 3.8 cannot evaluate it
+    Course = Generator[Try, float, int]
 
 
 class Trials:
