@@ -19,8 +19,8 @@
     <module>trainer</module>
     <module>cli</module>
     <module>examples</module>
-    <module>benchmarks</module>
     <module>bom</module>
+    <module>benchmarks</module>
   </modules>
 
   <properties>
@@ -57,7 +57,11 @@
     <native.classifier>linux-x86_64</native.classifier>
     <jvm.flags>--add-exports=java.base/jdk.internal.misc=ALL-UNNAMED --add-modules=jdk.incubator.vector --enable-native-access=ALL-UNNAMED --sun-misc-unsafe-memory-access=allow</jvm.flags>
     <test.jvm.flags/>
-    <test.forks>1</test.forks>
+    <test.forks>2</test.forks>
+    <!-- JUnit tags: tests in one JVM run unless they are "slow", tests of real runs only if they are "smoke"; see the profiles -->
+    <test.units>!slow</test.units>
+    <test.runs>smoke</test.runs>
+    <test.note>Slow tests and most tests of real runs were not selected: ./mvnw verify -Pall runs every test.</test.note>
   </properties>
 
   <dependencyManagement>
@@ -120,6 +124,23 @@
   </dependencies>
 
   <profiles>
+    <profile><!-- every test; a test named by -Dtest runs whatever its tags are -->
+      <id>all</id>
+      <activation><property><name>test</name></property></activation>
+      <properties>
+        <test.units>any() | none()</test.units>
+        <test.runs>any() | none()</test.runs>
+        <test.note>No test was left out for its tags.</test.note>
+      </properties>
+    </profile>
+    <profile><!-- what ./mvnw verify leaves out; .ci/run calls one after the other -->
+      <id>remaining</id>
+      <properties>
+        <test.units>slow</test.units>
+        <test.runs>!smoke</test.runs>
+        <test.note>Only the tests that ./mvnw verify leaves out were selected.</test.note>
+      </properties>
+    </profile>
     <profile><!-- ./muster package maven: what others depend on, with sources and Javadoc -->
       <id>release</id>
       <build>
@@ -163,10 +184,12 @@
           <configuration>
             <argLine>${jvm.flags} ${test.jvm.flags} -Xmx1g -XX:+UseSerialGC</argLine>
             <forkCount>${test.forks}</forkCount>
+            <groups>${test.units}</groups>
             <trimStackTrace>false</trimStackTrace>
           </configuration>
         </plugin>
         <plugin><artifactId>maven-jar-plugin</artifactId><version>3.5.1</version></plugin>
+        <plugin><groupId>org.codehaus.mojo</groupId><artifactId>exec-maven-plugin</artifactId><version>3.6.2</version></plugin>
         <plugin><artifactId>maven-install-plugin</artifactId><version>3.2.0</version></plugin>
         <plugin><artifactId>maven-deploy-plugin</artifactId><version>3.1.4</version></plugin>
         <plugin><artifactId>maven-dependency-plugin</artifactId><version>3.8.1</version></plugin>

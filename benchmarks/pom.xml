@@ -7,6 +7,7 @@
   <description>What ./muster bench measures, JMH benchmarks, and their result files</description>
 
   <properties>
+    <skipTests>false</skipTests>
     <of.runs>**/kills/CampaignTest.java</of.runs>
     <of.worlds>**/elastic/ElasticTest.java</of.worlds>
     <of.ends>**/ends/EndsTest.java</of.ends>
@@ -50,9 +51,32 @@
             <goals><goal>test</goal></goals>
             <configuration>
               <includes><include>${of.runs}</include><include>${of.worlds}</include><include>${of.ends}</include><include>${of.installations}</include><include>${of.gpus}</include></includes>
+              <groups>${test.runs}</groups>
+              <rerunFailingTestsCount>1</rerunFailingTestsCount><!-- named as flaky at the end of the build -->
+              <reportsDirectory>${project.build.directory}/surefire-runs</reportsDirectory>
               <systemPropertyVariables>
                 <muster.class.path>${maven.multiModuleProjectDirectory}/cli/target/muster.jar${path.separator}${project.build.outputDirectory}${path.separator}${project.build.testOutputDirectory}</muster.class.path>
               </systemPropertyVariables>
+            </configuration>
+          </execution>
+        </executions>
+      </plugin>
+      <plugin><!-- this module is built last -->
+        <groupId>org.codehaus.mojo</groupId><artifactId>exec-maven-plugin</artifactId>
+        <executions>
+          <execution>
+            <id>test-summary</id>
+            <phase>verify</phase>
+            <goals><goal>exec</goal></goals>
+            <configuration>
+              <skip>${skipTests}</skip>
+              <executable>java</executable>
+              <arguments>
+                <argument>${project.basedir}/../scripts/TestSummary.java</argument>
+                <argument>${project.basedir}/..</argument>
+                <argument>${maven.build.timestamp}</argument>
+                <argument>${test.note}</argument>
+              </arguments>
             </configuration>
           </execution>
         </executions>

@@ -12,7 +12,6 @@
     <!-- off, check or apply; see FormatTest and ./format -->
     <muster.format>check</muster.format>
     <!-- what google-java-format uses of the compiler -->
-    <test.forks>2</test.forks>
     <test.jvm.flags>--add-exports=jdk.compiler/com.sun.tools.javac.api=ALL-UNNAMED --add-exports=jdk.compiler/com.sun.tools.javac.code=ALL-UNNAMED --add-exports=jdk.compiler/com.sun.tools.javac.file=ALL-UNNAMED --add-exports=jdk.compiler/com.sun.tools.javac.parser=ALL-UNNAMED --add-exports=jdk.compiler/com.sun.tools.javac.tree=ALL-UNNAMED --add-exports=jdk.compiler/com.sun.tools.javac.util=ALL-UNNAMED</test.jvm.flags>
   </properties>
 
@@ -53,6 +52,9 @@
             <goals><goal>test</goal></goals>
             <configuration>
               <includes><include>${of.runs}</include></includes>
+              <groups>${test.runs}</groups>
+              <rerunFailingTestsCount>1</rerunFailingTestsCount><!-- named as flaky at the end of the build -->
+              <reportsDirectory>${project.build.directory}/surefire-runs</reportsDirectory>
               <classesDirectory>${project.build.directory}/muster.jar</classesDirectory>
               <systemPropertyVariables>
                 <muster.class.path>${project.build.directory}/muster.jar${path.separator}${project.build.testOutputDirectory}</muster.class.path>
@@ -62,7 +64,7 @@
         </executions>
       </plugin>
       <plugin>
-        <groupId>org.codehaus.mojo</groupId><artifactId>exec-maven-plugin</artifactId><version>3.6.2</version>
+        <groupId>org.codehaus.mojo</groupId><artifactId>exec-maven-plugin</artifactId>
         <executions>
           <execution>
             <id>archive</id>

@@ -6,10 +6,6 @@
   <name>Muster simulator</name>
   <description>The same cores under virtual time</description>
 
-  <properties>
-    <test.forks>2</test.forks>
-  </properties>
-
   <dependencies>
     <dependency><groupId>dev.muster</groupId><artifactId>muster-protocol</artifactId></dependency>
     <dependency><groupId>dev.muster</groupId><artifactId>muster-worker</artifactId></dependency>

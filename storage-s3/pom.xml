@@ -6,10 +6,6 @@
   <name>Muster storage on S3</name>
   <description>Checkpoints in an S3-compatible object store; not part of the muster command, see docs/storage.md</description>
 
-  <properties>
-    <test.forks>2</test.forks>
-  </properties>
-
   <dependencies>
     <dependency><groupId>dev.muster</groupId><artifactId>muster-worker</artifactId><scope>provided</scope></dependency>
     <dependency>

@@ -16,7 +16,6 @@ import org.junit.jupiter.api.extension.RegisterExtension;
  * A node agent is killed or stopped: its ranks are gone, the job goes on with the other agent's
  * spares.
  */
-@TestsADay(1)
 @Timeout(Await.TEST_SECONDS)
 class AgentLossTest {
   /** The promise is 2 s; a machine that runs several builds gets more. */

@@ -18,7 +18,11 @@ public final class Await {
   /** Of one wait; shorter, so that a failure names what did not come. */
   static final Duration LONG = Duration.ofSeconds(TEST_SECONDS / 3);
 
-  private static final long LOOK_NS = 2_000_000;
+  /** Between looks for what passes quickly, such as a phase of a step. */
+  static final Duration OFTEN = Duration.ofMillis(2);
+
+  /** Between looks that parse files: they take the cores from the processes they look at. */
+  static final Duration SELDOM = Duration.ofMillis(20);
 
   private Await() {}
 
@@ -32,6 +36,11 @@ public final class Await {
    * deadline.
    */
   static <T> Optional<T> value(Duration limit, Look<Optional<T>> look) {
+    return value(limit, SELDOM, look);
+  }
+
+  /** The same with this pause between two looks. */
+  static <T> Optional<T> value(Duration limit, Duration pause, Look<Optional<T>> look) {
     long deadline = System.nanoTime() + limit.toNanos();
     while (true) {
       boolean last = System.nanoTime() - deadline >= 0;
@@ -39,7 +48,7 @@ public final class Await {
       if (value.isPresent() || last) {
         return value;
       }
-      LockSupport.parkNanos(LOOK_NS);
+      LockSupport.parkNanos(pause.toNanos());
     }
   }
 

@@ -14,7 +14,6 @@ import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
 
 /** A job ends before its last step: what memory holds is saved, and is gone on from. */
-@TestsADay(1)
 @Timeout(Await.TEST_SECONDS)
 class BreakpointTest {
   private static final int STEPS = 120;

@@ -16,7 +16,6 @@ import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
 
 /** Nobody is left who holds the state: training goes on from what was saved, to the same bits. */
-@TestsADay(3)
 @Timeout(Await.TEST_SECONDS)
 class CheckpointTest {
   private static final int WORKERS = 2;
@@ -96,7 +95,7 @@ class CheckpointTest {
   void givenAShardedState_whenARankIsKilled_thenAllGoBackToTheStepThatAllHaveSaved() {
     var sharded = "-Dmuster.worker.settings.zero=1";
     var every = "-Dmuster.checkpoint.memory-every=2";
-    var expected = SmallModel.Outcome.of(start("--spares", "0", sharded, every));
+    var expected = SmallModel.undisturbed(muster, WORKERS, STEPS, sharded);
     var run = start("--spares", "1", sharded, every);
     try (var workers = new LiveWorkers(run.folder())) {
       awaitStep(run, workers, 60);
@@ -137,7 +136,8 @@ class CheckpointTest {
           "-Dmuster.checkpoint.copy=100ms",
           "-Dmuster.checkpoint.persist=0s"
         };
-    var expected = SmallModel.Outcome.of(start(sharded));
+    var expected =
+        SmallModel.undisturbed(muster, WORKERS, STEPS, "-Dmuster.worker.settings.zero=1");
     var run = start(sharded);
     System.out.println(run.awaitEvent("copies.placed").text());
     System.out.println(run.awaitEvent("copies.complete").text());

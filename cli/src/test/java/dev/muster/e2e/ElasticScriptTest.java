@@ -7,12 +7,12 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
 
 /** PyTorch scripts that call {@code muster.elastic}, and ranks of them that die. */
-@TestsADay(1)
 @Timeout(Await.TEST_SECONDS)
 class ElasticScriptTest {
   private static final int RANKS = 2;
@@ -51,6 +51,7 @@ class ElasticScriptTest {
 
   /** One run, for each begins with seconds of imports. */
   @Test
+  @Tag("smoke")
   void givenRanksThatDieHangAndDieAllAtOnce_whenReplaced_thenNoBitDiffers() {
     var run =
         train(STEPS, 0.02, "-Dmuster.checkpoint.memory-every=5", "-Dmuster.job.hang.floor=2s");
@@ -132,6 +133,7 @@ class ElasticScriptTest {
   /** The one across the lost rank shares no group with it. */
   @Test
   void givenRanksInAMesh_whenOneDies_thenTheOthersLeaveAllTheirGroupsAndKeepTheirProcesses() {
+    muster.environment("PYTHON_EXEC", Torch.oldest()); // MeshScriptTest has the current one
     var script = Torch.script("mesh.py").toString();
     var run = muster.run("--elastic", "--nproc-per-node", "4", script, "150");
     run.awaitStep(10);
@@ -191,6 +193,7 @@ class ElasticScriptTest {
   }
 
   @Test
+  @Tag("smoke")
   void givenAPlainScriptThatSavesItsParts_whenARankDies_thenAllGoOnFromWhatWasSaved() {
     var script = Torch.script("saves.py").toString();
     var run = muster.run("--nproc-per-node", "" + RANKS, "--fail", "rank=1@step=43", script);

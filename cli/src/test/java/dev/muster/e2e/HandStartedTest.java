@@ -24,7 +24,6 @@ import org.junit.jupiter.api.extension.RegisterExtension;
 /**
  * A master and an agent that a person starts, the agent in a folder of its own as on another host.
  */
-@TestsADay(2)
 @Timeout(Await.TEST_SECONDS)
 class HandStartedTest {
   @RegisterExtension final MusterRuns muster = new MusterRuns();

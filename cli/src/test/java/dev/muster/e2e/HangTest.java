@@ -11,7 +11,6 @@ import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
 
 /** A worker that makes no progress is found, named, killed and replaced. */
-@TestsADay(1)
 @Timeout(Await.TEST_SECONDS)
 class HangTest {
   private static final int WORKERS = 4;

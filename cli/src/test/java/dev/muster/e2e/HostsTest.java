@@ -9,7 +9,6 @@ import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
 
 /** Two agents that stand for two hosts: their ranks share no memory, and meet over TCP. */
-@TestsADay(value = 1, days = 2)
 @Timeout(Await.TEST_SECONDS)
 class HostsTest {
   private static final int STEPS = 300;

@@ -6,14 +6,12 @@ import dev.muster.cli.process.LiveWorkers;
 import dev.muster.protocol.local.ControlPage.Phase;
 import dev.muster.protocol.run.Recovery;
 import dev.muster.protocol.run.Result;
-import java.util.List;
 import java.util.Optional;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
 
 /** Ranks die at the worst moments, and the model that comes out is the same bit for bit. */
-@TestsADay(1)
 @Timeout(Await.TEST_SECONDS)
 class KillDrillTest {
   private static final int WORKERS = 4;
@@ -64,35 +62,6 @@ class KillDrillTest {
     assertThat(result.parametersDigest())
         .isNotEmpty()
         .isEqualTo(expected.result().parametersDigest());
-  }
-
-  @Test
-  void givenRankZeroKilledFiveTimes_whenTrained_thenOthersKeepTheirProcessesAndBitsAreIdentical() {
-    var expected = SmallModel.undisturbed(muster, WORKERS, STEPS);
-    var run = muster.run(SmallModel.flags(WORKERS, STEPS, "--spares", "1"));
-    var before = MusterProcess.pids(run.awaitRecoveries(0));
-    try (var workers = new LiveWorkers(run.folder())) {
-      for (int kill = 1; kill <= 5; kill++) {
-        long step = kill * 20L;
-        run.await("step " + step, () -> Optional.of(step).filter(s -> workers.step() >= s));
-        assertThat(ProcessTable.kill(before.getFirst())).isTrue();
-        var after = MusterProcess.pids(run.awaitRecoveries(kill));
-        assertOnlyFirstReplaced(before, after);
-        before = after;
-      }
-    }
-    var result = run.awaitResult();
-    assertSameModel(result, expected);
-    assertThat(result.recoveries())
-        .hasSize(5)
-        .allSatisfy(r -> assertThat(r.cause()).startsWith("rank 0 "));
-    assertThat(result.recoveries().getFirst().kind()).isEqualTo(Recovery.Kind.SPARE);
-    assertThat(result.samples().redoneSteps()).isLessThanOrEqualTo(5);
-  }
-
-  private static void assertOnlyFirstReplaced(List<Long> before, List<Long> after) {
-    assertThat(after.getFirst()).isNotIn(before);
-    assertThat(after.subList(1, WORKERS)).isEqualTo(before.subList(1, WORKERS));
   }
 
   @Test

@@ -13,7 +13,6 @@ import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
 
 /** Ranks take ranges of a step as they have room; the step's samples stay those of step mode. */
-@TestsADay(1)
 @Timeout(Await.TEST_SECONDS)
 class LeasedRangesTest {
   private static final int STEPS = 50;

@@ -13,7 +13,6 @@ import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
 
 /** A drill on real processes beside its prediction. */
-@TestsADay(value = 1, days = 2)
 @Timeout(Await.TEST_SECONDS)
 class LocalDrillTest {
   @RegisterExtension final MusterRuns muster = new MusterRuns();

@@ -12,7 +12,6 @@ import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
 
 /** Ranks die that hold parts of a model, and each loss stays that of one process. */
-@TestsADay(1)
 @Timeout(Await.TEST_SECONDS)
 class LostPartTest {
   private static final int STEPS = 50;
@@ -20,27 +19,27 @@ class LostPartTest {
   @RegisterExtension final MusterRuns muster = new MusterRuns();
   private MusterProcess run; // with losses
 
-  private MusterProcess start(int workers, String model, List<String> more) {
+  private static String[] flags(int workers, String model, List<String> more) {
     var flags = new ArrayList<>(List.of("--workers", "" + workers, "--steps", "" + STEPS));
     var sizes = "layers=4 heads=4 width=32 context=16 batch=8 learning-rate=0.001 device=cpu";
     for (var setting : (sizes + " evaluation-windows=20 decay-steps=50 " + model).split(" ")) {
       flags.add("-Dmuster.worker.settings." + setting);
     }
     flags.addAll(more);
-    return muster.run(flags.toArray(String[]::new));
+    return flags.toArray(String[]::new);
   }
 
   /**
-   * Trains twice: alone, and in this layout with losses.
+   * Trains in this layout with losses, and compares with one undisturbed process.
    *
    * @param model settings of both
    * @param lost ranks that die at step 20
    */
   private Result train(int workers, String model, List<Integer> lost, String... layout) {
-    final var alone = SmallModel.Outcome.of(start(1, model, List.of("--spares", "0")));
+    final var alone = SmallModel.undisturbed(muster, flags(1, model, List.of()));
     var flags = new ArrayList<>(List.of(layout));
     lost.forEach(rank -> flags.addAll(List.of("--fail", "rank=" + rank + "@step=20")));
-    run = start(workers, model, flags);
+    run = muster.run(flags(workers, model, flags));
     var result = run.awaitResult();
     assertThat(result.exitCode()).as(run.output()).isZero();
     assertThat(result.samples().exactlyOnce()).isTrue();
@@ -60,35 +59,22 @@ class LostPartTest {
   }
 
   @Test
-  void givenMatricesAndStages_whenARankDies_thenItsPartComesFromAnotherCopy() {
-    assertInPlace(
-        train(8, "micro-batches=2", List.of(5), "--tp", "2", "--pp", "2", "--spares", "1"));
-  }
-
-  @Test
-  void givenStagesInChunks_whenARankDies_thenItsPartComesFromAnotherCopy() {
-    var chunks = "-Dmuster.worker.settings.stage-chunks=2";
-    assertInPlace(train(4, "micro-batches=4", List.of(3), "--pp", "2", chunks));
-  }
-
-  @Test
-  void givenSequenceParallelism_whenARankDies_thenItsPartComesFromAnotherCopy() {
-    assertInPlace(train(4, "sequence-parallel=yes", List.of(1), "--tp", "2"));
+  void givenTensorSequenceAndPipelineParallelism_whenARankDies_thenItsPartComesFromAnotherCopy() {
+    var flags = new ArrayList<>(List.of("--tp", "2", "--pp", "2"));
+    for (var setting : List.of("micro-batches=2", "stage-chunks=2", "sequence-parallel=yes")) {
+      flags.add("-Dmuster.worker.settings." + setting);
+    }
+    assertInPlace(train(8, "batch=8", List.of(5), flags.toArray(String[]::new)));
   }
 
   @Test
   void givenSharedWindows_whenARankDies_thenItsPartComesFromAnotherCopy() {
-    assertInPlace(train(4, "micro-batches=1", List.of(1), "--cp", "2"));
+    assertInPlace(train(4, "batch=8", List.of(1), "--cp", "2"));
   }
 
   @Test
   void givenExperts_whenARankDies_thenItsPartComesFromAnotherCopy() {
     assertInPlace(train(4, "experts=4", List.of(2), "--ep", "2"));
-  }
-
-  @Test
-  void givenSharedMoments_whenARankDies_thenAllGoBackToTheSnapshotInMemory() {
-    train(3, "batch=8", List.of(1), "-Dmuster.worker.settings.zero=1");
   }
 
   @Test

@@ -16,7 +16,6 @@ import org.junit.jupiter.api.extension.RegisterExtension;
 /**
  * The master is killed in the middle of training: the workers go on, and a new master takes over.
  */
-@TestsADay(1)
 @Timeout(Await.TEST_SECONDS)
 class MasterLossTest {
   private static final int WORKERS = 2;

@@ -3,19 +3,13 @@ package dev.muster.e2e;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import java.nio.file.Path;
-import org.junit.jupiter.api.Assumptions;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
 
-/**
- * A model sharded over a mesh by a PyTorch that can. {@code .ci/run} installs one and says where;
- * then nothing is skipped.
- */
+/** A model sharded over a device mesh. */
 @Timeout(Await.TEST_SECONDS)
 class MeshScriptTest {
-  private static final String PYTHON = System.getenv("MUSTER_MESH_PYTHON");
-
   @RegisterExtension final MusterRuns muster = new MusterRuns();
 
   /** The one of {@code muster bench script-kills --mesh}. */
@@ -28,12 +22,7 @@ class MeshScriptTest {
 
   @Test
   void givenAShardThatTwoRanksHold_whenOneOfThemDies_thenItsSuccessorGetsItFromTheOther() {
-    if (PYTHON == null) {
-      System.out.println(
-          "skipped, MUSTER_MESH_PYTHON is not set: it names a Python with PyTorch 2.6 or newer");
-    }
-    Assumptions.assumeTrue(PYTHON != null, "no PyTorch for meshes");
-    muster.environment("PYTHON_EXEC", PYTHON);
+    muster.environment("PYTHON_EXEC", Torch.current());
     var parameters = muster.directory().resolve("parameters");
     var run =
         muster.run(

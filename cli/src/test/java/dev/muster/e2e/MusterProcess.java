@@ -136,7 +136,7 @@ final class MusterProcess {
 
   /** The next event of this topic and kind after the one returned last. */
   Event awaitEvent(String topic, Predicate<Event> wanted) {
-    return await("event " + topic, () -> nextEvent(topic, wanted));
+    return await("event " + topic, Await.SELDOM, () -> nextEvent(topic, wanted));
   }
 
   /** The next group of managed workers of this kind. */
@@ -160,7 +160,7 @@ final class MusterProcess {
   }
 
   Progress awaitProgress(String what, Predicate<Progress> wanted) {
-    return await("progress: " + what, () -> Optional.of(progress()).filter(wanted));
+    return await("progress: " + what, Await.SELDOM, () -> Optional.of(progress()).filter(wanted));
   }
 
   /** The group that came out of the recovery of this number, complete with its processes. */
@@ -185,7 +185,11 @@ final class MusterProcess {
 
   /** While the command lives, and once more after its end. */
   <T> T await(String what, Await.Look<Optional<T>> look) {
-    var value = Await.value(Await.LONG, () -> aliveOr(look));
+    return await(what, Await.OFTEN, look);
+  }
+
+  private <T> T await(String what, Duration pause, Await.Look<Optional<T>> look) {
+    var value = Await.value(Await.LONG, pause, () -> aliveOr(look));
     return value
         .orElseGet(Optional::empty)
         .orElseThrow(() -> new AssertionError("did not come: " + what + "; " + lastWords()));

@@ -22,7 +22,6 @@ import org.junit.jupiter.api.io.TempDir;
 
 /** Three hosts that all reach the master, of which two stop to reach each other. */
 @Timeout(Await.TEST_SECONDS)
-@TestsADay(value = 1, days = 3)
 class PartedHostsTest {
   private static final int STEPS = 1_000_000; // never reached: the hosts end with the test
 

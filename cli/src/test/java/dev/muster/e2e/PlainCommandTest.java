@@ -13,7 +13,6 @@ import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
 
 /** Any command, one process per rank, as users of torchrun expect it. */
-@TestsADay(5)
 @Timeout(Await.TEST_SECONDS)
 class PlainCommandTest {
   @RegisterExtension final MusterRuns muster = new MusterRuns();

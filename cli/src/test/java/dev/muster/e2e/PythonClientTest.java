@@ -2,25 +2,45 @@ package dev.muster.e2e;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.muster.cli.process.Programs;
 import java.io.File;
 import java.nio.charset.StandardCharsets;
+import java.util.ArrayList;
+import java.util.List;
+import org.junit.jupiter.api.Assumptions;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
-/** The tests of the package in python/, by the Python of this machine. */
+/** The tests of the package in python/, under pytest. */
 @Timeout(Await.TEST_SECONDS)
 class PythonClientTest {
+  /** The report lies where the summary of the build finds what pytest skipped. */
   @Test
+  @Tag("smoke")
   void givenThePackage_whenItsOwnTestsRun_thenAllPass() throws Exception {
+    pytest(Torch.python(), "--junitxml=../cli/target/surefire-runs/TEST-python.xml");
+  }
+
+  @Test
+  void givenTheOldestPyTorch_whenThePackagesTestsRun_thenAllPassThatItCanRun() throws Exception {
+    pytest(Torch.oldest());
+  }
+
+  private static void pytest(String python, String... flags) throws Exception {
+    Assumptions.assumeTrue(
+        Programs.output(List.of(python, "-c", "import pytest"), Await.LONG).isPresent(),
+        "no pytest for " + python);
+    var command = new ArrayList<>(List.of(python, "-m", "pytest", "-p", "no:cacheprovider"));
+    command.addAll(List.of("--durations=5", "tests"));
+    command.addAll(List.of(flags));
     var builder =
-        new ProcessBuilder(Torch.python(), "-m", "unittest", "discover", "-s", "tests", "-v")
-            .directory(new File("../python"))
-            .redirectErrorStream(true);
+        new ProcessBuilder(command).directory(new File("../python")).redirectErrorStream(true);
     builder.environment().put("PYTHONPATH", ".");
-    builder.environment().put("PYTHONDONTWRITEBYTECODE", "1");
     var process = builder.start();
     var output = new String(process.getInputStream().readAllBytes(), StandardCharsets.UTF_8);
+    System.out.println(output);
     assertThat(process.waitFor()).as(output).isZero();
-    assertThat(output).contains("Ran ").containsPattern("\nOK( \\(skipped=\\d+\\))?\n$");
+    assertThat(output).containsPattern("\\d+ passed");
   }
 }

@@ -9,7 +9,6 @@ import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
 
 /** A node rests and wakes as the autopilot asks for it, and its worker stays the same process. */
-@TestsADay(1)
 @Timeout(Await.TEST_SECONDS)
 class RestingNodeTest {
   @RegisterExtension final MusterRuns muster = new MusterRuns();

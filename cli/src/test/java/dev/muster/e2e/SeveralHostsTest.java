@@ -23,7 +23,6 @@ import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Hosts with nothing in common but a network, programs, and a folder for checkpoints. */
-@TestsADay(1)
 @Timeout(Await.TEST_SECONDS)
 class SeveralHostsTest {
   private static final String LINE = "muster agent ";

@@ -29,7 +29,6 @@ import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Three hosts, each with a master and an agent: any of them may go. */
-@TestsADay(value = 1, days = 2)
 @Timeout(Await.TEST_SECONDS)
 class SeveralMastersTest {
   private static final String MASTERS = "a:7400,b:7400,c:7400";

@@ -7,6 +7,7 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
+import java.util.stream.Stream;
 
 /** A real model whose steps take a few milliseconds, and what its undisturbed runs end with. */
 final class SmallModel {
@@ -38,8 +39,13 @@ final class SmallModel {
   }
 
   /** What a run of these sizes that nobody disturbs ends with; made once per JVM. */
-  static Outcome undisturbed(MusterRuns muster, int workers, int steps) {
-    var flags = flags(workers, steps, "--spares", "0");
+  static Outcome undisturbed(MusterRuns muster, int workers, int steps, String... more) {
+    return undisturbed(muster, flags(workers, steps, more));
+  }
+
+  /** The same of any run. */
+  static Outcome undisturbed(MusterRuns muster, String... job) {
+    var flags = Stream.concat(Stream.of("--spares", "0"), Stream.of(job)).toArray(String[]::new);
     return OUTCOMES.computeIfAbsent(
         List.of(flags),
         f -> {

@@ -26,7 +26,6 @@ import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.api.io.TempDir;
 
 /** A stream of three partitions, taken by ranks and by processes outside of their group. */
-@TestsADay(2)
 @Timeout(Await.TEST_SECONDS)
 class StreamTest {
   private static final int STEPS = 150;

@@ -5,7 +5,9 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.TreeMap;
 import java.util.stream.Stream;
@@ -16,25 +18,48 @@ final class Torch {
   /** Of each run. */
   static final int RANKS = 3;
 
-  private static final Optional<String> PYTHON =
-      Stream.of(
-              Optional.ofNullable(System.getenv("PYTHON_EXEC")).orElse("python3"),
-              "/usr/bin/python3")
-          .filter(Programs::executable)
-          .filter(python ->
-              Programs.output(List.of(python, "-c", "import torch"), Await.LONG).isPresent())
-          .findFirst();
+  /** That of the distribution, whose PyTorch is 1.13 on Debian 12: the oldest that is supported. */
+  private static final String OLDEST = "/usr/bin/python3";
+
+  private static final Map<String, Optional<String>> VERSIONS = new HashMap<>();
 
   private Torch() {}
 
-  /** A Python that has it; without one the test is skipped and says so. */
+  /** A Python that has it; without one the test is skipped. */
   static String python() {
-    if (PYTHON.isEmpty()) {
-      System.out.println(
-          "skipped, there is no PyTorch here: install python3-torch, or set PYTHON_EXEC");
-    }
-    Assumptions.assumeTrue(PYTHON.isPresent(), "no PyTorch");
-    return PYTHON.get();
+    var python =
+        Stream.of(Optional.ofNullable(System.getenv("PYTHON_EXEC")).orElse("python3"), OLDEST)
+            .filter(candidate -> version(candidate).isPresent())
+            .findFirst();
+    Assumptions.assumeTrue(python.isPresent(), "no PyTorch (PYTHON_EXEC names a Python with it)");
+    return python.get();
+  }
+
+  /** The same, if its PyTorch has device meshes and FSDP2. */
+  static String current() {
+    var version = Runtime.Version.parse(version(python()).orElseThrow().replaceAll("\\.0$", ""));
+    Assumptions.assumeTrue(
+        version.compareTo(Runtime.Version.parse("2.6")) >= 0, "PyTorch is older than 2.6");
+    return python();
+  }
+
+  /** A Python with PyTorch 1.13. */
+  static String oldest() {
+    Assumptions.assumeTrue(
+        version(OLDEST).equals(Optional.of("1.13")), "no PyTorch 1.13 for " + OLDEST);
+    return OLDEST;
+  }
+
+  /** Major and minor; read from the package's metadata, since an import takes seconds. */
+  private static Optional<String> version(String python) {
+    var ask = "import importlib.metadata as m; print(*m.version('torch').split('.')[:2], sep='.')";
+    return VERSIONS.computeIfAbsent(
+        python,
+        p ->
+            Optional.of(p)
+                .filter(Programs::executable)
+                .flatMap(found -> Programs.output(List.of(found, "-c", ask), Await.LONG))
+                .map(String::strip));
   }
 
   /** Of the test resources. */

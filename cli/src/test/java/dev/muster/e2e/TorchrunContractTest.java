@@ -21,7 +21,6 @@ import org.junit.jupiter.api.extension.RegisterExtension;
  * time ranks are forked from a parent that has imported what the first ones did. Each script starts
  * Python eight times or more.
  */
-@TestsADay(2)
 @Timeout(Await.TEST_SECONDS)
 class TorchrunContractTest {
   private static final int RANKS = Torch.RANKS;

@@ -14,7 +14,6 @@ import org.junit.jupiter.api.extension.RegisterExtension;
  * What the user's own code throws is charged to the user, named with its stack trace, and not
  * retried for ever.
  */
-@TestsADay(2)
 @Timeout(Await.TEST_SECONDS)
 class TrainerFailureTest {
   @RegisterExtension final MusterRuns muster = new MusterRuns();

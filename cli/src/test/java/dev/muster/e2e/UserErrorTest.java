@@ -16,7 +16,6 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
 /** What a person gets wrong: one clear message, an exit code, and nothing half-written. */
-@TestsADay(2)
 @Timeout(Await.TEST_SECONDS)
 class UserErrorTest {
   @RegisterExtension final MusterRuns muster = new MusterRuns();

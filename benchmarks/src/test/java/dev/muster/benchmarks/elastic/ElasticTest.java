@@ -5,7 +5,6 @@ import static org.assertj.core.api.Assertions.assertThat;
 import dev.muster.e2e.Await;
 import dev.muster.e2e.ProcessTable;
 import dev.muster.e2e.Seed;
-import dev.muster.e2e.TestsADay;
 import dev.muster.protocol.run.RunFolder;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -16,7 +15,6 @@ import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 /** {@code muster bench elastic} with a smaller world; its result files hold the large one. */
-@TestsADay(value = 1, days = 2)
 @Timeout(900)
 class ElasticTest {
   @TempDir Path directory;

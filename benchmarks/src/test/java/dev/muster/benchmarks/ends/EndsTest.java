@@ -2,13 +2,11 @@ package dev.muster.benchmarks.ends;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import dev.muster.e2e.TestsADay;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
 /** A handful; {@code muster bench ends} plays as many as you like, drawn anew. */
 @Timeout(900)
-@TestsADay(value = 1, days = 2)
 class EndsTest {
   private static final int ENDS = 4;
   private static final long SEED = 1;

@@ -3,7 +3,6 @@ package dev.muster.benchmarks.gpu;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.muster.cli.process.Programs;
-import dev.muster.e2e.TestsADay;
 import java.nio.file.Files;
 import java.util.ArrayList;
 import java.util.List;
@@ -13,7 +12,6 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
 /** All of it that runs without a GPU; a machine that has one plays it there. */
-@TestsADay(value = 1, days = 3)
 @Timeout(900)
 class GpuBenchTest {
   @Test

@@ -3,7 +3,6 @@ package dev.muster.benchmarks.install;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.muster.cli.process.Programs;
-import dev.muster.e2e.TestsADay;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
@@ -13,7 +12,6 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
 /** Ways to install, each with a run through a kill, and runs of an earlier version. */
-@TestsADay(1)
 @Timeout(2400)
 class InstalledTest {
   private static final String PYTHON = "/usr/bin/python3";

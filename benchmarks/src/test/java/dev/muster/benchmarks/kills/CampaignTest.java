@@ -2,7 +2,6 @@ package dev.muster.benchmarks.kills;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import dev.muster.e2e.TestsADay;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.Map;
@@ -12,7 +11,6 @@ import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 /** A small slice of {@code muster bench checkpoint-kills}, on real processes. */
-@TestsADay(1)
 @Timeout(900)
 class CampaignTest {
   private static final String SEED = "muster.e2e.seed";

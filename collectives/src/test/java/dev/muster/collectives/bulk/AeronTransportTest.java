@@ -17,9 +17,11 @@ import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.UnaryOperator;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
+@Tag("slow")
 class AeronTransportTest extends BulkTransportContract {
   @TempDir static Path folder;
   @TempDir static Path folderOfProcesses;
@@ -46,10 +48,9 @@ class AeronTransportTest extends BulkTransportContract {
     return folderOfProcesses.toString();
   }
 
-  /** Slower than the other, which carries more. */
-  @Override
-  long largeBytes() {
-    return (1L << 31) + (1 << 20) + 5;
+  @Test
+  void givenGibibytesMapped_whenFetched_thenAllOfThemArrive(@TempDir Path folder) throws Exception {
+    assertGibibytesArrive(folder);
   }
 
   @Test

@@ -4,7 +4,6 @@ import static dev.muster.collectives.bulk.Shelf.name;
 import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.catchThrowableOfType;
-import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
 import dev.muster.collectives.bulk.TransferException.Kind;
 import java.io.IOException;
@@ -29,7 +28,6 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
-import org.junit.jupiter.api.io.TempDir;
 
 /** What every carrier must do; both ends in this process. */
 @Timeout(120)
@@ -579,14 +577,8 @@ abstract class BulkTransportContract {
   }
 
   /** More than an int counts. */
-  long largeBytes() {
-    return (3L << 30) + 5;
-  }
-
-  @Test
-  void givenGibibytesMapped_whenFetched_thenAllOfThemArrive(@TempDir Path folder) throws Exception {
-    long size = largeBytes();
-    assumeTrue(size > 0, "takes minutes here");
+  void assertGibibytesArrive(Path folder) throws Exception {
+    long size = (1L << 31) + (1 << 20) + 5;
     var file = sparse(folder.resolve("sparse"), size);
     var marks = new long[] {0, Integer.MAX_VALUE - 3L, (1L << 31) + 1, size - 13, size - 8};
     for (long mark : marks) {

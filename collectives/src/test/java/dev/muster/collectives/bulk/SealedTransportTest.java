@@ -16,10 +16,12 @@ import java.util.Arrays;
 import javax.net.ssl.SSLContext;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** The same promises with TLS on the connection and sealed blocks over Aeron. */
+@Tag("slow")
 class SealedTransportTest extends BulkTransportContract {
   @TempDir static Path folder;
   @TempDir static Path folderOfProcesses;
@@ -62,11 +64,6 @@ class SealedTransportTest extends BulkTransportContract {
   @Override
   String processCarrier() {
     return BulkProcess.TLS + keys + BulkProcess.MEDIA + folderOfProcesses;
-  }
-
-  @Override
-  long largeBytes() {
-    return 0;
   }
 
   @Test

@@ -9,8 +9,11 @@ import java.lang.foreign.Arena;
 import java.net.InetSocketAddress;
 import java.net.ServerSocket;
 import java.net.Socket;
+import java.nio.file.Path;
 import java.time.Duration;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
 
 class TcpTransportTest extends BulkTransportContract {
   @Override
@@ -21,6 +24,12 @@ class TcpTransportTest extends BulkTransportContract {
   @Override
   String processCarrier() {
     return "tcp";
+  }
+
+  @Test
+  @Tag("slow")
+  void givenGibibytesMapped_whenFetched_thenAllOfThemArrive(@TempDir Path folder) throws Exception {
+    assertGibibytesArrive(folder);
   }
 
   @Test

@@ -10,10 +10,12 @@ import java.lang.foreign.Arena;
 import java.nio.file.Path;
 import javax.net.ssl.SSLContext;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** The same promises with everything encrypted. */
+@Tag("slow")
 class TlsTransportTest extends BulkTransportContract {
   @TempDir static Path folder;
   private static Path keys;
@@ -38,11 +40,6 @@ class TlsTransportTest extends BulkTransportContract {
   @Override
   String processCarrier() {
     return BulkProcess.TLS + keys;
-  }
-
-  @Override
-  long largeBytes() {
-    return 0;
   }
 
   @Test

@@ -16,6 +16,7 @@ import java.util.List;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Assumptions;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -24,6 +25,7 @@ import org.junit.jupiter.api.io.TempDir;
  * cable between them is cut, in the middle of their collectives. Nobody outside says so: survivors
  * must find out, leave, and hold one history.
  */
+@Tag("slow")
 class HostFaultsTest {
   @TempDir Path folder;
   private final List<Process> ranks = new ArrayList<>();

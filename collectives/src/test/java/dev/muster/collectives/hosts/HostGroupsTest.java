@@ -11,8 +11,10 @@ import dev.muster.collectives.sub.Members;
 import javax.net.ssl.SSLContext;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Nested;
+import org.junit.jupiter.api.Tag;
 
 /** What every group promises, for groups of two to five hosts. */
+@Tag("slow")
 class HostGroupsTest {
   private static final SSLContext TLS = Certificates.circle();
 

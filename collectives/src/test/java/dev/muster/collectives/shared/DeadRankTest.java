@@ -12,11 +12,13 @@ import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 
 /** A process that is killed inside its call, before its peers come to it. */
+@Tag("slow")
 class DeadRankTest {
   @TempDir Path directory;
   private final RankThreads ranks = new RankThreads(new SharedMemoryGroups());

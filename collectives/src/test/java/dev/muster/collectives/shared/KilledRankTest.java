@@ -14,10 +14,12 @@ import java.util.Arrays;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Three processes, one of them killed with SIGKILL in the middle of its collectives. */
+@Tag("slow")
 class KilledRankTest {
   @TempDir Path directory;
   private final List<Process> processes = new ArrayList<>();

@@ -21,10 +21,12 @@ import java.nio.file.attribute.PosixFilePermissions;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import org.junit.jupiter.api.Nested;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 class SharedMemoryGroupsTest {
   @Nested
+  @Tag("slow")
   class Collectives extends CollectivesContract {
     @Override
     protected Groups groups() {
@@ -57,6 +59,7 @@ class SharedMemoryGroupsTest {
   }
 
   @Nested
+  @Tag("slow")
   class Agreement extends AgreementContract {
     @Override
     protected Groups groups() {

@@ -14,11 +14,13 @@ import dev.muster.collectives.shared.SharedMemoryGroups;
 import java.lang.foreign.ValueLayout;
 import java.util.List;
 import org.junit.jupiter.api.Nested;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** A group of some ranks of another one does what a group of its own does, bit by bit. */
 class SubCommunicatorTest {
   @Nested
+  @Tag("slow")
   class Operations extends OperationsContract {
     @Override
     protected Groups groups() {

@@ -38,6 +38,7 @@ import javax.net.ssl.SSLContext;
 import javax.net.ssl.SSLSocket;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
@@ -235,6 +236,7 @@ class EncryptedLinkTest {
   }
 
   @Test
+  @Tag("slow")
   void givenAThousandHalfHandshakes_whenTheyAreHeldOpen_thenAHostElsewhereStillJoins()
       throws Exception {
     var held = new ArrayList<Socket>();

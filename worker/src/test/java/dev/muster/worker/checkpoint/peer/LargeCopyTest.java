@@ -18,10 +18,12 @@ import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
 import java.util.Comparator;
 import java.util.List;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Offsets that do not fit into an int: a file of holes as a state, with some marks. */
+@Tag("slow")
 class LargeCopyTest {
   private static final long GIB = 1L << 30;
   private static final long STATE_BYTES = 2 * GIB + 70_001;

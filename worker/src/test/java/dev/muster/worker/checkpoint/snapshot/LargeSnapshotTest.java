@@ -12,10 +12,12 @@ import java.lang.foreign.ValueLayout;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** A state whose offsets do not fit into an int: 3 GiB, zeros but for some marks. */
+@Tag("slow")
 class LargeSnapshotTest {
   private static final long GIB = 1L << 30;
   private static final long LARGE_BYTES = 5 * GIB / 2 + 13;

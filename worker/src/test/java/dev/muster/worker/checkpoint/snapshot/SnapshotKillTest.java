@@ -12,10 +12,12 @@ import java.util.Random;
 import java.util.concurrent.locks.LockSupport;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
 /** A real process saves and is killed with SIGKILL, wherever it is, again and again. */
+@Tag("slow")
 class SnapshotKillTest {
   private static final int KILLS = Integer.getInteger("muster.snapshot.kills", 32);
   private static final long SEED = Long.getLong("muster.snapshot.seed", 20_261_122);
