@@ -42,7 +42,7 @@ final class AgentCommand implements Callable<Integer> {
       names = "--token",
       paramLabel = "TOKEN|FILE",
       description =
-          "Lets this host join; ./muster token RUN shows it on the master's host. Default:"
+          "Lets this host join; muster token RUN shows it on the master's host. Default:"
               + " $MUSTER_TOKEN.")
   private String token;
 
@@ -118,7 +118,7 @@ final class AgentCommand implements Callable<Integer> {
     var shown = token == null ? Tokens.given() : Tokens.read(token, "--token");
     if (shown == null) {
       throw UserError.usage(
-          "no token: this host joins with --token, which ./muster token RUN shows on the master's"
+          "no token: this host joins with --token, which muster token RUN shows on the master's"
               + " host, or on that host itself with --secret");
     }
     var joining = Newcomer.join(join, shown, System.out::println);

@@ -53,7 +53,7 @@ final class BenchCommand implements Runnable {
   public void run() {
     if (spec.subcommands().isEmpty()) {
       throw UserError.usage(
-          "no measurements on the class path: they come with the sources, where ./muster bench"
+          "no measurements on the class path: they come with the sources, whose muster script"
               + " builds them");
     }
     spec.commandLine().usage(spec.commandLine().getOut());

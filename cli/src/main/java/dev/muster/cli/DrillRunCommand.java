@@ -4,6 +4,7 @@ import dev.muster.cli.console.Screen;
 import dev.muster.cli.console.SeedsLine;
 import dev.muster.master.page.Percentiles;
 import dev.muster.master.page.Words;
+import dev.muster.protocol.job.ShellLine;
 import dev.muster.simulator.account.DrillHistory;
 import dev.muster.simulator.cluster.ClusterListener;
 import dev.muster.simulator.drill.Catalogue;
@@ -366,12 +367,12 @@ final class DrillRunCommand implements Callable<Integer> {
     Files.writeString(file, DrillWriter.text(shrunk, small, why));
     out.printf(
         Locale.ROOT,
-        "shrunk: %d faults to %d in %d runs, %.3f s of drill; ./muster drill run %s%n",
+        "shrunk: %d faults to %d in %d runs, %.3f s of drill; %s%n",
         failing.played().faults().size(),
         shrunk.plan().faults().size(),
         shrunk.runs(),
         shrunk.drill().horizonNs() / 1e9,
-        file);
+        ShellLine.muster("drill", "run", file));
     shrunk.plan().faults().forEach(fault -> out.println(line(fault)));
   }
 
@@ -383,8 +384,8 @@ final class DrillRunCommand implements Callable<Integer> {
   }
 
   private String replay(String seed) {
-    String with = plan == null ? "--seeds " + seed : "--plan " + plan;
+    String with = plan == null ? "--seeds " + seed : "--plan " + ShellLine.quoted(plan.toString());
     String on = host.equals("core") ? "" : " --host " + host;
-    return "./muster drill run %s %s --verbose%s".formatted(name, with, on);
+    return "%s %s --verbose%s".formatted(ShellLine.muster("drill", "run", name), with, on);
   }
 }

@@ -8,10 +8,10 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import picocli.CommandLine.Command;
-import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Model.CommandSpec;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
+import picocli.CommandLine.ScopeType;
 import picocli.CommandLine.Spec;
 
 /** {@code muster hosts}: several hosts on this machine, for trying things by hand. */
@@ -26,7 +26,7 @@ import picocli.CommandLine.Spec;
       "",
       "Example:",
       "  muster hosts up 3",
-      "  muster hosts run a ./muster master --listen a:7400 --run-dir runs/r1 --workers 4",
+      "  muster hosts run a muster master --listen a:7400 --run-dir runs/r1 --workers 4",
       "  muster hosts power-off c",
       "  muster hosts down"
     })
@@ -34,7 +34,13 @@ final class HostsCommand implements Runnable {
   private static final String SET = "hand";
   private static final String MADE = "runs";
 
-  @Mixin private HelpOption help;
+  @Option(
+      names = {"-h", "--help"},
+      usageHelp = true,
+      scope = ScopeType.INHERIT,
+      description = "Show this and exit.")
+  private boolean help;
+
   @Spec private CommandSpec spec;
 
   @Override
@@ -60,7 +66,7 @@ final class HostsCommand implements Runnable {
           throw UserError.failed(why);
         });
     if (TestHosts.find(SET).isPresent()) {
-      throw UserError.usage("the hosts are up already; end them with ./muster hosts down");
+      throw UserError.usage("the hosts are up already; end them with muster hosts down");
     }
     var here = Path.of("").toAbsolutePath();
     var disks =
@@ -171,7 +177,7 @@ final class HostsCommand implements Runnable {
 
   private static TestHosts started() {
     return TestHosts.find(SET)
-        .orElseThrow(() -> UserError.usage("no hosts are up; start some with ./muster hosts up 3"));
+        .orElseThrow(() -> UserError.usage("no hosts are up; start some with muster hosts up 3"));
   }
 
   private static TestHosts started(String host) {

@@ -59,10 +59,10 @@ final class Masters {
                 .orElseThrow(() ->
                     UserError.usage(
                         "this token is for joining a run that there is; one for a new run is made"
-                            + " by ./muster token"));
+                            + " by muster token"));
     if (secret == null) {
       throw UserError.usage(
-          "the masters of a run need the same token: make one with ./muster token > FILE, and set"
+          "the masters of a run need the same token: make one with muster token > FILE, and set"
               + " MUSTER_TOKEN=FILE on each host");
     }
     return NewRun.create(root, job, secret);

@@ -1,5 +1,6 @@
 package dev.muster.cli;
 
+import dev.muster.protocol.job.ShellLine;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
@@ -91,7 +92,7 @@ final class NewCommand implements Callable<Integer> {
     }
     var out = spec.commandLine().getOut();
     out.println("wrote " + folder + "; go on with:");
-    out.println("  cd " + folder);
+    out.println("  cd " + ShellLine.quoted(folder.toString()));
     out.println("  mvn package");
     out.println(
         "  muster run --class " + packageName + "." + className + " --workers 2 --steps 200");

@@ -17,6 +17,7 @@ import dev.muster.planner.Offload.Kept;
 import dev.muster.planner.Outlook;
 import dev.muster.planner.Search;
 import dev.muster.protocol.job.ConfigFile;
+import dev.muster.protocol.job.ShellLine;
 import dev.muster.protocol.run.RunFolder;
 import dev.muster.protocol.topology.Mesh;
 import dev.muster.protocol.topology.ModelCuts;
@@ -215,8 +216,11 @@ final class PlanCommand implements Callable<Integer> {
         "# Measured by muster plan --measure: what programs reach, not data sheets.\n"
             + found.text());
     say(
-        "written to %s; muster plan --model %s --cluster %s plans with it"
-            .formatted(to, shipped() ? model : "gpt2-small", to));
+        "written to %s; %s plans with it"
+            .formatted(
+                to,
+                ShellLine.muster(
+                    "plan", "--model", shipped() ? model : "gpt2-small", "--cluster", to)));
   }
 
   private MeasuredCluster measured() throws IOException, InterruptedException {

@@ -7,6 +7,7 @@ import dev.muster.collectives.nccl.NcclLibrary;
 import dev.muster.protocol.RunId;
 import dev.muster.protocol.job.JavaClass;
 import dev.muster.protocol.job.JobSpec;
+import dev.muster.protocol.job.ShellLine;
 import dev.muster.protocol.run.MasterFile;
 import dev.muster.protocol.run.RunFiles;
 import dev.muster.protocol.run.RunFolder;
@@ -96,7 +97,7 @@ final class Preflight {
                 + place
                 + " newestStep="
                 + steps.getLast()
-                + "; name an empty place, or go on with that run: ./muster run --resume RUN");
+                + "; name an empty place, or go on with that run: muster run --resume RUN");
       }
     } catch (IOException e) {
       throw UserError.usage(e.getMessage());
@@ -166,8 +167,8 @@ final class Preflight {
               + name
               + " pid="
               + master.get().pid()
-              + "; stop it with ./muster stop "
-              + name);
+              + "; stop it with "
+              + ShellLine.muster("stop", name));
     }
   }
 

@@ -14,6 +14,7 @@ import dev.muster.cli.torchrun.Meeting;
 import dev.muster.cli.torchrun.TorchrunFlags;
 import dev.muster.protocol.NodeId;
 import dev.muster.protocol.job.Settings;
+import dev.muster.protocol.job.ShellLine;
 import dev.muster.protocol.run.MasterFile;
 import dev.muster.protocol.run.Result;
 import dev.muster.protocol.run.RunFiles;
@@ -241,7 +242,7 @@ final class RunCommand implements Callable<Integer> {
     }
     if (Files.exists(folder.journalOfMasters())) {
       throw UserError.usage(
-          "the run has several masters: type the line of ./muster master again on their hosts");
+          "the run has several masters: type the line of muster master again on their hosts");
     }
     var changes = overrides();
     var job = Resizing.job(folder, changes);
@@ -269,7 +270,7 @@ final class RunCommand implements Callable<Integer> {
     if (result.state() == RunState.SUCCEEDED) {
       var name = RunsDirectory.nameOf(folder);
       throw UserError.usage(
-          "nothing to resume: run=" + name + " has ended; see ./muster status " + name);
+          "nothing to resume: run=" + name + " has ended; see " + ShellLine.muster("status", name));
     }
   }
 

@@ -8,6 +8,7 @@ import dev.muster.cli.process.ForkParents;
 import dev.muster.cli.process.Pids;
 import dev.muster.cli.process.RunsDirectory;
 import dev.muster.master.page.PlainText;
+import dev.muster.protocol.job.ShellLine;
 import dev.muster.protocol.run.MasterFile;
 import dev.muster.protocol.run.Progress;
 import dev.muster.protocol.run.Result;
@@ -84,8 +85,8 @@ final class StatusCommand implements Callable<Integer> {
         + name
         + " lastStep="
         + last.step()
-        + "; go on with ./muster run --resume "
-        + name;
+        + "; go on with "
+        + ShellLine.muster("run", "--resume", name);
   }
 
   private void show(Status status) throws IOException {

@@ -3,6 +3,7 @@ package dev.muster.cli;
 import dev.muster.cli.attach.MasterConnection;
 import dev.muster.cli.process.Pids;
 import dev.muster.cli.process.RunsDirectory;
+import dev.muster.protocol.job.ShellLine;
 import dev.muster.protocol.run.MasterFile;
 import dev.muster.protocol.run.RunFiles;
 import dev.muster.protocol.run.RunFolder;
@@ -51,7 +52,7 @@ final class TokenCommand implements Callable<Integer> {
   public Integer call() throws IOException {
     if (run == null) {
       if (rotate || withdraw) {
-        throw UserError.usage("of which run? ./muster token RUN --rotate|--withdraw");
+        throw UserError.usage("of which run? muster token RUN --rotate|--withdraw");
       }
       say(Token.founding().text());
       return ExitCodes.SUCCESS;
@@ -72,7 +73,10 @@ final class TokenCommand implements Callable<Integer> {
       if (!shared) {
         admissions.withdraw();
       }
-      say("nobody new can join; ./muster token " + run + " --rotate makes another token");
+      say(
+          "nobody new can join; "
+              + ShellLine.muster("token", run, "--rotate")
+              + " makes another token");
     } else {
       var token = rotate && !shared ? admissions.rotate() : newest(admissions);
       say(line(folder, token));
@@ -100,7 +104,8 @@ final class TokenCommand implements Callable<Integer> {
   private Token newest(Admissions admissions) throws IOException {
     var tokens = admissions.tokens();
     if (tokens.isEmpty()) {
-      throw UserError.usage("no token is in force; ./muster token " + run + " --rotate makes one");
+      throw UserError.usage(
+          "no token is in force; " + ShellLine.muster("token", run, "--rotate") + " makes one");
     }
     return tokens.getLast();
   }
@@ -112,7 +117,7 @@ final class TokenCommand implements Callable<Integer> {
         Files.exists(folder.masters())
             ? Files.readString(folder.masters())
             : master.map(m -> OwnAddress.text(m.host(), m.port())).orElse("HOST:PORT");
-    return "muster agent --join " + at + " --token " + token.text();
+    return "muster agent --join " + ShellLine.quoted(at) + " --token " + token.text();
   }
 
   private void say(String line) {

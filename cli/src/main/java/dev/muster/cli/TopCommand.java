@@ -38,7 +38,7 @@ final class TopCommand implements Callable<Integer> {
 
   @Option(
       names = "--json",
-      description = "With --once: one JSON object with the names of ./muster status --json.")
+      description = "With --once: one JSON object with the names of muster status --json.")
   private boolean json;
 
   @Parameters(
@@ -57,7 +57,7 @@ final class TopCommand implements Callable<Integer> {
         ConsoleClient.find(folder)
             .orElseThrow(() ->
                 UserError.failed(
-                    "no living master to watch: run=%s; ./muster console shows what it left"
+                    "no living master to watch: run=%s; muster console shows what it left"
                         .formatted(RunsDirectory.nameOf(folder))));
     try (var client = new ConsoleClient(where)) {
       if (once) {
@@ -67,7 +67,7 @@ final class TopCommand implements Callable<Integer> {
       }
     } catch (IOException gone) {
       throw UserError.failed(
-          "the master does not answer any more: %s; ./muster console shows what the run left"
+          "the master does not answer any more: %s; muster console shows what the run left"
               .formatted(gone.getMessage()));
     }
     return ExitCodes.SUCCESS;

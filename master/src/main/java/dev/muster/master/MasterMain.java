@@ -12,6 +12,7 @@ import dev.muster.master.wiring.SharedMaster;
 import dev.muster.protocol.Exit;
 import dev.muster.protocol.job.JobSpecException;
 import dev.muster.protocol.job.MasterSettings;
+import dev.muster.protocol.job.ShellLine;
 import dev.muster.protocol.run.MasterFile;
 import dev.muster.protocol.run.Result;
 import dev.muster.protocol.run.RunFiles;
@@ -177,9 +178,10 @@ public final class MasterMain {
       if (admissions.isPresent() && file.isPresent() && !admissions.get().tokens().isEmpty()) {
         System.out.println(
             "muster agent --join "
-                + (options.group() == null
-                    ? OwnAddress.text(file.get().host(), master.address().getPort())
-                    : String.join(",", options.group().all()))
+                + ShellLine.quoted(
+                    options.group() == null
+                        ? OwnAddress.text(file.get().host(), master.address().getPort())
+                        : String.join(",", options.group().all()))
                 + " --token "
                 + admissions.get().tokens().getLast().text());
       }

@@ -21,7 +21,7 @@ public record Connection(Path socket, String worker, String token) {
         && environment.get("MUSTER_PLAIN").equals(environment.get("MUSTER_TOKEN"))) {
       throw new IllegalStateException(
           "this program is a Muster worker and was started as a plain command, for which no group"
-              + " is formed; start it with ./muster run --managed -- COMMAND");
+              + " is formed; start it with muster run --managed -- COMMAND");
     }
     return new Connection(
         Path.of(require(environment, "MUSTER_SOCKET")),
@@ -34,7 +34,7 @@ public record Connection(Path socket, String worker, String token) {
     if (value == null || value.isBlank()) {
       throw new IllegalStateException(
           name
-              + " is not set: this program is a Muster worker; start it with ./muster run --managed"
+              + " is not set: this program is a Muster worker; start it with muster run --managed"
               + " -- COMMAND");
     }
     return value;

@@ -8,6 +8,7 @@ import dev.muster.collectives.flight.Recording;
 import dev.muster.collectives.flight.Standing;
 import dev.muster.collectives.shared.SharedMemoryGroups;
 import dev.muster.protocol.core.CounterRandom;
+import dev.muster.protocol.job.ShellLine;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -91,8 +92,9 @@ public final class KillCampaign implements AutoCloseable {
 
   /** The line that repeats it: the same calls, victims and moments by their counts. */
   public static String replay(Plan plan) {
-    return "./muster bench abort --kills %d --ranks %d --seed %d --bound-ms %d"
-        .formatted(plan.kills(), plan.worldSize(), plan.seed(), plan.boundNs() / 1_000_000);
+    return ShellLine.muster("bench", "abort")
+        + " --kills %d --ranks %d --seed %d --bound-ms %d"
+            .formatted(plan.kills(), plan.worldSize(), plan.seed(), plan.boundNs() / 1_000_000);
   }
 
   private long random(String what, int kill, long bound) {

@@ -6,6 +6,7 @@ import dev.muster.benchmarks.abort.KillCampaign;
 import dev.muster.cli.ExitCodes;
 import dev.muster.cli.HelpOption;
 import dev.muster.cli.UserError;
+import dev.muster.protocol.job.ShellLine;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.concurrent.Callable;
@@ -73,7 +74,7 @@ final class AbortCommand implements Callable<Integer> {
       throw UserError.usage("needed are a round and 2 ranks");
     }
     Machine.lines().forEach(this::say);
-    say("command: ./muster " + command());
+    say("command: " + command());
     try {
       return kills > 0 ? kill() : measure();
     } catch (IOException e) {
@@ -82,7 +83,7 @@ final class AbortCommand implements Callable<Integer> {
   }
 
   private String command() {
-    return String.join(" ", spec.root().commandLine().getParseResult().originalArgs());
+    return ShellLine.muster(spec.root().commandLine().getParseResult().originalArgs().toArray());
   }
 
   private int measure() throws IOException, InterruptedException {

@@ -5,6 +5,7 @@ import dev.muster.benchmarks.kills.Moment;
 import dev.muster.cli.ExitCodes;
 import dev.muster.cli.HelpOption;
 import dev.muster.cli.UserError;
+import dev.muster.protocol.job.ShellLine;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -106,15 +107,16 @@ final class CheckpointKillsCommand implements Callable<Integer> {
 
   private String replay() {
     var given = moments.stream().map(Moment::name).toList();
-    return "./muster bench checkpoint-kills --kills %d --workers %d --agents %d --mib %d --seed %d%s%s"
-        .formatted(
-            kills,
-            workers,
-            agents,
-            mebibytes,
-            seed,
-            replicated ? " --replicated" : "",
-            given.isEmpty() ? "" : " --moments " + String.join(",", given));
+    return ShellLine.muster("bench", "checkpoint-kills")
+        + " --kills %d --workers %d --agents %d --mib %d --seed %d%s%s"
+            .formatted(
+                kills,
+                workers,
+                agents,
+                mebibytes,
+                seed,
+                replicated ? " --replicated" : "",
+                given.isEmpty() ? "" : " --moments " + String.join(",", given));
   }
 
   private void say(String line) {

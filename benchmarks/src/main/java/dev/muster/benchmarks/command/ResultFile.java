@@ -1,5 +1,6 @@
 package dev.muster.benchmarks.command;
 
+import dev.muster.protocol.job.ShellLine;
 import java.io.IOException;
 import java.io.StringWriter;
 import java.nio.file.Files;
@@ -20,7 +21,7 @@ final class ResultFile {
   /** The line that repeats it. */
   void sayCommand() {
     var arguments = spec.root().commandLine().getParseResult().originalArgs();
-    say("command: ./muster " + String.join(" ", arguments));
+    say("command: " + ShellLine.muster(arguments.toArray()));
   }
 
   void say(String line) {

@@ -7,6 +7,7 @@ import dev.muster.cli.UserError;
 import dev.muster.cli.Version;
 import dev.muster.cli.process.Interrupts;
 import dev.muster.protocol.core.Buggify;
+import dev.muster.protocol.job.ShellLine;
 import dev.muster.simulator.data.MembershipHistory;
 import dev.muster.simulator.drill.BothWays;
 import dev.muster.simulator.drill.DrillReader;
@@ -267,8 +268,8 @@ final class SeedsCommand implements Callable<Integer> {
     failed++;
     out.println("seed " + seed + ": " + what);
     out.printf(
-        "replay: ./muster bench seeds %s--from %d --count 1 --verbose   # build %s, format %d%n",
-        mode(), seed, Version.text(), Plan.FORMAT);
+        "replay: %s %s--from %d --count 1 --verbose   # build %s, format %d%n",
+        ShellLine.muster("bench", "seeds"), mode(), seed, Version.text(), Plan.FORMAT);
     out.flush();
   }
 

@@ -1,5 +1,6 @@
 package dev.muster.benchmarks.ends;
 
+import dev.muster.protocol.job.ShellLine;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -151,7 +152,7 @@ public final class Ends {
               : "  LOST %d steps: it goes on from step %d"
                   .formatted(committed - from.getAsLong(), from.getAsLong()));
       run.lastWords().forEach(line -> say.accept("    " + line));
-      say.accept("  again: ./muster bench ends --seed " + seed);
+      say.accept("  again: " + ShellLine.muster("bench", "ends", "--seed", seed));
     }
   }
 }

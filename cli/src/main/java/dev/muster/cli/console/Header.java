@@ -1,5 +1,6 @@
 package dev.muster.cli.console;
 
+import dev.muster.protocol.job.ShellLine;
 import java.util.List;
 import java.util.stream.Stream;
 
@@ -45,7 +46,8 @@ public final class Header {
         "agents   the run waits for them; "
             + (pass.startsWith("--token") ? "on any host" : "on this machine")
             + " one joins with",
-        "         ./muster agent --join %s %s --slots %d --node n0".formatted(master, pass, slots),
+        "         %s %s --slots %d --node n0"
+            .formatted(ShellLine.muster("agent", "--join", master), pass, slots),
         "         and each further one with another --node; together they need %d slots"
             .formatted(slots));
   }
@@ -69,6 +71,6 @@ public final class Header {
 
   /** As a shell reads it. */
   public static String quoted(String text) {
-    return text.matches("[A-Za-z0-9_./:@%+=-]+") ? text : "'" + text.replace("'", "'\\''") + "'";
+    return ShellLine.quoted(text);
   }
 }

@@ -1,5 +1,6 @@
 package dev.muster.cli.console;
 
+import dev.muster.protocol.job.ShellLine;
 import dev.muster.protocol.run.FirstCause;
 import dev.muster.protocol.run.Recovery;
 import dev.muster.protocol.run.Result;
@@ -117,8 +118,8 @@ public final class Summary {
   private static void checkpoint(Result result, String folder, List<String> lines) {
     if (result.state() != RunState.SUCCEEDED && result.checkpointStep() > 0) {
       lines.add(
-          "  saved               step %d; go on with: ./muster run --resume %s"
-              .formatted(result.checkpointStep(), folder));
+          "  saved               step %d; go on with: %s"
+              .formatted(result.checkpointStep(), ShellLine.muster("run", "--resume", folder)));
     }
   }
 

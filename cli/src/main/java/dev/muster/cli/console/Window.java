@@ -37,7 +37,7 @@ public final class Window implements AutoCloseable {
    */
   public static Window open() throws IOException {
     if (System.console() == null || !System.console().isTerminal()) {
-      throw new IOException("no terminal; ./muster top --once prints to anything");
+      throw new IOException("no terminal; muster top --once prints to anything");
     }
     var window = new Window(stty("-g"));
     Runtime.getRuntime().addShutdownHook(window.restore);

@@ -5,6 +5,7 @@ import dev.muster.cli.console.Screen;
 import dev.muster.cli.console.Summary;
 import dev.muster.cli.torchrun.RankOutput;
 import dev.muster.protocol.job.JobSpec;
+import dev.muster.protocol.job.ShellLine;
 import dev.muster.protocol.run.Result;
 import dev.muster.protocol.run.RunFolder;
 import dev.muster.protocol.run.RunState;
@@ -211,8 +212,8 @@ public final class RunSession {
       lines.add("the disk is full: folder=" + folder.root() + "; free some before you go on");
     }
     lines.add(
-        "the agents keep the workers stepping for the lease; go on with: ./muster run --resume "
-            + RunsDirectory.nameOf(folder));
+        "the agents keep the workers stepping for the lease; go on with: "
+            + ShellLine.muster("run", "--resume", RunsDirectory.nameOf(folder)));
     show(lines);
     return signal == 0 ? ExitCodes.REQUEUE : ExitCodes.signal(signal);
   }
@@ -223,8 +224,9 @@ public final class RunSession {
     var words = new ArrayList<>(List.of("killed; files " + folder.root()));
     kept.ifPresent(step ->
         words.add(
-            "step %d is kept; go on with: ./muster run --resume %s"
-                .formatted(step, RunsDirectory.nameOf(folder))));
+            "step %d is kept; go on with: %s"
+                .formatted(
+                    step, ShellLine.muster("run", "--resume", RunsDirectory.nameOf(folder)))));
     skipOutput(words);
     return ExitCodes.signal(signal);
   }

@@ -56,7 +56,7 @@ public record RunsDirectory(Path path, KnownRuns elsewhere) {
     }
     throw UserError.failed(
         name == null
-            ? "no run yet: looked for " + folder.toAbsolutePath() + "; start one with ./muster run"
+            ? "no run yet: looked for " + folder.toAbsolutePath() + "; start one with muster run"
             : "no such run: run="
                 + name
                 + "; looked in "

@@ -82,7 +82,7 @@ public record Meeting(String host, int port, boolean first, Integer rank) {
       throw new Impossible(
           "the nodes of this job meet at "
               + said.address
-              + ", and nothing proves that they belong together: make a token with ./muster token,"
+              + ", and nothing proves that they belong together: make a token with muster token,"
               + " and set it as MUSTER_TOKEN, or the name of a file with it, on every node;"
               + " --nnodes N alone starts all nodes on this machine");
     }

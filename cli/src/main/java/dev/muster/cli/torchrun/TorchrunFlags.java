@@ -110,8 +110,8 @@ public final class TorchrunFlags {
       names = "--log-line-prefix-template",
       paramLabel = "TEXT",
       description =
-          "What stands before each line of a rank: ${role_name}, ${local_rank}, ${rank},"
-              + " ${hostname} are filled in.")
+          "What stands before each line of a rank: $${role_name}, $${local_rank}, $${rank},"
+              + " $${hostname} are filled in.")
   private String prefix;
 
   @Option(

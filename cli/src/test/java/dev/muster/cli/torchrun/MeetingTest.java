@@ -59,9 +59,9 @@ class MeetingTest {
       value = {
         "1, unset, true, --master-addr",
         "1, 127.0.0.1, false, --master-addr",
-        "0, a, false, ./muster token",
-        "1, a, false, ./muster token",
-        "unset, b:7, false, ./muster token",
+        "0, a, false, muster token",
+        "1, a, false, muster token",
+        "unset, b:7, false, muster token",
       })
   void givenTooLittle_whenJudged_thenTheCureIsNamed(
       Integer rank, String address, boolean token, String cure) {

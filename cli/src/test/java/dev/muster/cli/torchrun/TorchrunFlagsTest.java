@@ -109,7 +109,7 @@ class TorchrunFlagsTest {
     assertThatThrownBy(() -> parsed(pod, "").flags.overrides())
         .isInstanceOf(UserError.class)
         .hasMessageContaining("meet at trainer-0")
-        .hasMessageContaining("./muster token");
+        .hasMessageContaining("muster token");
     var lonely = Map.of("PET_NNODES", "2", "PET_NODE_RANK", "1");
     assertThatThrownBy(() -> parsed(lonely, "").flags.overrides())
         .hasMessageContaining("node 1 of a job on several machines")

@@ -26,7 +26,7 @@ record OutputTail(RunFolder folder) {
     var worker = named.get();
     var logs = folder.logs(worker);
     if (!logs.toAbsolutePath().normalize().startsWith(folder.logs()) || !Files.isDirectory(logs)) {
-      return "no output of " + worker + " on this host; ./muster logs on its own host shows it";
+      return "no output of " + worker + " on this host; muster logs on its own host shows it";
     }
     return end(logs.resolve("stdout.log"), BYTES_MAX) + end(logs.resolve("stderr.log"), BYTES_MAX);
   }

@@ -10,6 +10,7 @@ import dev.muster.master.page.Sheet;
 import dev.muster.master.page.Timeline;
 import dev.muster.master.page.Waterfall;
 import dev.muster.master.page.Words;
+import dev.muster.protocol.job.ShellLine;
 import dev.muster.protocol.run.RunFolder;
 import java.time.Instant;
 import java.time.ZoneId;
@@ -395,7 +396,7 @@ public final class RunPage {
         behind <= 0
             ? "It is the newest step."
             : view.result() != null
-                ? "./muster run --resume goes on from there."
+                ? "muster run --resume goes on from there."
                 : "%s and %s ago; if all nodes were lost now, that is where training would go on."
                     .formatted(
                         Words.plural(behind, "step"),
@@ -403,9 +404,9 @@ public final class RunPage {
         page);
     page.add(
         "<p class=\"lead\">In {}. Its parts are compared with their checksums when they are loaded,"
-            + " and by <code>./muster checkpoints verify {} --deep</code>.</p>",
+            + " and by <code>{}</code>.</p>",
         record.checkpoints().isEmpty() ? "the run folder" : record.checkpoints(),
-        view.run());
+        ShellLine.muster("checkpoints", "verify", view.run(), "--deep"));
     return page.toString();
   }
 

@@ -6,6 +6,7 @@ import dev.muster.protocol.NodeId;
 import dev.muster.protocol.PeerId;
 import dev.muster.protocol.WorkerId;
 import dev.muster.protocol.job.JobSpecException;
+import dev.muster.protocol.job.ShellLine;
 import dev.muster.protocol.message.ToAgent;
 import dev.muster.protocol.message.ToMaster;
 import dev.muster.protocol.run.RunFolder;
@@ -92,7 +93,7 @@ record LocalOperator(
   public CompletionStage<Answer> rotateToken(String reason) {
     return tokens(
         Admissions::rotate,
-        "a new token is in force; ./muster token %s shows it".formatted(folder.run()),
+        "a new token is in force; %s shows it".formatted(ShellLine.muster("token", folder.run())),
         reason);
   }
 

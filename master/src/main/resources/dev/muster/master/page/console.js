@@ -18,7 +18,7 @@ async function ask(path, body) {
     cache: "no-store",
   });
   if (answer.status === 401) {
-    throw new Error("This page needs the run's token: open it with ./muster console.");
+    throw new Error("This page needs the run's token: open it with muster console.");
   }
   if (!answer.ok) {
     throw new Error(await answer.text());
@@ -120,7 +120,7 @@ async function look() {
     }
   } catch (problem) {
     byId("away").textContent = problem instanceof TypeError
-      ? "The master does not answer. What you see is what it said last; when the run has ended, ./muster console shows its report."
+      ? "The master does not answer. What you see is what it said last; when the run has ended, muster console shows its report."
       : problem.message;
     byId("away").hidden = false;
     wait = 3 * EVERY_MS;

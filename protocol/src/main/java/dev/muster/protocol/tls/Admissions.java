@@ -65,7 +65,7 @@ public final class Admissions implements Handshake.Desk {
                 .orElseThrow(() ->
                     new IOException(
                         "this token is for joining a run that there is; one for a new run is"
-                            + " made by ./muster token"));
+                            + " made by muster token"));
       }
       seed.write(folder.authority());
     }

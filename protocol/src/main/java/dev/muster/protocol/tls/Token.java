@@ -83,7 +83,7 @@ public record Token(byte[] authority, byte[] secret) {
     }
     throw new IllegalArgumentException(
         ("not a token: expected=%s.<%d letters>.<%d letters> actual=%d letters; paste the whole"
-                + " word that ./muster token shows")
+                + " word that muster token shows")
             .formatted(VERSION, 43, 22, text.strip().length()));
   }
 

@@ -53,7 +53,7 @@ final class HandshakeFrames {
         case RUN -> "it serves another run; check the address and the run id";
         case PROOF -> "wrong secret; use the secret file of this very run";
         case TOKEN ->
-            "it does not take this token, which was withdrawn or replaced; ./muster token RUN shows"
+            "it does not take this token, which was withdrawn or replaced; muster token RUN shows"
                 + " the one in force, on the master's host";
         case CERTIFICATE -> "it wants a certificate; join with --token";
         case LATER -> "it waits for the other masters, who know which tokens are in force";

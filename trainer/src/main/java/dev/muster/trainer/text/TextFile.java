@@ -68,7 +68,7 @@ final class TextFile implements Text, AutoCloseable {
     private ChangedTextException(String what) {
       super(
           what
-              + "; put the former text back and go on with ./muster run --resume RUN, or start a"
+              + "; put the former text back and go on with muster run --resume RUN, or start a"
               + " new run");
     }
   }

@@ -200,7 +200,7 @@ public final class AgentMain {
       throw new IOException(
           "a secret alone is for masters that listen on loopback: join="
               + join.getHostString()
-              + "; join with --token, which ./muster token RUN shows on the master's host");
+              + "; join with --token, which muster token RUN shows on the master's host");
     }
     return own.orElse(null);
   }

@@ -163,7 +163,7 @@ public final class LinkServer implements NodeLinks {
       throw new IllegalArgumentException(
           "refusing to listen on a network address without TLS: expected=loopback actual="
               + address.getAddress().getHostAddress()
-              + "; let the run make its certificates: ./muster master --listen");
+              + "; let the run make its certificates: muster master --listen");
     }
   }
 }

@@ -26,7 +26,7 @@ class WorkerProcessTest {
     assertThat(stderr())
         .containsExactly(
             "MUSTER_SOCKET is not set: this program is a Muster worker;"
-                + " start it with ./muster run --managed -- COMMAND");
+                + " start it with muster run --managed -- COMMAND");
   }
 
   @Test
@@ -38,7 +38,7 @@ class WorkerProcessTest {
       assertThat(stderr())
           .singleElement()
           .asString()
-          .contains("start it with ./muster run --managed");
+          .contains("start it with muster run --managed");
       environment.put("MUSTER_PLAIN", "of the process around it");
       environment.put("MUSTER_SOCKET", folder.resolve("nobody").toString());
       assertThat(exit(start(environment))).isEqualTo(1);
