@@ -72,10 +72,8 @@ class ManyTensorsTest(unittest.TestCase):
         with tempfile.TemporaryDirectory() as folder:
             file = tensors.TensorFile(os.path.join(folder, "state"))
             state, other = built(), built()
-            with (
-                mock.patch.object(tensors, "join_into", wraps=batches.join_into) as copies,
-                mock.patch.object(tensors.json, "dumps", wraps=tensors.json.dumps) as heads,
-            ):
+            joins = mock.patch.object(tensors, "join_into", wraps=batches.join_into)
+            with joins as copies, mock.patch.object(tensors.json, "dumps", wraps=tensors.json.dumps) as heads:
                 file.write(other.tensors())
                 file.write(state.tensors())
             self.assertLess(copies.call_count, 20)

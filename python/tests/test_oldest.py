@@ -6,8 +6,10 @@ stand-in takes its place.
 
 from __future__ import annotations
 
+import ast
 import functools
 import os
+import re
 import shutil
 import subprocess
 import unittest
@@ -42,6 +44,34 @@ for name in sys.argv[1:]:
     print(name)
 """
 
+NEWER = r"""
+    \w*\.(removeprefix|removesuffix|bit_count|is_relative_to|with_stem|hardlink_to|add_note|randbytes)
+    | os\.(waitstatus_to_exitcode|pidfd_open|eventfd|splice|unshare|setns|process_cpu_count) | signal\.pidfd_send_signal
+    | sys\.(orig_argv|stdlib_module_names|exception) | flags\.safe_path | socket\.(send_fds|recv_fds) | ast\.unparse
+    | functools\.cache | itertools\.(pairwise|batched) | math\.(lcm|nextafter|ulp|cbrt|exp2) | hashlib\.file_digest
+    | contextlib\.(chdir|aclosing) | enum\.StrEnum | datetime\.UTC | types\.(NoneType|UnionType|GenericAlias)
+    | typing\.(Annotated|ParamSpec|TypeAlias|TypeGuard|Self|Never) | (graphlib|zoneinfo|tomllib)(\.\w+)?
+    | (metadata|importlib\.metadata)\.packages_distributions | (resources|importlib\.resources)\.files
+    | zip\(strict | dataclass\((slots|kw_only) | shutdown\(cancel_futures | \w+\((root_dir|ignore_cleanup_errors)
+"""
+
+
+def names(node: ast.AST) -> list[str]:
+    """What the node takes from a library: `owner.attribute`, `module.name` or `function(keyword`."""
+
+    def last(value: ast.AST) -> str:
+        return getattr(value, "id", None) or getattr(value, "attr", "")
+
+    if isinstance(node, ast.Attribute):
+        return [f"{last(node.value)}.{node.attr}"]
+    if isinstance(node, ast.ImportFrom):
+        return [f"{node.module}.{alias.name}" for alias in node.names]
+    if isinstance(node, ast.Import):
+        return [alias.name for alias in node.names]
+    if isinstance(node, ast.Call):
+        return [f"{last(node.func)}({keyword.arg}" for keyword in node.keywords]
+    return []
+
 
 @functools.lru_cache(maxsize=None)
 def oldest() -> str | None:
@@ -57,7 +87,7 @@ def oldest() -> str | None:
 
 def modules() -> list[str]:
     """Those of preload are top-level modules; its sitecustomize acts when it is imported, so it is only compiled."""
-    names = ["muster_build"]
+    names = [file.stem for file in (PYTHON / "packaging").glob("*.py")]
     for file in sorted((PYTHON / "muster").rglob("*.py")):
         parts = file.relative_to(PYTHON).with_suffix("").parts
         if "preload" not in parts:
@@ -85,6 +115,20 @@ class OldestPythonTest(unittest.TestCase):
 
     def test_every_module_is_imported(self) -> None:
         self.assertEqual(self.run_oldest("-c", IMPORTS, *modules()), modules())
+
+
+class NewerLibraryTest(unittest.TestCase):
+    """Importing does not reach the bodies of functions."""
+
+    def test_nothing_that_came_after_3_8_is_used_without_hasattr(self) -> None:
+        used = []
+        for file in [*(PYTHON / "muster").rglob("*.py"), *(PYTHON / "packaging").glob("*.py")]:
+            source = file.read_text(encoding="utf-8")
+            for node in ast.walk(ast.parse(source)):
+                for name in names(node):
+                    if re.fullmatch(NEWER, name, re.VERBOSE) and f', "{name.rpartition(".")[2]}")' not in source:
+                        used.append(f"{file.name}:{node.lineno}: {name}")
+        self.assertEqual(used, [])
 
 
 if __name__ == "__main__":

@@ -1,5 +1,7 @@
 """Editors and type checkers know what users call."""
 
+from __future__ import annotations
+
 import inspect
 import typing
 import unittest
