@@ -8,35 +8,43 @@ import muster
 
 RELEASED = os.path.join(os.path.dirname(__file__), "released")
 OPTIONAL = (inspect.Parameter.VAR_POSITIONAL, inspect.Parameter.VAR_KEYWORD)
+PROTOCOLS = {"__call__", "__enter__", "__exit__", "__getitem__", "__iter__", "__len__"}
 
 
 def offered() -> dict:
-    """Each public name with its parameters: name, kind, whether a call may leave it out."""
+    """Each public name: None for an attribute, else its parameters (see `parameters`)."""
     found = {}
     for name in muster.__all__:
-        thing = getattr(muster, name)
-        if inspect.ismodule(thing):
-            members = {n: m for n, m in vars(thing).items() if inspect.isfunction(m) and m.__module__ == thing.__name__}
-        elif inspect.isclass(thing):
-            members = {n: getattr(thing, n) for n in dir(thing) if inspect.isfunction(inspect.getattr_static(thing, n))}
-            members[""] = thing
-            for field, value in inspect.getmembers_static(thing, lambda m: isinstance(m, property)):
-                found[f"{name}.{field}"] = None
-        else:
-            members = {"": thing}
-        for member, function in members.items():
-            if not member.startswith("_") and not (member == "" and issubclass_of_exception(thing)):
-                found[f"{name}.{member}".rstrip(".")] = parameters(function)
+        add(name, getattr(muster, name), found)
     return found
 
 
-def issubclass_of_exception(thing) -> bool:
-    return inspect.isclass(thing) and issubclass(thing, BaseException)
+def add(name: str, thing, found: dict) -> None:
+    if inspect.ismodule(thing):
+        own = [n for n, member in vars(thing).items() if getattr(member, "__module__", None) == thing.__name__]
+        for member in public(getattr(thing, "__all__", own)):
+            add(f"{name}.{member}", getattr(thing, member), found)
+    elif inspect.isclass(thing):
+        found[name] = None if issubclass(thing, BaseException) else parameters(thing)
+        # What PyTorch's base classes have depends on its version.
+        for base in reversed([base for base in thing.__mro__ if base.__module__.startswith("muster")]):
+            found.update({f"{name}.{field}": None for field in public(vars(base).get("__annotations__", {}))})
+            for member in [*public(vars(base)), *PROTOCOLS.intersection(vars(base))]:
+                value = getattr(thing, member)
+                found[f"{name}.{member}"] = parameters(value) if inspect.isfunction(value) else None
+    else:
+        found[name] = parameters(thing)
+
+
+def public(names) -> list:
+    return [name for name in names if not name.startswith("_")]
 
 
 def parameters(function) -> list:
+    """Of each: name, kind, whether a call may leave it out, and its default if that is a literal."""
     return [
         [p.name, int(p.kind), p.default is not inspect.Parameter.empty or p.kind in OPTIONAL]
+        + ([repr(p.default)] if isinstance(p.default, (bool, int, float, str, tuple)) else [])
         for p in inspect.signature(function).parameters.values()
     ]
 
@@ -46,13 +54,20 @@ def broken(before: dict, now: dict) -> list:
     for name, taken in before.items():
         if name not in now:
             wrong.append(f"{name} is gone")
-        elif taken is not None and now[name] is not None:
+        elif taken is not None and now[name] is None:
+            wrong.append(f"{name} can no longer be called")
+        elif taken is not None:
             kept = now[name][: len(taken)]
-            if [p[:2] for p in kept] != [p[:2] for p in taken] or any(old[2] and not new[2] for old, new in zip(taken, kept)):
+            if [p[:2] for p in kept] != [p[:2] for p in taken] or any(stricter(old, new) for old, new in zip(taken, kept)):
                 wrong.append(f"{name} takes {now[name]}, and took {taken}")
             elif not all(p[2] for p in now[name][len(taken) :]):
                 wrong.append(f"{name} needs more than it did: {now[name]}")
     return wrong
+
+
+def stricter(old: list, new: list) -> bool:
+    """Whether a parameter has become required, or has another default."""
+    return old[2] and new[2 : len(old)] != old[2:]
 
 
 class ReleasedTest(unittest.TestCase):
@@ -67,7 +82,10 @@ class ReleasedTest(unittest.TestCase):
         self.assertEqual(1, len(broken({"g": []}, now)))
         self.assertEqual(1, len(broken({"f": [["b", 1, False]]}, now)))
         self.assertEqual(1, len(broken({"f": []}, now)))
+        self.assertEqual(1, len(broken({"f": [["a", 1, True]]}, now)))
+        self.assertEqual(1, len(broken({"f": [["a", 1, True, "0"]]}, {"f": [["a", 1, True, "1"]]})))
+        self.assertEqual(1, len(broken({"f": []}, {"f": None})))
 
 
 if __name__ == "__main__":
-    print(json.dumps(offered(), indent=1, sort_keys=True))
+    print("{\n" + ",\n".join(f" {json.dumps(name)}: {json.dumps(taken)}" for name, taken in sorted(offered().items())) + "\n}")

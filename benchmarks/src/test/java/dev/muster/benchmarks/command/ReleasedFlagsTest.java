@@ -10,19 +10,16 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.Map;
-import java.util.TreeSet;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
 import picocli.CommandLine;
-import picocli.CommandLine.Model.OptionSpec;
 import picocli.CommandLine.Range;
 
 /**
  * Command lines and configurations that a released version understood are understood. Its {@code
- * flags.txt} has a line for each flag: command, flag, fewest and most values. {@code
- * ReleasedFlagsTest.main} prints that of this version.
+ * flags.txt} has a line for each flag: command, flag, fewest and most values.
  */
 class ReleasedFlagsTest {
   static List<String> releases() {
@@ -73,27 +70,5 @@ class ReleasedFlagsTest {
     return option != null
         && option.arity().min() <= took.min()
         && took.max() <= option.arity().max();
-  }
-
-  private static void list(CommandLine command, TreeSet<String> lines) {
-    for (OptionSpec option : command.getCommandSpec().options()) {
-      for (var name : option.names()) {
-        var arity = option.arity();
-        lines.add(
-            String.join(
-                " ",
-                command.getCommandSpec().qualifiedName(),
-                name,
-                Integer.toString(arity.min()),
-                Integer.toString(arity.max())));
-      }
-    }
-    command.getSubcommands().values().forEach(below -> list(below, lines));
-  }
-
-  public static void main(String[] arguments) {
-    var lines = new TreeSet<String>();
-    list(MusterCommand.commandLine("bench"), lines);
-    lines.forEach(System.out::println);
   }
 }

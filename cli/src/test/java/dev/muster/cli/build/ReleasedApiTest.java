@@ -27,7 +27,7 @@ import org.junit.jupiter.params.provider.MethodSource;
 /**
  * A program written against a released version compiles and links against this one. {@code api.jar}
  * of a release holds the public classes in the root packages of worker, collectives and master, the
- * interfaces of the beans, and every type of ours that these show.
+ * interfaces of the beans, what the examples import, and every type of ours that these show.
  */
 class ReleasedApiTest {
   /** Beans are called by users and implemented by nobody else: they may learn more. */

@@ -1,16 +1,28 @@
 package dev.muster.cli.build;
 
 import java.io.IOException;
+import java.io.UncheckedIOException;
 import java.nio.charset.StandardCharsets;
 import java.util.List;
 import java.util.Objects;
 
-/** What released versions offered, kept in {@code src/test/resources/released/COMMIT}. */
+/**
+ * What released versions offered, kept in {@code src/test/resources/released/COMMIT}. {@code
+ * scripts/record-release.sh} adds a release.
+ */
 public final class Releases {
-  /** Commits whose users were promised that their programs and files keep working. */
-  public static final List<String> ALL = List.of("1fb371b");
+  /** Commits whose users were promised that their programs and files keep working, oldest first. */
+  public static final List<String> ALL = commits();
 
   private Releases() {}
+
+  private static List<String> commits() {
+    try (var in = Releases.class.getResourceAsStream("/released/all.txt")) {
+      return new String(in.readAllBytes(), StandardCharsets.UTF_8).lines().toList();
+    } catch (IOException e) {
+      throw new UncheckedIOException(e);
+    }
+  }
 
   /** One of the files that the release left, whole. */
   public static byte[] bytes(String release, String file) throws IOException {
