@@ -1,6 +1,8 @@
 package dev.muster.cli;
 
 import dev.muster.cli.console.CheckpointTable;
+import dev.muster.trainer.gpt.GptShapes;
+import dev.muster.worker.checkpoint.model.Models;
 import dev.muster.worker.checkpoint.storage.Catalog;
 import dev.muster.worker.checkpoint.storage.CheckpointReader;
 import dev.muster.worker.checkpoint.storage.Export;
@@ -9,6 +11,7 @@ import dev.muster.worker.checkpoint.storage.Verification.Depth;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.List;
 import java.util.concurrent.Callable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
@@ -27,8 +30,9 @@ import picocli.CommandLine.Spec;
       "is complete, and not before; any other file only with --force.",
       "",
       "Examples:",
-      "  muster checkpoints export --to model.safetensors",
-      "  muster checkpoints export /models/gpt --step 300 --to model.safetensors"
+      "  muster checkpoints export --model-only --to model.safetensors",
+      "  muster checkpoints export r1 --model ema --to ema.safetensors",
+      "  muster checkpoints export /models/gpt --step 300 --to state.safetensors"
     })
 final class CheckpointsExportCommand implements Callable<Integer> {
   @Mixin private HelpOption help;
@@ -51,20 +55,79 @@ final class CheckpointsExportCommand implements Callable<Integer> {
   @Option(names = "--force", description = "Replace FILE, whatever it is.")
   private boolean force;
 
+  @Option(
+      names = "--model-only",
+      description =
+          "Write the model alone, under the keys that load_state_dict of the unwrapped model"
+              + " takes. Default: the whole training state, under the checkpoint's names.")
+  private boolean modelOnly;
+
+  @Option(
+      names = "--model",
+      paramLabel = "NAME",
+      split = ",",
+      description =
+          "Which model, by its name in run.restore or checkpoint.save; implies --model-only."
+              + " NAME.PATH selects a submodule; several names, such as pipeline stages, are"
+              + " merged. Default: the one named model, or the only one.")
+  private List<String> names = List.of();
+
   @Override
   public Integer call() throws IOException {
     requireTarget();
     var folder = where.folder();
     long chosen = step == null ? newest(folder) : asked(folder);
     try (var reader = CheckpointReader.open(folder.storage(), chosen)) {
-      Export.write(reader, to);
-      var tensors = reader.pieces().stream().map(p -> p.tensor().name()).distinct().count();
-      var line = CheckpointTable.exported(chosen, (int) tensors, Files.size(to), to);
-      spec.commandLine().getOut().println(line);
+      if (modelOnly || !names.isEmpty()) {
+        exportModel(reader);
+      } else {
+        exportState(reader);
+      }
       return ExitCodes.SUCCESS;
     } catch (IOException e) {
       throw UserError.failed("cannot export: step=" + chosen + " reason=" + e.getMessage());
     }
+  }
+
+  private void exportState(CheckpointReader reader) throws IOException {
+    Export.write(reader, to);
+    printExported(reader, reader.tensors().size());
+    if (reader.tensors().stream().anyMatch(t -> t.name().matches(".*/.*|muster\\..*"))) {
+      print(
+          "This is the whole training state. For a file that load_state_dict takes, add --model-only");
+    }
+  }
+
+  private void exportModel(CheckpointReader reader) throws IOException {
+    var models = Models.of(reader);
+    var chosen = names.isEmpty() ? List.of(models.defaultName()) : names;
+    var selection = models.select(chosen);
+    Export.write(reader, withUnshardedShapes(selection.tensors()), to);
+    printExported(reader, selection.tensors().size());
+    if (names.isEmpty() && models.names().size() > 1) {
+      print(
+          "Exported %s; --model NAME chooses among: %s"
+              .formatted(chosen.getFirst(), String.join(", ", models.names())));
+    }
+    selection.notes().forEach(note -> spec.commandLine().getErr().println("note: " + note));
+  }
+
+  /** The built-in GPT, whose tensors have no prefix, reshapes some of them to shard them. */
+  private static List<Export.Tensor> withUnshardedShapes(List<Export.Tensor> tensors) {
+    if (tensors.stream().noneMatch(tensor -> tensor.stored().equals("embedding.weight"))) {
+      return tensors;
+    }
+    return tensors.stream()
+        .map(t -> new Export.Tensor(t.name(), t.stored(), GptShapes.unsharded(t.name(), t.shape())))
+        .toList();
+  }
+
+  private void printExported(CheckpointReader reader, int tensors) throws IOException {
+    print(CheckpointTable.exported(reader.manifest().step(), tensors, Files.size(to), to));
+  }
+
+  private void print(String line) {
+    spec.commandLine().getOut().println(line);
   }
 
   private void requireTarget() {

@@ -127,7 +127,7 @@ public final class CheckpointReader implements Closeable {
   }
 
   /** Each tensor once, as the first shard that has it describes it. */
-  List<Manifest.Tensor> tensors() {
+  public List<Manifest.Tensor> tensors() {
     return pieces.values().stream().map(p -> p.values().iterator().next().tensor()).toList();
   }
 

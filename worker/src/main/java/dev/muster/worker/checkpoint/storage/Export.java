@@ -4,6 +4,8 @@ import java.io.IOException;
 import java.lang.foreign.Arena;
 import java.nio.channels.FileChannel;
 import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
@@ -18,22 +20,48 @@ public final class Export {
   private static final String STEP = "step";
 
   private final CheckpointReader checkpoint;
+  private final Map<String, Manifest.Tensor> sources = new HashMap<>();
+  private final List<TensorSpec> specs = new ArrayList<>();
 
-  private Export(CheckpointReader checkpoint) {
+  private Export(CheckpointReader checkpoint, List<Tensor> tensors) {
     this.checkpoint = checkpoint;
+    var stored = new HashMap<String, Manifest.Tensor>();
+    checkpoint.tensors().forEach(tensor -> stored.put(tensor.name(), tensor));
+    for (var tensor : tensors) {
+      var source = stored.get(tensor.stored());
+      sources.put(tensor.name(), source);
+      specs.add(new TensorSpec(tensor.name(), source.dtype(), tensor.shape()));
+    }
   }
 
   /**
+   * A tensor of the exported file.
+   *
+   * @param stored its name in the checkpoint
+   * @param shape with as many elements as it has there
+   */
+  public record Tensor(String name, String stored, List<Long> shape) {}
+
+  /**
+   * Exports all tensors under their own names.
+   *
    * @param target replaced when it is there, atomically
    * @throws IOException definite unless the message says otherwise: a former file is still there
    */
   public static void write(CheckpointReader checkpoint, Path target) throws IOException {
+    var all = checkpoint.tensors().stream().map(t -> new Tensor(t.name(), t.name(), t.shape()));
+    write(checkpoint, all.toList(), target);
+  }
+
+  /** Exports these tensors, in the same way. */
+  public static void write(CheckpointReader checkpoint, List<Tensor> tensors, Path target)
+      throws IOException {
     var disk = new PosixDisk();
     var file = target.toAbsolutePath().normalize();
     var temporary = file.resolveSibling("." + file.getFileName() + ".tmp");
     disk.delete(temporary); // of an export that was killed
     try (var out = new AtomicFile(disk, file, temporary)) {
-      new Export(checkpoint).write(out);
+      new Export(checkpoint, tensors).write(out);
       out.finish();
     }
   }
@@ -49,13 +77,14 @@ public final class Export {
   }
 
   private void write(PendingFile out) throws IOException {
-    var header = SafetensorsHeader.layOut(specs(), metadata());
+    var header = SafetensorsHeader.layOut(specs, metadata());
     var writer = new SafetensorsWriter(out, header);
     try (var arena = Arena.ofConfined()) {
       var staging = arena.allocate(SLAB_BYTES, 64);
       for (var placed : header.tensors()) {
         var spec = placed.spec();
-        var whole = Box.whole(spec.shape());
+        var source = sources.get(spec.name());
+        var whole = Box.whole(source.shape());
         int elementBytes = spec.type().sizeBytes();
         BoxSlabs.<IOException>forEach(
             whole,
@@ -64,18 +93,12 @@ public final class Export {
             SLAB_BYTES,
             slab -> {
               var memory = staging.asSlice(0, slab.box().elements() * elementBytes);
-              checkpoint.read(spec.name(), slab.box(), memory);
+              checkpoint.read(source.name(), slab.box(), memory);
               writer.write(spec.name(), memory);
             });
       }
     }
     writer.finish();
-  }
-
-  private List<TensorSpec> specs() {
-    return checkpoint.tensors().stream()
-        .map(t -> new TensorSpec(t.name(), t.dtype(), t.shape()))
-        .toList();
   }
 
   /** The usual loaders refuse a file that does not say the format of which library it has. */
