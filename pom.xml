@@ -29,7 +29,6 @@
     <maven.compiler.release>25</maven.compiler.release>
     <scala.binary>2.13</scala.binary>
     <pekko.version>1.7.0</pekko.version>
-    <pekko.jdbc.version>1.1.1</pekko.jdbc.version>
     <microraft.version>0.9</microraft.version>
     <h2.version>2.5.252</h2.version>
     <kryo.version>5.6.2</kryo.version>
@@ -90,8 +89,6 @@
       </dependency>
       <dependency><groupId>org.apache.pekko</groupId><artifactId>pekko-stream-typed_${scala.binary}</artifactId><version>${pekko.version}</version></dependency>
       <dependency><groupId>org.apache.pekko</groupId><artifactId>pekko-persistence-typed_${scala.binary}</artifactId><version>${pekko.version}</version></dependency>
-      <dependency><groupId>org.apache.pekko</groupId><artifactId>pekko-persistence-query_${scala.binary}</artifactId><version>${pekko.version}</version></dependency>
-      <dependency><groupId>org.apache.pekko</groupId><artifactId>pekko-persistence-jdbc_${scala.binary}</artifactId><version>${pekko.jdbc.version}</version></dependency>
       <dependency><groupId>io.microraft</groupId><artifactId>microraft</artifactId><version>${microraft.version}</version></dependency>
       <dependency><groupId>com.h2database</groupId><artifactId>h2</artifactId><version>${h2.version}</version></dependency>
       <dependency><groupId>org.apache.pekko</groupId><artifactId>pekko-slf4j_${scala.binary}</artifactId><version>${pekko.version}</version></dependency>

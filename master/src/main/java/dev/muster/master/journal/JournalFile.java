@@ -64,11 +64,16 @@ public record JournalFile(Path folder) {
     } catch (IOException e) {
       throw new SQLException("cannot create the journal folder: path=" + folder, e);
     }
-    Connection connection = DriverManager.getConnection(url(), "", "");
+    Connection connection = connect();
     try (var statement = connection.createStatement()) {
       statement.execute(TABLE);
     }
     return connection;
+  }
+
+  /** A further connection, once {@link #open} has made the table. */
+  Connection connect() throws SQLException {
+    return DriverManager.getConnection(url(), "", "");
   }
 
   /**
@@ -102,7 +107,7 @@ public record JournalFile(Path folder) {
 
   /** Settings that point Pekko Persistence at this file. */
   public Config config() {
-    return ConfigFactory.parseMap(Map.of("jdbc-journal.slick.db.url", url()));
+    return ConfigFactory.parseMap(Map.of("muster-journal.folder", folder.toString()));
   }
 
   private String url() {
