@@ -23,9 +23,12 @@ import dev.muster.protocol.tls.Token;
 import dev.muster.worker.actor.Signals;
 import dev.muster.worker.host.OwnAddress;
 import java.io.BufferedReader;
+import java.io.FileDescriptor;
+import java.io.FileInputStream;
 import java.io.IOException;
-import java.io.InputStreamReader;
 import java.net.InetSocketAddress;
+import java.nio.channels.Channels;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
@@ -155,8 +158,10 @@ public final class MasterMain {
     if (!options.attached()) {
       showToken(options, master);
     }
+    var commands =
+        Thread.ofPlatform().daemon().name("commands").unstarted(() -> obeyStandardInput(master));
     if (options.attached()) {
-      Thread.ofPlatform().daemon().name("commands").start(() -> obeyStandardInput(master));
+      commands.start();
     }
     var ended = master.result().thenApply(Result::exitCode).applyToEither(left, code -> code);
     try {
@@ -166,6 +171,7 @@ public final class MasterMain {
       return failed.getCause() instanceof LeftAloneException ? ExitCode.REQUEUE : USAGE;
     } finally {
       master.close();
+      commands.interrupt(); // a JVM that exits waits 300 ms for a thread that reads
     }
   }
 
@@ -191,7 +197,8 @@ public final class MasterMain {
   }
 
   private static void obeyStandardInput(RunningMaster master) {
-    try (var in = new BufferedReader(new InputStreamReader(System.in))) {
+    var interruptible = new FileInputStream(FileDescriptor.in).getChannel();
+    try (var in = new BufferedReader(Channels.newReader(interruptible, StandardCharsets.UTF_8))) {
       for (var line = in.readLine(); line != null; line = in.readLine()) {
         obey(line.strip().split(" "), master);
       }

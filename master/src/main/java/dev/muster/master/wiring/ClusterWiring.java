@@ -1,9 +1,11 @@
 package dev.muster.master.wiring;
 
+import com.typesafe.config.Config;
 import com.typesafe.config.ConfigFactory;
 import dev.muster.master.journal.EntryCodec;
 import dev.muster.master.journal.JournalFile;
 import dev.muster.worker.actor.JvmFlags;
+import dev.muster.worker.actor.LocalActors;
 import java.nio.file.Path;
 import java.sql.Connection;
 import java.sql.SQLException;
@@ -11,8 +13,10 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.CompletionStage;
 import java.util.function.Consumer;
+import java.util.function.Function;
 import org.apache.pekko.Done;
 import org.apache.pekko.actor.typed.ActorSystem;
+import org.apache.pekko.actor.typed.Props;
 import org.apache.pekko.actor.typed.javadsl.Behaviors;
 import org.apache.pekko.cluster.typed.Cluster;
 import org.apache.pekko.cluster.typed.ClusterSingleton;
@@ -23,8 +27,9 @@ import org.slf4j.LoggerFactory;
 
 /**
  * A one-node Pekko Cluster with the master as its singleton and the journal on an H2 file. The only
- * place that knows Cluster and JDBC; everything it hosts also starts on the local provider. Slow
- * parts start side by side: the database on a thread of its own while the actor system comes up.
+ * place that knows Cluster and JDBC. A run that no other host can join does without the cluster,
+ * which would be a third of its start. Slow parts start side by side: the database on a thread of
+ * its own while the actor system comes up.
  *
  * @param <E> events of the core that the master hosts
  */
@@ -48,34 +53,61 @@ final class ClusterWiring<E> {
    */
   static <E> ClusterWiring<E> start(Path journalFolder) {
     JvmFlags.require();
+    return start(
+        journalFolder,
+        journal ->
+            ActorSystem.create(
+                Behaviors.empty(),
+                "muster",
+                journal
+                    .withFallback(ConfigFactory.parseResources("muster-master.conf"))
+                    .withFallback(ConfigFactory.load())
+                    .resolve()));
+  }
+
+  private static <E> ClusterWiring<E> start(
+      Path journalFolder, Function<Config, ActorSystem<Void>> actors) {
     var file = new JournalFile(journalFolder);
     var database =
         CompletableFuture.supplyAsync(
             () -> open(file), thread -> new Thread(thread, "database").start());
-    var config =
-        file.config()
-            .withFallback(ConfigFactory.parseResources("muster-master.conf"))
-            .withFallback(ConfigFactory.load())
-            .resolve();
-    var system = ActorSystem.<Void>create(Behaviors.empty(), "muster", config);
-    return new ClusterWiring<>(system, new Inbox<>(), database);
+    return new ClusterWiring<>(actors.apply(file.config()), new Inbox<>(), database);
+  }
+
+  /** The same without a cluster. */
+  static <E> ClusterWiring<E> startLocal(Path journalFolder) {
+    return start(
+        journalFolder,
+        journal ->
+            LocalActors.start(
+                "muster",
+                journal
+                    .withFallback(ConfigFactory.parseResources("muster-journal.conf"))
+                    .withFallback(ConfigFactory.parseResources("muster-agent.conf"))));
   }
 
   /**
-   * Joins a cluster of its own and starts the master there.
+   * Starts the master, in a cluster of its own unless this wiring is local.
    *
    * @param reading makes the hosted core's shell and first events of the journal
    * @param fatal told of what the master cannot survive; end the process
    */
   void host(EntryCodec codec, Reading<E> reading, Consumer<Throwable> fatal) {
-    var cluster = Cluster.get(system);
-    cluster.manager().tell(Join.create(cluster.selfMember().address()));
+    boolean clustered = system.address().hasGlobalScope();
+    if (clustered) {
+      var cluster = Cluster.get(system);
+      cluster.manager().tell(Join.create(cluster.selfMember().address()));
+    }
     database.whenComplete((connection, failure) -> {
       if (failure != null) {
         fatal.accept(failure.getCause() == null ? failure : failure.getCause());
       } else {
         var master = MasterActor.of(codec, reading, inbox, this::removeBefore, fatal);
-        ClusterSingleton.get(system).init(SingletonActor.of(master, "master"));
+        if (clustered) {
+          ClusterSingleton.get(system).init(SingletonActor.of(master, "master"));
+        } else {
+          system.systemActorOf(master, "master", Props.empty());
+        }
       }
     });
   }

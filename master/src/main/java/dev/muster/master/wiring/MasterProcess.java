@@ -79,7 +79,10 @@ public final class MasterProcess implements RunningMaster {
     var identity = identity(folder, admissions);
     var former = RunFiles.read(folder.master(), MasterFile.class);
     long startedEpochMillis = System.currentTimeMillis();
-    var wiring = ClusterWiring.<JobEvent>start(folder.journal());
+    ClusterWiring<JobEvent> wiring =
+        admissions.isPresent()
+            ? ClusterWiring.start(folder.journal())
+            : ClusterWiring.startLocal(folder.journal());
     try {
       var outputs = new Outputs(JobHost.handler(wiring::tell));
       var nodes = new Nodes(outputs, config.leaseNs());
@@ -222,10 +225,13 @@ public final class MasterProcess implements RunningMaster {
   private static RunReport report(
       RunFolder folder, JobConfig config, Operator operator, Supplier<MasterSnapshot> master)
       throws IOException {
-    var server = ManagementFactory.getPlatformMBeanServer();
     var console =
         new ConsoleOutlet(
-            folder, config.job(), master, operator, () -> new MusterBeans(server, operator));
+            folder,
+            config.job(),
+            master,
+            operator,
+            () -> new MusterBeans(ManagementFactory.getPlatformMBeanServer(), operator));
     return new RunReport(List.of(new RunFolderOutlet(folder), console), new SampleCount(folder));
   }
 

@@ -16,6 +16,7 @@ import dev.muster.protocol.run.RunFiles;
 import dev.muster.protocol.run.RunFolder;
 import dev.muster.protocol.tls.Admissions;
 import dev.muster.protocol.tls.Token;
+import dev.muster.worker.actor.LocalActors;
 import dev.muster.worker.checkpoint.storage.Storages;
 import dev.muster.worker.link.LinkIdentity;
 import dev.muster.worker.link.LinkLimits;
@@ -35,7 +36,6 @@ import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.function.Consumer;
 import org.apache.pekko.actor.typed.ActorSystem;
-import org.apache.pekko.actor.typed.javadsl.Behaviors;
 
 /**
  * One of several masters: the journal is a log that they keep together, and whoever leads there has
@@ -85,8 +85,7 @@ public final class SharedMaster implements RunningMaster {
     this.group = group;
     this.file = file;
     this.fatal = fatal;
-    this.system =
-        ActorSystem.create(Behaviors.empty(), "muster", ConfigFactory.load("muster-agent"));
+    this.system = LocalActors.start("muster", ConfigFactory.parseResources("muster-agent.conf"));
     this.who = new WhoLeads(group.own(), changes, this::lead, result::completeExceptionally, fatal);
     this.outputs = new Outputs(who);
     this.nodes = new Nodes(outputs, config.leaseNs());

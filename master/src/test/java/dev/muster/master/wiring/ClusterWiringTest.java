@@ -50,6 +50,18 @@ class ClusterWiringTest {
   }
 
   @Test
+  void givenMasterWithoutCluster_whenOneInClusterFollows_thenItGetsTheEntries() throws Exception {
+    host(ClusterWiring.startLocal(folder.resolve("journal")));
+    assertThat(wiring.system().settings().config().hasPath("pekko.cluster.roles")).isFalse();
+    assertThat(List.of(next(), next())).containsExactly("replayed []", "done first");
+    stop();
+
+    start();
+
+    assertThat(next()).isEqualTo("replayed [first]");
+  }
+
+  @Test
   void givenACoreThatThrows_whenItsEventArrives_thenTheProcessIsTold() throws Exception {
     start();
     wiring.tell("break");
@@ -95,7 +107,11 @@ class ClusterWiringTest {
   }
 
   private void start() {
-    wiring = ClusterWiring.start(folder.resolve("journal"));
+    host(ClusterWiring.start(folder.resolve("journal")));
+  }
+
+  private void host(ClusterWiring<String> started) {
+    wiring = started;
     wiring.host(
         new Utf8(),
         Reading.all((journal, entries) -> {

@@ -8,7 +8,11 @@ import com.typesafe.config.ConfigParseOptions;
 import com.typesafe.config.ConfigUtil;
 import com.typesafe.config.ConfigValue;
 import com.typesafe.config.ConfigValueFactory;
+import java.io.IOException;
+import java.io.UncheckedIOException;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
+import java.util.Collections;
 import java.util.List;
 import java.util.Map;
 
@@ -17,6 +21,8 @@ import java.util.Map;
  */
 final class Sources {
   private static final String COMMAND_LINE = "command line";
+  private static final String DEFAULTS = "reference.conf";
+  private static final Config REFERENCE = readReference();
 
   private final List<Problem> problems;
 
@@ -27,10 +33,26 @@ final class Sources {
     this.problems = problems;
   }
 
-  /** Defaults of every key; other libraries keep theirs in resources of the same name. */
+  /** Defaults of every key. */
   static Config reference() {
-    return ConfigFactory.parseResources(Sources.class.getClassLoader(), "reference.conf")
-        .withOnlyPath("muster");
+    return REFERENCE;
+  }
+
+  /** Other libraries keep theirs in resources of the same name, and those take long to parse. */
+  private static Config readReference() {
+    var all = ConfigFactory.empty();
+    try {
+      for (var url : Collections.list(Sources.class.getClassLoader().getResources(DEFAULTS))) {
+        try (var in = url.openStream()) {
+          if (new String(in.readAllBytes(), StandardCharsets.ISO_8859_1).contains("muster")) {
+            all = all.withFallback(ConfigFactory.parseURL(url));
+          }
+        }
+      }
+    } catch (IOException e) {
+      throw new UncheckedIOException("cannot read " + DEFAULTS, e);
+    }
+    return all.withOnlyPath("muster");
   }
 
   /** What the user wrote, unresolved. */

@@ -7,11 +7,14 @@ import dev.muster.collectives.shared.SharedMemoryGroups;
 import dev.muster.protocol.NodeId;
 import dev.muster.protocol.PeerId;
 import dev.muster.protocol.RunId;
+import dev.muster.protocol.job.JobSpecException;
 import dev.muster.protocol.run.MasterFile;
 import dev.muster.protocol.run.RunFiles;
 import dev.muster.protocol.run.RunFolder;
+import dev.muster.protocol.run.StoredJob;
 import dev.muster.protocol.tls.Tls;
 import dev.muster.protocol.wire.Secret;
+import dev.muster.worker.actor.LocalActors;
 import dev.muster.worker.actor.Signals;
 import dev.muster.worker.agent.AgentSettings;
 import dev.muster.worker.link.Backoff;
@@ -21,15 +24,15 @@ import dev.muster.worker.link.LinkLimits;
 import dev.muster.worker.link.SeveralMasters;
 import java.io.IOException;
 import java.net.InetSocketAddress;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.security.SecureRandom;
 import java.time.Duration;
 import java.util.HexFormat;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.atomic.AtomicReference;
-import org.apache.pekko.actor.typed.ActorSystem;
-import org.apache.pekko.actor.typed.javadsl.Behaviors;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -46,7 +49,7 @@ public final class AgentMain {
    * @param run as the master calls it
    * @param folder of the run on this host, of any name; its {@code master.json}, if there is one,
    *     is read before every attempt to connect
-   * @param join where the master is when there is no {@code master.json}; null for none
+   * @param join where the master is when there is no {@code master.json}; null or port 0 for none
    * @param slots worker processes at once, spares included
    * @param credentials of a host that joined by a token; null: what lies beside the secret, if
    *     anything
@@ -129,13 +132,13 @@ public final class AgentMain {
             options.shipped());
     var runtime = new AgentRuntime(settings);
     runtime.belongsTo(HexFormat.of().formatHex(secret.derive("run")));
+    expectStoredJob(options, runtime);
     if (credentials != null) {
       credentials.keep(shown);
     }
     String bulk = runtime.servePeers(peers(secret, credentials), options.reachedAt());
     final String door = runtime.openDoor(options.reachedAt().getAddress());
-    var system =
-        ActorSystem.<Void>create(Behaviors.empty(), "agent", ConfigFactory.load("muster-agent"));
+    var system = LocalActors.start("agent", ConfigFactory.parseResources("muster-agent.conf"));
     long incarnation = new SecureRandom().nextLong();
     boolean several = !options.masters().isEmpty();
     var link = new AtomicReference<LinkClient>();
@@ -179,6 +182,18 @@ public final class AgentMain {
     return code;
   }
 
+  /** On the master's host the job is in the run folder before the master can name it. */
+  private static void expectStoredJob(Options options, AgentRuntime runtime) {
+    if (!Files.exists(options.folder().job())) {
+      return;
+    }
+    try {
+      runtime.expect(options.run(), StoredJob.inForce(options.folder(), Map.of()));
+    } catch (JobSpecException unreadable) {
+      LOG.info("nothing is prepared for the workers: cause={}", unreadable.getMessage());
+    }
+  }
+
   /** With a key of its own, which tells nothing of the link's. */
   private static BulkTransport peers(Secret secret, Credentials credentials) {
     return BulkTransport.tcp(
@@ -209,7 +224,7 @@ public final class AgentMain {
     try {
       return RunFiles.read(options.folder().master(), MasterFile.class)
           .map(file -> new InetSocketAddress(file.host(), file.port()))
-          .or(() -> Optional.ofNullable(options.join()));
+          .or(() -> Optional.ofNullable(options.join()).filter(at -> at.getPort() != 0));
     } catch (IOException unreadable) {
       LOG.warn(
           "cannot read the master's address: file={} cause={}",

@@ -2,8 +2,10 @@ package dev.muster.worker.host;
 
 import dev.muster.collectives.bulk.BulkTransport;
 import dev.muster.collectives.shared.SharedMemoryGroups;
+import dev.muster.protocol.RunId;
 import dev.muster.protocol.WorkerId;
 import dev.muster.protocol.core.Effects;
+import dev.muster.protocol.job.Settings;
 import dev.muster.protocol.local.ToWorker;
 import dev.muster.worker.TrainerFactory;
 import dev.muster.worker.agent.AgentAction;
@@ -130,6 +132,12 @@ public final class AgentRuntime implements AutoCloseable {
    */
   void belongsTo(String run) throws IOException {
     checkpoints.belongTo(run);
+  }
+
+  /** Before the start: the job that the master is likely to name. */
+  void expect(RunId run, Settings stored) {
+    int spread = Math.ceilDiv(stored.job().workers(), Math.max(1, stored.agents()));
+    workers.expect(run, stored.job(), stored.ranksPerAgent() > 0 ? stored.ranksPerAgent() : spread);
   }
 
   /** Process of a worker that runs; 0: none does. */

@@ -140,7 +140,7 @@ public final class OwnAddress {
       throw new IOException("unknown host: host=" + other.getHostString());
     }
     try (var socket = new DatagramSocket()) {
-      socket.connect(other);
+      socket.connect(other.getAddress(), Math.max(1, other.getPort())); // sends nothing
       return socket.getLocalAddress();
     }
   }

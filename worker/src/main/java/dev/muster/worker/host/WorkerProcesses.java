@@ -1,12 +1,15 @@
 package dev.muster.worker.host;
 
 import dev.muster.protocol.Exit;
+import dev.muster.protocol.Generation;
+import dev.muster.protocol.RunId;
 import dev.muster.protocol.WorkerId;
 import dev.muster.protocol.job.JobSpec;
 import dev.muster.protocol.job.ScriptStart;
 import dev.muster.protocol.local.FromWorker;
 import dev.muster.protocol.local.LocalMessage;
 import dev.muster.protocol.local.ToWorker;
+import dev.muster.protocol.message.ToAgent;
 import dev.muster.worker.TrainerFactory;
 import dev.muster.worker.agent.AgentAction;
 import dev.muster.worker.agent.AgentEvent;
@@ -51,6 +54,7 @@ final class WorkerProcesses implements AutoCloseable {
   private static final Logger LOG = LoggerFactory.getLogger(WorkerProcesses.class);
   private static final int TOKEN_BYTES = 32;
   private static final long LAST_WORDS_MS = 500;
+  private static final String ANY_STORE = "127.0.0.1:65535"; // of a rank that is never started
   private static final Path PRELOAD = Path.of("muster", "preload");
   private static final Path GPUS = Path.of("/dev/nvidiactl"); // whoever has NVIDIA's driver has it
 
@@ -205,19 +209,38 @@ final class WorkerProcesses implements AutoCloseable {
       ranks.put(id, a.place().rank());
       states.plain(id, a.place().localRank());
     }
+    worker.logs = settings.folder().logs(id);
+    worker.plain = !job.worker().managed();
+    launcher.start(spec(a, token), worker.watch);
+  }
+
+  /**
+   * Workers of this job will be ordered.
+   *
+   * @param ranks on this node; a wrong guess only wastes what was prepared
+   */
+  void expect(RunId run, JobSpec job, int ranks) {
+    var place =
+        job.worker().managed()
+            ? null
+            : new ToAgent.Place(
+                Generation.NONE.next(), 0, job.workers(), 0, ranks, 0, 1, 0, ANY_STORE);
+    var first = new AgentAction.LaunchProcess(new WorkerId(settings.node(), 0), place, run, job);
+    launcher.expect(spec(first, HexFormat.of().formatHex(new byte[TOKEN_BYTES])));
+  }
+
+  private LaunchSpec spec(AgentAction.LaunchProcess a, String token) {
+    var id = a.worker();
+    var job = a.job();
     var logs = settings.folder().logs(id);
     var variables =
         job.worker().managed() || a.place() == null
             ? environment.managed(a.run(), id, socket, token, job)
             : environment.plain(a.run(), id, socket, token, a.place(), logs, job);
-    worker.logs = logs;
-    worker.plain = !job.worker().managed();
     var command = settings.shipped().command(WorkerEnvironment.command(job.worker(), a.place()));
-    boolean script = worker.plain || job.worker().ownGroups();
+    boolean script = !job.worker().managed() || job.worker().ownGroups();
     boolean preload = script && ScriptStart.of(job.worker()).preload(Files.exists(GPUS));
-    var spec =
-        new LaunchSpec(id.toString(), command, variables, logs, script, job.graceNs(), preload);
-    launcher.start(spec, worker.watch);
+    return new LaunchSpec(id.toString(), command, variables, logs, script, job.graceNs(), preload);
   }
 
   private byte[] randomBytes() {

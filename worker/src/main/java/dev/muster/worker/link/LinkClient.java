@@ -28,6 +28,9 @@ public final class LinkClient implements Transport {
   private static final Logger LOG = LoggerFactory.getLogger(LinkClient.class);
   private static final Duration CONNECT_TIMEOUT = Duration.ofSeconds(2);
 
+  /** No back-off while there is no address: the master is starting, and asking costs it nothing. */
+  private static final Duration ADDRESS_POLL = Duration.ofMillis(10);
+
   /**
    * So many times it is asked about the host of a silent master. That counts no time: of one in
    * which this process stood still, messages may be left.
@@ -81,6 +84,7 @@ public final class LinkClient implements Transport {
       Backoff backoff,
       AgentLinkHandler handler) {
     var client = new LinkClient(system, identity, limits, address, backoff, handler);
+    Tcp.get(system); // loaded while the master may still be starting
     client.connect();
     return client;
   }
@@ -112,7 +116,7 @@ public final class LinkClient implements Transport {
       }
       var target = address.get();
       if (target.isEmpty()) {
-        retry("the master's address is not known yet");
+        system.scheduler().scheduleOnce(ADDRESS_POLL, this::connect, system.executionContext());
       } else {
         open(target.get());
       }

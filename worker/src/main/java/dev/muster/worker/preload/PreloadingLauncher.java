@@ -112,6 +112,25 @@ public final class PreloadingLauncher implements WorkerLauncher {
     }
   }
 
+  /** A parent imports what earlier runs have imported while the master is still starting. */
+  @Override
+  public void expect(LaunchSpec spec) {
+    if (spec.preload()) {
+      post(() -> prepare(new Start(spec, null, PythonCommand.of(spec.command()))));
+    }
+  }
+
+  private void prepare(Start like) {
+    if (closing || newest != null || !unable(like).isEmpty()) {
+      return;
+    }
+    known.outdatedBy(like.spec, like.command);
+    newest = like;
+    if (!known.learnt().nothing()) {
+      make(false);
+    }
+  }
+
   private void begin(Start start) {
     if (closing) {
       start.listener.startFailed("the agent ends");

@@ -93,6 +93,15 @@ final class Posix {
     }
   }
 
+  /** Ends this process at once, _exit(2). */
+  static void exit(int code) {
+    try {
+      function("_exit", FunctionDescriptor.ofVoid(JAVA_INT)).invokeExact(code);
+    } catch (Throwable e) {
+      throw new IllegalStateException("_exit failed", e);
+    }
+  }
+
   /** Whose parent ends below this process gets this one. */
   static boolean becomeSubreaper() {
     try {

@@ -8,6 +8,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
+import java.util.concurrent.TimeUnit;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -18,6 +19,7 @@ import org.slf4j.LoggerFactory;
  */
 public final class WardenLink implements AutoCloseable {
   private static final Logger LOG = LoggerFactory.getLogger(WardenLink.class);
+  private static final long END_SECONDS = 2;
 
   private final List<String> command;
   private final Path log;
@@ -58,6 +60,8 @@ public final class WardenLink implements AutoCloseable {
             "-XX:+UseSerialGC",
             "-XX:TieredStopAtLevel=1",
             "-XX:-UsePerfData",
+            "-XX:+UnlockDiagnosticVMOptions",
+            "-XX:ArchiveRelocationMode=0", // the JDK's classes stay shared with other processes
             "--enable-native-access=ALL-UNNAMED"));
     command.addAll(
         List.of(
@@ -145,14 +149,17 @@ public final class WardenLink implements AutoCloseable {
     return warden.pid();
   }
 
-  /** Ends the warden, which first kills every group that is left. */
+  /** Ends the warden, which first kills every group that is left, and waits for that. */
   @Override
   public synchronized void close() {
     closed = true;
     try {
       commands.close();
+      warden.waitFor(END_SECONDS, TimeUnit.SECONDS);
     } catch (IOException e) {
       warden.destroyForcibly();
+    } catch (InterruptedException e) {
+      Thread.currentThread().interrupt();
     }
   }
 }

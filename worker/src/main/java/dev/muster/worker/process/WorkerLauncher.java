@@ -25,6 +25,9 @@ public interface WorkerLauncher extends AutoCloseable {
   /** Returns at once; the listener hears what came of it. */
   void start(LaunchSpec spec, Listener listener);
 
+  /** A process like this one is likely to be started soon: prepares what makes that quicker. */
+  default void expect(LaunchSpec spec) {}
+
   /** Whoever waits for something that would make its start quicker is started without it, now. */
   default void hurry() {}
 

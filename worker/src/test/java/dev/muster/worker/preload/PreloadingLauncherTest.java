@@ -19,6 +19,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.locks.LockSupport;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Assumptions;
 import org.junit.jupiter.api.BeforeEach;
@@ -119,6 +120,25 @@ class PreloadingLauncherTest {
     first.close();
     assertThat(start(launcher(), "4").printed()).isEqualTo("False ['4'] 4");
     assertThat(notes).isEmpty();
+  }
+
+  @Test
+  void givenAnEarlierRun_whenRanksAreExpected_thenTheirParentIsReadyBeforeThem() throws Exception {
+    var first = launcher();
+    start(first).printed();
+    first.close();
+    var next = launcher();
+    var command = List.of("python3", "-u", script.toString());
+    var variables = Map.of("PYTHONPATH", libraries.toString(), "RANK", "0");
+    next.expect(new LaunchSpec("w", command, variables, folder.resolve("none"), false, 0, true));
+    var shown = folder.resolve("n0.parent");
+    while (!Files.exists(shown)) {
+      LockSupport.parkNanos(10_000_000); // until the time limit of the test
+      assertThat(Thread.interrupted()).isFalse();
+    }
+    var parent = RunFiles.read(shown, ParentFile.class).orElseThrow();
+    assertThat(start(next).printed()).isEqualTo("False [] 1");
+    assertThat(RunFiles.read(shown, ParentFile.class)).contains(parent);
   }
 
   @Test

@@ -28,7 +28,7 @@ class UserEnvironmentTest {
     Files.createDirectories(home.resolve("cli/target"));
     Files.createFile(home.resolve("cli/target/muster.jar"));
     Files.createDirectory(home.resolve("scripts"));
-    for (var sourced : List.of("scripts/jdk.sh", "scripts/launch.sh")) {
+    for (var sourced : List.of("scripts/jdk.sh", "scripts/launch.sh", "scripts/classes.sh")) {
       Files.copy(ROOT.resolve(sourced), home.resolve(sourced));
     }
     for (var module :
