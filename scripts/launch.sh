@@ -2,6 +2,8 @@
 # They set home (of the sources or the installation), JDK (or a runtime made from one), jar, benchmarks (the jar of
 # muster bench) and kept (a folder for what makes later starts faster; empty: none).
 
+. "$home/scripts/classes.sh"
+
 # What was closed would become the first file that the JVM opens.
 if [ -d "/proc/$$/fd" ]; then
   [ -e "/proc/$$/fd/0" ] || exec </dev/null
@@ -32,26 +34,32 @@ prepare_drills() {
     echo "muster: it starts slower this time, see $kept/prepare.log" >&2
 }
 
+# As JavaCommand.SMALL, which says why.
+small="-XX:+UseSerialGC -Xms64m -XX:NewSize=8m -XX:+UnlockDiagnosticVMOptions -XX:ArchiveRelocationMode=0"
+
 # Replaces this shell by the command.
 launch() {
   classpath=$jar${MUSTER_CLASSPATH:+:$MUSTER_CLASSPATH} # modules of your own or of ours, for all processes of a run
   cache=
-  archive= # of classes, by scripts/archive.sh
+  find_archive
+  case "${1:-}" in
+  run | master | agent) # for later starts; this one does not wait
+    [ -f "$archive" ] || (make_archive -n </dev/null >/dev/null 2>&1 &) ;;
+  esac
   case "${1:-}" in
   prepare)
     [ -n "$kept" ] || {
       echo "muster: nowhere to keep what makes starts faster; set HOME or XDG_CACHE_HOME" >&2
       exit 2
     }
-    [ -f "$kept/muster.jsa" ] || "$home/scripts/archive.sh" "$JDK" "$home" "$jar" "$kept" || echo "muster: processes start as before" >&2
+    make_archive || echo "muster: processes start as before" >&2
     prepare_drills
     exit 0 ;;
   master | agent) # lives long, small
-    archive=$kept/muster.jsa
     tiers=
     [ "$1" = agent ] || tiers=-XX:TieredStopAtLevel=1 # agents encrypt: only the full compiler does that fast
     # shellcheck disable=SC2086
-    set -- -XX:+UseSerialGC $tiers -Xmx256m -Dmuster.log.level=INFO @"$home/scripts/service.options" -cp "$classpath" dev.muster.cli.MusterCommand "$@" ;;
+    set -- $small $tiers -Xmx256m -Dmuster.log.level=INFO @"$home/scripts/service.options" -cp "$classpath" dev.muster.cli.MusterCommand "$@" ;;
   drill) # weeks of a large cluster
     cache=$kept/drill.aot
     # shellcheck disable=SC2086
@@ -68,17 +76,17 @@ launch() {
     # shellcheck disable=SC2086
     set -- $options @"$home/scripts/service.options" -cp "$classpath" dev.muster.cli.MusterCommand "$@" ;;
   *) # starts fast
-    archive=$kept/muster.jsa
-    set -- -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -Xmx128m -cp "$classpath" dev.muster.cli.MusterCommand "$@" ;;
+    # shellcheck disable=SC2086
+    set -- $small -XX:TieredStopAtLevel=1 -Xmx128m @"$home/scripts/service.options" -cp "$classpath" dev.muster.cli.MusterCommand "$@" ;;
   esac
   if [ -f "$cache" ]; then
     set -- "-XX:AOTCache=$cache" -XX:AOTMode=auto "$@"
-  elif [ -f "$archive" ]; then
+  elif [ -f "$archive" ] && [ -z "$cache" ]; then
     set -- "-XX:SharedArchiveFile=$archive" -Xlog:aot=off,cds=off "$@"
   fi
   if [ -t 1 ] && [ "${TERM:-dumb}" != dumb ]; then
     columns=$({ stty size </dev/tty; } 2>/dev/null | cut -d " " -f 2)
     set -- "-Dmuster.terminal.columns=${columns:-80}" "$@"
   fi
-  exec "$JDK/bin/java" "-Dmuster.home=$home" "-Dmuster.kept=$kept" "$@"
+  exec "$JDK/bin/java" "-Dmuster.home=$home" "-Dmuster.archive=$archive" "$@"
 }

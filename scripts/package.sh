@@ -5,6 +5,7 @@
 set -eu
 home=$(cd "$(dirname "$0")/.." && pwd)
 . "$home/scripts/jdk.sh"
+. "$home/scripts/classes.sh"
 find_jdk
 target=$home/cli/target
 
@@ -108,12 +109,18 @@ install_into() {
   repository "$to/lib" "$to/maven" ln
   cp "$home/scripts/installed.sh" "$to/bin/muster"
   chmod 755 "$to/bin/muster"
-  cp "$home/scripts/launch.sh" "$home/scripts/archive.sh" "$home/scripts/service.options" "$home/scripts/prepare.conf" "$to/scripts/"
+  cp "$home/scripts/launch.sh" "$home/scripts/classes.sh" "$home/scripts/archive.sh" "$home/scripts/service.options" "$home/scripts/prepare.conf" "$to/scripts/"
   cp "$home/LICENSE" "$home/README.md" "$home/application.conf" "$to/"
   cp -R "$home/docs" "$to/docs"
   (cd "$home/python" && find . -name tests -prune -o -name packaging -prune -o \( -name '*.py' -o -name py.typed \) -print | tar cf - -T -) |
     tar xf - -C "$to/python"
   echo "$version $commit" >"$to/build"
+  date_jars "$to/lib"
+  if "$to/scripts/archive.sh" "$to/runtime" "$to" "$to/lib/muster.jar" "$to/lib/muster.jsa" >&2; then
+    jars_key "$to/lib" >"$to/lib/muster.jsa.key"
+  else
+    say "the installation has no class archive and starts slower"
+  fi
   chmod -R a+rX,go-w "$to"
 }
 

@@ -1,7 +1,9 @@
 package dev.muster.cli;
 
+import dev.muster.cli.process.ServiceCommands;
 import dev.muster.protocol.NodeId;
 import dev.muster.protocol.RunId;
+import dev.muster.protocol.job.UserPath;
 import dev.muster.protocol.run.RunFolder;
 import dev.muster.worker.host.OwnAddress;
 import java.io.IOException;
@@ -10,6 +12,7 @@ import java.net.InetSocketAddress;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
+import java.util.Optional;
 import java.util.concurrent.Callable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
@@ -105,6 +108,27 @@ final class AgentCommand implements Callable<Integer> {
       names = "--quiet",
       description = "What workers print goes into their logs alone, not to this console as well.")
   private boolean quiet;
+
+  /** From the words of {@link ServiceCommands#agent}; empty for any other words. */
+  static Optional<Callable<Integer>> ofRun(String[] words) {
+    var values =
+        ServiceWords.values(
+            words, "agent --run-dir _ --join _ --secret _ --slots _ --node _ --quiet");
+    if (values.isEmpty() || !values.get(3).matches("[0-9]{1,9}")) {
+      return Optional.empty();
+    }
+    var agent = new AgentCommand();
+    agent.runDir = Path.of(UserPath.expand(values.get(0)));
+    agent.secret = Path.of(UserPath.expand(values.get(2)));
+    agent.slots = Integer.parseInt(values.get(3));
+    agent.node = values.get(4);
+    agent.quiet = true;
+    return ServiceWords.address(values.get(1))
+        .map(at -> {
+          agent.join = List.of(at);
+          return agent;
+        });
+  }
 
   @Override
   public Integer call() throws Exception {

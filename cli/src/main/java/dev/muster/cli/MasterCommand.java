@@ -3,7 +3,9 @@ package dev.muster.cli;
 import dev.muster.cli.console.Header;
 import dev.muster.cli.process.JavaCommand;
 import dev.muster.cli.process.MasterWatch;
+import dev.muster.cli.process.ServiceCommands;
 import dev.muster.cli.torchrun.PythonClient;
+import dev.muster.protocol.job.UserPath;
 import dev.muster.protocol.run.RunFolder;
 import dev.muster.worker.actor.Signals;
 import java.io.IOException;
@@ -14,6 +16,7 @@ import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.concurrent.Callable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
@@ -105,6 +108,22 @@ final class MasterCommand implements Callable<Integer> {
       paramLabel = "COMMAND",
       description = "Program and arguments of one rank.")
   private List<String> command = List.of();
+
+  /** From the words of {@link ServiceCommands#master}; empty for any other words. */
+  static Optional<Callable<Integer>> ofRun(String[] words) {
+    var values = ServiceWords.values(words, "master --run-dir _ --listen _ --attached");
+    if (values.isEmpty()) {
+      return Optional.empty();
+    }
+    var master = new MasterCommand();
+    master.runDir = Path.of(UserPath.expand(values.get(0)));
+    master.attached = true;
+    return ServiceWords.address(values.get(1))
+        .map(at -> {
+          master.listen = at;
+          return master;
+        });
+  }
 
   @Override
   public Integer call() throws Exception {

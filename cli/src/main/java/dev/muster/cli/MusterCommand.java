@@ -3,9 +3,11 @@ package dev.muster.cli;
 import dev.muster.cli.process.JavaCommand;
 import dev.muster.cli.torchrun.PetDefaults;
 import dev.muster.protocol.job.UserPath;
+import dev.muster.worker.process.QuickExit;
 import java.io.PrintWriter;
 import java.nio.file.Path;
 import java.util.List;
+import java.util.concurrent.Callable;
 import picocli.CommandLine;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Model.OptionSpec;
@@ -26,32 +28,33 @@ import picocli.CommandLine.Model.OptionSpec;
       "  muster status",
       "",
       "muster COMMAND --help says more."
-    },
-    subcommands = {
-      RunCommand.class,
-      ListCommand.class,
-      StatusCommand.class,
-      ConsoleCommand.class,
-      TopCommand.class,
-      StackCommand.class,
-      StopCommand.class,
-      LogsCommand.class,
-      FlightsCommand.class,
-      CheckpointsCommand.class,
-      CheckCommand.class,
-      NewCommand.class,
-      BenchCommand.class,
-      DrillCommand.class,
-      PlanCommand.class,
-      MasterCommand.class,
-      AgentCommand.class,
-      TokenCommand.class,
-      HostsCommand.class,
-      VersionCommand.class,
-      CompletionCommand.class,
-      CommandLine.HelpCommand.class
     })
 public final class MusterCommand implements Runnable {
+  private static final List<Class<?>> COMMANDS =
+      List.of(
+          RunCommand.class,
+          ListCommand.class,
+          StatusCommand.class,
+          ConsoleCommand.class,
+          TopCommand.class,
+          StackCommand.class,
+          StopCommand.class,
+          LogsCommand.class,
+          FlightsCommand.class,
+          CheckpointsCommand.class,
+          CheckCommand.class,
+          NewCommand.class,
+          BenchCommand.class,
+          DrillCommand.class,
+          PlanCommand.class,
+          MasterCommand.class,
+          AgentCommand.class,
+          TokenCommand.class,
+          HostsCommand.class,
+          VersionCommand.class,
+          CompletionCommand.class,
+          CommandLine.HelpCommand.class);
+
   private static final List<String> TAKE_COMMAND = List.of("run", "master");
 
   @CommandLine.Mixin private HelpOption help;
@@ -67,8 +70,22 @@ public final class MusterCommand implements Runnable {
   public static void main(String[] arguments) {
     JavaCommand.unpackBelowCache();
     var given = GivenArguments.whole(arguments);
-    var line = commandLine(given);
-    System.exit(line.execute(words(line, given)));
+    AgentCommand.ofRun(given).ifPresent(agent -> QuickExit.exit(call(agent)));
+    int code = MasterCommand.ofRun(given).map(MusterCommand::call).orElseGet(() -> execute(given));
+    System.exit(code);
+  }
+
+  private static int execute(String[] arguments) {
+    var line = commandLine(needed(arguments), arguments);
+    return line.execute(words(line, arguments));
+  }
+
+  private static int call(Callable<Integer> service) {
+    try {
+      return service.call();
+    } catch (Exception error) {
+      return report(error, new PrintWriter(System.err, true), ExitCodes.FAILED);
+    }
   }
 
   /** What picocli is given. */
@@ -81,7 +98,12 @@ public final class MusterCommand implements Runnable {
 
   /** The command tree with our way of saying errors, as far as these arguments need it. */
   public static CommandLine commandLine(String... arguments) {
+    return commandLine(COMMANDS, arguments);
+  }
+
+  private static CommandLine commandLine(List<Class<?>> commands, String[] arguments) {
     var line = new CommandLine(new MusterCommand());
+    commands.forEach(line::addSubcommand);
     if (arguments.length > 0 && arguments[0].equals("bench")) {
       BenchCommand.findMeasurements(line.getSubcommands().get("bench"));
     }
@@ -90,15 +112,30 @@ public final class MusterCommand implements Runnable {
     line.setExecutionExceptionHandler(MusterCommand::failed);
     line.registerConverter(Path.class, text -> Path.of(UserPath.expand(text)));
     acceptUnderscores(line);
-    for (var takesCommand : TAKE_COMMAND) {
-      line.getSubcommands()
-          .get(takesCommand)
-          .setStopAtPositional(true); // what follows is COMMAND's
-    }
-    line.getSubcommands().get("plan").setStopAtPositional(true); // its arguments are SCRIPT's
-    line.getSubcommands().get("hosts").getSubcommands().get("run").setStopAtPositional(true);
-    line.getSubcommands().get("run").setDefaultValueProvider(new PetDefaults());
+    line.getSubcommands().forEach(MusterCommand::configure);
     return line;
+  }
+
+  /** The command that is named, else all: reading the flags of all takes longer than most run. */
+  static List<Class<?>> needed(String[] arguments) {
+    for (var command : COMMANDS) {
+      boolean named =
+          arguments.length > 0 && command.getAnnotation(Command.class).name().equals(arguments[0]);
+      if (named && command != CommandLine.HelpCommand.class) {
+        return List.of(command);
+      }
+    }
+    return COMMANDS;
+  }
+
+  /** What follows the first word that is no flag belongs to the user's program. */
+  private static void configure(String name, CommandLine command) {
+    switch (name) {
+      case "run" -> command.setStopAtPositional(true).setDefaultValueProvider(new PetDefaults());
+      case "master", "plan" -> command.setStopAtPositional(true);
+      case "hosts" -> command.getSubcommands().get("run").setStopAtPositional(true);
+      default -> {}
+    }
   }
 
   @Override
@@ -139,13 +176,16 @@ public final class MusterCommand implements Runnable {
   }
 
   private static int failed(Exception error, CommandLine command, CommandLine.ParseResult parsed) {
-    PrintWriter err = command.getErr();
+    return report(error, command.getErr(), isDrill(command) ? ExitCodes.BROKEN : ExitCodes.FAILED);
+  }
+
+  private static int report(Exception error, PrintWriter err, int internalErrorCode) {
     if (error instanceof UserError user) {
       err.println("muster: " + user.getMessage());
       return user.exitCode();
     }
     err.println("muster: internal error, please report it");
     error.printStackTrace(err);
-    return isDrill(command) ? ExitCodes.BROKEN : ExitCodes.FAILED;
+    return internalErrorCode;
   }
 }

@@ -34,6 +34,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.Callable;
 import java.util.concurrent.TimeUnit;
+import java.util.stream.IntStream;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
@@ -293,11 +294,10 @@ final class RunCommand implements Callable<Integer> {
     if (resumed) {
       session.afterOldEvents();
     }
-    var master = processes.startMaster(at.host(), at.port(), MASTER_START_NS);
     int slots = job.spec().workers() + job.spec().spares();
-    for (int i = 0; i < startedHere(job.settings()); i++) {
-      processes.startAgent(new NodeId("n" + i), slots, master);
-    }
+    var nodes =
+        IntStream.range(0, startedHere(job.settings())).mapToObj(i -> new NodeId("n" + i)).toList();
+    var master = processes.startAll(at.host(), at.port(), nodes, slots, MASTER_START_NS);
     if (Admissions.find(folder).isPresent()) {
       var place = job.spec().checkpoint().folder();
       boolean saves = job.spec().worker().managed();

@@ -10,8 +10,8 @@ import java.util.Optional;
 
 /**
  * Command lines that start this same program again: its own JDK, its own class path (or that of the
- * property {@code muster.class.path}), and the classes that {@code scripts/archive.sh} kept, if it
- * did, beside the jar or in the folder of the property {@code muster.kept}.
+ * property {@code muster.class.path}), and the class archive of {@code scripts/archive.sh}, if
+ * there is one beside the jar or where the property {@code muster.archive} says.
  */
 public final class JavaCommand {
   /** What Agrona, Pekko and native access need on JDK 25. */
@@ -28,7 +28,20 @@ public final class JavaCommand {
   /** Only what is wrong does. */
   public static final String WARNS = "-Dmuster.log.level=WARN";
 
-  private static final String KEPT = "muster.kept";
+  /**
+   * A JVM fills its young generation before it collects, so that size is what it takes of the
+   * memory; it grows when needed. An archive that is mapped at its own address need not be
+   * rewritten, and all processes share its pages.
+   */
+  private static final List<String> SMALL =
+      List.of(
+          "-Xms64m",
+          "-Xmx256m",
+          "-XX:NewSize=8m",
+          "-XX:+UnlockDiagnosticVMOptions",
+          "-XX:ArchiveRelocationMode=0");
+
+  private static final String ARCHIVE = "muster.archive";
 
   /** Where JavaCPP unpacks native libraries, if nobody says otherwise. */
   private static final String LIBRARIES = "org.bytedeco.javacpp.cachedir";
@@ -46,18 +59,19 @@ public final class JavaCommand {
 
   /** A master or an agent: lives long, is small, starts fast. */
   public static List<String> service(String... arguments) {
-    return service(java("-XX:TieredStopAtLevel=1", "-Xmx256m", SPEAKS), arguments);
+    return service(java("-XX:TieredStopAtLevel=1", SPEAKS), arguments);
   }
 
   /**
    * The same that encrypts much: only the full compiler uses the processor's instructions for it.
    */
   public static List<String> encryptingService(String... arguments) {
-    return service(java("-Xmx256m", SPEAKS), arguments);
+    return service(java(SPEAKS), arguments);
   }
 
   private static List<String> service(List<String> command, String... arguments) {
-    for (var place : List.of("muster.home", KEPT)) {
+    command.addAll(SMALL);
+    for (var place : List.of("muster.home", ARCHIVE)) {
       Optional.ofNullable(System.getProperty(place))
           .ifPresent(folder -> command.add("-D" + place + "=" + folder));
     }
@@ -98,18 +112,17 @@ public final class JavaCommand {
     command.addAll(FLAGS);
     command.addAll(List.of(flags));
     command.add("-D" + LIBRARIES + "=" + libraries());
-    command.addAll(archive(classPath, System.getProperty(KEPT)));
+    command.addAll(archive(classPath, System.getProperty(ARCHIVE)));
     command.add("-cp");
     command.add(classPath);
     return command;
   }
 
   /** A JVM that cannot use the archive (another JDK, another host) starts slower, in silence. */
-  static List<String> archive(String classPath, String kept) {
+  static List<String> archive(String classPath, String named) {
     var jar = Path.of(classPath.split(File.pathSeparator)[0]);
-    var archive =
-        kept == null ? jar.resolveSibling("muster.jsa") : Path.of(kept).resolve("muster.jsa");
-    return Files.exists(archive)
+    var archive = named == null ? jar.resolveSibling("muster.jsa") : Path.of(named);
+    return Files.isRegularFile(archive)
         ? List.of("-XX:SharedArchiveFile=" + archive, "-Xlog:aot=off,cds=off")
         : List.of();
   }

@@ -8,6 +8,7 @@ import dev.muster.protocol.run.Result;
 import dev.muster.protocol.run.RunFiles;
 import dev.muster.protocol.run.RunFolder;
 import dev.muster.protocol.run.RunState;
+import dev.muster.worker.host.OwnAddress;
 import java.io.IOException;
 import java.nio.file.DirectoryNotEmptyException;
 import java.nio.file.Files;
@@ -25,7 +26,7 @@ import java.util.function.Predicate;
 
 /** The master and the agents of one run as seen by the command that started them. */
 public final class RunProcesses {
-  private static final long POLL_NS = TimeUnit.MILLISECONDS.toNanos(20);
+  private static final long POLL_NS = TimeUnit.MILLISECONDS.toNanos(10);
   private static final long ORPHANS_NS = TimeUnit.SECONDS.toNanos(5);
 
   /** An agent that has stayed for so long has found the new master. */
@@ -84,6 +85,40 @@ public final class RunProcesses {
   public MasterFile startMaster(String host, int port, long timeoutNs)
       throws IOException, InterruptedException {
     master = Service.start(commands.master(folder, host, port), folder.masterLog(), true);
+    return awaitMaster(timeoutNs);
+  }
+
+  /**
+   * Starts the master and these agents, and waits until the master accepts agents. Those of a new
+   * run on loopback start at the same time as the master, and find its port in {@code master.json}.
+   * Others need its certificates first, or would try the port of a former master.
+   *
+   * @throws UserError the master ended or did not come up in time; nothing is left running
+   */
+  public MasterFile startAll(String host, int port, List<NodeId> nodes, int slots, long timeoutNs)
+      throws IOException, InterruptedException {
+    if (!OwnAddress.isLoopback(host) || Files.exists(folder.master())) {
+      startAgents(nodes, slots, startMaster(host, port, timeoutNs));
+      return listening;
+    }
+    master = Service.start(commands.master(folder, host, port), folder.masterLog(), true);
+    startAgents(nodes, slots, new MasterFile(master.pid(), host, 0, 0, 0));
+    try {
+      return awaitMaster(timeoutNs);
+    } catch (UserError notStarted) {
+      agents.forEach(agent -> agent.service.kill());
+      awaitEnd(ORPHANS_NS);
+      throw notStarted;
+    }
+  }
+
+  private void startAgents(List<NodeId> nodes, int slots, MasterFile to) throws IOException {
+    for (var node : nodes) {
+      startAgent(node, slots, to);
+    }
+  }
+
+  private MasterFile awaitMaster(long timeoutNs) throws IOException, InterruptedException {
     long deadline = System.nanoTime() + timeoutNs;
     while (System.nanoTime() - deadline < 0) {
       var file = RunFiles.read(folder.master(), MasterFile.class);

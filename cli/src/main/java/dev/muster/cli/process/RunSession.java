@@ -21,7 +21,7 @@ import java.util.concurrent.TimeUnit;
  * its own.
  */
 public final class RunSession {
-  private static final long POLL_NS = TimeUnit.MILLISECONDS.toNanos(100);
+  private static final long POLL_NS = TimeUnit.MILLISECONDS.toNanos(40);
   private static final long FULL_BYTES = 1L << 20;
   private static final long STUCK_NS = TimeUnit.SECONDS.toNanos(5);
   private static final long END_NS = TimeUnit.SECONDS.toNanos(20);

@@ -17,7 +17,7 @@ class JavaCommandTest {
     var archive = Files.createFile(target.resolve("muster.jsa"));
     var classPath = target.resolve("muster.jar") + File.pathSeparator + "/own/classes";
     assertThat(JavaCommand.archive(classPath, null)).contains("-XX:SharedArchiveFile=" + archive);
-    assertThat(JavaCommand.archive("/usr/share/muster/lib/muster.jar", target.toString()))
+    assertThat(JavaCommand.archive("/usr/share/muster/lib/muster.jar", archive.toString()))
         .contains("-XX:SharedArchiveFile=" + archive);
   }
 
@@ -25,5 +25,6 @@ class JavaCommandTest {
   void givenNoneKept_whenStarted_thenTheClassesOfTheJdkAreUsed() {
     assertThat(JavaCommand.archive(target.resolve("muster.jar").toString(), null)).isEmpty();
     assertThat(JavaCommand.archive("muster.jar", null)).isEmpty();
+    assertThat(JavaCommand.archive("muster.jar", "")).isEmpty();
   }
 }

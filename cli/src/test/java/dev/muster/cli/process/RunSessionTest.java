@@ -193,6 +193,19 @@ class RunSessionTest {
         .hasMessageContaining("port in use");
   }
 
+  @Test
+  void givenAgentsThatStartWithTheMaster_whenItCannotStart_thenTheyAreEnded() {
+    var mark = temp.resolve("agent").toString();
+    agent = List.of("sh", "-c", "kill -STOP $$", mark);
+    var nodes = List.of(new NodeId("n0"));
+    assertThatThrownBy(() ->
+            processes("refuse").startAll("127.0.0.1", 0, nodes, 1, TimeUnit.MINUTES.toNanos(1)))
+        .hasMessageContaining("port in use");
+    assertThat(folder.agentLog(nodes.getFirst())).exists();
+    assertThat(ProcessHandle.current().children())
+        .noneMatch(child -> child.info().commandLine().orElse("").contains(mark));
+  }
+
   private int follow(String what, boolean reportsSteps) throws Exception {
     var processes = processes(what);
     var master = processes.startMaster("127.0.0.1", 0, TimeUnit.MINUTES.toNanos(1));
