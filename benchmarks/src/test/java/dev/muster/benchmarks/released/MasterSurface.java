@@ -195,11 +195,10 @@ final class MasterSurface {
 
   private void fields(String path, Object json) {
     switch (json) {
-      case null -> {}
       case Map<?, ?> map ->
           map.forEach((key, value) -> fields(path + "." + key, OPAQUE.contains(key) ? 0 : value));
       case List<?> list -> list.forEach(element -> fields(path + "[]", element));
-      default -> lines.add(path);
+      case null, default -> lines.add(path);
     }
   }
 
