@@ -105,6 +105,15 @@ record JobFile(Settings settings, boolean shipped) {
     }
   }
 
+  /** The job of a run as it was started. */
+  static JobFile started(RunFolder run) {
+    try {
+      return new JobFile(StoredJob.started(run), false);
+    } catch (JobSpecException e) {
+      throw UserError.usage(e.getMessage());
+    }
+  }
+
   /** Weakest first. */
   private static List<Path> files(Path named) {
     var ofUser = UserFolders.own().configuration().resolve("application.conf");

@@ -162,9 +162,12 @@ final class MasterCommand implements Callable<Integer> {
     return watch.run();
   }
 
-  /** The same line is typed when a host is back; a former version may have read it otherwise. */
-  private boolean isJobOf(RunFolder folder, Map<String, String> overrides) throws IOException {
-    var text = Files.readString(folder.job());
+  /**
+   * The same line is typed when a host is back; a former version may have read it otherwise. The
+   * stored job is rendered again, because this version may have more keys than its file.
+   */
+  private boolean isJobOf(RunFolder folder, Map<String, String> overrides) {
+    var text = JobFile.started(folder).text();
     return job().text().equals(text) || JobFile.of(config, overrides).text().equals(text);
   }
 
