@@ -119,8 +119,7 @@ class AgentLossTest {
   void
       givenAnAgentStoppedForTwiceTheLease_whenItGoesOn_thenItsRanksAreGoneAndWhatItSaysIsRefused() {
     // it trains until it is stopped: however fast the machine, the agent comes back to a live run
-    var run =
-        twoAgents(1_000_000, "-Dmuster.master.lease=3s", "-Dmuster.worker.settings.hidden=1024");
+    var run = twoAgents(1_000_000, "-Dmuster.master.lease=3s", SmallModel.SLOW);
     try (var workers = new LiveWorkers(run.folder())) {
       var victim = training(run, workers, 20).ranks().getFirst().node();
       var pids = of(victim, workers).stream().map(LiveWorkers.Worker::pid).toList();
@@ -165,7 +164,7 @@ class AgentLossTest {
                 "--agents",
                 "2",
                 "-Dmuster.master.lease=3s",
-                "-Dmuster.worker.settings.hidden=1024"));
+                SmallModel.SLOW));
     try (var workers = new LiveWorkers(run.folder())) {
       run.await("step 20", () -> Optional.of(20).filter(s -> workers.step() >= s));
       var victim =

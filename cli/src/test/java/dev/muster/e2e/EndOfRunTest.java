@@ -18,7 +18,8 @@ class EndOfRunTest {
 
   @Test
   void givenTheRankThatEvaluatesDies_whenReplaced_thenTheRunStillEndsWithItsLoss() {
-    var run = muster.run(SmallModel.flags(2, 20, "--spares", "0", SLOW_EVALUATION));
+    var run =
+        muster.run(SmallModel.flags(2, 20, "--spares", "0", SmallModel.LARGE, SLOW_EVALUATION));
     long pid = run.rankPid(0);
     try (var workers = new LiveWorkers(run.folder())) {
       run.await(

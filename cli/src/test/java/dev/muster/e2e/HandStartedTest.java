@@ -65,8 +65,7 @@ class HandStartedTest {
       givenAMasterAndAnAgentStartedByHand_whenTheyMeet_thenTheModelIsTrainedAlsoAfterTheMasterDied()
           throws IOException {
     var folder = folder("hand");
-    var slow = "-Dmuster.worker.settings.hidden=1024";
-    var master = master(folder, 500, "--spares", "0", slow);
+    var master = master(folder, 500, "--spares", "0", SmallModel.SLOW);
     var elsewhere = Files.createDirectory(muster.directory().resolve("elsewhere"));
     Await.that(Await.LONG, () -> Files.exists(folder.master()));
     var wrong = elsewhere.resolve("wrong");

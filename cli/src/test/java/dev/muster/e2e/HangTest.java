@@ -13,7 +13,7 @@ import org.junit.jupiter.api.extension.RegisterExtension;
 /** A worker that makes no progress is found, named, killed and replaced. */
 @Timeout(Await.TEST_SECONDS)
 class HangTest {
-  private static final int WORKERS = 4;
+  private static final int WORKERS = 3;
   private static final int STEPS = 300;
   private static final long FLOOR_MS = 2_000;
 

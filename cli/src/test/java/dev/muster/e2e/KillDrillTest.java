@@ -22,8 +22,10 @@ class KillDrillTest {
   @Test
   void givenKillsAtTheWorstMoments_whenTrained_thenParametersAreBitIdentical() {
     var random = Seed.random(KillDrillTest.class);
-    var expected = SmallModel.undisturbed(muster, WORKERS, STEPS);
-    var run = muster.run(SmallModel.flags(WORKERS, STEPS, "--spares", "1"));
+    var expected = SmallModel.undisturbed(muster, WORKERS, STEPS, SmallModel.LARGE);
+    var run =
+        muster.run(
+            SmallModel.flags(WORKERS, STEPS, "--spares", "1", SmallModel.LARGE, SmallModel.BUSY));
     try (var killer = new Killer(run, random)) {
       killer.anyAfter(10 + random.nextInt(10));
       killer.inCollectiveAfter(25 + random.nextInt(10));

@@ -19,7 +19,7 @@ import org.junit.jupiter.api.extension.RegisterExtension;
 @Timeout(Await.TEST_SECONDS)
 class MasterLossTest {
   private static final int WORKERS = 2;
-  private static final int STEPS = 150;
+  private static final int STEPS = 300;
 
   @RegisterExtension final MusterRuns muster = new MusterRuns();
 
@@ -49,10 +49,10 @@ class MasterLossTest {
   void givenTheCommandThatStartedThem_whenMasterAndAgentAreKilled_thenOthersGoOn()
       throws Exception {
     int steps = 700;
-    var slow = "-Dmuster.worker.settings.hidden=1024";
     var run =
         muster.run(
-            SmallModel.flags(WORKERS, steps, "--spares", "0", slow, "-Dmuster.master.lease=2m"));
+            SmallModel.flags(
+                WORKERS, steps, "--spares", "0", SmallModel.SLOW, "-Dmuster.master.lease=2m"));
     try (var workers = new LiveWorkers(run.folder())) {
       killMaster(run, workers, 50);
       assertThat(run.awaitEvent("master.resumed").text()).contains("goes on as it is");
@@ -76,12 +76,11 @@ class MasterLossTest {
   void givenLivingWorkers_whenResumedWithinTheLease_thenTheSameGroupGoesOnWithoutALostStep()
       throws Exception {
     int steps = 700;
-    var slow = "-Dmuster.worker.settings.hidden=1024";
-    var expected =
-        SmallModel.Outcome.of(muster.run(SmallModel.flags(WORKERS, steps, "--spares", "0", slow)));
+    var expected = SmallModel.undisturbed(muster, WORKERS, steps);
     var run =
         muster.runWithoutRestarts(
-            SmallModel.flags(WORKERS, steps, "--spares", "0", slow, "-Dmuster.master.lease=2m"));
+            SmallModel.flags(
+                WORKERS, steps, "--spares", "0", SmallModel.SLOW, "-Dmuster.master.lease=2m"));
     try (var workers = new LiveWorkers(run.folder())) {
       long seen = killMaster(run, workers, 50);
       var before = workers.members();

@@ -92,9 +92,10 @@ class SeveralHostsTest {
   @Test
   void givenThreeHosts_whenOneLosesItsPower_thenTheOthersFindOutAndTheSpareTakesItsPlace()
       throws Exception {
-    var slow = "-Dmuster.worker.settings.hidden=1024";
     var pasted =
-        listens(SmallModel.flags(2, 200, "--spares", "1", slow, "-Dmuster.master.lease=180s"));
+        listens(
+            SmallModel.flags(
+                2, 200, "--spares", "1", SmallModel.SLOW, "-Dmuster.master.lease=180s"));
     var agents = new HashMap<String, Process>();
     for (var host : up.names()) {
       agents.put(host, start(host, pasted));

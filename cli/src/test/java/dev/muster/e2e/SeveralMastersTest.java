@@ -106,10 +106,10 @@ class SeveralMastersTest {
     var line = new ArrayList<>(List.of("master", "--masters", MASTERS, "--run-dir", runs + "/r1"));
     line.addAll(List.of("--service-restarts", "0"));
     line.addAll(List.of("--checkpoints", shared.resolve("checkpoints").toString()));
-    var slow = "-Dmuster.worker.settings.hidden=1024";
     line.addAll(
         List.of(
-            SmallModel.flags(2, steps, "--spares", "1", slow, "-Dmuster.master.lease=" + lease)));
+            SmallModel.flags(
+                2, steps, "--spares", "1", SmallModel.SLOW, "-Dmuster.master.lease=" + lease)));
     for (var host : up.names()) {
       masters.put(host, start(host, "master", line));
     }

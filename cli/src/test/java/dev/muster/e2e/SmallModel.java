@@ -9,8 +9,20 @@ import java.util.Map;
 import java.util.TreeMap;
 import java.util.stream.Stream;
 
-/** A real model whose steps take a few milliseconds, and what its undisturbed runs end with. */
+/**
+ * A real model, and what its undisturbed runs end with. Its steps mostly wait, so that a run leaves
+ * the cores to processes that start and to the tests beside it.
+ */
 final class SmallModel {
+  /** Steps of 40 ms instead of 15: for tests that restart a master while the workers train. */
+  static final String SLOW = "-Dmuster.worker.settings.wait-ms=40";
+
+  /** Steps that only compute. */
+  static final String BUSY = "-Dmuster.worker.settings.wait-ms=0";
+
+  /** A state whose transfer lasts long enough to be interrupted. */
+  static final String LARGE = "-Dmuster.worker.settings.hidden=256";
+
   private static final Map<List<String>, Outcome> OUTCOMES = new HashMap<>();
 
   private SmallModel() {}
@@ -29,7 +41,7 @@ final class SmallModel {
     var flags =
         new ArrayList<>(
             List.of("--model", "mlp", "--workers", "" + workers, "--steps", "" + steps));
-    for (var setting : List.of("batch=12", "context=2", "hidden=256", "evaluation-windows=20")) {
+    for (var setting : "batch=12 context=2 hidden=16 evaluation-windows=20 wait-ms=15".split(" ")) {
       flags.add("-Dmuster.worker.settings." + setting);
     }
     // the default for the shipped trainer alone
@@ -40,7 +52,8 @@ final class SmallModel {
 
   /** What a run of these sizes that nobody disturbs ends with; made once per JVM. */
   static Outcome undisturbed(MusterRuns muster, int workers, int steps, String... more) {
-    return undisturbed(muster, flags(workers, steps, more));
+    var unpaced = Stream.concat(Stream.of(BUSY), Stream.of(more)).toArray(String[]::new);
+    return undisturbed(muster, flags(workers, steps, unpaced));
   }
 
   /** The same of any run. */

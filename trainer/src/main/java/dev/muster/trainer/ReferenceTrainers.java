@@ -146,6 +146,7 @@ public final class ReferenceTrainers {
 
   private static Recipe mlp(Settings settings) {
     MlpConfig config = MlpConfig.from(settings);
+    long waitNs = settings.integer("wait-ms", 0, 0, 60_000) * 1_000_000L;
     InParts.refuse(settings, "model=mlp", "take model=gpt");
     InParts.refuseDeviceMemory(settings, "model=mlp");
     int zero = InParts.zero(settings);
@@ -169,7 +170,7 @@ public final class ReferenceTrainers {
         optimizer,
         MlpConfig.BATCH,
         config.context(),
-        state -> new MlpModel(config, state));
+        state -> new MlpModel(config, state, waitNs));
   }
 
   /** Most windows that a rank computes at once; 0: its share of the batch. */

@@ -18,6 +18,7 @@ import java.nio.file.Path;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.LockSupport;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
@@ -26,6 +27,7 @@ import software.amazon.awssdk.services.s3.model.MultipartUpload;
 
 /** A process is killed with SIGKILL while it uploads the parts of a shard. */
 @Timeout(240)
+@Tag("slow")
 class KilledUploadTest {
   @RegisterExtension static final Store STORE = new Store();
 

@@ -11,6 +11,7 @@ import dev.muster.worker.checkpoint.storage.Checkpoints;
 import dev.muster.worker.checkpoint.storage.Verification.Depth;
 import java.io.IOException;
 import java.net.URI;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import software.amazon.awssdk.core.SdkRequest;
@@ -23,6 +24,7 @@ import software.amazon.awssdk.core.interceptor.ExecutionInterceptor;
  * A writer dies before every request by which it changes the store, and what is left is looked at
  * by another one; or it lives, and the answer to such a request is lost.
  */
+@Tag("slow")
 class S3CrashTest {
   @RegisterExtension static final Store STORE = new Store();
 

@@ -9,6 +9,7 @@ import dev.muster.trainer.optimizer.ModelState;
 import dev.muster.trainer.text.Windows;
 import java.lang.foreign.MemorySegment;
 import java.util.Arrays;
+import java.util.concurrent.locks.LockSupport;
 
 /**
  * The neural probabilistic language model of Bengio et al. (2003) over bytes: embeddings of the
@@ -24,8 +25,20 @@ public final class MlpModel implements Model {
   private final MlpPass pass;
   private final float[] parameters;
   private final float[] sums;
+  private final long waitNs;
 
   public MlpModel(MlpConfig config, ModelState state) {
+    this(config, state, 0);
+  }
+
+  /**
+   * A model whose steps are longer than their arithmetic.
+   *
+   * @param waitNs slept in each forward and backward pass, as a host waits for its GPU: many ranks
+   *     then have steps of a realistic length on few cores
+   */
+  public MlpModel(MlpConfig config, ModelState state, long waitNs) {
+    this.waitNs = waitNs;
     this.config = config;
     this.state = state;
     this.parameters = new float[state.layout().floats()];
@@ -45,6 +58,7 @@ public final class MlpModel implements Model {
 
   @Override
   public double gradients(Gradients gradients, Windows windows, long[] samples, double scale) {
+    LockSupport.parkNanos(waitNs);
     load();
     Arrays.fill(sums, 0);
     float perByte = (float) (scale / windows.context());
