@@ -52,8 +52,8 @@ find_maven() {
   }
 }
 
-# Runs Maven on that JDK. The flag keeps Maven's own Guava from printing four lines about Unsafe.
+# Runs Maven on that JDK. One flag keeps Maven's own Guava from printing four lines about Unsafe; a build is over before the full JIT compiler pays.
 maven() {
   find_maven
-  JAVA_HOME=$JDK MAVEN_OPTS="--sun-misc-unsafe-memory-access=allow ${MAVEN_OPTS:-}" mvn "$@"
+  JAVA_HOME=$JDK MAVEN_OPTS="--sun-misc-unsafe-memory-access=allow -XX:TieredStopAtLevel=1 ${MAVEN_OPTS:-}" mvn "$@"
 }

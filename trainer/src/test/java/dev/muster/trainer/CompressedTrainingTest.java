@@ -20,10 +20,12 @@ import java.util.Map;
 import java.util.TreeMap;
 import java.util.concurrent.Callable;
 import java.util.concurrent.Executors;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** With compress=N: ranks exchange signs after N steps, and training goes on much the same. */
+@Tag("slow")
 class CompressedTrainingTest {
   private static final int AFTER = 20;
   private static final int STEPS = 60;

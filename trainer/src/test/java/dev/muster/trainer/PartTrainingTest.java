@@ -25,12 +25,14 @@ import java.util.TreeMap;
 import java.util.concurrent.Callable;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
 /** A GPT of which each rank holds a part trains as one in one piece does. */
+@Tag("slow")
 class PartTrainingTest {
   private static final int STEPS = 50;
   private static final int FEW = 12;

@@ -22,12 +22,14 @@ import java.util.TreeMap;
 import java.util.concurrent.Callable;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
 /** With zero=1: the optimizer's state is dealt to the ranks, and training is the same. */
+@Tag("slow")
 class ShardedTrainingTest {
   private static final int STEPS = 8;
   private static final long SEED = 42;

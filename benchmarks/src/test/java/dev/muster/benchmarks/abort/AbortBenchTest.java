@@ -7,10 +7,12 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Slices of {@code muster bench abort}; how long it takes is for the benchmark. */
+@Tag("slow")
 class AbortBenchTest {
   private static final long MINUTE_NS = 60_000_000_000L;
 

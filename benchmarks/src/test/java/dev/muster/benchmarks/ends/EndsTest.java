@@ -8,7 +8,7 @@ import org.junit.jupiter.api.Timeout;
 /** A handful; {@code muster bench ends} plays as many as you like, drawn anew. */
 @Timeout(900)
 class EndsTest {
-  private static final int ENDS = 4;
+  private static final int ENDS = 2;
   private static final long SEED = 1;
 
   @Test

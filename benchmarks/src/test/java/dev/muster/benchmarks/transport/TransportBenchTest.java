@@ -3,9 +3,11 @@ package dev.muster.benchmarks.transport;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import java.nio.file.Path;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
+@Tag("slow")
 class TransportBenchTest {
   /** 1,000 MiB are 1.048576 GB. */
   @Test

@@ -7,8 +7,8 @@ import com.google.googlejavaformat.java.FormatterException;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.util.ArrayList;
 import java.util.List;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.condition.DisabledIfSystemProperty;
 
@@ -16,6 +16,7 @@ import org.junit.jupiter.api.condition.DisabledIfSystemProperty;
  * Every Java file of the repository is formatted by google-java-format. {@code ./format} repairs
  * what this finds: it runs this class with {@code -Dmuster.format=apply}.
  */
+@Tag("slow")
 class FormatTest {
   private static final Path HOME = Path.of(System.getProperty("muster.home", ".."));
 
@@ -24,27 +25,27 @@ class FormatTest {
   void givenAllJavaFiles_whenFormatted_thenNothingChanges() throws IOException {
     boolean apply = "apply".equals(System.getProperty("muster.format"));
     var formatter = new Formatter();
-    var changed = new ArrayList<Path>();
-    for (var file : javaFiles()) {
-      var text = Files.readString(file);
-      var formatted = format(formatter, file, text);
-      if (!formatted.equals(text)) {
-        changed.add(HOME.relativize(file));
-        if (apply) {
-          Files.writeString(file, formatted);
-        }
-      }
-    }
+    var changed =
+        javaFiles().parallelStream()
+            .filter(file -> reformat(formatter, file, apply))
+            .map(HOME::relativize)
+            .toList();
     if (!apply) {
       assertThat(changed).as("files not in the format; run ./format").isEmpty();
     }
   }
 
-  private static String format(Formatter formatter, Path file, String text) {
+  /** Whether the file was not in the format. */
+  private static boolean reformat(Formatter formatter, Path file, boolean apply) {
     try {
-      return formatter.formatSourceAndFixImports(text);
-    } catch (FormatterException e) {
-      throw new AssertionError("cannot be parsed: file=" + file, e);
+      var text = Files.readString(file);
+      var formatted = formatter.formatSourceAndFixImports(text);
+      if (apply && !formatted.equals(text)) {
+        Files.writeString(file, formatted);
+      }
+      return !formatted.equals(text);
+    } catch (FormatterException | IOException e) {
+      throw new AssertionError("cannot be formatted: file=" + file, e);
     }
   }
 

@@ -3,11 +3,13 @@ package dev.muster.simulator.drill;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import java.util.List;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
 
 /** The drills that come with the simulator do what their pages say. */
+@Tag("slow")
 class CatalogueTest {
   /** What makes a drill of weeks or of a whole data centre small enough for a test. */
   private static final String SCALED =

@@ -2,12 +2,14 @@ package dev.muster.simulator.drill;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** Computed or played one by one, beats and looks lead to the same decisions at the same times. */
+@Tag("slow")
 class ElisionTest {
   private static final String CLUSTER =
       """

@@ -10,11 +10,13 @@ import java.util.Locale;
 import java.util.concurrent.Callable;
 import java.util.concurrent.Executors;
 import java.util.stream.LongStream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
 /** Bare cores and real actors play one history, whatever the JVM does. */
+@Tag("slow")
 class HostKindTest {
   private static final String STORM =
       """

@@ -7,8 +7,10 @@ import dev.muster.protocol.run.Result;
 import dev.muster.protocol.run.RunState;
 import java.util.List;
 import java.util.Map;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
+@Tag("slow")
 class ProvokedTest {
   private static final int DO_NOT_REQUEUE = 93;
 

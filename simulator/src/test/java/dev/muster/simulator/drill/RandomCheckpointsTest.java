@@ -2,6 +2,7 @@ package dev.muster.simulator.drill;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
@@ -10,6 +11,7 @@ import org.junit.jupiter.params.provider.ValueSource;
  * Random histories of a job that makes checkpoints: a slice of {@code ./muster bench seeds
  * --checkpoints}.
  */
+@Tag("slow")
 class RandomCheckpointsTest {
   @Test
   void givenRandomHistories_whenPlayed_thenEveryInvariantHolds() {

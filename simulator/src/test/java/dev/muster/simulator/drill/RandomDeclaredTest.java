@@ -2,9 +2,11 @@ package dev.muster.simulator.drill;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** {@code ./muster bench seeds --declared} plays as many as one likes. */
+@Tag("slow")
 class RandomDeclaredTest {
   private static final int SEEDS = 60;
   private static final int BOTH_WAYS = 10;

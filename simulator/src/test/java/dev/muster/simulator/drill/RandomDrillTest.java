@@ -3,11 +3,13 @@ package dev.muster.simulator.drill;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import java.util.stream.LongStream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** Random clusters, policies and faults: a slice of {@code ./muster bench seeds}. */
+@Tag("slow")
 class RandomDrillTest {
   /**
    * Each found a fault: committed steps given up because a lost node that held them was forgotten

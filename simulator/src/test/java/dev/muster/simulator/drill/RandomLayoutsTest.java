@@ -5,8 +5,10 @@ import static org.assertj.core.api.Assertions.assertThat;
 import dev.muster.simulator.cluster.ClusterListener;
 import java.util.List;
 import java.util.TreeSet;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
+@Tag("slow")
 class RandomLayoutsTest {
   /** In which members are lost for so long that others go on without them. */
   private static final List<Long> SEEDS = List.of(2L, 5L, 7L, 8L);

@@ -2,11 +2,13 @@ package dev.muster.simulator.drill;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** Several masters that fail: a slice of {@code ./muster bench seeds --masters}. */
+@Tag("slow")
 class RandomMastersTest {
   private static final int HISTORIES = 60;
 

@@ -6,9 +6,11 @@ import dev.muster.protocol.core.Observation;
 import dev.muster.simulator.cluster.ClusterListener;
 import java.util.ArrayList;
 import java.util.List;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** Nodes rest and wake while all that happens in random drills goes on. */
+@Tag("slow")
 class RandomRestsTest {
   private static final String RESTS =
       "\nfaults += { do = rest, at = 20s, times = 8, gap = 17s, for = 25s }\n";

@@ -8,9 +8,11 @@ import dev.muster.protocol.message.ToAgent;
 import dev.muster.simulator.cluster.ClusterListener;
 import java.util.Arrays;
 import java.util.TreeSet;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** Links of a third of a large fleet, cut in one order and healed in another. */
+@Tag("slow")
 class SwizzleTest {
   @Test
   void givenAWideSwizzle_whenItIsOver_thenEveryHostIsBackAndTrains() {

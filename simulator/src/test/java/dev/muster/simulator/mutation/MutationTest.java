@@ -8,6 +8,7 @@ import java.nio.file.Path;
 import java.util.List;
 import java.util.Set;
 import java.util.stream.Stream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -18,6 +19,7 @@ import org.junit.jupiter.params.provider.MethodSource;
  * found soon, each by another check; {@code -Dmuster.mutations=all} plants all of them, another
  * value those with it in their name, and both shrink the plans as far as they go.
  */
+@Tag("slow")
 class MutationTest {
   private static final String WHICH = System.getProperty("muster.mutations", "");
   private static final boolean WHOLE = WHICH.equals("all");

@@ -10,6 +10,7 @@ import dev.muster.simulator.drill.Outcome;
 import java.util.List;
 import java.util.Locale;
 import java.util.function.ToDoubleFunction;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
@@ -20,6 +21,7 @@ import org.junit.jupiter.params.provider.CsvSource;
  * others end a host, which is missed after 600 s, replaced by a pod in 2 min that is checked 90 s
  * longer, and reads 115 s from storage.
  */
+@Tag("slow")
 class WeekAfterTest {
   private static final double WEEK = 7 * 24 * 3600;
   private static final double OF_PROCESSES = 0.6;

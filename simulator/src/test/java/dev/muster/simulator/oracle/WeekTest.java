@@ -10,6 +10,7 @@ import dev.muster.simulator.drill.Outcome;
 import java.util.List;
 import java.util.Locale;
 import java.util.function.ToDoubleFunction;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /**
@@ -18,6 +19,7 @@ import org.junit.jupiter.api.Test;
  * checkpoints every 90 minutes make 5.1 failures, so each took 8.2 hours, which all classes are
  * given here. Nothing is counted twice, so useful is what the slices leave.
  */
+@Tag("slow")
 class WeekTest {
   private static final double WEEK_MIN = 7 * 24 * 60;
   private static final double FAILURES = 5.1;

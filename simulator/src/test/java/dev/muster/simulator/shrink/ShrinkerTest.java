@@ -23,10 +23,12 @@ import java.util.List;
 import java.util.function.BiFunction;
 import java.util.function.Consumer;
 import java.util.stream.IntStream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** A planted bug is found, and of many faults only those are left that it needs. */
+@Tag("slow")
 class ShrinkerTest {
   @TempDir private Path folder;
 
