@@ -15,16 +15,16 @@ import torch.distributed as dist
 
 from . import feeding, objects, rehearsal, script
 from .agent import Agent, fence
-from .groups import Meeting, ProcessGroup, default_backend, forget_meshes
+from .groups import ProcessGroup, default_backend, forget_meshes
 from .micro import TooLargeError
 from .page import Phase
 from .run import GroupEnded, Run
 from .saver import Saver
 from .signals import Signals
+from .store import own_endpoint
 from .stuck import StuckWatch
 
 UNIT = "samples"
-HERE = "127.0.0.1"
 ALONE = {"RANK": 0, "LOCAL_RANK": 0, "WORLD_SIZE": 1}
 
 # What torch.distributed says when a peer is gone; the same words as in the Java class PeerLoss.
@@ -96,12 +96,11 @@ class Worker:
         self._step_thread = threading.get_ident(), threading.get_native_id()
         self._agent = Agent.connect(os.environ, self._ended)
         self._saver = Saver(self._agent)
-        self._meeting = Meeting(self._agent.welcome.get("listen") or HERE)
         self._agent.link.send(
             "ready",
             unit=UNIT,
             state="sharded" if sharded else "replicated",
-            endpoint=self._meeting.endpoint,
+            endpoint=own_endpoint(),
             atEnd="saves",
         )
 

@@ -2,39 +2,17 @@
 dead or silent, and the next is made in the same process."""
 
 import contextlib
-import datetime
 import gc
-import socket
 import sys
 import threading
 
 import torch
 import torch.distributed as dist
 
-from .sockets import Sockets, peer
+from . import store
+from .sockets import Sockets
 
-CONNECT = datetime.timedelta(seconds=10)
-PATIENCE = datetime.timedelta(minutes=30)
 LOOK_SECONDS = 0.05
-
-
-class Meeting:
-    """A store that this process serves as long as it lives. The ranks of a group meet at that of
-    rank 0, each generation under a prefix of its own: no rank of a former one is taken for one of
-    the next."""
-
-    def __init__(self, host):
-        self._store = dist.TCPStore(host, 0, None, True, PATIENCE, False)
-        self.endpoint = f"{host}:{self._store.port}"
-
-    @staticmethod
-    def of(form, sockets):
-        """As a rank sees that of its group."""
-        host, port = form["leaders"][0].rsplit(":", 1)
-        sockets.store = _require_open(host, int(port))
-        store = dist.TCPStore(host, int(port), None, False, CONNECT, False)
-        store.set_timeout(PATIENCE)
-        return dist.PrefixStore(f"generation-{form['generation']}", store)
 
 
 class ProcessGroup:
@@ -49,11 +27,13 @@ class ProcessGroup:
         self._left = threading.Event()
         self._was_cut = self._aborted = False
 
-    def join(self):
-        """Makes it; an error when it is cut meanwhile."""
+    def join(self, connect=store.connect):
+        """Makes it; an error when it is cut meanwhile.
+
+        connect: returns the store at which the ranks meet"""
         rank, size = self.form["rank"], self.form["worldSize"]
         dist.init_process_group(
-            self._backend, store=Meeting.of(self.form, self._sockets), rank=rank, world_size=size
+            self._backend, store=connect(self.form, self._sockets), rank=rank, world_size=size
         )
 
     def was_left(self):
@@ -106,16 +86,6 @@ def _abort():
     if abort and begun:
         abort()
     return begun
-
-
-def _require_open(host, port):
-    """The store is there as long as rank 0 is. PyTorch would ask a dead one for half an hour, and let
-    no other thread run meanwhile. Returns where it is."""
-    try:
-        with socket.create_connection((host, port), CONNECT.total_seconds()) as probe:
-            return peer(probe)
-    except OSError as gone:
-        raise RuntimeError(f"connection refused: rank 0 is gone: {gone}") from gone
 
 
 def _groups():

@@ -17,7 +17,7 @@ import torch.distributed as dist
 from .batches import batches, elements, join_into, split_into
 from .parts import Part
 from .skeleton import REST
-from .spread import gather
+from .spread import gather, signed, verified
 from .tensors import as_bytes
 
 if TYPE_CHECKING:  # Python 3.8 cannot evaluate these
@@ -271,6 +271,7 @@ def _there() -> torch.device:
 
 
 def _send(rest: torch.Tensor, tensors: list[torch.Tensor], to: int) -> None:
+    rest = signed(rest)
     dist.send(torch.tensor([rest.numel()], device=_there()), to)
     for flat, batch in _flat([rest, *tensors]):
         join_into(flat, batch)
@@ -285,7 +286,7 @@ def _receive(into: list[torch.Tensor], source: int) -> torch.Tensor:
     for flat, batch in _flat([rest, *into]):
         dist.recv(as_bytes(flat), source)
         split_into(batch, flat)
-    return rest
+    return verified(rest)
 
 
 def _flat(tensors: list[torch.Tensor]) -> Iterator[tuple[torch.Tensor, list[torch.Tensor]]]:

@@ -7,6 +7,7 @@ import torch
 import torch.distributed as dist
 
 from .batches import batches, elements, join_into, split_into
+from .signing import sign, verify
 from .skeleton import leaves
 from .tensors import as_bytes
 
@@ -31,13 +32,31 @@ def _there():
 
 
 def _bytes(told):
-    """PyTorch has the same for objects, which needs NumPy."""
-    return torch.frombuffer(bytearray(pickle.dumps(told)), dtype=torch.uint8)
+    """PyTorch has the same for objects, which needs NumPy and authenticates nothing."""
+    return _tensor(sign(pickle.dumps(told)))
 
 
 def _object(raw):
-    raw = raw.cpu()
-    return pickle.loads(ctypes.string_at(raw.data_ptr(), raw.numel()))
+    return pickle.loads(verify(_content(raw)))
+
+
+def signed(pickled: torch.Tensor) -> torch.Tensor:
+    """A pickle in a tensor of bytes, as it is sent to another rank."""
+    return _tensor(sign(_content(pickled)))
+
+
+def verified(received: torch.Tensor) -> torch.Tensor:
+    """The inverse of `signed`; raises AuthenticationError."""
+    return _tensor(verify(_content(received)))
+
+
+def _tensor(content: bytes) -> torch.Tensor:
+    return torch.frombuffer(bytearray(content), dtype=torch.uint8)
+
+
+def _content(raw: torch.Tensor) -> bytes:
+    raw = raw.cpu().contiguous()
+    return ctypes.string_at(raw.data_ptr(), raw.numel())
 
 
 def _broadcast_object(told, source):

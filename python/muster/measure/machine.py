@@ -187,6 +187,7 @@ def rank(number: int, ranks: int, gpus: int, folder: str, results: Any) -> None:
     if gpus:
         torch.cuda.set_device(device)
     backend = "nccl" if gpus else "gloo"
+    os.environ.setdefault("GLOO_SOCKET_IFNAME", "lo")  # all ranks are on this machine
     dist.init_process_group(backend, f"file://{folder}/meet", timeout=WITHIN, rank=number, world_size=ranks)
     clock = Clock(device, 0.4 if gpus else 0.15)
     size = common_side(clock, device)

@@ -4,6 +4,7 @@ muster.elastic: communicators.py BACKEND RANKS ROUNDS. One line of JSON: medians
 from __future__ import annotations
 
 import json
+import socket
 import statistics
 import sys
 import threading
@@ -13,9 +14,29 @@ from typing import Any
 import torch
 import torch.distributed as dist
 import torch.multiprocessing as mp
-from muster.groups import Meeting, ProcessGroup
+from muster.groups import ProcessGroup
+from muster.store import CONNECT, PATIENCE
 
 HERE = "127.0.0.1"
+
+
+def serve() -> dist.TCPStore:
+    """Stands in for the agent's store."""
+    listener = socket.create_server((HERE, 0))
+    port = listener.getsockname()[1]
+    try:
+        server = dist.TCPStore(HERE, port, None, True, PATIENCE, False, master_listen_fd=listener.fileno())
+    except TypeError:  # before PyTorch 2.1 it cannot be told where to listen
+        listener.close()
+        return dist.TCPStore(HERE, 0, None, True, PATIENCE, False)
+    listener.detach()
+    return server
+
+
+def connect(form: dict[str, Any], _: Any) -> dist.Store:
+    client = dist.TCPStore(HERE, form["port"], None, False, CONNECT, False)
+    client.set_timeout(PATIENCE)
+    return dist.PrefixStore(str(form["generation"]), client)
 
 
 def call(device: torch.device) -> None:
@@ -51,18 +72,18 @@ def rank_main(rank: int, backend: str, ranks: int, rounds: int, ends: Any, gate:
     if torch.cuda.is_available():
         device = torch.device("cuda", rank % torch.cuda.device_count())
         torch.cuda.set_device(device)
-    meeting = Meeting(HERE)
     if rank == 0:
+        server = serve()
         for _ in range(ranks):
-            ends.put(meeting.endpoint)
-    endpoint = ends.get()
+            ends.put(server.port)
+    port = ends.get()
     made, aborted = [], []
     for generation in range(1, rounds + 1):
-        form = {"leaders": [endpoint], "generation": generation, "rank": rank, "worldSize": ranks}
+        form = {"port": port, "generation": generation, "rank": rank, "worldSize": ranks}
         gate.wait()
         started = time.perf_counter()
         group = ProcessGroup(form, backend)
-        group.join()
+        group.join(connect)
         call(device)
         made.append((time.perf_counter() - started) * 1e3)
         if ranks > 1:

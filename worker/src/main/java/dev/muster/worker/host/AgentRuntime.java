@@ -84,6 +84,7 @@ public final class AgentRuntime implements AutoCloseable {
     this.settings = settings;
     var mode = PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rwx------"));
     Files.createDirectories(settings.shared(), mode);
+    SharedFolder.requireOwn(settings.shared());
     Files.createDirectories(
         settings.folder().samples(), mode); // a run that was made on another host
     this.claim = AgentClaim.take(settings.folder(), settings.node(), settings.shared());

@@ -43,9 +43,9 @@ final class WorkerEnvironment {
   }
 
   /**
-   * On a host among others.
+   * With the network interface of the run.
    *
-   * @param card by which it reaches them; empty: all are on this one
+   * @param card on which gloo and NCCL listen; empty: they choose
    */
   WorkerEnvironment(Map<String, String> inherited, Path python, Optional<String> card) {
     this.inherited = inherited;
@@ -53,7 +53,7 @@ final class WorkerEnvironment {
     this.card = card;
   }
 
-  /** Else gloo takes the address of the host's name, which may be a loopback one. */
+  /** Else gloo takes the address of the host's name, which may be a loopback or a public one. */
   private void interfaces(Map<String, String> all) {
     card.ifPresent(name -> {
       putUnlessSet(all, "GLOO_SOCKET_IFNAME", name);

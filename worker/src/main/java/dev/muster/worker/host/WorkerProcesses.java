@@ -67,6 +67,7 @@ final class WorkerProcesses implements AutoCloseable {
   private final OutputFollower output;
   private final WorkerLauncher launcher;
   private final ConsumersDoor consumers;
+  private final ScriptAccess access;
   private final StateDesk states;
   private final LocalServer server;
   private final Path socket;
@@ -116,10 +117,7 @@ final class WorkerProcesses implements AutoCloseable {
         new WorkerEnvironment(
             System.getenv(),
             settings.shipped().python(),
-            Optional.ofNullable(settings.ranks())
-                .map(RankNetwork::address)
-                .filter(address -> !address.isLoopbackAddress())
-                .flatMap(OwnAddress::card));
+            Optional.ofNullable(settings.ranks()).flatMap(RankNetwork::networkInterface));
     this.pages = pages;
     this.checkpoints = checkpoints;
     this.looks = looks;
@@ -132,6 +130,8 @@ final class WorkerProcesses implements AutoCloseable {
             socket,
             HexFormat.of().formatHex(randomBytes()),
             settings.folder().consumerPass(settings.node()));
+    this.access =
+        new ScriptAccess(settings.ranks(), settings.shared().resolve(settings.node() + ".key"));
     this.states = new StateDesk(pages, checkpoints, this::tell, sink);
     this.server = new LocalServer(socket, new WorkersDoor());
     this.output =
@@ -196,6 +196,13 @@ final class WorkerProcesses implements AutoCloseable {
     String token = HexFormat.of().formatHex(randomBytes());
     Running worker = new Running(welcome(a), token);
     worker.watch = new Watch(id, worker);
+    LaunchSpec spec;
+    try {
+      spec = spec(a, token);
+    } catch (IOException e) {
+      sink.accept(new AgentEvent.StartFailed(id, "cannot write the key or open the store: " + e));
+      return;
+    }
     try {
       pages.create(id);
     } catch (IOException e) {
@@ -211,7 +218,7 @@ final class WorkerProcesses implements AutoCloseable {
     }
     worker.logs = settings.folder().logs(id);
     worker.plain = !job.worker().managed();
-    launcher.start(spec(a, token), worker.watch);
+    launcher.start(spec, worker.watch);
   }
 
   /**
@@ -226,10 +233,14 @@ final class WorkerProcesses implements AutoCloseable {
             : new ToAgent.Place(
                 Generation.NONE.next(), 0, job.workers(), 0, ranks, 0, 1, 0, ANY_STORE);
     var first = new AgentAction.LaunchProcess(new WorkerId(settings.node(), 0), place, run, job);
-    launcher.expect(spec(first, HexFormat.of().formatHex(new byte[TOKEN_BYTES])));
+    try {
+      launcher.expect(spec(first, HexFormat.of().formatHex(new byte[TOKEN_BYTES])));
+    } catch (IOException e) {
+      LOG.info("nothing is prepared for the workers: cause={}", e.toString());
+    }
   }
 
-  private LaunchSpec spec(AgentAction.LaunchProcess a, String token) {
+  private LaunchSpec spec(AgentAction.LaunchProcess a, String token) throws IOException {
     var id = a.worker();
     var job = a.job();
     var logs = settings.folder().logs(id);
@@ -237,6 +248,7 @@ final class WorkerProcesses implements AutoCloseable {
         job.worker().managed() || a.place() == null
             ? environment.managed(a.run(), id, socket, token, job)
             : environment.plain(a.run(), id, socket, token, a.place(), logs, job);
+    variables.putAll(access.variables(job.worker()));
     var command = settings.shipped().command(WorkerEnvironment.command(job.worker(), a.place()));
     boolean script = !job.worker().managed() || job.worker().ownGroups();
     boolean preload = script && ScriptStart.of(job.worker()).preload(Files.exists(GPUS));
@@ -356,6 +368,7 @@ final class WorkerProcesses implements AutoCloseable {
   @Override
   public void close() throws IOException {
     server.close();
+    access.close();
     for (WorkerId id : List.copyOf(running.keySet())) {
       pages.remove(id);
     }

@@ -238,6 +238,7 @@ public final class ProcessLauncher implements WorkerLauncher {
             .redirectError(ProcessBuilder.Redirect.appendTo(logs.getLast().toFile()));
     var environment = builder.environment();
     UserEnvironment.restore(environment);
+    environment.remove("MUSTER_TOKEN"); // the agent's own lets hosts join the run
     environment.putAll(spec.environment());
     return builder;
   }
