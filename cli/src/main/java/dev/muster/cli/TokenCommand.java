@@ -42,10 +42,15 @@ final class TokenCommand implements Callable<Integer> {
   @Parameters(arity = "0..1", paramLabel = "RUN", description = "A run that other hosts can join.")
   private String run;
 
-  @Option(names = "--rotate", description = "Replace all tokens of the run. Who has joined stays.")
+  @Option(
+      names = "--rotate",
+      description = "Replace all tokens and JMX passwords of the run. Hosts that have joined stay.")
   private boolean rotate;
 
-  @Option(names = "--withdraw", description = "Let nobody new join. Who has joined stays.")
+  @Option(
+      names = "--withdraw",
+      description =
+          "Let no new host join, and replace the JMX passwords. Hosts that have joined stay.")
   private boolean withdraw;
 
   @Override

@@ -4,6 +4,7 @@ import dev.muster.protocol.run.RunFiles;
 import dev.muster.protocol.run.RunFolder;
 import dev.muster.protocol.tls.Authority;
 import dev.muster.protocol.tls.Identity;
+import dev.muster.protocol.tls.JmxAccess;
 import dev.muster.protocol.tls.Tls;
 import dev.muster.protocol.wire.Secret;
 import java.io.ByteArrayOutputStream;
@@ -18,22 +19,18 @@ import java.nio.file.attribute.PosixFilePermissions;
 import java.rmi.server.RMIServerSocketFactory;
 import java.security.GeneralSecurityException;
 import java.security.KeyStore;
-import java.security.MessageDigest;
 import java.time.Instant;
 import java.util.Arrays;
-import java.util.HashMap;
-import java.util.HexFormat;
 import java.util.Map;
+import java.util.concurrent.Executors;
+import java.util.concurrent.ScheduledExecutorService;
+import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicReference;
 import javax.management.remote.JMXAuthenticator;
 import javax.management.remote.JMXConnectorServer;
-import javax.management.remote.JMXConnectorServerFactory;
-import javax.management.remote.JMXPrincipal;
 import javax.management.remote.JMXServiceURL;
 import javax.management.remote.rmi.RMIConnectorServer;
 import javax.net.ssl.SSLContext;
-import javax.rmi.ssl.SslRMIClientSocketFactory;
-import javax.security.auth.Subject;
 
 /**
  * The beans of this process for consoles on other machines: TLS, a password for each of two roles,
@@ -41,7 +38,7 @@ import javax.security.auth.Subject;
  */
 public final class RemoteBeans implements AutoCloseable {
   /** Nobody comes from elsewhere. */
-  public static final RemoteBeans NONE = new RemoteBeans(null, null);
+  public static final RemoteBeans NONE = new RemoteBeans(null, null, null);
 
   /** Of a store that holds nothing secret; consoles ask for one. */
   static final String STORE_PASSWORD = "muster";
@@ -50,8 +47,11 @@ public final class RemoteBeans implements AutoCloseable {
 
   private final JMXConnectorServer server;
   private final RunFolder folder;
+  private final ScheduledExecutorService sweeps;
 
-  private RemoteBeans(JMXConnectorServer server, RunFolder folder) {
+  private RemoteBeans(
+      JMXConnectorServer server, RunFolder folder, ScheduledExecutorService sweeps) {
+    this.sweeps = sweeps;
     this.server = server;
     this.folder = folder;
   }
@@ -78,30 +78,43 @@ public final class RemoteBeans implements AutoCloseable {
     int colon = address.lastIndexOf(':');
     var host = address.substring(0, colon).replaceAll("[\\[\\]]", "");
     final int port = Integer.parseInt(address.substring(colon + 1));
-    var secret = Secret.read(folder.secret());
-    var authority = Authority.of(secret.derived("jmx"));
-    final var monitor = HexFormat.of().formatHex(secret.derive("jmx monitor"));
-    final var operator = HexFormat.of().formatHex(secret.derive("jmx operator"));
+    var authority = Authority.of(key(folder));
     System.setProperty(HOST_NAME, host); // what RMI tells clients
-    var environment = new HashMap<String, Object>();
-    environment.put(
-        RMIConnectorServer.RMI_SERVER_SOCKET_FACTORY_ATTRIBUTE,
-        new Sockets(InetAddress.getByName(host), context(authority, host)));
-    environment.put(
-        RMIConnectorServer.RMI_CLIENT_SOCKET_FACTORY_ATTRIBUTE, new SslRMIClientSocketFactory());
-    environment.put(RMIConnectorServer.CREDENTIALS_FILTER_PATTERN, "java.lang.String;!*");
-    environment.put(
-        JMXConnectorServer.AUTHENTICATOR,
-        authenticator(Map.of(Roles.MONITOR, monitor, Roles.OPERATOR, operator)));
-    var beans = ManagementFactory.getPlatformMBeanServer();
+    var logins = new Logins(folder);
+    var environment =
+        Map.of(
+            RMIConnectorServer.CREDENTIALS_FILTER_PATTERN,
+            "java.lang.String;!*",
+            JMXConnectorServer.AUTHENTICATOR,
+            (JMXAuthenticator) logins::authenticate);
+    var sockets = new Sockets(InetAddress.getByName(host), context(authority, host));
     var server =
-        JMXConnectorServerFactory.newJMXConnectorServer(
-            new JMXServiceURL("rmi", host, port), environment, beans);
-    server.setMBeanServerForwarder(Roles.forwarder());
+        new RMIConnectorServer(
+            new JMXServiceURL("rmi", host, port),
+            environment,
+            logins.server(port, sockets, environment),
+            ManagementFactory.getPlatformMBeanServer());
+    server.setMBeanServerForwarder(Roles.forwarder(logins));
     server.start();
     trust(authority.identityOf(host, Instant.now()), folder.jmxTrust());
-    RunFiles.write(folder.jmx(), new Access(server.getAddress().toString(), monitor, operator));
-    return new RemoteBeans(server, folder);
+    var url = server.getAddress().toString();
+    // the successor of a crashed master keeps its passwords
+    var passwords = JmxAccess.read(folder).orElseGet(() -> JmxAccess.random(url));
+    RunFiles.write(folder.jmx(), new Access(url, passwords.monitor(), passwords.operator()));
+    var sweeps =
+        Executors.newSingleThreadScheduledExecutor(
+            Thread.ofPlatform().daemon().name("jmx-sessions").factory());
+    sweeps.scheduleWithFixedDelay(logins::closeRevoked, 1, 1, TimeUnit.SECONDS);
+    return new RemoteBeans(server, folder, sweeps);
+  }
+
+  /** Not derived from the run's secret: a host that has that could pose as this server. */
+  private static Secret key(RunFolder folder) throws IOException {
+    if (!Files.exists(folder.jmxKey())) {
+      Files.deleteIfExists(folder.jmx()); // of an older release: hosts can compute its passwords
+      Secret.random().write(folder.jmxKey());
+    }
+    return Secret.read(folder.jmxKey());
   }
 
   /** With a certificate that is renewed before it ends. */
@@ -110,25 +123,6 @@ public final class RemoteBeans implements AutoCloseable {
     return Tls.member(() ->
         own.updateAndGet(
             i -> i.ages(Instant.now()) ? authority.identityOf(host, Instant.now()) : i));
-  }
-
-  private static JMXAuthenticator authenticator(Map<String, String> passwords) {
-    return given -> {
-      if (given instanceof String[] words
-          && words.length == 2
-          && words[0] != null
-          && words[1] != null
-          && passwords.containsKey(words[0])
-          && MessageDigest.isEqual(passwords.get(words[0]).getBytes(), words[1].getBytes())) {
-        var subject = new Subject();
-        subject.getPrincipals().add(new JMXPrincipal(words[0]));
-        subject.setReadOnly();
-        return subject;
-      }
-      throw new SecurityException(
-          "wrong name or password: users are monitor and operator, jmx.json of the run folder has"
-              + " their passwords");
-    };
   }
 
   private static void trust(Identity identity, Path file) throws IOException {
@@ -166,6 +160,7 @@ public final class RemoteBeans implements AutoCloseable {
     if (server == null) {
       return;
     }
+    sweeps.shutdown();
     try {
       server.stop();
       for (var file : Arrays.asList(folder.jmx(), folder.jmxTrust())) {

@@ -31,7 +31,7 @@ final class Roles {
   private Roles() {}
 
   /** Before the server of the beans. */
-  static MBeanServerForwarder forwarder() {
+  static MBeanServerForwarder forwarder(Logins logins) {
     var next = new AtomicReference<MBeanServer>();
     return (MBeanServerForwarder)
         Proxy.newProxyInstance(
@@ -47,6 +47,7 @@ final class Roles {
                   return null;
                 }
                 default -> {
+                  logins.requireValid();
                   require(method.getName(), arguments);
                 }
               }

@@ -7,11 +7,14 @@ import dev.muster.protocol.run.Event;
 import dev.muster.protocol.run.Progress;
 import dev.muster.protocol.run.RunFiles;
 import dev.muster.protocol.run.RunFolder;
+import dev.muster.protocol.tls.Admissions;
 import dev.muster.protocol.wire.Secret;
+import java.io.IOException;
 import java.lang.management.ManagementFactory;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.security.KeyStore;
+import java.util.HexFormat;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
@@ -145,6 +148,35 @@ class RemoteBeansTest {
       assertThatThrownBy(() -> server.unregisterMBean(checkpoints))
           .isInstanceOf(SecurityException.class);
     }
+  }
+
+  @Test
+  void givenTheSecretThatHostsGet_whenUsedToDerivePassword_thenItIsRefused() throws Exception {
+    var derived = HexFormat.of().formatHex(Secret.read(folder.secret()).derive("jmx operator"));
+    assertThatThrownBy(() -> connect(Roles.OPERATOR, derived))
+        .isInstanceOf(SecurityException.class);
+  }
+
+  @Test
+  void givenAnOpenSession_whenTokensAreWithdrawnOrRotated_thenOnlyTheNewPasswordWorks()
+      throws Exception {
+    var admissions = Admissions.open(folder, null);
+    var old = access.operator();
+    var session = connect(Roles.OPERATOR, old);
+    var server = session.getMBeanServerConnection();
+    admissions.replace(admissions.tokens()); // as each start of one of several masters does
+    assertThat(server.getMBeanCount()).isPositive();
+
+    admissions.withdraw();
+    assertThatThrownBy(server::getMBeanCount)
+        .isInstanceOfAny(SecurityException.class, IOException.class);
+    assertThatThrownBy(() -> connect(Roles.OPERATOR, old)).isInstanceOf(SecurityException.class);
+    var next = RunFiles.read(folder.jmx(), RemoteBeans.Access.class).orElseThrow();
+    connect(Roles.OPERATOR, next.operator()).close();
+
+    admissions.rotate();
+    assertThatThrownBy(() -> connect(Roles.MONITOR, next.monitor()))
+        .isInstanceOf(SecurityException.class);
   }
 
   @Test

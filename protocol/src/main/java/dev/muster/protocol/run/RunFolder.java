@@ -198,6 +198,11 @@ public record RunFolder(Path root) {
     return root.resolve("jmx.json");
   }
 
+  /** The key of the JMX server's certificates; it never leaves this folder. */
+  public Path jmxKey() {
+    return root.resolve("jmx.key");
+  }
+
   /** Whom these are to trust, a store of the JDK. */
   public Path jmxTrust() {
     return root.resolve("jmx.p12");

@@ -89,9 +89,18 @@ public final class Admissions implements Handshake.Desk {
         .toList();
   }
 
-  /** Puts these in force instead. Hosts that have joined stay. */
+  /**
+   * Puts these in force instead, and replaces the JMX passwords unless the same tokens were in
+   * force. Hosts that have joined stay.
+   */
   public void replace(List<Token> tokens) throws IOException {
-    RunFiles.write(folder.tokens(), new Tokens(tokens.stream().map(Token::text).toList()));
+    var texts = tokens.stream().map(Token::text).toList();
+    if (RunFiles.read(folder.tokens(), Tokens.class)
+        .filter(t -> !t.tokens().equals(texts))
+        .isPresent()) {
+      JmxAccess.rotate(folder); // first: a retry after a crash in between must still rotate
+    }
+    RunFiles.write(folder.tokens(), new Tokens(texts));
   }
 
   /** A new token in the place of all others. Hosts that have joined stay. */
@@ -109,6 +118,7 @@ public final class Admissions implements Handshake.Desk {
   /** From now on nobody new may join. Hosts that have joined stay. */
   public void withdraw() throws IOException {
     replace(List.of());
+    JmxAccess.rotate(folder); // also if the tokens were withdrawn before
   }
 
   /** A member of the run on the host of its folder needs no token. */
