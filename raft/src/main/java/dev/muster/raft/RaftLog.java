@@ -29,6 +29,7 @@ import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionStage;
 import java.util.concurrent.TimeUnit;
+import java.util.stream.Stream;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -41,6 +42,8 @@ import org.slf4j.LoggerFactory;
 final class RaftLog implements SharedLog {
   private static final Logger LOG = LoggerFactory.getLogger(RaftLog.class);
   private static final long HELLO_NS = TimeUnit.MILLISECONDS.toNanos(250);
+  private static final long REFUSAL_NS = TimeUnit.SECONDS.toNanos(3);
+  private static final int GREETINGS_PER_WARNING = 240; // a minute
   private static final String BIRTH = "birth";
   private static final long AFTERWARDS_NS = TimeUnit.MILLISECONDS.toNanos(1); // clocks are coarse
   private static final byte HELLO = 0;
@@ -75,11 +78,14 @@ final class RaftLog implements SharedLog {
   private final Precedence precedence;
   private final Rewind rewind = new Rewind();
   private final Map<String, RaftEndpoint> seen = new HashMap<>(); // before there is a log
+  private final Map<String, String> refused = new HashMap<>(); // terms by address
+  private volatile boolean founded;
   private List<RaftEndpoint> founders = List.of();
   private RaftNode node; // null before there is a log
   private Pace pace; // the node's
   private Leadership leadership; // null: does not lead
   private long heardNs; // a leader, or may have before the last end
+  private long greetings;
   private boolean claiming;
   private boolean changing;
   private boolean over;
@@ -175,6 +181,12 @@ final class RaftLog implements SharedLog {
     }
     var hello = new Hello(own, terms, founders).bytes();
     members.stream().filter(each -> !each.equals(own.address())).forEach(m -> host.send(m, hello));
+    if (node == null && ++greetings % GREETINGS_PER_WARNING == 0) {
+      LOG.warn(
+          "the run begins once all masters have met: missing={}; start them with the same"
+              + " --masters, and let their ports through",
+          members.stream().filter(each -> !seen.containsKey(each)).toList());
+    }
     host.schedule(this::greet, HELLO_NS);
   }
 
@@ -192,16 +204,11 @@ final class RaftLog implements SharedLog {
 
   private void heard(Hello hello) {
     var from = hello.from();
-    if (!members.contains(from.address())) {
+    if (!hello.terms().equals(terms)) {
+      refuse(hello);
       return;
     }
-    if (!hello.terms().equals(terms)) {
-      if (node == null) {
-        fail(
-            "the masters were started with different jobs: other="
-                + from.address()
-                + "; type the same line on each, in a new folder");
-      }
+    if (!members.contains(from.address())) {
       return;
     }
     if (node == null && !hello.founders().isEmpty()) {
@@ -216,6 +223,45 @@ final class RaftLog implements SharedLog {
     if (leadership != null && !changing) {
       replace(from);
     }
+  }
+
+  /** A member of a log stays and answers; one without a log greets a while longer, then fails. */
+  private void refuse(Hello hello) {
+    var other = hello.from().address();
+    if (node != null && hello.founders().isEmpty() && members.contains(other)) {
+      host.send(other, new Hello(own, terms, founders).bytes());
+    }
+    if (hello.terms().equals(refused.put(other, hello.terms()))) {
+      return;
+    }
+    var reason =
+        ("the masters were started with different jobs: other=%s differences=%s; type the same"
+                + " line on each, in a new folder")
+            .formatted(other, String.join(",", differences(terms, hello.terms())));
+    LOG.warn("{}", reason);
+    host.schedule(
+        () -> {
+          if (node == null && !over) {
+            fail(reason);
+          }
+        },
+        REFUSAL_NS);
+  }
+
+  /** The names of the lines that only one of the two has. */
+  private static List<String> differences(String ours, String theirs) {
+    var one = ours.lines().toList();
+    var other = theirs.lines().toList();
+    return Stream.concat(one.stream(), other.stream())
+        .filter(line -> !one.contains(line) || !other.contains(line))
+        .map(line -> line.split("=", 2)[0])
+        .distinct()
+        .toList();
+  }
+
+  @Override
+  public boolean isFounded() {
+    return founded;
   }
 
   /** One step of it; the next comes with his next greeting. */
@@ -262,6 +308,7 @@ final class RaftLog implements SharedLog {
     }
     heardNs = host.nowNs() - (restored.isPresent() ? 0 : Pace.SILENCE_NS);
     node = builder.build();
+    founded = true;
     node.start();
   }
 

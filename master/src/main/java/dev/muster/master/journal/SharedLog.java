@@ -85,7 +85,7 @@ public interface SharedLog {
      * @param file of this member alone
      * @param own one of the members
      * @param members addresses, the same for each
-     * @param terms on which all must agree
+     * @param terms on which all must agree, as lines of NAME=VALUE
      * @param seed of its random numbers
      * @throws IOException the file is in use, cannot be written, or is of other members
      */
@@ -102,6 +102,11 @@ public interface SharedLog {
 
   /** Those that count, as far as this member knows, whoever leads; as in {@link Term#entries}. */
   CompletionStage<List<byte[]>> entries();
+
+  /** Whether all members have met, now or before this one's last start. Any thread. */
+  default boolean isFounded() {
+    return true;
+  }
 
   /** Takes what {@link Host#send} of another member was given. Any thread. */
   void received(byte[] message);

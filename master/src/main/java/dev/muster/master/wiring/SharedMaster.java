@@ -62,6 +62,7 @@ public final class SharedMaster implements RunningMaster {
   private final Nodes nodes;
   private final Answers answers;
   private final SharedTokens tokens;
+  private final MasterMismatch mismatch;
   private final JournalCount entries = new JournalCount();
   private final CompletableFuture<Result> result = new CompletableFuture<>();
   private LinkServer server;
@@ -87,6 +88,7 @@ public final class SharedMaster implements RunningMaster {
     this.fatal = fatal;
     this.system = LocalActors.start("muster", ConfigFactory.parseResources("muster-agent.conf"));
     this.who = new WhoLeads(group.own(), changes, this::lead, result::completeExceptionally, fatal);
+    this.mismatch = new MasterMismatch(group.all().size());
     this.outputs = new Outputs(who);
     this.nodes = new Nodes(outputs, config.leaseNs());
     this.answers = new Answers(who::tellCore);
@@ -176,16 +178,11 @@ public final class SharedMaster implements RunningMaster {
             folder.journalOfMasters(),
             group.own(),
             group.all(),
-            terms(),
+            MasterTerms.of(group.all(), Files.readString(folder.job())),
             file.startedEpochMillis() ^ file.pid() << Integer.SIZE,
             logHost,
             who);
     look(new Solitude(), new Leaderless(), new Understudy(config));
-  }
-
-  /** The job, in short. */
-  private String terms() throws IOException {
-    return Integer.toHexString(Files.readString(folder.job()).hashCode());
   }
 
   private void said(Subject subject, byte[] whole) {
@@ -203,6 +200,9 @@ public final class SharedMaster implements RunningMaster {
       return;
     }
     long nowNs = System.nanoTime();
+    mismatch
+        .look(nowNs, log.isFounded(), links.mismatches(server.otherRun()))
+        .ifPresent(why -> result.completeExceptionally(new IllegalStateException(why)));
     boolean led = !who.leader().isEmpty();
     if (leaderless.isTooLong(nowNs, led)) {
       who.sendAway();

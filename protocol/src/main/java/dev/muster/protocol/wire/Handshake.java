@@ -1,6 +1,7 @@
 package dev.muster.protocol.wire;
 
 import dev.muster.protocol.RunId;
+import dev.muster.protocol.wire.HandshakeException.Mismatch;
 import dev.muster.protocol.wire.HandshakeFrames.Challenge;
 import dev.muster.protocol.wire.HandshakeFrames.Hello;
 import dev.muster.protocol.wire.HandshakeFrames.Ok;
@@ -136,7 +137,8 @@ public sealed interface Handshake {
       state = State.OVER;
       var frame = HandshakeFrames.decode(bytes);
       if (frame instanceof Refusal refusal) {
-        throw new HandshakeException("refused by the master: " + refusal.explained());
+        throw new HandshakeException(
+            "refused by the master: " + refusal.explained(), refusal.mismatch());
       }
       if (expected == State.EXPECTS_CHALLENGE && frame instanceof Challenge challenge) {
         return proof(challenge);
@@ -149,11 +151,12 @@ public sealed interface Handshake {
 
     private Step proof(Challenge challenge) throws HandshakeException {
       if (challenge.version() != WireCodec.VERSION) {
-        throw new HandshakeException(HandshakeFrames.versions(challenge.version()));
+        throw new HandshakeException(
+            HandshakeFrames.versions(challenge.version()), Mismatch.VERSION);
       }
       if (!MessageDigest.isEqual(proofs.server(hello, challenge.nonce()), challenge.proof())) {
         throw new HandshakeException(
-            "the master does not know the secret of this run: run=" + hello.run());
+            "the master does not know the secret of this run: run=" + hello.run(), Mismatch.SECRET);
       }
       state = State.EXPECTS_OK;
       var mine = new Proof(proofs.client(hello, challenge.nonce()));
@@ -210,7 +213,8 @@ public sealed interface Handshake {
         throw refused(Refusal.VERSION, HandshakeFrames.versions(first.version()));
       }
       if (!first.run().equals(run)) {
-        throw refused(Refusal.RUN, "another run: expected=" + run + " actual=" + first.run());
+        throw refused(
+            Refusal.RUN, "another run: expected=" + run + " actual=" + first.run(), first.run());
       }
       hello = first;
       state = State.EXPECTS_PROOF;
@@ -226,8 +230,13 @@ public sealed interface Handshake {
     }
 
     private static HandshakeException refused(byte code, String reason) {
+      return refused(code, reason, null);
+    }
+
+    private static HandshakeException refused(byte code, String reason, RunId otherRun) {
+      var refusal = new Refusal(WireCodec.VERSION, code);
       return new HandshakeException(
-          reason, HandshakeFrames.encode(new Refusal(WireCodec.VERSION, code)));
+          reason, refusal.mismatch(), HandshakeFrames.encode(refusal), otherRun);
     }
   }
 

@@ -1,5 +1,6 @@
 package dev.muster.protocol.wire;
 
+import dev.muster.protocol.RunId;
 import dev.muster.protocol.frame.MalformedFrameException;
 import java.util.Optional;
 
@@ -9,15 +10,40 @@ import java.util.Optional;
  * holds the secret or a proof.
  */
 public final class HandshakeException extends Exception {
-  private final transient byte[] reply;
-
-  HandshakeException(String reason) {
-    this(reason, null);
+  /** What the two ends disagree on. */
+  public enum Mismatch {
+    NONE,
+    VERSION,
+    RUN,
+    SECRET
   }
 
-  HandshakeException(String reason, byte[] reply) {
+  private final transient byte[] reply;
+  private final Mismatch mismatch;
+  private final transient RunId otherRun;
+
+  HandshakeException(String reason) {
+    this(reason, Mismatch.NONE);
+  }
+
+  HandshakeException(String reason, Mismatch mismatch) {
+    this(reason, mismatch, null, null);
+  }
+
+  HandshakeException(String reason, Mismatch mismatch, byte[] reply, RunId otherRun) {
     super(MalformedFrameException.printable(reason));
+    this.mismatch = mismatch;
     this.reply = reply;
+    this.otherRun = otherRun;
+  }
+
+  public Mismatch mismatch() {
+    return mismatch;
+  }
+
+  /** The run that the client asked for, if that is why a server refuses it. */
+  public Optional<RunId> otherRun() {
+    return Optional.ofNullable(otherRun);
   }
 
   /** Frame that tells the peer why, to be sent before closing; only a server has one. */

@@ -47,6 +47,15 @@ final class HandshakeFrames {
     static final byte CERTIFICATE = 5;
     static final byte LATER = 6;
 
+    HandshakeException.Mismatch mismatch() {
+      return switch (code) {
+        case VERSION -> HandshakeException.Mismatch.VERSION;
+        case RUN -> HandshakeException.Mismatch.RUN;
+        case PROOF -> HandshakeException.Mismatch.SECRET;
+        default -> HandshakeException.Mismatch.NONE;
+      };
+    }
+
     String explained() {
       return switch (code) {
         case VERSION -> versions(version);

@@ -40,7 +40,7 @@ final class Link {
   private final AtomicBoolean closed = new AtomicBoolean();
   private final Outbound outbound;
   private volatile boolean proved;
-  private volatile boolean refused;
+  private volatile HandshakeException refusal; // null: none
   private volatile boolean served;
   private volatile boolean ofMaster;
   private volatile boolean heard;
@@ -77,7 +77,12 @@ final class Link {
 
   /** Whether the handshake failed for what the ends said, not for the connection (definite). */
   boolean refused() {
-    return refused;
+    return refusal != null;
+  }
+
+  /** Why, if it was {@link #refused}. */
+  HandshakeException refusal() {
+    return refusal;
   }
 
   /** Whether the other end came for something else than a link, and has it. */
@@ -93,6 +98,10 @@ final class Link {
   /** Something came, whatever it is. */
   void heard() {
     heard = true;
+  }
+
+  boolean wasHeard() {
+    return heard;
   }
 
   /** Whether the other end has left without a word: it wanted to know if this host is there. */
@@ -138,7 +147,7 @@ final class Link {
     try {
       frames(bytes.asByteBuffer());
     } catch (HandshakeException unproved) {
-      refused = true;
+      refusal = unproved;
       unproved.reply().ifPresent(this::offer);
       close("handshake failed: " + unproved.getMessage());
     } catch (MalformedFrameException malformed) {

@@ -2,6 +2,7 @@ package dev.muster.worker.link;
 
 import dev.muster.protocol.NodeId;
 import dev.muster.protocol.PeerId;
+import dev.muster.protocol.RunId;
 import dev.muster.protocol.message.Message;
 import dev.muster.protocol.message.ToMasters;
 import dev.muster.protocol.tls.Tls;
@@ -98,6 +99,11 @@ public final class LinkServer implements NodeLinks {
   @Override
   public void disconnect(NodeId node, String reason) {
     registry.disconnect(node, reason);
+  }
+
+  /** The name of another run, if a master with this run's certificates connected under it. */
+  public Optional<RunId> otherRun() {
+    return registry.otherRun();
   }
 
   /** Stops listening and closes every link. */

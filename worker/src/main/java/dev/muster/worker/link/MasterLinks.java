@@ -1,16 +1,19 @@
 package dev.muster.worker.link;
 
+import dev.muster.protocol.RunId;
 import dev.muster.protocol.message.Message;
 import dev.muster.protocol.message.ToMasters;
 import dev.muster.protocol.tls.Tls;
 import dev.muster.protocol.wire.Handshake;
 import dev.muster.protocol.wire.Secret;
+import java.io.IOException;
 import java.time.Duration;
 import java.util.Arrays;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import javax.net.ssl.SSLSocket;
 import org.apache.pekko.actor.typed.ActorSystem;
 import org.apache.pekko.stream.javadsl.Flow;
 import org.apache.pekko.stream.javadsl.Tcp;
@@ -74,6 +77,20 @@ public final class MasterLinks {
     return !ways.isEmpty() && ways.values().stream().allMatch(Way::gone);
   }
 
+  /**
+   * Returns, by address, how other masters differ from this one so that they cannot connect. An
+   * entry stays until a link to that address succeeds.
+   *
+   * @param otherRun see {@link LinkServer#otherRun}
+   */
+  public Map<String, String> mismatches(Optional<RunId> otherRun) {
+    var found = new HashMap<String, String>();
+    ways.forEach((address, way) ->
+        LinkMismatch.of(way.mismatch, identity.run(), otherRun)
+            .ifPresent(difference -> found.put(address, difference)));
+    return found;
+  }
+
   /** Sends what is on its way, then ends the links. */
   public void close(String reason) {
     closed = true;
@@ -89,6 +106,7 @@ public final class MasterLinks {
     private Link link; // null: none, or not proved yet
     private String lastFailure = "";
     private volatile boolean refused; // by the host, at this attempt
+    private volatile Exception mismatch; // null: none since the last link
     private boolean gone; // was refused, and no link since
 
     Way(String address) {
@@ -120,6 +138,10 @@ public final class MasterLinks {
       var bytes =
           Flow.<ByteString>create()
               .via(connection)
+              .map(received -> {
+                next.heard();
+                return received;
+              })
               .mapError(Throwable.class, this::seen)
               .idleTimeout(SILENCE);
       Encrypted.over(next, bytes, () -> Tls.client(identity.tls()), _ -> {})
@@ -168,6 +190,7 @@ public final class MasterLinks {
       synchronized (this) {
         link = proved;
         gone = false;
+        mismatch = null;
         lastFailure = "";
       }
       LOG.info("connected to another master: address={}", address);
@@ -185,7 +208,39 @@ public final class MasterLinks {
         link = null;
         gone = refused;
       }
+      if (ended.refused()) {
+        failed(ended.refusal());
+      } else if (ended.wasHeard() && !ended.proved()) {
+        Thread.ofVirtual()
+            .start(() -> {
+              failed(handshakeFailure());
+              again(reason);
+            });
+        return;
+      }
       again(reason);
+    }
+
+    /** A stream whose TLS handshake fails just ends; a socket reports why. Null: it succeeds. */
+    private IOException handshakeFailure() {
+      try (var socket = (SSLSocket) identity.tls().getSocketFactory().createSocket()) {
+        socket.connect(SeveralMasters.address(address), (int) CONNECT_TIMEOUT.toMillis());
+        socket.setSoTimeout((int) SILENCE.toMillis());
+        socket.startHandshake();
+        return null;
+      } catch (IOException failure) {
+        return failure;
+      }
+    }
+
+    private void failed(Exception cause) {
+      var difference = LinkMismatch.of(cause, identity.run(), Optional.empty());
+      if (difference.isPresent()) {
+        if (mismatch == null) {
+          LOG.warn("master {} does not match: {}", address, difference.get());
+        }
+        mismatch = cause;
+      }
     }
 
     private void again(String reason) {

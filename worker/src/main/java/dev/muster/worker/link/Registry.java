@@ -2,6 +2,7 @@ package dev.muster.worker.link;
 
 import dev.muster.protocol.NodeId;
 import dev.muster.protocol.PeerId;
+import dev.muster.protocol.RunId;
 import dev.muster.protocol.message.Message;
 import dev.muster.protocol.message.ToMaster;
 import dev.muster.protocol.message.ToMasters;
@@ -12,6 +13,7 @@ import java.util.Collections;
 import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.Map;
+import java.util.Optional;
 import java.util.function.BiConsumer;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -34,6 +36,8 @@ final class Registry {
 
   /** Connected, but not a node's link yet: in the handshake, or proved and silent. */
   private final Map<Link, InetAddress> unregistered = new LinkedHashMap<>();
+
+  private RunId otherRun; // that a refused master asked for last; null: none did
 
   /**
    * Nobody is connected.
@@ -139,6 +143,10 @@ final class Registry {
     }
   }
 
+  synchronized Optional<RunId> otherRun() {
+    return Optional.ofNullable(otherRun);
+  }
+
   private synchronized void received(Link link, Message message) {
     var node = nodes.get(link);
     if (message instanceof ToMaster.Register register
@@ -172,6 +180,9 @@ final class Registry {
     } else if (link.knocked()) {
       LOG.debug("asked whether this host is there: peer={}", peer);
     } else if (node == null && link.ofMaster()) {
+      if (link.refused()) {
+        otherRun = link.refusal().otherRun().orElse(otherRun);
+      }
       LOG.info("link of a master closed: peer={} reason={}", peer, reason);
     } else if (node == null) {
       LOG.warn("link refused: peer={} reason={}", peer, reason);

@@ -4,6 +4,7 @@ import static dev.muster.worker.link.LinkFixture.expect;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.muster.protocol.PeerId;
+import dev.muster.protocol.RunId;
 import dev.muster.protocol.message.ToAgent;
 import dev.muster.protocol.message.ToMasters.Subject;
 import dev.muster.protocol.run.RunFolder;
@@ -13,6 +14,7 @@ import dev.muster.protocol.tls.Tls;
 import java.net.ServerSocket;
 import java.nio.file.Path;
 import java.util.List;
+import java.util.Optional;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
@@ -67,6 +69,38 @@ class MasterLinksTest {
       heard = links.fromMasters.poll(30, TimeUnit.SECONDS);
     }
     assertThat(heard).isEqualTo("PROGRESS 0");
+  }
+
+  @Test
+  void givenMasterWithAnotherToken_whenItConnects_thenTheTokenIsNamed() throws Exception {
+    var folder = RunFolder.create(parent.resolve("other"));
+    links.secret.write(folder.secret());
+    var other = Admissions.open(folder, null);
+    var own = other.identity(Role.MASTER);
+    assertThat(
+            mismatch(new LinkIdentity(LinkFixture.RUN, links.secret, Tls.member(() -> own), other)))
+        .contains("started with another token");
+  }
+
+  @Test
+  void givenMasterOfAnotherRun_whenItConnects_thenBothEndsKnowTheName() throws Exception {
+    var run = new RunId("other");
+    assertThat(
+            mismatch(new LinkIdentity(run, links.secret, identity(Role.MASTER).tls(), admissions)))
+        .contains("the run folders have different names: here=other");
+    while (links.server.otherRun().isEmpty()) {
+      TimeUnit.MILLISECONDS.sleep(10); // the test has a limit
+    }
+    assertThat(links.server.otherRun()).contains(run);
+  }
+
+  private String mismatch(LinkIdentity identity) throws InterruptedException {
+    var master = MasterLinks.start(links.system, identity, List.of(address()));
+    while (master.mismatches(Optional.empty()).isEmpty()) {
+      TimeUnit.MILLISECONDS.sleep(10); // the test has a limit
+    }
+    master.close("end");
+    return master.mismatches(Optional.empty()).get(address());
   }
 
   @Test
