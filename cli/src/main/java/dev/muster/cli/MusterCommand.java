@@ -3,6 +3,7 @@ package dev.muster.cli;
 import dev.muster.cli.process.JavaCommand;
 import dev.muster.cli.torchrun.PetDefaults;
 import dev.muster.protocol.job.UserPath;
+import dev.muster.protocol.tls.Token;
 import dev.muster.worker.process.QuickExit;
 import java.io.PrintWriter;
 import java.nio.file.Path;
@@ -165,7 +166,7 @@ public final class MusterCommand implements Runnable {
 
   private static int wrongUsage(CommandLine.ParameterException error, String[] arguments) {
     var command = error.getCommandLine();
-    command.getErr().println("muster: " + UsageMessage.of(error, arguments));
+    command.getErr().println("muster: " + Token.redact(UsageMessage.of(error, arguments)));
     command.getErr().println("See " + command.getCommandSpec().qualifiedName() + " --help");
     return isDrill(command) ? ExitCodes.BROKEN : ExitCodes.USAGE;
   }
@@ -181,7 +182,7 @@ public final class MusterCommand implements Runnable {
 
   private static int report(Exception error, PrintWriter err, int internalErrorCode) {
     if (error instanceof UserError user) {
-      err.println("muster: " + user.getMessage());
+      err.println("muster: " + Token.redact(user.getMessage()));
       return user.exitCode();
     }
     err.println("muster: internal error, please report it");

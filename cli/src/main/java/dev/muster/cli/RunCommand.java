@@ -12,6 +12,7 @@ import dev.muster.cli.process.RunsDirectory;
 import dev.muster.cli.process.ServiceCommands;
 import dev.muster.cli.torchrun.Meeting;
 import dev.muster.cli.torchrun.TorchrunFlags;
+import dev.muster.master.JoinLine;
 import dev.muster.protocol.NodeId;
 import dev.muster.protocol.job.Settings;
 import dev.muster.protocol.job.ShellLine;
@@ -69,6 +70,7 @@ import picocli.CommandLine.Parameters;
       "93 do not requeue, 128+n ended by signal n."
     })
 final class RunCommand implements Callable<Integer> {
+  private static final String HIDDEN_TOKEN = "--token TOKEN";
   private static final long MASTER_START_NS = TimeUnit.SECONDS.toNanos(60);
 
   @Mixin private HelpOption help;
@@ -304,8 +306,12 @@ final class RunCommand implements Callable<Integer> {
       Header.network(saves ? place : "none").forEach(screen::line);
     }
     if (job.settings().elsewhere()) {
-      Header.joining(OwnAddress.text(master.host(), master.port()), pass(folder), slots)
+      var pass = pass(folder);
+      Header.joining(OwnAddress.text(master.host(), master.port()), pass, slots)
           .forEach(screen::line);
+      if (pass.equals(HIDDEN_TOKEN)) {
+        screen.line("         " + JoinLine.whereToGetToken(folder));
+      }
     }
     auto.fly(folder, job, screen::line);
     return session.follow();
@@ -314,9 +320,12 @@ final class RunCommand implements Callable<Integer> {
   /** The flag by which an agent gets in. */
   private static String pass(RunFolder folder) throws IOException {
     var admissions = Admissions.find(folder);
-    return admissions.isPresent() && !admissions.get().tokens().isEmpty()
+    if (admissions.isEmpty() || admissions.get().tokens().isEmpty()) {
+      return "--secret " + Header.quoted(folder.secret().toAbsolutePath().toString());
+    }
+    return JoinLine.mayShowToken()
         ? "--token " + admissions.get().tokens().getLast().text()
-        : "--secret " + Header.quoted(folder.secret().toAbsolutePath().toString());
+        : HIDDEN_TOKEN;
   }
 
   /**

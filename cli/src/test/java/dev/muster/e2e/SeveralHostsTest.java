@@ -58,8 +58,12 @@ class SeveralHostsTest {
     flags.addAll(List.of("--checkpoints", shared.resolve("checkpoints").toString()));
     flags.addAll(List.of(more));
     master = start("a", flags.toArray(String[]::new));
-    assertThat(Await.that(Await.LONG, () -> log("a").contains("\n" + LINE) || !master.isAlive()))
+    assertThat(
+            Await.that(Await.LONG, () -> log("a").contains("agents join at") || !master.isAlive()))
         .isTrue();
+    assertThat(log("a")).doesNotContain("mu1.");
+    start("a", "token", runs + "/r1");
+    assertThat(Await.that(Await.LONG, () -> log("a").contains("\n" + LINE))).isTrue();
     var words = log("a").lines().filter(line -> line.startsWith(LINE)).findFirst().orElseThrow();
     return (words.substring("muster ".length()) + " --slots 1").split(" ");
   }

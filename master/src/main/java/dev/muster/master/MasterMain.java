@@ -175,21 +175,22 @@ public final class MasterMain {
     }
   }
 
-  /** What another host types, for whoever started this master; a log would keep it. */
+  /** What another host types, for the user who started this master. */
   private static void showToken(Options options, RunningMaster master) {
     var folder = options.folder();
     try {
       var admissions = Admissions.find(folder);
       var file = RunFiles.read(folder.master(), MasterFile.class);
       if (admissions.isPresent() && file.isPresent() && !admissions.get().tokens().isEmpty()) {
+        var address =
+            options.group() == null
+                ? OwnAddress.text(file.get().host(), master.address().getPort())
+                : String.join(",", options.group().all());
+        var token = admissions.get().tokens().getLast();
         System.out.println(
-            "muster agent --join "
-                + ShellLine.quoted(
-                    options.group() == null
-                        ? OwnAddress.text(file.get().host(), master.address().getPort())
-                        : String.join(",", options.group().all()))
-                + " --token "
-                + admissions.get().tokens().getLast().text());
+            JoinLine.mayShowToken()
+                ? "muster agent --join " + ShellLine.quoted(address) + " --token " + token.text()
+                : "agents join at " + address + "; " + JoinLine.whereToGetToken(folder));
       }
     } catch (IOException unreadable) {
       LOG.warn("cannot show the token: cause={}", unreadable.toString());

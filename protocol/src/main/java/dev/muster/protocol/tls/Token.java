@@ -87,6 +87,11 @@ public record Token(byte[] authority, byte[] secret) {
             .formatted(VERSION, 43, 22, text.strip().length()));
   }
 
+  /** Returns a message without the secrets of the tokens in it. */
+  public static String redact(String message) {
+    return message.replaceAll(VERSION + "\\.[\\w-]{43}\\.[\\w-]+", VERSION + ".…");
+  }
+
   /** To be pasted; holds the secret. */
   public String text() {
     var encoder = Base64.getUrlEncoder().withoutPadding();
