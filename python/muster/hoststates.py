@@ -15,6 +15,7 @@ from .spread import gather, spread
 from .state import State
 from .tensors import TensorFile, read
 from .updates import settle
+from .wrappers import state_dict_of
 
 MEMORY, STORAGE = "memory", "storage"
 
@@ -182,7 +183,7 @@ class Value:
         self._value = value
 
     def state_dict(self):
-        return self._value.state_dict() if hasattr(self._value, "state_dict") else self._value
+        return state_dict_of(self._value) if hasattr(self._value, "state_dict") else self._value
 
     def load_state_dict(self, value):
         if hasattr(self._value, "load_state_dict"):
