@@ -94,7 +94,8 @@ final class CheckpointsExportCommand implements Callable<Integer> {
     printExported(reader, reader.tensors().size());
     if (reader.tensors().stream().anyMatch(t -> t.name().matches(".*/.*|muster\\..*"))) {
       print(
-          "This is the whole training state. For a file that load_state_dict takes, add --model-only");
+          "This is the whole training state. For a file that load_state_dict takes, add"
+              + " --model-only");
     }
   }
 
