@@ -105,7 +105,17 @@
       <dependency><groupId>org.bytedeco</groupId><artifactId>openblas</artifactId><version>${openblas.version}</version></dependency>
       <dependency><groupId>org.bytedeco</groupId><artifactId>pytorch</artifactId><version>${pytorch.version}</version></dependency>
       <dependency><groupId>software.amazon.awssdk</groupId><artifactId>bom</artifactId><version>${awssdk.version}</version><type>pom</type><scope>import</scope></dependency>
-      <dependency><groupId>org.gaul</groupId><artifactId>s3proxy</artifactId><version>${s3proxy.version}</version></dependency>
+      <dependency>
+        <groupId>org.gaul</groupId><artifactId>s3proxy</artifactId><version>${s3proxy.version}</version>
+        <exclusions><!-- its ways to other clouds -->
+          <exclusion><groupId>com.azure</groupId><artifactId>*</artifactId></exclusion>
+          <exclusion><groupId>com.google.cloud</groupId><artifactId>*</artifactId></exclusion>
+          <exclusion><groupId>com.github.openstack4j.core</groupId><artifactId>*</artifactId></exclusion>
+          <exclusion><groupId>com.github.openstack4j.core.connectors</groupId><artifactId>*</artifactId></exclusion>
+          <exclusion><groupId>org.apache.sshd</groupId><artifactId>*</artifactId></exclusion>
+          <exclusion><groupId>ch.qos.logback</groupId><artifactId>*</artifactId></exclusion>
+        </exclusions>
+      </dependency>
       <dependency><groupId>org.slf4j</groupId><artifactId>slf4j-api</artifactId><version>${slf4j.version}</version></dependency>
       <dependency><groupId>ch.qos.logback</groupId><artifactId>logback-classic</artifactId><version>${logback.version}</version></dependency>
       <dependency><groupId>info.picocli</groupId><artifactId>picocli</artifactId><version>${picocli.version}</version></dependency>

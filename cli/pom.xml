@@ -22,6 +22,8 @@
     <dependency><groupId>dev.muster</groupId><artifactId>muster-simulator</artifactId></dependency>
     <dependency><groupId>dev.muster</groupId><artifactId>muster-planner</artifactId></dependency>
     <dependency><groupId>dev.muster</groupId><artifactId>muster-raft</artifactId><scope>runtime</scope></dependency>
+    <!-- shipped, but not on the class path: see BundledModules -->
+    <dependency><groupId>dev.muster</groupId><artifactId>muster-storage-s3</artifactId><scope>provided</scope></dependency>
     <dependency><groupId>info.picocli</groupId><artifactId>picocli</artifactId></dependency>
     <dependency><groupId>ch.qos.logback</groupId><artifactId>logback-classic</artifactId></dependency>
     <dependency><groupId>com.fasterxml.jackson.dataformat</groupId><artifactId>jackson-dataformat-csv</artifactId></dependency>
@@ -109,6 +111,16 @@
             <configuration>
               <outputDirectory>${project.build.directory}/lib</outputDirectory>
               <includeScope>runtime</includeScope>
+              <overWriteSnapshots>true</overWriteSnapshots>
+            </configuration>
+          </execution>
+          <execution>
+            <id>storage-modules</id>
+            <phase>package</phase>
+            <goals><goal>copy-dependencies</goal></goals>
+            <configuration>
+              <outputDirectory>${project.build.directory}/lib/muster-storage</outputDirectory>
+              <includeScope>provided</includeScope>
               <overWriteSnapshots>true</overWriteSnapshots>
             </configuration>
           </execution>

@@ -1,6 +1,6 @@
 #!/bin/sh
 # ./muster package: what others install. Called once everything is built.
-#   ./muster package [PART...] [--out DIR]    PART: archive, gpt, wheel, maven; default: all of them, into dist/
+#   ./muster package [PART...] [--out DIR]    PART: archive, gpt, wheel, maven; default: the first three, into dist/
 #   ./muster package --folder DIR             an installation as the archive holds it, and nothing else
 set -eu
 home=$(cd "$(dirname "$0")/.." && pwd)
@@ -34,7 +34,7 @@ while [ $# -gt 0 ]; do
   esac
   shift
 done
-parts=${parts:-archive gpt wheel maven}
+parts=${parts:-archive gpt wheel}
 
 version=$(sed -n 's:^  <version>\(.*\)</version>$:\1:p' "$home/pom.xml")
 commit=$(git -C "$home" describe --always --abbrev=12 --exclude='*' --dirty=+changes 2>/dev/null) || commit=unknown
@@ -45,10 +45,13 @@ name=muster-$version-linux-$(uname -m)
 modules=java.base,java.compiler,java.desktop,java.instrument,java.logging,java.management,java.management.rmi,java.naming,java.net.http,java.sql,java.xml
 modules=$modules,jdk.attach,jdk.charsets,jdk.httpserver,jdk.incubator.vector,jdk.jcmd,jdk.jfr,jdk.management,jdk.management.agent,jdk.net,jdk.unsupported,jdk.zipfs
 
+# What needs X11 or ALSA of the system, and the class archives for heaps over 32 GB.
+unused="libawt_xawt.so libjawt.so libsplashscreen.so libjsound.so server/classes_nocoops.jsa server/classes_nocoops_coh.jsa"
+
 # Made once for each JDK.
 runtime() {
   made=$target/runtime
-  { echo "$modules" && cat "$JDK/release"; } >"$target/runtime.wanted"
+  { echo "$modules $unused" && cat "$JDK/release"; } >"$target/runtime.wanted"
   if ! cmp -s "$target/runtime.wanted" "$made/wanted"; then
     say "linking a Java runtime ..."
     rm -rf "$made"
@@ -57,7 +60,7 @@ runtime() {
       cat "$target/runtime.log" >&2
       fail "jlink failed, see above"
     }
-    rm -f "$made/lib/server/classes_nocoops.jsa" # for heaps over 32 GB
+    for file in $unused; do rm -f "$made/lib/$file"; done
     cp "$target/runtime.wanted" "$made/wanted"
   fi
 }
@@ -74,6 +77,7 @@ repository() {
     jar=$1/$artifact-$version.jar
     case $artifact in
     muster-parent | muster-bom) jar= ;;
+    muster-storage-s3) jar=$1/muster-storage/$artifact-$version.jar ;;
     muster-cli)
       jar=$1/muster.jar
       [ -f "$jar" ] || jar=$target/muster.jar ;;
@@ -95,7 +99,7 @@ install_into() {
     runtime
   fi
   rm -rf "$1"
-  mkdir -p "$1/bin" "$1/lib" "$1/scripts" "$1/python"
+  mkdir -p "$1/bin" "$1/lib/muster-storage" "$1/scripts" "$1/python"
   cp -RL "$target/runtime" "$1/runtime"
   rm "$1/runtime/wanted"
   set -- "$1" "$target/muster.jar" "$home/benchmarks/target/muster-benchmarks.jar"
@@ -105,6 +109,7 @@ install_into() {
   to=$1
   shift
   "$JDK/bin/java" "$home/scripts/Jars.java" "$to/lib" "$@"
+  "$JDK/bin/java" "$home/scripts/Jars.java" "$to/lib/muster-storage" "$target"/lib/muster-storage/*.jar
   [ ! -f "$target/muster.classes" ] || cp "$target/muster.classes" "$to/lib/"
   repository "$to/lib" "$to/maven" ln
   cp "$home/scripts/installed.sh" "$to/bin/muster"
@@ -138,7 +143,8 @@ fi
 mkdir -p "$out"
 out=$(cd "$out" && pwd)
 work=$(mktemp -d "$out/.work.XXXXXX")
-trap 'rm -rf "$work"' EXIT
+packer=
+trap '[ -z "$packer" ] || kill "$packer" 2>/dev/null || :; rm -rf "$work"' EXIT
 trap 'exit 130' INT
 trap 'exit 143' TERM HUP
 
@@ -147,38 +153,44 @@ packed() {
   tar --owner=0 --group=0 --numeric-owner --sort=name -C "$work" -cf - "$name"
 }
 
-installed=
-for part in $parts; do
-  case $part in
-  archive | wheel)
-    [ -n "$installed" ] || install_into "$work/$name"
-    installed=yes ;;
-  esac
-  case $part in
-  archive)
-    say "packing $name.tar.xz ..."
-    packed >"$work/packed"
-    xz -9 "$work/packed"
-    mv "$work/packed.xz" "$out/$name.tar.xz" ;; # under its name only when it is whole
-  wheel)
-    say "packing the wheel ..."
-    python=$(command -v python3) || fail "the wheel is packed by Python, and there is no python3 on the PATH"
-    "$python" "$home/python/packaging/muster_build.py" "$work/$name" "$out" ;;
-  gpt) ;;
-  maven)
-    say "building the Maven artifacts with sources and Javadoc (some minutes) ..."
-    maven -q -B -ntp -Dstyle.color=never -f "$home/pom.xml" -Prelease -Dmaven.test.skip=true \
-      -pl '!examples,!benchmarks' \
-      -DaltDeploymentRepository="dist::file://$work/maven" deploy >"$target/deploy.log" 2>&1 </dev/null || {
-      cat "$target/deploy.log" >&2
-      fail "the Maven artifacts could not be built, see above"
-    }
-    rm -rf "$out/maven"
-    mv "$work/maven" "$out/maven" ;;
-  esac
-done
-case $parts in
-*gpt*)
+wanted() {
+  case " $parts " in *" $1 "*) ;; *) return 1 ;; esac
+}
+
+# Each part gets its name only when it is complete. The wheel and the archive are compressed at the same time.
+! wanted wheel || command -v python3 >/dev/null || fail "the wheel is packed by Python, and there is no python3 on the PATH"
+! wanted archive || command -v xz >/dev/null || fail "the archive is packed by xz, and there is none on the PATH"
+if wanted archive || wanted wheel; then install_into "$work/$name"; fi
+if wanted wheel; then
+  say "packing the wheel ..."
+  mkdir "$work/wheel"
+  python3 -B "$home/python/packaging/muster_build.py" "$work/$name" "$work/wheel" >/dev/null &
+  packer=$!
+fi
+if wanted archive; then
+  say "packing $name.tar.xz ..."
+  packed >"$work/packed"
+  xz -2 -T0 "$work/packed"
+  mv "$work/packed.xz" "$out/$name.tar.xz"
+fi
+if wanted wheel; then
+  wait "$packer"
+  packer=
+  [ "$out" != "$home/dist" ] || rm -f "$out"/muster-*.whl # pip install dist/muster-*.whl refuses two versions
+  mv "$work"/wheel/*.whl "$out/"
+fi
+if wanted maven; then
+  say "building the Maven artifacts with sources and Javadoc (some minutes) ..."
+  maven -q -B -ntp -Dstyle.color=never -f "$home/pom.xml" -Prelease -Dmaven.test.skip=true -Dmaven.install.skip=true \
+    -pl '!examples,!benchmarks' \
+    -DaltDeploymentRepository="dist::file://$work/maven" deploy >"$target/deploy.log" 2>&1 </dev/null || {
+    cat "$target/deploy.log" >&2
+    fail "the Maven artifacts could not be built, see above"
+  }
+  rm -rf "$out/maven"
+  mv "$work/maven" "$out/maven"
+fi
+if wanted gpt; then
   say "packing $name-gpt.tar ..."
   rm -rf "${work:?}/$name"
   mkdir -p "$work/$name/lib"
@@ -186,6 +198,6 @@ case $parts in
     if of_gpt "$jar"; then cp "$jar" "$work/$name/lib/"; fi
   done
   packed >"$work/packed" # the jars are packed already
-  mv "$work/packed" "$out/$name-gpt.tar" ;;
-esac
+  mv "$work/packed" "$out/$name-gpt.tar"
+fi
 ls -1sh "$out" >&2

@@ -4,7 +4,7 @@
   <parent><groupId>dev.muster</groupId><artifactId>muster-parent</artifactId><version>0.1.0-SNAPSHOT</version></parent>
   <artifactId>muster-storage-s3</artifactId>
   <name>Muster storage on S3</name>
-  <description>Checkpoints in an S3-compatible object store; not part of the muster command, see docs/storage.md</description>
+  <description>Checkpoints in an S3-compatible object store; see docs/storage.md</description>
 
   <dependencies>
     <dependency><groupId>dev.muster</groupId><artifactId>muster-worker</artifactId><scope>provided</scope></dependency>
@@ -21,18 +21,6 @@
       <exclusions>
         <exclusion><groupId>software.amazon.awssdk</groupId><artifactId>netty-nio-client</artifactId></exclusion>
         <exclusion><groupId>software.amazon.awssdk</groupId><artifactId>apache-client</artifactId></exclusion>
-      </exclusions>
-    </dependency>
-    <dependency><groupId>dev.muster</groupId><artifactId>muster-worker</artifactId><version>${project.version}</version><type>test-jar</type><scope>test</scope></dependency>
-    <dependency>
-      <groupId>org.gaul</groupId><artifactId>s3proxy</artifactId><scope>test</scope>
-      <exclusions><!-- its ways to other clouds -->
-        <exclusion><groupId>com.azure</groupId><artifactId>*</artifactId></exclusion>
-        <exclusion><groupId>com.google.cloud</groupId><artifactId>*</artifactId></exclusion>
-        <exclusion><groupId>com.github.openstack4j.core</groupId><artifactId>*</artifactId></exclusion>
-        <exclusion><groupId>com.github.openstack4j.core.connectors</groupId><artifactId>*</artifactId></exclusion>
-        <exclusion><groupId>org.apache.sshd</groupId><artifactId>*</artifactId></exclusion>
-        <exclusion><groupId>ch.qos.logback</groupId><artifactId>*</artifactId></exclusion>
       </exclusions>
     </dependency>
     <dependency><groupId>ch.qos.logback</groupId><artifactId>logback-classic</artifactId><scope>test</scope></dependency>
@@ -66,4 +54,15 @@
       </plugin>
     </plugins>
   </build>
+
+  <profiles>
+    <profile><!-- a build without tests, as the muster command makes it, has no jar of the worker's tests -->
+      <id>tests</id>
+      <activation><property><name>maven.test.skip</name><value>!true</value></property></activation>
+      <dependencies>
+        <dependency><groupId>dev.muster</groupId><artifactId>muster-worker</artifactId><version>${project.version}</version><type>test-jar</type><scope>test</scope></dependency>
+        <dependency><groupId>org.gaul</groupId><artifactId>s3proxy</artifactId><scope>test</scope></dependency>
+      </dependencies>
+    </profile>
+  </profiles>
 </project>

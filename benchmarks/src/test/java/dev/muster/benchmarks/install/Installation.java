@@ -13,15 +13,18 @@ import java.util.concurrent.TimeUnit;
 import java.util.stream.Stream;
 
 /**
- * Muster as others have it: packed once for all tests of this JVM, in a folder that nobody may
- * write. Commands run with no environment but their own, as another user where the tests may change
- * theirs.
+ * Muster as users get it: built once for all tests of this JVM by the README's command, in a fresh
+ * clone, and unpacked into a read-only folder. Commands run with no environment but their own, and
+ * as another user if the tests run as root.
+ *
+ * <p>The variable {@code MUSTER_TEST_DIST} names a {@code dist} folder to test instead.
  */
 final class Installation {
   static final Path SOURCES = Path.of(System.getProperty("muster.home", ".."));
 
   private static final long MINUTES_MAX = 20;
   private static final String NOBODY = "65534";
+  private static final String DIST = "MUSTER_TEST_DIST";
   private static Installation packed;
   private static Path programs;
 
@@ -36,12 +39,66 @@ final class Installation {
       var root = Files.createTempDirectory("muster-installation-");
       Runtime.getRuntime().addShutdownHook(new Thread(() -> delete(root)));
       sh("chmod 755 '" + root + "'");
-      var home = root.resolve("a home");
-      sh("'" + SOURCES.resolve("scripts/package.sh") + "' --folder '" + home + "'");
-      sh("chmod -R a-w '" + home + "'");
-      packed = new Installation(root);
+      var made = new Installation(root);
+      made.linkRepository();
+      if (System.getenv(DIST) == null) {
+        made.build();
+      }
+      sh("mkdir '" + made.home() + "'");
+      sh("tar xf '%s' --strip-components=1 -C '%s'".formatted(made.file(".tar.xz"), made.home()));
+      sh("chmod -R a-w '" + made.home() + "'");
+      packed = made;
     }
     return packed;
+  }
+
+  /** The clone has the files of the work tree, so that uncommitted changes are tested too. */
+  private void build() throws Exception {
+    var clone =
+        """
+        set -e
+        git clone -q --shared --no-checkout "$0" clone
+        git -C clone reset -q
+        git -C "$0" ls-files -coz --exclude-standard |
+          tar -C "$0" --null --ignore-failed-read -T - -cf - | tar -C clone -xf -
+        """;
+    output(root, Map.of(), List.of("sh", "-c", clone, SOURCES.toRealPath().toString()));
+    output(root.resolve("clone"), maven(), List.of("./muster", "package"));
+  }
+
+  /** Links to all that the user's local repository holds but Muster, so nothing is downloaded. */
+  private void linkRepository() throws IOException {
+    var users = Path.of(System.getProperty("user.home"), ".m2", "repository");
+    var source = Path.of(System.getProperty("localRepository", users.toString()));
+    link(source, repository(), "dev");
+    link(source.resolve("dev"), repository().resolve("dev"), "muster");
+  }
+
+  private static void link(Path from, Path to, String except) throws IOException {
+    Files.createDirectories(to);
+    for (var name : Files.isDirectory(from) ? names(from) : List.<String>of()) {
+      if (!name.equals(except)) {
+        Files.createSymbolicLink(to.resolve(name), from.resolve(name));
+      }
+    }
+  }
+
+  private Path repository() {
+    return root.resolve("repository");
+  }
+
+  /** The environment in which Maven has a local repository without anything of Muster. */
+  Map<String, String> maven() {
+    var options = System.getenv().getOrDefault("MAVEN_OPTS", "");
+    return Map.of("MAVEN_OPTS", options + " -Dmaven.repo.local=" + repository());
+  }
+
+  /** The one built file whose name ends so. */
+  Path file(String ending) throws IOException {
+    var dist = root.resolve(System.getenv().getOrDefault(DIST, "clone/dist"));
+    var found = names(dist).stream().filter(name -> name.endsWith(ending)).toList();
+    assertThat(found).as("*%s in %s", ending, names(dist)).hasSize(1);
+    return dist.resolve(found.getFirst());
   }
 
   Path home() {
@@ -99,17 +156,22 @@ final class Installation {
     return words;
   }
 
-  /** Its output, once it has ended well. */
+  /** Its output, once it has succeeded. */
   String muster(Path folder, String... words) throws Exception {
+    return output(folder, Map.of(), asUser(folder, command().toString(), words));
+  }
+
+  /** A call of a program by the user who owns that folder. */
+  static List<String> asUser(Path folder, String program, String... words) throws Exception {
     var command =
         new ArrayList<>(
             isRoot()
                 ? List.of("setpriv", "--reuid=" + NOBODY, "--regid=" + NOBODY, "--clear-groups")
                 : List.<String>of());
     command.addAll(alone(folder));
-    command.add(command().toString());
+    command.add(program);
     command.addAll(List.of(words));
-    return output(folder, Map.of(), command);
+    return command;
   }
 
   Path command() {
@@ -117,6 +179,12 @@ final class Installation {
   }
 
   static String output(Path folder, Map<String, String> environment, List<String> command)
+      throws Exception {
+    return output(folder, environment, command, true);
+  }
+
+  private static String output(
+      Path folder, Map<String, String> environment, List<String> command, boolean succeeds)
       throws Exception {
     var log = Files.createTempFile("muster-command-", ".log");
     try {
@@ -127,11 +195,18 @@ final class Installation {
       process.destroy();
       var output = Files.readString(log);
       assertThat(ended).as("ended in time: %s%n%s", command, output).isTrue();
-      assertThat(process.exitValue()).as("%s%n%s", command, output).isZero();
+      assertThat(process.exitValue() == 0)
+          .as("success of %s%n%s", command, output)
+          .isEqualTo(succeeds);
       return output;
     } finally {
       Files.delete(log);
     }
+  }
+
+  /** The output of a command that has to fail. */
+  static String failure(Path folder, List<String> command) throws Exception {
+    return output(folder, Map.of(), command, false);
   }
 
   static void sh(String script) throws Exception {

@@ -5,80 +5,115 @@ import static org.assertj.core.api.Assertions.assertThat;
 import dev.muster.cli.process.Programs;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.security.KeyStore;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import org.junit.jupiter.api.Assumptions;
+import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
-/** Ways to install, each with a run through a kill, and runs of an earlier version. */
-@Timeout(2400)
+/**
+ * The archive on a machine without Java or Python, the wheel in a virtual environment, and a Maven
+ * project. They are in one class, and so in one JVM, because they share one build.
+ */
+@Timeout(1200)
 class InstalledTest {
   private static final String PYTHON = "/usr/bin/python3";
-  private static final String FIRST = "1fb371b";
 
-  /** Of an environment that has PyTorch, and of ours what {@code from} says. */
-  private static Path environment(Path folder, String from) throws Exception {
+  @BeforeAll
+  static void build() throws Exception {
+    Installation.packed();
+  }
+
+  /** A line of the shell, with these variables and with the command on the PATH. */
+  private static List<String> typed(Path folder, List<String> variables, String line)
+      throws Exception {
+    var words = new ArrayList<>(variables);
+    words.addAll(
+        List.of(
+            "/bin/sh",
+            "-c",
+            "PATH=$0:$PATH; " + line,
+            Installation.packed().command().getParent().toString()));
+    return Installation.asUser(folder, "/usr/bin/env", words.toArray(String[]::new));
+  }
+
+  @Test
+  void givenNothingButCoreutils_whenUnpacked_thenAnyoneTrainsThroughAKill() throws Exception {
+    var muster = Installation.packed();
+    var folder = muster.folder();
+    assertThat(muster.muster(folder, "--version"))
+        .containsPattern("muster [0-9.]+\\S*, commit [0-9a-f]{7,}");
+    var run = muster.muster(folder, "run", "--workers=2", "--steps=20", "--fail=rank=1@step=10");
+    assertThat(run)
+        .contains("the shipped GPT is an archive of its own")
+        .contains("recovered in ")
+        .contains("succeeded: committed 20 steps")
+        .contains("each used exactly once");
+    assertThat(Installation.names(folder))
+        .as("files of the user")
+        .filteredOn(name -> !name.equals(".cache"))
+        .containsExactly("runs");
+    assertThat(folder.resolve(".cache/muster/javacpp"))
+        .as("libraries that need a newer glibc than the wheel's tag")
+        .doesNotExist();
+    assertThat(muster.muster(folder, "list")).contains("succeeded");
+  }
+
+  @Test
+  void givenFailedRunInTheObjectStore_whenItsLineIsPasted_thenItResumesFromThere()
+      throws Exception {
+    var folder = Installation.packed().folder();
+    try (var store = new ObjectStore()) {
+      var run =
+          "muster run --workers 1 --spares 0 --max-restarts 0 --steps 20 --fail rank=0@step=10"
+              + " -Dmuster.checkpoint.memory-every=1"
+              + " --run-dir \"it's \\$HOME/r1\" --checkpoints '"
+              + store.uri()
+              + "'";
+      var failed = Installation.failure(folder, typed(folder, store.keys(), run));
+      assertThat(failed).contains("muster run --resume ").doesNotContain("./muster");
+      assertThat(store.objects()).anyMatch(key -> key.endsWith(".safetensors"));
+
+      var line =
+          failed
+              .substring(failed.lastIndexOf("muster run --resume "))
+              .lines()
+              .findFirst()
+              .orElseThrow();
+      assertThat(Installation.output(folder, Map.of(), typed(folder, store.keys(), line)))
+          .containsPattern("from step [1-9]")
+          .contains("succeeded: committed 20 steps", "each used exactly once");
+
+      var list = "muster checkpoints list '" + store.uri() + "'";
+      assertThat(
+              Installation.output(
+                  folder, Map.of(), typed(folder, store.serviceAccount(folder), list)))
+          .containsPattern("(?m)^\\s*20\\s");
+    }
+  }
+
+  @Test
+  void givenTheRuntime_whenAnObjectStoreSpeaksTls_thenItHasAuthoritiesToTrust() throws Exception {
+    var authorities = Installation.packed().home().resolve("runtime/lib/security/cacerts");
+    assertThat(Files.isSymbolicLink(authorities)).isFalse();
+    assertThat(KeyStore.getInstance(authorities.toFile(), (char[]) null).size()).isGreaterThan(20);
+  }
+
+  /** The programs of a new environment that has the wheel and sees the system's PyTorch. */
+  private static Path environment(Path folder) throws Exception {
+    var has = "from importlib.util import find_spec as f; f('torch').name; f('pip').name";
+    Assumptions.assumeTrue(
+        Programs.output(List.of(PYTHON, "-c", has)).isPresent(),
+        "no PyTorch, or no pip, for " + PYTHON);
     var made = folder.resolve("venv");
-    boolean can =
-        Programs.output(
-                List.of(
-                    PYTHON,
-                    "-c",
-                    "import venv, ensurepip; from importlib.util import find_spec as f;"
-                        + " f('torch').name"))
-            .isPresent();
-    Assumptions.assumeTrue(can, "no PyTorch, or no venv, for " + PYTHON);
-    Installation.sh(PYTHON + " -m venv --system-site-packages '" + made + "'");
-    var install = List.of(made + "/bin/python", "-m", "pip", "install", "--no-index", from);
+    Installation.sh(PYTHON + " -m venv --without-pip --system-site-packages '" + made + "'");
+    var wheel = Installation.packed().file(".whl").toString();
+    var install = List.of(made + "/bin/python", "-m", "pip", "install", "--no-index", wheel);
     Installation.output(folder, Map.of(), install);
     return made.resolve("bin");
-  }
-
-  /**
-   * A script that torchrun starts, and one that keeps its ranks, both through a kill; no variable
-   * helps them, and there is no other Java or Python on the PATH.
-   */
-  private static void trains(Path folder, Path programs) throws Exception {
-    var examples = Installation.SOURCES.resolve("examples/pytorch").toAbsolutePath();
-    var muster = join(Installation.alone(folder), List.of(programs + "/muster"));
-    var killed = killedOnce(folder, examples.resolve("ddp.py")).toString();
-    var plain = List.of("run", "--nproc-per-node=2", killed, "--steps=20");
-    assertThat(Installation.output(folder, Map.of(), join(muster, plain)))
-        .contains("SIGKILL")
-        .contains("step 20 loss")
-        .contains("succeeded");
-    var kept =
-        List.of(
-            "run",
-            "--elastic",
-            "--nproc-per-node=2",
-            "--fail=rank=1@step=20",
-            examples + "/elastic_ddp.py");
-    assertThat(Installation.output(folder, Map.of(), join(muster, kept)))
-        .contains("ended with SIGKILL")
-        .contains("succeeded: committed");
-    var typed = "import muster, os; print(os.listdir(os.path.dirname(muster.__file__)))";
-    var importing = List.of(programs + "/python", "-c", typed);
-    assertThat(Installation.output(folder, Map.of(), join(Installation.alone(folder), importing)))
-        .contains("py.typed");
-  }
-
-  /** The same script, whose rank 1 dies at step 15 of its first start. */
-  private static Path killedOnce(Path folder, Path script) throws Exception {
-    var step = "        optimizer.step()\n";
-    var dies =
-        """
-                if rank == 1 and step == 15 and not os.path.exists("died"):
-                    open("died", "w").close()
-                    os.kill(os.getpid(), 9)
-        """;
-    var text = Files.readString(script);
-    assertThat(text).contains(step);
-    return Files.writeString(
-        folder.resolve("train.py"),
-        text.replace("import argparse\n", "import argparse\nimport os\n")
-            .replace(step, step + dies));
   }
 
   private static List<String> join(List<String> some, List<String> others) {
@@ -86,55 +121,59 @@ class InstalledTest {
   }
 
   @Test
-  void givenTheWheel_whenInstalledInAnEnvironment_thenItsScriptsTrainThroughAKill()
-      throws Exception {
-    var folder = Files.createTempDirectory("muster-wheel-");
-    var build = Installation.SOURCES.resolve("python/packaging/muster_build.py").toString();
-    var home = Installation.packed().home().toString();
-    var name = Installation.output(folder, Map.of(), List.of(PYTHON, build, home, "."));
-    trains(folder, environment(folder, folder.resolve(name.strip()).toString()));
-    Installation.sh("rm -rf '" + folder + "'");
+  void givenTheWheel_whenAnIndexChecksIt_thenNameAndSizeAreAccepted() throws Exception {
+    var wheel = Installation.packed().file(".whl");
+    assertThat(Files.size(wheel)).isLessThan(100_000_000);
+    Assumptions.assumeTrue(
+        Files.exists(Path.of(System.getProperty("java.home"), "lib", "libfreetype.so")),
+        "this JDK uses libraries of the system, so its wheel cannot be a manylinux one");
+    assertThat(wheel.getFileName().toString())
+        .matches("muster-[^-]+-py3-none-(manylinux2014_\\w+\\.)?manylinux_2_\\d+_\\w+\\.whl");
   }
 
   @Test
-  void givenTheAddressOfAClone_whenInstalledByPip_thenItsScriptsTrainThroughAKill()
+  void givenTheWheel_whenItsScriptSavesToTheObjectStore_thenItTrainsThroughKills()
       throws Exception {
-    var folder = Files.createTempDirectory("muster-git-");
-    var clone = Installation.SOURCES.toRealPath().toString();
-    trains(folder, environment(folder, "git+file://" + clone + "#subdirectory=python"));
-    Installation.sh("rm -rf '" + folder + "'");
+    var folder = Installation.packed().folder();
+    var programs = environment(folder);
+    var script = Installation.SOURCES.resolve("examples/pytorch/elastic_ddp.py").toAbsolutePath();
+    try (var store = new ObjectStore()) {
+      var muster =
+          join(join(Installation.alone(folder), store.keys()), List.of(programs + "/muster"));
+      var run =
+          List.of(
+              "run",
+              "--elastic",
+              "--nproc-per-node=2",
+              "--fail=rank=1@step=20",
+              "--checkpoints=" + store.uri(),
+              script.toString());
+      assertThat(Installation.output(folder, Map.of(), join(muster, run)))
+          .contains("ended with SIGKILL", "succeeded: committed")
+          .doesNotContain("./muster");
+      assertThat(store.objects()).anyMatch(key -> key.endsWith(".safetensors"));
+    }
+    var typed =
+        "import importlib.util as u, os; print(os.listdir(u.find_spec('muster').submodule_search_locations[0]))";
+    var importing = List.of(programs + "/python", "-c", typed);
+    assertThat(Installation.output(folder, Map.of(), join(Installation.alone(folder), importing)))
+        .contains("py.typed");
   }
 
   @Test
   void givenANewProject_whenBuiltByMaven_thenItsTrainerRunsThroughAKill() throws Exception {
     Assumptions.assumeTrue(Programs.onPath("mvn"), "no Maven");
-    var folder = Files.createTempDirectory("muster-project-");
+    var folder = Installation.packed().folder();
     var muster = Installation.packed().command().toString();
     Installation.output(folder, Map.of(), List.of(muster, "new", "my-trainer"));
     var project = folder.resolve("my-trainer");
-    Installation.output(project, Map.of(), List.of("mvn", "-q", "-B", "-ntp", "package"));
+    Installation.output(
+        project, Installation.packed().maven(), List.of("mvn", "-q", "-B", "-ntp", "package"));
     var words = List.of("--class=my.Trainer", "--workers=2", "--steps=500");
     var run = join(List.of(muster, "run", "--fail=rank=1@step=50"), words);
     assertThat(Installation.output(project, Map.of(), run))
         .contains("ended with SIGKILL")
         .contains("succeeded: committed 500 steps")
         .containsPattern("slope (2[.]99|3[.]0)");
-    Installation.sh("rm -rf '" + folder + "'");
-  }
-
-  @Test
-  void givenRunsOfAnEarlierVersion_whenResumedHere_thenTheyGoOnToTheirLastStep() throws Exception {
-    var muster = Installation.packed();
-    var folder = muster.folder();
-    for (var name : List.of("plain-killed", "sharded-killed")) {
-      var stored =
-          Installation.SOURCES.resolve(
-              "cli/src/test/resources/stored/" + FIRST + "/" + name + ".tar.gz");
-      Installation.sh("tar xzf '" + stored.toAbsolutePath() + "' -C '" + folder + "'");
-      Installation.sh("chown -R --reference='" + folder + "' '" + folder.resolve(name) + "'");
-      assertThat(muster.muster(folder, "run", "--resume", name))
-          .contains("succeeded: committed 5000 steps")
-          .contains("each used exactly once");
-    }
   }
 }

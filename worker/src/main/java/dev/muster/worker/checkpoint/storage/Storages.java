@@ -7,10 +7,11 @@ import java.nio.file.Path;
 import java.util.List;
 import java.util.ServiceLoader;
 import java.util.regex.Pattern;
+import java.util.stream.Stream;
 
 /**
  * From where checkpoints are said to be kept to the storage: a folder that all hosts see, or the
- * URI of a {@link StorageModule} on the class path.
+ * URI of a {@link StorageModule} on the class path or among those that come with the command.
  */
 public final class Storages {
   private static final Pattern URI_LIKE = Pattern.compile("([A-Za-z][A-Za-z0-9+.-]*)://.*");
@@ -49,7 +50,8 @@ public final class Storages {
 
   private static StorageModule module(String scheme, String place) throws IOException {
     List<StorageModule> found =
-        ServiceLoader.load(StorageModule.class, Storages.class.getClassLoader()).stream()
+        Stream.of(Storages.class.getClassLoader(), BundledModules.loader())
+            .flatMap(loader -> ServiceLoader.load(StorageModule.class, loader).stream())
             .map(ServiceLoader.Provider::get)
             .toList();
     return found.stream()
@@ -58,6 +60,9 @@ public final class Storages {
         .orElseThrow(() ->
             new IOException(
                 "no module keeps checkpoints there: place=%s scheme=%s known=%s; put its jar on the class path of master, agents and workers (docs/storage.md), or name a folder"
-                    .formatted(place, scheme, found.stream().map(StorageModule::scheme).toList())));
+                    .formatted(
+                        place,
+                        scheme,
+                        found.stream().map(StorageModule::scheme).distinct().toList())));
   }
 }
