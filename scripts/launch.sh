@@ -48,6 +48,10 @@ launch() {
   esac
   case "${1:-}" in
   prepare)
+    if [ $# -gt 1 ]; then
+      printf '%s\n' "Usage: muster prepare" "Create the class caches that make later runs and drills start faster."
+      case $2 in -h | --help) exit 0 ;; *) exit 2 ;; esac
+    fi
     [ -n "$kept" ] || {
       echo "muster: nowhere to keep what makes starts faster; set HOME or XDG_CACHE_HOME" >&2
       exit 2

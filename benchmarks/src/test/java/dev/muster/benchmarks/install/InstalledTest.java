@@ -46,6 +46,7 @@ class InstalledTest {
     var folder = muster.folder();
     assertThat(muster.muster(folder, "--version"))
         .containsPattern("muster [0-9.]+\\S*, commit [0-9a-f]{7,}");
+    assertThat(muster.muster(folder, "prepare", "--help")).startsWith("Usage: muster prepare");
     var run = muster.muster(folder, "run", "--workers=2", "--steps=20", "--fail=rank=1@step=10");
     assertThat(run)
         .contains("the shipped GPT is an archive of its own")
