@@ -170,7 +170,7 @@ fi
 if wanted archive; then
   say "packing $name.tar.xz ..."
   packed >"$work/packed"
-  xz -2 -T0 "$work/packed"
+  xz -1 -T0 "$work/packed"
   mv "$work/packed.xz" "$out/$name.tar.xz"
 fi
 if wanted wheel; then

@@ -23,7 +23,7 @@ SOURCES = Path(__file__).resolve().parents[2]
 HOME = "muster/_home"  # of the installation within the wheel
 EXECUTABLE = 0o100755
 PLAIN = 0o100644
-INDEX_LIMIT_BYTES = 100_000_000
+INDEX_LIMIT_BYTES = 100 * 2**20
 
 METADATA = """Metadata-Version: 2.1
 Name: muster
@@ -170,7 +170,7 @@ def pack(home: Path, folder: Path) -> str:
     name = wheel.finish()
     size = (folder / name).stat().st_size
     if size > INDEX_LIMIT_BYTES:
-        print(f"muster: the wheel has {size / 1e6:.0f} MB; PyPI's default limit is 100 MB", file=sys.stderr)
+        print(f"muster: the wheel has {size / 2**20:.0f} MiB; PyPI's default limit is 100 MiB", file=sys.stderr)
     return name
 
 

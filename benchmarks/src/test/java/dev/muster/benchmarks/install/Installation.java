@@ -125,19 +125,9 @@ final class Installation {
       Runtime.getRuntime().addShutdownHook(new Thread(() -> delete(few)));
       sh("chmod 755 '" + few + "'");
       for (var name :
-          List.of(
-              "base64",
-              "cat",
-              "cut",
-              "dirname",
-              "head",
-              "kill",
-              "mkdir",
-              "readlink",
-              "setsid",
-              "sleep",
-              "stty",
-              "tail")) {
+          ("base64 cat cksum cut dirname flock head kill mkdir mv nice readlink setsid sleep sort"
+                  + " stat stty tail touch tr")
+              .split(" ")) {
         Files.createSymbolicLink(few.resolve(name), Path.of("/usr/bin", name));
       }
       programs = few;
@@ -180,12 +170,6 @@ final class Installation {
 
   static String output(Path folder, Map<String, String> environment, List<String> command)
       throws Exception {
-    return output(folder, environment, command, true);
-  }
-
-  private static String output(
-      Path folder, Map<String, String> environment, List<String> command, boolean succeeds)
-      throws Exception {
     var log = Files.createTempFile("muster-command-", ".log");
     try {
       var builder = new ProcessBuilder(command).directory(folder.toFile());
@@ -195,18 +179,31 @@ final class Installation {
       process.destroy();
       var output = Files.readString(log);
       assertThat(ended).as("ended in time: %s%n%s", command, output).isTrue();
-      assertThat(process.exitValue() == 0)
-          .as("success of %s%n%s", command, output)
-          .isEqualTo(succeeds);
+      assertThat(process.exitValue()).as("%s%n%s", command, output).isZero();
       return output;
     } finally {
       Files.delete(log);
     }
   }
 
-  /** The output of a command that has to fail. */
-  static String failure(Path folder, List<String> command) throws Exception {
-    return output(folder, Map.of(), command, false);
+  /** The output of a run that gets SIGTERM as soon as it reports a step. */
+  static String stopped(Path folder, List<String> command) throws Exception {
+    var process =
+        new ProcessBuilder(command).directory(folder.toFile()).redirectErrorStream(true).start();
+    var output = new StringBuilder();
+    boolean signalled = false;
+    try (var lines = process.inputReader()) {
+      for (var line = lines.readLine(); line != null; line = lines.readLine()) {
+        output.append(line).append('\n');
+        if (!signalled && line.matches(".*\\bstep +\\d.* loss .*")) {
+          signalled = process.toHandle().destroy();
+        }
+      }
+      process.waitFor();
+    } finally {
+      process.destroyForcibly();
+    }
+    return output.toString();
   }
 
   static void sh(String script) throws Exception {

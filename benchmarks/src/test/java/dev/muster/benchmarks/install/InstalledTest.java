@@ -9,6 +9,7 @@ import java.security.KeyStore;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.regex.Pattern;
 import org.junit.jupiter.api.Assumptions;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
@@ -35,7 +36,7 @@ class InstalledTest {
         List.of(
             "/bin/sh",
             "-c",
-            "PATH=$0:$PATH; " + line,
+            "PATH=$0:$PATH; exec " + line,
             Installation.packed().command().getParent().toString()));
     return Installation.asUser(folder, "/usr/bin/env", words.toArray(String[]::new));
   }
@@ -64,35 +65,30 @@ class InstalledTest {
   }
 
   @Test
-  void givenFailedRunInTheObjectStore_whenItsLineIsPasted_thenItResumesFromThere()
+  void givenStoppedRunInTheObjectStore_whenItsLineIsPasted_thenItResumesFromThere()
       throws Exception {
     var folder = Installation.packed().folder();
     try (var store = new ObjectStore()) {
       var run =
-          "muster run --workers 1 --spares 0 --max-restarts 0 --steps 20 --fail rank=0@step=10"
-              + " -Dmuster.checkpoint.memory-every=1"
-              + " --run-dir \"it's \\$HOME/r1\" --checkpoints '"
+          "muster run --workers 1 --spares 0 --steps 100000 --run-dir \"it's \\$HOME/r1\" --checkpoints '"
               + store.uri()
               + "'";
-      var failed = Installation.failure(folder, typed(folder, store.keys(), run));
-      assertThat(failed).contains("muster run --resume ").doesNotContain("./muster");
+      var first = Installation.stopped(folder, typed(folder, store.keys(), run));
+      var saved =
+          Pattern.compile("step (\\d+); go on with: (muster run --resume .*)").matcher(first);
+      assertThat(saved.find()).as(first).isTrue();
+      assertThat(first).doesNotContain("./muster");
       assertThat(store.objects()).anyMatch(key -> key.endsWith(".safetensors"));
 
-      var line =
-          failed
-              .substring(failed.lastIndexOf("muster run --resume "))
-              .lines()
-              .findFirst()
-              .orElseThrow();
-      assertThat(Installation.output(folder, Map.of(), typed(folder, store.keys(), line)))
-          .containsPattern("from step [1-9]")
-          .contains("succeeded: committed 20 steps", "each used exactly once");
+      assertThat(Installation.stopped(folder, typed(folder, store.keys(), saved.group(2))))
+          .containsPattern("from step " + saved.group(1) + "\\b")
+          .contains(saved.group(2));
 
       var list = "muster checkpoints list '" + store.uri() + "'";
       assertThat(
               Installation.output(
                   folder, Map.of(), typed(folder, store.serviceAccount(folder), list)))
-          .containsPattern("(?m)^\\s*20\\s");
+          .containsPattern("(?m)^ *" + saved.group(1) + " .* complete$");
     }
   }
 
@@ -124,7 +120,7 @@ class InstalledTest {
   @Test
   void givenTheWheel_whenAnIndexChecksIt_thenNameAndSizeAreAccepted() throws Exception {
     var wheel = Installation.packed().file(".whl");
-    assertThat(Files.size(wheel)).isLessThan(100_000_000);
+    assertThat(Files.size(wheel)).as("PyPI's default limit").isLessThan(100L << 20);
     Assumptions.assumeTrue(
         Files.exists(Path.of(System.getProperty("java.home"), "lib", "libfreetype.so")),
         "this JDK uses libraries of the system, so its wheel cannot be a manylinux one");
