@@ -36,6 +36,7 @@ prepare_drills() {
 
 # As JavaCommand.SMALL, which says why.
 small="-XX:+UseSerialGC -Xms64m -XX:NewSize=8m -XX:+UnlockDiagnosticVMOptions -XX:ArchiveRelocationMode=0"
+small="$small -XX:-BytecodeVerificationRemote -Djdk.reflect.useNativeAccessorOnly=true"
 
 # Replaces this shell by the command.
 launch() {
@@ -44,7 +45,10 @@ launch() {
   find_archive
   case "${1:-}" in
   run | master | agent) # for later starts; this one does not wait
-    [ -f "$archive" ] || (make_archive -n </dev/null >/dev/null 2>&1 &) ;;
+    [ -f "$archive" ] || (
+      exec </dev/null >/dev/null 2>&1 # else it would hold a pipe of the user's open
+      make_archive -n &
+    ) ;;
   esac
   case "${1:-}" in
   prepare)

@@ -31,7 +31,8 @@ public final class JavaCommand {
   /**
    * A JVM fills its young generation before it collects, so that size is what it takes of the
    * memory; it grows when needed. An archive that is mapped at its own address need not be
-   * rewritten, and all processes share its pages.
+   * rewritten, and all processes share its pages. Verifying the classes of our own jars, and
+   * generating one for each kind of reflective call, would only slow the start.
    */
   private static final List<String> SMALL =
       List.of(
@@ -39,7 +40,9 @@ public final class JavaCommand {
           "-Xmx256m",
           "-XX:NewSize=8m",
           "-XX:+UnlockDiagnosticVMOptions",
-          "-XX:ArchiveRelocationMode=0");
+          "-XX:ArchiveRelocationMode=0",
+          "-XX:-BytecodeVerificationRemote",
+          "-Djdk.reflect.useNativeAccessorOnly=true");
 
   private static final String ARCHIVE = "muster.archive";
 

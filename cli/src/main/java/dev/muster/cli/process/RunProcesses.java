@@ -41,7 +41,7 @@ public final class RunProcesses {
   private static final class Agent {
     private final NodeId node;
     private final int slots;
-    private final MasterFile to;
+    private MasterFile to;
     private final RestartLimit limit;
     private Service service;
     private boolean givenUp;
@@ -104,7 +104,9 @@ public final class RunProcesses {
     master = Service.start(commands.master(folder, host, port), folder.masterLog(), true);
     startAgents(nodes, slots, new MasterFile(master.pid(), host, 0, 0, 0));
     try {
-      return awaitMaster(timeoutNs);
+      awaitMaster(timeoutNs);
+      agents.forEach(agent -> agent.to = listening);
+      return listening;
     } catch (UserError notStarted) {
       agents.forEach(agent -> agent.service.kill());
       awaitEnd(ORPHANS_NS);
