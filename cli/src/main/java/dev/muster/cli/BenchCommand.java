@@ -33,6 +33,7 @@ import picocli.CommandLine.Spec;
       "  muster bench abort",
       "  muster bench nccl",
       "  muster bench gpu",
+      "  muster bench start",
       "  muster bench torchrun",
       "  muster bench script-kills",
       "  muster bench ends"

@@ -28,6 +28,7 @@ public final class Measurements implements BenchModule {
         AbortCommand.class,
         NcclCommand.class,
         GpuCommand.class,
+        StartCommand.class,
         TorchrunCommand.class,
         ScriptKillsCommand.class,
         EndsCommand.class,

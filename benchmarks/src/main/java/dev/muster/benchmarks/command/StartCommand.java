@@ -1,0 +1,135 @@
+package dev.muster.benchmarks.command;
+
+import dev.muster.benchmarks.start.Launcher;
+import dev.muster.benchmarks.start.Launcher.FirstStep;
+import dev.muster.cli.ExitCodes;
+import dev.muster.cli.HelpOption;
+import dev.muster.cli.UserError;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Locale;
+import java.util.concurrent.Callable;
+import java.util.function.ToDoubleFunction;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
+import picocli.CommandLine.Model.CommandSpec;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Spec;
+
+/** {@code muster bench start}. */
+@Command(
+    name = "start",
+    description =
+        "Start-up time and memory of Muster and of torchrun, with two ranks: a run of `true`, and"
+            + " the first step of a DDP script. Each round begins with empty caches of the user.",
+    footer = {
+      "",
+      "Needs a Python with PyTorch.",
+      "",
+      "Examples:",
+      "  muster bench start",
+      "  muster bench start --python venv/bin/python --muster venv/bin/muster --rounds 5"
+    })
+final class StartCommand implements Callable<Integer> {
+  private static final double MIB = 1 << 20;
+
+  /** One figure under torchrun, and in Muster's first and second run. */
+  private record Compared<T>(T torchrun, T first, T second) {}
+
+  @Mixin private HelpOption help;
+  @Spec private CommandSpec spec;
+
+  @Option(names = "--rounds", paramLabel = "N", description = "Default: 3.")
+  private int rounds = 3;
+
+  @Option(
+      names = "--python",
+      paramLabel = "PROGRAM",
+      description = "Default: $PYTHON_EXEC, or python3.")
+  private String python = System.getenv().getOrDefault("PYTHON_EXEC", "python3");
+
+  @Option(
+      names = "--muster",
+      paramLabel = "PROGRAM",
+      description = "The command to measure, such as that of a wheel. Default: this one.")
+  private String muster;
+
+  @Option(names = "--results", paramLabel = "DIR", description = "Keep what is printed there.")
+  private Path results;
+
+  @Override
+  public Integer call() throws IOException, InterruptedException {
+    if (rounds < 1) {
+      throw UserError.usage("bad --rounds: expected>=1 actual=" + rounds);
+    }
+    final var version = PyTorch.version(python); // also fills the page cache for both launchers
+    var file = new ResultFile(spec);
+    file.sayCommand();
+    Machine.lines().forEach(file::say);
+    file.say("PyTorch " + version + ", gloo, 2 ranks");
+    file.say(" ".repeat(28) + "torchrun    Muster: first run        second run");
+    var trues = new ArrayList<Compared<Double>>();
+    var steps = new ArrayList<Compared<FirstStep>>();
+    for (int round = 1; round <= rounds; round++) {
+      measure(trues, steps);
+      file.say(row("  " + round + ": true, s", List.of(trues.getLast()), seconds -> seconds));
+      file.say(row("  " + round + ": first step, s", List.of(steps.getLast()), FirstStep::seconds));
+    }
+    file.say("medians (and their ratio to torchrun's):");
+    file.say(row("true, to the exit, s", trues, seconds -> seconds));
+    file.say(row("DDP, to the first step, s", steps, FirstStep::seconds));
+    file.say(row("own processes, PSS, MiB", steps, step -> step.proportionalBytes() / MIB));
+    file.say(row("own processes, RSS, MiB", steps, step -> step.residentBytes() / MIB));
+    file.keep(results);
+    return ExitCodes.SUCCESS;
+  }
+
+  private void measure(List<Compared<Double>> trues, List<Compared<FirstStep>> steps)
+      throws IOException, InterruptedException {
+    try (var scratch = ScratchFolder.in(Files.createDirectories(Path.of("runs")))) {
+      var folder = scratch.path().toAbsolutePath();
+      var torchrun = Launcher.torchrun(anywhere(python), folder.resolve("torchrun"));
+      var ofTrue = Launcher.muster(program(), anywhere(python), folder.resolve("true"));
+      trues.add(new Compared<>(torchrun.runTrue(), ofTrue.runTrue(), ofTrue.runTrue()));
+      var ofScript = Launcher.muster(program(), anywhere(python), folder.resolve("script"));
+      steps.add(new Compared<>(torchrun.runScript(), ofScript.runScript(), ofScript.runScript()));
+    }
+  }
+
+  private String program() {
+    if (muster != null) {
+      return anywhere(muster);
+    }
+    var home = Path.of(System.getProperty("muster.home", ".")).toAbsolutePath();
+    var installed = home.resolve("bin/muster");
+    return (Files.exists(installed) ? installed : home.resolve("muster")).toString();
+  }
+
+  /** Launchers start in another folder. */
+  private static String anywhere(String program) {
+    return program.contains("/") ? Path.of(program).toAbsolutePath().toString() : program;
+  }
+
+  private static <T> String row(String name, List<Compared<T>> all, ToDoubleFunction<T> figure) {
+    double torchrun = median(all, each -> figure.applyAsDouble(each.torchrun()));
+    double first = median(all, each -> figure.applyAsDouble(each.first()));
+    double second = median(all, each -> figure.applyAsDouble(each.second()));
+    return String.format(
+        Locale.ROOT,
+        "%-28s%8.2f %13.2f (%.2f) %10.2f (%.2f)",
+        name,
+        torchrun,
+        first,
+        first / torchrun,
+        second,
+        second / torchrun);
+  }
+
+  private static <T> double median(List<T> all, ToDoubleFunction<T> figure) {
+    var sorted = all.stream().mapToDouble(figure).sorted().toArray();
+    return (sorted[(sorted.length - 1) / 2] + sorted[sorted.length / 2]) / 2;
+  }
+}

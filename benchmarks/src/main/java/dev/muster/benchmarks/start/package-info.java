@@ -1,0 +1,2 @@
+/** Start-up time and memory of Muster, compared with torchrun. */
+package dev.muster.benchmarks.start;
