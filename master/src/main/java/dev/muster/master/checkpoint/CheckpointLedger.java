@@ -113,6 +113,16 @@ public final class CheckpointLedger {
     choice.nodes().forEach(n -> unreadable.add(key(Medium.MEMORY, choice.point(), n.name())));
   }
 
+  /** Whether there are checkpoints on storage to go on from, and none of them could be read. */
+  public boolean storageUnreadable() {
+    return newestStored().isPresent() && newestReadable().isEmpty();
+  }
+
+  /** What could not be read is offered again: a user may repair it before the job is resumed. */
+  public void forgetUnreadable() {
+    unreadable.clear();
+  }
+
   private static String key(Medium from, Point point, String node) {
     return from + "/" + point + "/" + node;
   }

@@ -232,6 +232,19 @@ final class Shards {
     return new AgentEvent.CheckpointsListed(stored, problem);
   }
 
+  /** Steps of the checkpoints whose manifest is damaged; none if the storage cannot be listed. */
+  static List<Long> damaged(Stores.Opened storage) {
+    try {
+      var catalog = new Catalog(storage.get());
+      var steps = new ArrayList<Long>();
+      catalog.list().stream().filter(Catalog.Entry::complete).forEach(e -> steps.add(e.step()));
+      catalog.manifests(steps.size()).readable().forEach(m -> steps.remove((Long) m.step()));
+      return steps;
+    } catch (IOException | RuntimeException e) {
+      return List.of();
+    }
+  }
+
   /** Ones that cannot be removed cost space, not the checkpoint. */
   private static void prune(Catalog catalog, JobSpec.Checkpoint settings) {
     try {

@@ -1,16 +1,19 @@
 package dev.muster.worker.runtime;
 
+import dev.muster.protocol.local.RestoreProblem;
 import dev.muster.protocol.local.ToWorker;
 import dev.muster.worker.NamedTensor;
 import dev.muster.worker.checkpoint.restore.CheckpointSource;
 import dev.muster.worker.checkpoint.restore.SnapshotSource;
 import dev.muster.worker.checkpoint.restore.StateSource;
+import dev.muster.worker.checkpoint.restore.UnusableStateException;
 import dev.muster.worker.checkpoint.snapshot.SnapshotCensus;
 import dev.muster.worker.checkpoint.snapshot.SnapshotPlaces;
 import dev.muster.worker.checkpoint.storage.Storages;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.List;
+import java.util.TreeSet;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -40,6 +43,9 @@ public record SavedStates(List<String> snapshots, String checkpoints) {
   void load(ToWorker.Form form, List<NamedTensor> targets) throws UnreadableStateException {
     long startNs = System.nanoTime();
     try (var source = open(form.restoreFrom(), form.restoreGeneration(), form.startStep())) {
+      if (form.sourceRank() >= 0) {
+        requireAllWanted(source, targets);
+      }
       var loaded = dev.muster.worker.checkpoint.restore.Restore.load(source, targets);
       LOG.info(
           "restored: step={} from={} bytes={} ms={} leftOut={}",
@@ -49,8 +55,35 @@ public record SavedStates(List<String> snapshots, String checkpoints) {
           (System.nanoTime() - startNs) / 1_000_000,
           loaded.damaged());
     } catch (IOException e) {
-      throw new UnreadableStateException(e.getMessage(), e);
+      throw new UnreadableStateException(problem(form, e).tagged(e.getMessage()), e);
     }
+  }
+
+  /** Applies only to a replicated state: a rank of a sharded one wants just some of the tensors. */
+  private static void requireAllWanted(StateSource source, List<NamedTensor> targets)
+      throws UnreadableStateException {
+    var unwanted = new TreeSet<String>();
+    source.pieces().forEach(piece -> unwanted.add(piece.name()));
+    targets.forEach(target -> unwanted.remove(target.name()));
+    if (!unwanted.isEmpty()) {
+      String text =
+          "the trainer lacks saved tensors: count=%d first=%s"
+              .formatted(unwanted.size(), unwanted.first());
+      throw new UnreadableStateException(RestoreProblem.MISMATCH.tagged(text), null);
+    }
+  }
+
+  /** A host's memory may lack a tensor of a sharded state because another host has it. */
+  private static RestoreProblem problem(ToWorker.Form form, IOException error) {
+    boolean complete = form.sourceRank() >= 0 || form.restoreFrom().equals(ToWorker.Form.STORAGE);
+    boolean mismatch =
+        error instanceof UnusableStateException unusable
+            && switch (unusable.reason()) {
+              case OTHER_TENSOR -> true;
+              case UNKNOWN_TENSOR -> complete;
+              case UNREADABLE -> false;
+            };
+    return mismatch ? RestoreProblem.MISMATCH : RestoreProblem.UNREADABLE;
   }
 
   /**

@@ -1,12 +1,14 @@
 package dev.muster.worker.runtime;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.catchThrowable;
 
 import dev.muster.collectives.Communicator;
 import dev.muster.collectives.DType;
 import dev.muster.collectives.Groups;
 import dev.muster.collectives.local.LocalGroups;
 import dev.muster.protocol.local.FromWorker;
+import dev.muster.protocol.local.RestoreProblem;
 import dev.muster.protocol.local.ToWorker;
 import dev.muster.worker.NamedTensor;
 import dev.muster.worker.checkpoint.snapshot.SnapshotCensus;
@@ -126,6 +128,35 @@ class SaverTest {
     }
     assertThat(steps("n0-0")).containsExactly(4L, 6L);
     assertThat(saved(STEPS)).containsOnly(OptionalLong.of(STEPS));
+  }
+
+  @Test
+  void givenAnotherTrainer_whenItLoadsWhatWasSaved_thenAMismatchIsToldFromAMissingState()
+      throws Exception {
+    saved(EVERY);
+    var own = states.getFirst().getFirst();
+    var longer = new NamedTensor("m", DType.FLOAT32, new long[] {5}, own.box(), own.memory());
+    var renamed = new NamedTensor("n", DType.FLOAT32, own.globalShape(), own.box(), own.memory());
+    assertThat(problem(EVERY, -1, longer))
+        .matches(RestoreProblem.MISMATCH::isIn)
+        .contains("tensor=m");
+    assertThat(problem(EVERY, 0, renamed))
+        .matches(RestoreProblem.MISMATCH::isIn)
+        .contains("first=m");
+    assertThat(problem(EVERY, 0, own, renamed))
+        .matches(RestoreProblem.MISMATCH::isIn)
+        .contains("tensor=n");
+    assertThat(problem(EVERY, -1, renamed))
+        .as("another host may have it")
+        .matches(RestoreProblem.UNREADABLE::isIn);
+    assertThat(problem(2 * EVERY, 0, own)).matches(RestoreProblem.UNREADABLE::isIn);
+  }
+
+  private String problem(long step, int source, NamedTensor... wanted) {
+    var form =
+        new ToWorker.Form(
+            2, 0, WORLD, 0, step, source, List.of(0), ToWorker.Form.MEMORY, 1, EVERY, 0, WORLD);
+    return catchThrowable(() -> SavedStates.of(welcome()).load(form, List.of(wanted))).getMessage();
   }
 
   @Test

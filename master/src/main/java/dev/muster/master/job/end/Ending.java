@@ -140,6 +140,11 @@ public final class Ending {
     }
   }
 
+  /** The job cannot go on from what it has saved, here or elsewhere, until its user acts. */
+  public void refuse(String why, Effects<JobEvent> fx) {
+    end(Outcome.failed(ExitCode.DO_NOT_REQUEUE, why), Finish.CHECKPOINT_NS, fx);
+  }
+
   /** Below the minimum for too long: the scheduler may try again elsewhere. */
   public void giveUp(String why, Effects<JobEvent> fx) {
     if (!allCommitted()) {

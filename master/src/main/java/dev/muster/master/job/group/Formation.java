@@ -17,6 +17,7 @@ import dev.muster.protocol.Member;
 import dev.muster.protocol.NodeId;
 import dev.muster.protocol.WorkerId;
 import dev.muster.protocol.core.Effects;
+import dev.muster.protocol.local.RestoreProblem;
 import dev.muster.protocol.message.ToAgent;
 import dev.muster.protocol.run.GroupFormed;
 import dev.muster.protocol.run.Recovery;
@@ -89,6 +90,27 @@ public final class Formation {
       ledger.unreadable(
           new Choice(saved.from(), saved.point(), memory ? List.of(node) : List.of()));
     }
+  }
+
+  /**
+   * Why the job has to end after a failed restore; empty: the next group tries an older state. An
+   * end keeps the checkpoints, which a group that starts before them would replace.
+   */
+  Optional<String> deadEnd(String problem) {
+    Optional<String> why = Optional.empty();
+    if (RestoreProblem.MISMATCH.isIn(problem)) {
+      why =
+          Optional.of(
+              "The saved state does not fit the program, so the run stops and its checkpoints are"
+                  + " kept. Undo the change to the program and resume, or start a new run");
+    } else if (RestoreProblem.UNREADABLE.isIn(problem) && ledger.storageUnreadable()) {
+      why =
+          Optional.of(
+              "No checkpoint can be read, so the run stops instead of starting from step 0. Repair"
+                  + " the storage and resume, or start a new run");
+    }
+    why.ifPresent(_ -> ledger.forgetUnreadable());
+    return why;
   }
 
   /**

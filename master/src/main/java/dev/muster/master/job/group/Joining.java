@@ -181,9 +181,14 @@ public final class Joining {
     status.says(Doing.TRAINING, "training" + layout + fitness.remark(), fx);
   }
 
-  /** What it goes on from could not be read in the memory of this node, or on storage. */
-  void unreadable(NodeId node) {
+  /**
+   * What it goes on from could not be read in the memory of this node, or on storage.
+   *
+   * @return why the job has to end; empty: the next group tries an older state
+   */
+  Optional<String> unreadable(NodeId node, String problem) {
     formation.unreadable(node);
+    return formation.deadEnd(problem);
   }
 
   /** The first rank on a node that has not made its first step; empty if it is gone. */

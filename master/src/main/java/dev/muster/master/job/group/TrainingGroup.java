@@ -250,7 +250,7 @@ public final class TrainingGroup implements GroupLife {
     }
   }
 
-  /** Nobody's failure: the next group goes on from something else. */
+  /** Nobody's failure: the next group goes on from something else, if anything can help. */
   @Override
   public void restoreFailed(ToMaster.RestoreFailed failed, Effects<JobEvent> fx) {
     if (state.grouped() && state.isNewest(failed.generation())) {
@@ -258,8 +258,9 @@ public final class TrainingGroup implements GroupLife {
           "node %s cannot read the state of step %d: %s"
               .formatted(failed.node(), state.startStep(), failed.problem());
       fx.note("restore.failed", text);
-      joining.unreadable(failed.unread());
-      end(text, fx);
+      joining
+          .unreadable(failed.unread(), failed.problem())
+          .ifPresentOrElse(why -> ending.refuse(text + ". " + why, fx), () -> end(text, fx));
     }
   }
 

@@ -3,12 +3,14 @@ package dev.muster.master.job.saving;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.muster.master.job.DrivenJob;
+import dev.muster.master.job.end.ExitCode;
 import dev.muster.master.job.state.JobAction;
 import dev.muster.protocol.Exit;
 import dev.muster.protocol.Generation;
 import dev.muster.protocol.NodeId;
 import dev.muster.protocol.WorkerId;
 import dev.muster.protocol.job.JobSpec;
+import dev.muster.protocol.local.RestoreProblem;
 import dev.muster.protocol.message.ToAgent;
 import dev.muster.protocol.message.ToAgent.Medium;
 import dev.muster.protocol.message.ToMaster;
@@ -169,6 +171,42 @@ class CheckpointingTest {
     }
     assertThat(second.isBefore(generation())).isTrue();
     assertThat(job.notes()).contains("cannot read the state of step 100: damaged");
+  }
+
+  @Test
+  void givenAStateThatDoesNotFit_whenTold_thenTheJobEndsWithoutTryingAnOlderOne() {
+    job.says(A, new ToMaster.CheckpointCommitted(A, generation(), 80, ""));
+    givenNobodyIsLeft_whenANodeHoldsASnapshot_thenItsMemberReadsAndPassesItOn();
+    cannotRestore(RestoreProblem.MISMATCH.tagged("tensor=w"));
+    assertThat(job.latestForm().startStep()).isEqualTo(100);
+    job.passes(20 * MINUTE);
+    assertThat(job.result().exitCode()).isEqualTo(ExitCode.DO_NOT_REQUEUE);
+    assertThat(job.result().toString()).contains("tensor=w", "does not fit the program");
+  }
+
+  @Test
+  void givenNoCheckpointCanBeRead_whenTheLastFails_thenTheJobEndsInsteadOfStartingFromStep0() {
+    job.says(A, new ToMaster.CheckpointCommitted(A, generation(), 70, ""));
+    job.says(A, new ToMaster.CheckpointCommitted(A, generation(), 80, ""));
+    givenNobodyIsLeft_whenANodeHoldsASnapshot_thenItsMemberReadsAndPassesItOn();
+    for (long next : List.of(90, 90, 80, 70, 70)) {
+      cannotRestore(RestoreProblem.UNREADABLE.tagged("damaged"));
+      assertThat(job.latestForm().startStep()).as(job.notes()).isEqualTo(next);
+    }
+    job.passes(20 * MINUTE);
+    assertThat(job.result().exitCode()).isEqualTo(ExitCode.DO_NOT_REQUEUE);
+    assertThat(job.result().toString()).contains("No checkpoint can be read");
+  }
+
+  private void cannotRestore(String problem) {
+    var form = job.latestForm();
+    var node = form.group().members().get(form.sourceRank()).worker().node();
+    var ended = generation();
+    job.says(node, new ToMaster.RestoreFailed(node, ended, node, problem));
+    for (var each : List.of(A, B)) {
+      var survivor = new ToMaster.Survivor(form.group().on(each).getFirst().worker(), -1);
+      job.says(each, new ToMaster.Revoked(each, ended, List.of(survivor)));
+    }
   }
 
   @Test

@@ -2,6 +2,7 @@ package dev.muster.worker.checkpoint.restore;
 
 import dev.muster.collectives.DType;
 import dev.muster.worker.NamedTensor;
+import dev.muster.worker.checkpoint.restore.UnusableStateException.Reason;
 import dev.muster.worker.checkpoint.storage.Box;
 import dev.muster.worker.checkpoint.storage.ElementType;
 import java.util.ArrayList;
@@ -49,7 +50,8 @@ record Plan(List<Copy> copies) {
     var target = asBytes ? bytes(wanted) : wanted;
     var box = Box.of(target.box());
     if (pieces.isEmpty()) {
-      throw new UnusableStateException("no such tensor: tensor=" + target.name() + " box=" + box);
+      throw new UnusableStateException(
+          Reason.UNKNOWN_TENSOR, "no such tensor: tensor=" + target.name() + " box=" + box);
     }
     for (var piece : pieces) {
       requireSame(target, piece);
@@ -92,6 +94,7 @@ record Plan(List<Copy> copies) {
     var shape = shape(target);
     if (piece.type() != type || !piece.shape().equals(shape)) {
       throw new UnusableStateException(
+          Reason.OTHER_TENSOR,
           "another tensor of this name: tensor="
               + target.name()
               + " expected="

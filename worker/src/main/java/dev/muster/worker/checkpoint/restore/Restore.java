@@ -111,11 +111,17 @@ public final class Restore {
     }
   }
 
+  /** Otherwise a tensor may be unknown only because its file was left out. */
+  private boolean intact() {
+    return damaged.isEmpty() && !source.pieces().isEmpty();
+  }
+
   private Plan plan() throws UnusableStateException {
     try {
       return Plan.of(usable, targets);
     } catch (UnusableStateException e) {
       throw new UnusableStateException(
+          intact() ? e.reason() : UnusableStateException.Reason.UNREADABLE,
           "cannot restore: step="
               + source.step()
               + " generation="

@@ -9,7 +9,28 @@ import java.io.IOException;
 public final class UnusableStateException extends IOException {
   private static final long serialVersionUID = 1;
 
+  /** How what was asked for relates to the tensors of the source. */
+  public enum Reason {
+    /** It is damaged, or a part of it is missing. */
+    UNREADABLE,
+    /** The source has no tensor of that name. */
+    UNKNOWN_TENSOR,
+    /** The source has it with another type or shape. */
+    OTHER_TENSOR
+  }
+
+  private final Reason reason;
+
   UnusableStateException(String message) {
+    this(Reason.UNREADABLE, message);
+  }
+
+  UnusableStateException(Reason reason, String message) {
     super(message);
+    this.reason = reason;
+  }
+
+  public Reason reason() {
+    return reason;
   }
 }
