@@ -19,7 +19,8 @@ from . import checkpoint, optim
 from .dataset import Samples
 from .elastic import elastic
 from .parts import Part
+from .perrank import PerRank
 from .run import GroupEnded, Run
 from .steps import step
 
-__all__ = ["GroupEnded", "Part", "Run", "Samples", "checkpoint", "elastic", "optim", "step"]
+__all__ = ["GroupEnded", "Part", "PerRank", "Run", "Samples", "checkpoint", "elastic", "optim", "step"]

@@ -135,8 +135,11 @@ class Agent:
             self._news.wait_for(lambda: self.file_is_free or self._stopped is not None)
             return self._unkept if self.file_is_free else "told to stop"
 
-    def recalled(self, generation):
-        """Waits for the state that was asked for; the problem, or nothing."""
+    def recall(self, form, whole):
+        """Asks for the state that a group starts from, and waits for it; the problem, or nothing."""
+        generation, self._recalled = form["generation"], None
+        asked = {key: form[key] for key in ("generation", "startStep", "restoreFrom", "restoreGeneration")}
+        self.link.send("recall", whole=whole, **asked)
         with self._news:
             self._news.wait_for(
                 lambda: self.over(generation)

@@ -13,9 +13,10 @@ Functions that `muster.elastic` calls need none of it: what `run.restore` was gi
 
 from __future__ import annotations
 
+import sys
 import typing
 
-from . import script
+from . import fit, script
 from .files import Files
 from .hoststates import HostStates
 
@@ -47,8 +48,15 @@ def load(into: typing.Optional[typing.Mapping[str, typing.Any]] = None) -> typin
 
     into: what takes the state, by the names it was saved with: objects with `load_state_dict`. Needed
         where each rank holds parts, for they say which ones; how many ranks there were does not matter
+
+    An object that the state lacks starts fresh. Any other mismatch ends the process with exit code 93, as do
+    checkpoints of which none can be read.
     """
-    found = _where().load(into)
+    try:
+        found = _where().load(into)
+    except fit.StateError as error:
+        fit.warn(f"muster.checkpoint.load: {error}")
+        sys.exit(fit.NEVER_RESTART)
     return found and Saved(*found)
 
 

@@ -15,6 +15,8 @@ import torch.distributed as dist
 
 from . import feeding, objects, rehearsal, script
 from .agent import Agent, fence
+from .fit import NEVER_RESTART, StateError
+from .generators import Defaults
 from .groups import ProcessGroup, default_backend, forget_meshes
 from .micro import TooLargeError
 from .page import Phase
@@ -43,9 +45,6 @@ PEER_LOST = (
 
 # Who is not wanted for so long is a spare.
 CALM_SECONDS = 0.1
-
-# By which a worker asks never to be started again; as in the Java class RestartBudget.
-NEVER_RESTART = 93
 
 # Until the end of a group is heard that an error of any other kind may come from.
 DOUBT_SECONDS = 0.5
@@ -92,6 +91,7 @@ class Worker:
         self._backend = backend
         self._sharded = sharded
         self._group = self._run = None
+        self._generators = None  # their state at the first entry into the training function
         self._ranks = set()  # that this process has had
         self._step_thread = threading.get_ident(), threading.get_native_id()
         self._agent = Agent.connect(os.environ, self._ended)
@@ -136,6 +136,7 @@ class Worker:
         finished = False
         try:
             self._join(run)
+            self._reset_generators(run)
             train(run)
             self._finish(run)
             finished = True
@@ -145,7 +146,10 @@ class Worker:
         except TooLargeError as error:  # as others have found out
             self._failed_for_good(error, run)
         except Exception as error:
-            if not self._goes_on(error, run) and not self._agent.gives_up(run.generation):
+            cause = error.__cause__ if isinstance(error, StateError) else error
+            if cause is None or not (self._goes_on(cause, run) or self._agent.gives_up(run.generation)):
+                if isinstance(error, StateError):
+                    self._failed_for_good(error, run)
                 self._failed(error, run)
                 raise
             print(f"left generation {run.generation}: {error!r}", file=sys.stderr, flush=True)
@@ -156,6 +160,13 @@ class Worker:
             "left", generation=run.generation, appliedStep=held, askedStep=run.asked
         )
         return finished
+
+    def _reset_generators(self, run):
+        """What the training function draws before its steps, a split of the data say, is the same at each entry."""
+        generators = Defaults(run.device)
+        if self._generators is None:
+            self._generators = generators.state_dict()
+        generators.load_state_dict(self._generators)
 
     def _join(self, run):
         if self._agent.over(run.generation):

@@ -4,7 +4,7 @@ import os
 
 import torch
 
-from .hoststates import Value, fill, in_parts
+from .hoststates import Value, classes_of, fill, in_parts
 from .spread import gather
 
 FOLDER = "checkpoints"
@@ -25,7 +25,7 @@ class Files:
             return
         os.makedirs(self._folder, exist_ok=True)
         plain = {name: Value(value).state_dict() for name, value in state.items()}
-        torch.save(plain, self._file("unfinished"))
+        torch.save({**plain, **classes_of(state)}, self._file("unfinished"))
         os.replace(self._file("unfinished"), self._file(step))
         for old in self._steps()[:-KEPT]:
             os.unlink(self._file(old))

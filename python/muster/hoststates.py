@@ -8,8 +8,9 @@ import sys
 import torch
 import torch.distributed as dist
 
+from . import fit
 from .parts import Part, local
-from .saver import disk_of
+from .saver import disk_of, read_parts
 from .skeleton import REST, join, leaves, unpack
 from .spread import gather, spread
 from .state import State
@@ -98,6 +99,12 @@ class HostStates:
                 if (state[0], state[1], STORAGE) not in dict(states):
                     self._bring_to_storage(state, in_parts(into or {}))
                 return state[1], found
+        stored = sorted({step for (_, step, place), _ in states if place == STORAGE})
+        if stored:
+            raise fit.StateError(
+                f"none of the checkpoints can be read (steps {stored}), so the run stops instead of starting from step 0."
+                " `muster checkpoints verify` names the damaged files; to start over, move the checkpoints away"
+            )
         return None
 
     def _bring_to_storage(self, state, sharded):
@@ -113,7 +120,7 @@ class HostStates:
 
     def _whole(self, state, source):
         """Read by one rank, which passes it on; nothing if it cannot."""
-        found = self._recall(state, None) if source == self._rank else None
+        found = self._recall(state) if source == self._rank else None
         if not gather(found is not None)[source]:
             return None
         if not gather(found is not None and REST in found)[source]:
@@ -132,15 +139,25 @@ class HostStates:
             if isinstance(value, torch.optim.Optimizer):
                 settle(value)
         own = _of(into, self._rank)
-        self._file.write(own.tensors())
-        found = self._recall(state, own.whole())
+        try:
+            found = read_parts(own, lambda wanted, whole: self._read(state, wanted, whole))
+        except OSError as problem:
+            found = _left_out(state, problem)
         if not all(gather(found is not None)):
             return None
         own.load(found)
         return {name: value.state_dict() for name, value in own.objects.items()}
 
-    def _recall(self, state, whole):
+    def _recall(self, state):
+        try:
+            return self._read(state, None, None)
+        except OSError as problem:
+            return _left_out(state, problem)
+
+    def _read(self, state, wanted, whole):
         generation, step, place = state
+        if wanted:
+            self._file.write(wanted)
         self._script.link.send(
             "recall",
             generation=self._script.generation,
@@ -152,15 +169,30 @@ class HostStates:
         problem = self._script.answer("recalled")["problem"]
         self._file = self._tensors()  # the agent has made another one
         if problem:
-            print(f"state of step {step} is left out: {problem}", file=sys.stderr, flush=True)
-            return None
+            raise OSError(problem)
         return {name: tensor.clone() for name, tensor in read(self._path).items()}
 
 
+def _left_out(state, problem):
+    print(f"state of step {state[1]} is left out: {problem}", file=sys.stderr, flush=True)
+
+
 def fill(into, state):
-    """Objects, from what `state_dict` has returned."""
+    """Objects, from what `state_dict` has returned. Takes the list of classes out of `state`."""
+    classes = state.pop(fit.CLASSES, {}) if state else {}
     for name, value in (into or {}).items() if state else ():
-        Value(value).load_state_dict(state[name])
+        if name in state:
+            fit.check(name, value, state[name], classes.get(name))
+            fit.load(name, Value(value), state[name])
+            continue
+        fit.check_new(name, Value(value).state_dict(), {other: state[other] for other in state.keys() - into.keys()})
+        fit.warn(fit.fresh(name))
+
+
+def classes_of(state):
+    """What `fill` checks optimizers and schedulers against, to be saved with a state."""
+    classes = {name: fit.class_of(value) for name, value in state.items() if fit.class_of(value)}
+    return {fit.CLASSES: classes} if classes else {}
 
 
 def in_parts(state):
@@ -173,14 +205,14 @@ def in_parts(state):
 
 
 def _of(state, rank):
-    return State({name: Value(value) for name, value in state.items()}, rank=rank)
+    return State({name: Value(value) for name, value in state.items()}, rank=rank, apart=None)
 
 
 class Value:
     """What stands in a state under a name: an object with `state_dict`, or what one has returned."""
 
     def __init__(self, value):
-        self._value = value
+        self._value = self.muster_wrapped = value
 
     def state_dict(self):
         return state_dict_of(self._value) if hasattr(self._value, "state_dict") else self._value

@@ -7,16 +7,20 @@ import time
 from typing import Any, Iterator, Optional
 
 import torch
+from torch.utils.hooks import unserializable_hook
 
-from . import replicas
+from . import fit, perrank, records, replicas
 from .agreement import Agreement
 from .layout import BATCH_VARIABLE, VARIABLE, Batch, evenly, share, sizes
 from .losses import LossWatch
 from .micro import MicroBatch
 from .page import Phase
+from .rankplan import LostError
+from .rankstate import RankState
 from .state import State
 
 LOOKS_UNTIL = 1024  # steps; ranks that hold the same show it sooner
+UNREADABLE = "[unreadable]"  # as in the Java class RestoreProblem
 
 
 class GroupEnded(BaseException):
@@ -57,12 +61,16 @@ class Run:
         self.loss = None
         self._losses = LossWatch()
         self.state = State({})
+        self.own = None  # the state of this rank alone
+        self.left = False  # the training function
+        self._cached = []
+        self._hooks = []
         self.form = form
         self.sharded = sharded
         self._agent = agent
         self._saver = saver
         self._former = former
-        self._restored = self._stepped = False
+        self._restored = self._stepped = self._in_step = False
         self.step_ns = 0  # what the newest step took
         self._units = 0
         self.begun = False  # a step, in this group
@@ -82,38 +90,103 @@ class Run:
         saved. Call it once, before models are wrapped (DDP) and before the first step. Ranks begin
         a training alike: as rank 0.
 
+        Loaders, samplers, datasets, random number generators, metrics and whatever is wrapped in `PerRank`
+        get the state that this rank had. An object that the saved state lacks starts fresh; `name=None` drops
+        one that it has. Any other mismatch stops the run.
+
         Where each rank holds a part, call it after the model is sharded (`fully_shard`); ranks begin
         alike if they seed alike."""
-        self.state = State(objects, self._before_update, self.rank if self.sharded else None)
+        given = perrank.sort(objects, self.sharded)
+        for note in given.notes:
+            self.say(note)
+        own_only = [name for name in given.own if name not in given.shared]
+        rank = self.rank if self.sharded else None
+        self.state = State(given.shared, self._before_update, rank, given.trained, own_only + given.dropped, self._fresh)
+        self._cached = given.cached
+        if self._former:
+            self.state.follows(self._former.state)
+        own = RankState(self, self._agent, given.own) if self._agent else None
+        saved = self._restore_shared(given.own)
+        if own:
+            shared = {name: state for name, state in self.state.unclaimed.items() if name in own_only}
+            try:
+                own.restore(self._former and self._former.own, saved, shared, given.dropped)
+            except LostError as lost:
+                self._former = None  # so that the next group starts from a snapshot
+                self._cannot_restore(lost)
+        for cached in self._cached:
+            cached.apply()
+        self.own = own
+        self._watch_backward()
+        self._tell_restored()
+
+    def _restore_shared(self, own):
+        """Returns the records of ranks in the snapshot that this rank has read."""
+        saved = []
         if self._in_parts and self.step:
             self.state.settle()
         if self.form.get("restoreFrom"):
             if self._in_parts and self.step:
                 self.state.compare()
-            self._recall()
+            saved = self._recall()
         elif self.sharded:
             self._complete()
         elif self._former and self._former.holds(self.step):
             self.state.take(self._former.state)
         if self.world_size > 1 and not self.sharded:
             if self.step == 0:
-                self.state.spread(0)
+                self.state.spread(0, without=own)
             elif self.form["needState"]:
                 self.state.spread(self.form["sourceRank"])
         if self._in_parts and self.step and self._parts is None:
             self._number_parts()
-        self._tell_restored()
+        return saved
 
     def _recall(self):
         """Nobody holds the state any more: the source reads it for all."""
-        if self.form["sourceRank"] in (self.rank, -1):
-            try:
-                self.state.load(self._saver.recall(self.form, self.state))
-            except (OSError, KeyError, ValueError) as problem:
-                self._cannot_restore(problem)
+        if self.form["sourceRank"] not in (self.rank, -1):
+            return []
+        try:
+            found = self._saver.recall(self.form, self.state)
+        except OSError as problem:
+            self._cannot_restore(problem)
+        saved = records.take_from(found)
+        self.state.load(found)
+        return saved
+
+    def _watch_backward(self):
+        """Without an agreement before the update, the other ranks can complete a step as soon as they have this
+        rank's gradients."""
+        if self.own and self.world_size > 1 and not self._agreement:
+            for optimizer in self.state.optimizers:
+                trained = [p for group in optimizer.param_groups for p in group["params"] if p.requires_grad]
+                hook = unserializable_hook(lambda _: self._note_own())
+                self._hooks += [p.register_hook(hook) for p in trained[:1] if p.is_leaf]
+
+    def _note_own(self):
+        if self.own and self._in_step:
+            self.own.note()
+
+    def say(self, line):
+        """To the user, once for all ranks."""
+        if self.rank == 0:
+            self._tell(line)
+
+    def _fresh(self, line):
+        if self.rank == max(0, self.form.get("sourceRank", 0)) or not self.form.get("restoreFrom"):
+            self._tell(line)
+
+    def _tell(self, line):
+        fit.warn(line)
+        self.tuned(line)
+
+    def tensors(self, step):
+        """What goes into this rank's snapshot of the step that it holds."""
+        own = self.own.tensors(step) if self.own else {}
+        return {**self.state.tensors(), **own}
 
     def _cannot_restore(self, problem):
-        self._agent.link.send("restoreFailed", generation=self.generation, problem=repr(problem))
+        self._agent.link.send("restoreFailed", generation=self.generation, problem=f"{UNREADABLE} {problem}")
         raise GroupEnded() from problem
 
     def _complete(self):
@@ -152,10 +225,13 @@ class Run:
         self._parts = parts
 
     def holds(self, step):
-        return self.state.objects and self.held == step
+        return self.held == step
 
     def leaves(self):
         """The training function was cut short: which step does this process hold?"""
+        self.left = True
+        for hook in self._hooks:
+            hook.remove()
         self.held = self.state.held(self.step) if self._restored else self._held_before()
         if self.micro:
             self.micro.leaves()
@@ -169,9 +245,10 @@ class Run:
     def _held_before(self):
         """Cut short before anything was restored: what it held then it holds still."""
         former, self._former = self._former, None
+        self.state.held(-1)  # its optimizers are no longer watched
         if former is None:
             return -1
-        self.state = former.state
+        self.state, self.own = former.state, former.own
         return former.held
 
     def steps(self, total: Optional[int] = None) -> Iterator[int]:
@@ -184,6 +261,8 @@ class Run:
         self._tell_restored()
         if self._agent and total is not None and self.rank == 0:
             self._agent.link.send("planned", steps=total)
+        if self.own and (total is None or self.step <= total):  # not for the loops of epochs that are over
+            self.own.resumes()
         self.state.begins()
         while total is None or self.step < total:
             self._begin()
@@ -244,13 +323,19 @@ class Run:
             self._agent.page.phase(Phase.COMPUTING)
         if self.micro:
             self.micro.begins()
-        self.begun = True
+        self.begun = self._in_step = True
         self._started_ns = time.monotonic_ns()
 
     def _commit(self):
         if not self.state.updated():
             self._agree()  # others may wait with their updates
+        self._in_step = False
+        self.state.ends()
+        for cached in self._cached if self._agent else ():
+            cached.refresh()
         self.step_ns = time.monotonic_ns() - self._started_ns
+        if self.own:
+            self.own.commit(self.step + 1)
         self.step += 1
         if self.micro:
             self.micro.after(self.step_ns / 1e9)
@@ -285,6 +370,7 @@ class Run:
             self._agree()
 
     def _agree(self):
+        self._note_own()
         if self._agreement:
             self._agreement.reach(self.step + 1)
 
@@ -294,6 +380,7 @@ class Run:
             self._commit()
         self._tell_restored()
         self._through()
+        self.state.finished()
 
     def _through(self):
         """No steps are left; what follows, an evaluation say, may take as long as it likes."""

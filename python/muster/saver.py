@@ -3,6 +3,7 @@
 import sys
 import time
 
+from . import records
 from .tensors import TensorFile, read
 
 
@@ -13,6 +14,21 @@ BETWEEN_TRIES_SECONDS = 0.3
 def disk_of(welcome):
     """Where states go for which shared memory has no room; None: nowhere."""
     return (welcome.get("snapshots") or [None])[-1]
+
+
+def read_parts(state, recall):
+    """The parts that `state` has, of a saved state that may lack some of its objects.
+
+    recall: takes the tensors that say which parts are wanted, and the names of those that are wanted whole where
+        they exist; raises OSError"""
+    whole = state.whole() + state.optional()
+    try:
+        return recall(state.tensors(), whole)
+    except OSError:
+        absent = state.absent(recall(state.tensors(without=state.tensors().keys() - whole), whole))
+        if not absent:
+            raise
+        return recall(state.tensors(without=absent), whole)
 
 
 class Saver:
@@ -78,7 +94,7 @@ class Saver:
         self._agent.taken()
         form = run.form if run.sharded else order
         try:
-            self._file.write(run.state.tensors())
+            self._file.write(run.tensors(step))
         except (OSError, RuntimeError) as problem:
             return str(problem)
         self._keep(form["generation"], step, form["shard"], form["shards"], 0, run.step_ns)
@@ -87,8 +103,10 @@ class Saver:
     def _save(self, run):
         started = time.monotonic_ns()
         try:
-            self._file.write(run.state.tensors())
+            self._file.write(run.tensors(run.step))
         except OSError as problem:  # training without snapshots is better than none; the next may have room
+            if self._agent.over(run.generation):
+                return
             self._agent.link.send(
                 "saveFailed", generation=run.generation, step=run.step, problem=str(problem)
             )
@@ -111,23 +129,24 @@ class Saver:
         )
 
     def recall(self, form, state):
-        """The tensors that `state` needs of what the group starts from; OSError: they cannot be read."""
+        """The tensors that `state` needs of what the group starts from, with the records of ranks; OSError: they
+        cannot be read."""
+        if not state.whole():
+            return self._recall(form, None, None)
+        state.settle()
+        ranks = [f"{records.TENSOR}{rank}" for rank in records.read_by(form["rank"], form["worldSize"])]
+        return read_parts(state, lambda wanted, whole: self._recall(form, wanted, whole + ranks))
+
+    def _recall(self, form, wanted, whole):
+        self._agent.taken()  # a snapshot of the former group may still be read from the file
+        if wanted:
+            self._file.write(wanted)  # which parts, that is; the agent reads no more of it
         self._agent.file_is_free = False
-        if state.whole():
-            state.settle()
-            self._file.write(state.tensors())  # which parts, that is; the agent reads no more of it
-        self._agent.link.send(
-            "recall",
-            generation=form["generation"],
-            startStep=form["startStep"],
-            restoreFrom=form["restoreFrom"],
-            restoreGeneration=form["restoreGeneration"],
-            whole=state.whole(),
-        )
-        problem = self._agent.recalled(form["generation"])
+        try:
+            problem = self._agent.recall(form, whole)
+        finally:
+            self._file = self._tensors()  # the agent makes another one
+            self._agent.file_is_free = True
         if problem:
             raise OSError(problem)
-        found = read(self._path)
-        self._file = self._tensors()  # the agent has made another one
-        self._agent.file_is_free = True
-        return found
+        return read(self._path)

@@ -8,7 +8,9 @@ import hashlib
 import torch
 import torch.distributed as dist
 
-from .loading import give
+from . import fit, zero
+from .collective import Cached
+from .marks import Marks
 from .objects import without_collector
 from .parts import Part, like, local
 from .replicas import lonely
@@ -22,37 +24,64 @@ class State:
     """The objects of one entry into the training function, and which step they are of.
 
     rank: of this process, where each holds a part of the state; None: all hold all of it
+    trained: the models and optimizers, where `objects` has stand-ins for some or lacks them
+    apart: names that a saved state may have although `objects` has not; None: any
+    say: takes a line for the user
+
+    unclaimed: what the loaded state had under the names in `apart`
     """
 
-    def __init__(self, objects, before_update=lambda: None, rank=None):
+    def __init__(self, objects, before_update=lambda: None, rank=None, trained=None, apart=(), say=fit.warn):
         self.objects = objects
         self._rank = rank
-        self._modules = [o for o in objects.values() if isinstance(o, torch.nn.Module)]
-        optimizers = [o for o in objects.values() if isinstance(o, torch.optim.Optimizer)]
-        self._others = [o for o in objects.values() if o not in self._modules + optimizers]
-        self.optimizers = optimizers
-        self._updates = Updates(optimizers, before_update)
-        self._buffers = [buffer for module in self._modules for buffer in module.buffers()]
-        self._marks = []
-        self._notes = []
+        self._apart = apart
+        self._say = say
+        self.unclaimed = {}
+        trained = objects.values() if trained is None else trained
+        self._modules = [o for o in trained if isinstance(o, torch.nn.Module)]
+        self.optimizers = [o for o in trained if isinstance(o, torch.optim.Optimizer)]
+        unmarked = (torch.nn.Module, torch.optim.Optimizer, zero.ZeroShard, Cached)
+        self._others = {name: o for name, o in objects.items() if not isinstance(o, unmarked)}
+        self._before_update = before_update
+        self._marks = Marks(self._modules, self.optimizers)
+        self._updates = Updates(self.optimizers, self._update_begins, self._marks.update_undone)
+        self._notes = {}
         self._lonely = set()  # names of whole tensors that other ranks lack
+
+    def follows(self, former):
+        """Keeps what the former entry has learned about the script's steps."""
+        self._marks.moving |= former._marks.moving
+        self._updates.repeats = self._updates.repeats or former._updates.repeats
 
     def begins(self):
         """A step: what changes without an update, such as running means, can be put back."""
-        self._marks = [buffer.clone() for buffer in self._buffers]
-        self._notes = [copy.deepcopy(other.state_dict()) for other in self._others]
+        self._marks.take()
+        self._notes = {name: copy.deepcopy(other.state_dict()) for name, other in self._others.items()}
         self._updates.begun = False
+
+    def _update_begins(self):
+        self._before_update()
+        if not self._updates.begun:
+            self._marks.learn()
+
+    def ends(self):
+        """A step. One without an update may have changed parameters by hand."""
+        if not self._updates.begun:
+            self._marks.learn()
+
+    def finished(self):
+        """The training function has returned: what it did after its last step stays."""
+        self._marks.forget()
 
     def held(self, committed):
         """The step these objects are of after training was cut short. -1, none: updates had begun,
-        and nobody knows whether all that belongs to the step was done."""
-        if self._updates.begun:
+        and nobody knows whether all that belongs to the step was done; or a change cannot be undone."""
+        self._updates.close()
+        if self._updates.begun or not self._marks.put_back():
+            self._updates.begun = True
             return -1
-        with torch.no_grad():
-            for buffer, mark in zip(self._buffers, self._marks):
-                buffer.copy_(mark)
-        for other, note in zip(self._others, self._notes):
-            other.load_state_dict(note)
+        for name, note in self._notes.items():
+            self._others[name].load_state_dict(note)
         return committed
 
     def updated(self):
@@ -71,8 +100,10 @@ class State:
     def take(self, former):
         """Of the same process, before it entered the training function again."""
         for name, own in self.objects.items():
-            if own is not former.objects[name]:
-                give(own, former.objects[name].state_dict())
+            if name not in former.objects:
+                self._say(fit.fresh(name))
+            elif own is not former.objects[name]:
+                fit.load(name, own, former.objects[name].state_dict())
 
     def settle(self):
         """Before parts are read: objects tell which ones they have."""
@@ -81,10 +112,14 @@ class State:
         self._updates.begun = False
 
     @without_collector()
-    def tensors(self):
-        """All that this rank holds, by name."""
+    def tensors(self, without=()):
+        """All that this rank holds, by name.
+
+        without: names of tensors that are left out"""
         found = {}
-        rest = pack(self._split(found))
+        rest = self._split(found)
+        classes = {name: fit.class_of(own) for name, own in self.objects.items() if fit.class_of(own)}
+        rest = pack({**rest, fit.CLASSES: classes} if classes else rest)
         if self._rank is None:
             found[REST] = rest
         else:
@@ -92,7 +127,7 @@ class State:
             for name in self._lonely & found.keys():
                 whole = found[name] if found[name].dim() else found[name].reshape(1)
                 found[name] = Part(whole, whole.shape, [0] * whole.dim())
-        return found
+        return {name: tensor for name, tensor in found.items() if name not in without} if without else found
 
     def compare(self):
         """Called by all ranks of a state in parts, once optimizers have theirs. Whoever is cut short in it
@@ -113,36 +148,102 @@ class State:
         the state was saved takes what rank 0 had. Of a state that all had, there is one."""
         return None if self._rank is None else [_rest_of(self._rank), _rest_of(0), REST]
 
+    def optional(self):
+        """Names of whole tensors that a saved state may lack: those of a ZeRO shard, whose parameters were
+        perhaps another rank's or never had a gradient."""
+        shards = {name: own for name, own in self.objects.items() if isinstance(own, zero.ZeroShard)}
+        return [key for name, own in shards.items() for key, _ in leaves(own.state_dict(), name)]
+
+    def absent(self, found):
+        """Of a state in parts that could not be read as this one: names of the tensors that it lacks and can do
+        without, such as those of a new object. Raises StateError if it does not fit.
+
+        found: has what `whole` names"""
+        rest = self._rest(found)
+        self._check(rest)
+        absent = set()
+        for name, own in self.objects.items():
+            saved = dict(leaves(rest.get(name), name))
+            for key, mine in leaves(own.state_dict(), name) if not isinstance(own, zero.ZeroShard) else ():
+                if key not in saved:
+                    if name in rest and fit.class_of(own) is None:
+                        raise fit.mismatch(name, f"{key} was not saved")
+                    absent.add(key)
+                elif (saved[key].shape, saved[key].dtype) != (tuple(mine.shape), mine.dtype):
+                    kinds = f"{saved[key].dtype} {saved[key].shape}, and the script has {mine.dtype} {tuple(mine.shape)}"
+                    raise fit.mismatch(name, f"{key} was saved as {kinds}")
+        return absent
+
+    def _rest(self, found):
+        rest = next(found[name] for name in self.whole() or [REST] if name in found)
+        return unpack(rest.tensor if isinstance(rest, Part) else rest)
+
     @without_collector()
     def load(self, found):
         """The inverse of `tensors`; some optimizers keep the very tensors they are given."""
+        rest = self._rest(found)
+        self._check(rest)
         own = {
             name: (value.tensor if isinstance(value, Part) else value).clone()
             for name, value in found.items()
         }
-        rest = next(own[name] for name in self.whole() or [REST] if name in own)
         if self._rank is not None:
             own.update({name: like(mine, own[name]) for name, mine in self._leaves() if name in own})
-        self._join(unpack(rest), own)
+        self._join(rest, own)
+        for name in rest.keys() & set(self._apart or ()):
+            if all(place.name in own for _, place in leaves(rest[name])):
+                self.unclaimed[name] = join(rest[name], own)
+
+    def _check(self, rest):
+        unused = {name: rest[name] for name in sorted(rest.keys() - {*self.objects, *(self._apart or ()), fit.CLASSES})}
+        if unused and self._apart is not None:
+            raise fit.removed(next(iter(unused)))
+        for name, own in self.objects.items():
+            if name in rest:
+                fit.check(name, own, rest[name], rest.get(fit.CLASSES, {}).get(name))
+            else:
+                fit.check_new(name, own.state_dict(), unused)
 
     @without_collector()
-    def spread(self, source):
-        """From one rank to all others; called by all."""
-        found = {}
-        rest, found = spread(self._split(found), found, source)
-        if dist.get_rank() != source:
-            self._join(rest, found)
+    def spread(self, source, without=()):
+        """From one rank to all others; called by all.
 
-    def _split(self, found):
-        return {name: split(own.state_dict(), name, found) for name, own in self.objects.items()}
+        without: names of objects that each rank keeps"""
+        found = {}
+        sent = self._split(found, without) if dist.get_rank() == source else None
+        rest, found = spread(sent, found, source)
+        if dist.get_rank() != source:
+            self._join(rest, found, without)
+
+    def _split(self, found, without=()):
+        return {
+            name: split(own.state_dict(), name, found)
+            for name, own in self.objects.items()
+            if name not in without
+        }
 
     def _leaves(self):
         for name, own in self.objects.items():
             yield from leaves(own.state_dict(), name)
 
-    def _join(self, rest, found):
+    def _join(self, rest, found, without=()):
         for name, own in self.objects.items():
-            give(own, join(rest[name], found))
+            if name in without:
+                continue
+            if name not in rest:
+                if any(key in found for key, _ in leaves(own.state_dict(), name)):
+                    raise fit.mismatch(name, "another rank held it when the state was saved")
+                if isinstance(own, torch.optim.Optimizer):
+                    own.state.clear()  # what `settle` has made
+                self._say(fit.fresh(name))
+                continue
+            saved = rest[name]
+            if isinstance(own, zero.ZeroShard):
+                saved = zero.relaid(saved, split(own.state_dict(), name, {}), found)
+            for _, place in leaves(saved):
+                if place.name not in found:
+                    raise fit.mismatch(name, f"{place.name} was saved, and the script does not have it")
+            fit.load(name, own, join(saved, found))
 
     def digest(self):
         """Ranks with the same parameters have the same one; of parts, all ranks that of them all. Then

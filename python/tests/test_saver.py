@@ -17,10 +17,11 @@ class SaverTest(unittest.TestCase):
         told = []
         link = types.SimpleNamespace(send=lambda kind, **fields: told.append((kind, fields["step"])))
         agent = types.SimpleNamespace(
-            welcome={"controlPage": "/no/such/folder/page"}, link=link, save_every=5, file_is_free=True
+            welcome={"controlPage": "/no/such/folder/page"}, link=link, save_every=5, file_is_free=True,
+            over=lambda _: False,
         )
         run = types.SimpleNamespace(
-            generation=1, step=10, sharded=False, state=State({"model": torch.nn.Linear(2, 2)}), step_ns=1
+            generation=1, step=10, sharded=False, tensors=lambda _: State({"model": torch.nn.Linear(2, 2)}).tensors(), step_ns=1
         )
         saver = Saver(agent)
         saver.after(run)

@@ -91,7 +91,7 @@ final class CheckpointsExportCommand implements Callable<Integer> {
 
   private void exportState(CheckpointReader reader) throws IOException {
     Export.write(reader, to);
-    printExported(reader, reader.tensors().size());
+    printExported(reader, Export.all(reader).size());
     if (reader.tensors().stream().anyMatch(t -> t.name().matches(".*/.*|muster\\..*"))) {
       print(
           "This is the whole training state. For a file that load_state_dict takes, add"

@@ -18,6 +18,7 @@ public final class Export {
   private static final long SLAB_BYTES = 8 << 20;
   private static final String FORMAT = "format";
   private static final String STEP = "step";
+  private static final String RANK_RECORD = "muster.rank."; // python/muster/records.py
 
   private final CheckpointReader checkpoint;
   private final Map<String, Manifest.Tensor> sources = new HashMap<>();
@@ -43,14 +44,13 @@ public final class Export {
   public record Tensor(String name, String stored, List<Long> shape) {}
 
   /**
-   * Exports all tensors under their own names.
+   * Exports all tensors under their own names, except the records of single ranks.
    *
    * @param target replaced when it is there, atomically
    * @throws IOException definite unless the message says otherwise: a former file is still there
    */
   public static void write(CheckpointReader checkpoint, Path target) throws IOException {
-    var all = checkpoint.tensors().stream().map(t -> new Tensor(t.name(), t.name(), t.shape()));
-    write(checkpoint, all.toList(), target);
+    write(checkpoint, all(checkpoint), target);
   }
 
   /** Exports these tensors, in the same way. */
@@ -64,6 +64,14 @@ public final class Export {
       new Export(checkpoint, tensors).write(out);
       out.finish();
     }
+  }
+
+  /** The tensors that a plain export has. */
+  public static List<Tensor> all(CheckpointReader checkpoint) {
+    return checkpoint.tensors().stream()
+        .filter(t -> !t.name().startsWith(RANK_RECORD))
+        .map(t -> new Tensor(t.name(), t.name(), t.shape()))
+        .toList();
   }
 
   /** Whether a file is a former export, which a newer one may replace. */
