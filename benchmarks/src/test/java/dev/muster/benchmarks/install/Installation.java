@@ -3,13 +3,18 @@ package dev.muster.benchmarks.install;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.muster.cli.process.Programs;
+import dev.muster.e2e.Await;
 import java.io.IOException;
+import java.io.UncheckedIOException;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.TimeUnit;
+import java.util.regex.Pattern;
 import java.util.stream.Stream;
 
 /**
@@ -25,6 +30,8 @@ final class Installation {
   private static final long MINUTES_MAX = 20;
   private static final String NOBODY = "65534";
   private static final String DIST = "MUSTER_TEST_DIST";
+  private static final Duration STEP_OR_END = Duration.ofSeconds(90);
+  private static final Pattern TRAINS = Pattern.compile("(?s)from step .*\\nstep [1-9]");
   private static Installation packed;
   private static Path programs;
 
@@ -186,24 +193,32 @@ final class Installation {
     }
   }
 
-  /** The output of a run that gets SIGTERM as soon as it reports a step. */
+  /** The output of a run that gets SIGTERM as soon as its group reports a step. */
   static String stopped(Path folder, List<String> command) throws Exception {
-    var process =
-        new ProcessBuilder(command).directory(folder.toFile()).redirectErrorStream(true).start();
-    var output = new StringBuilder();
-    boolean signalled = false;
-    try (var lines = process.inputReader()) {
-      for (var line = lines.readLine(); line != null; line = lines.readLine()) {
-        output.append(line).append('\n');
-        if (!signalled && line.matches(".*\\bstep +\\d.* loss .*")) {
-          signalled = process.toHandle().destroy();
-        }
-      }
-      process.waitFor();
+    var log = Files.createTempFile("muster-command-", ".log");
+    var builder = new ProcessBuilder(command).directory(folder.toFile());
+    var process = builder.redirectErrorStream(true).redirectOutput(log.toFile()).start();
+    try {
+      boolean trains =
+          Await.that(STEP_OR_END, () -> !process.isAlive() || TRAINS.matcher(read(log)).find());
+      process.destroy();
+      boolean ended = process.waitFor(STEP_OR_END);
+      assertThat(trains).as("reported a step: %s%n%s", command, read(log)).isTrue();
+      assertThat(ended).as("ended after SIGTERM: %s%n%s", command, read(log)).isTrue();
+      return read(log);
     } finally {
+      process.descendants().forEach(ProcessHandle::destroyForcibly);
       process.destroyForcibly();
+      Files.delete(log);
     }
-    return output.toString();
+  }
+
+  private static String read(Path log) {
+    try {
+      return new String(Files.readAllBytes(log), StandardCharsets.UTF_8);
+    } catch (IOException e) {
+      throw new UncheckedIOException(e);
+    }
   }
 
   static void sh(String script) throws Exception {

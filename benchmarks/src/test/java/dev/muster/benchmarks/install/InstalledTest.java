@@ -70,7 +70,8 @@ class InstalledTest {
     var folder = Installation.packed().folder();
     try (var store = new ObjectStore()) {
       var run =
-          "muster run --workers 1 --spares 0 --steps 100000 --run-dir \"it's \\$HOME/r1\" --checkpoints '"
+          "muster run --workers 1 --spares 0 --steps 100000"
+              + " --run-dir \"it's \\$HOME/r1\" --checkpoints '"
               + store.uri()
               + "'";
       var first = Installation.stopped(folder, typed(folder, store.keys(), run));
@@ -151,7 +152,8 @@ class InstalledTest {
       assertThat(store.objects()).anyMatch(key -> key.endsWith(".safetensors"));
     }
     var typed =
-        "import importlib.util as u, os; print(os.listdir(u.find_spec('muster').submodule_search_locations[0]))";
+        "import importlib.util as u, os;"
+            + " print(os.listdir(u.find_spec('muster').submodule_search_locations[0]))";
     var importing = List.of(programs + "/python", "-c", typed);
     assertThat(Installation.output(folder, Map.of(), join(Installation.alone(folder), importing)))
         .contains("py.typed");
