@@ -18,6 +18,7 @@ from .skeleton import REST, join, leaves, pack, split, unpack
 from .spread import gather, spread
 from .tensors import as_bytes
 from .updates import Updates, settle
+from .wrappers import state_dict_of
 
 
 class State:
@@ -217,7 +218,7 @@ class State:
 
     def _split(self, found, without=()):
         return {
-            name: split(own.state_dict(), name, found)
+            name: split(state_dict_of(own), name, found)
             for name, own in self.objects.items()
             if name not in without
         }

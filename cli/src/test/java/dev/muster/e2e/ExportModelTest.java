@@ -55,7 +55,7 @@ class ExportModelTest {
     train("--elastic", "--nproc-per-node", "2", "--spares", "0", SCRIPT, "elastic");
 
     export(0, "model", "--model-only");
-    export(0, "teacher", "--model", "teacher");
+    assertThat(export(0, "teacher", "--model", "teacher")).doesNotContain("note:");
     export(0, "stage0,stage1", "--model", "stage0,stage1");
 
     assertLoads("model", "stage0,stage1", "teacher");
