@@ -59,6 +59,7 @@ public final class KilledScript implements AutoCloseable {
   public static KilledScript underMuster(String python, Path folder, int ranks, boolean preload)
       throws IOException {
     var command = muster(folder, ranks);
+    command.add("-Dmuster.job.max-kills-without-progress=0"); // each attempt begins at step 1
     command.add(preload ? "--preload" : "--no-preload");
     Look ready = () -> !preload || hasParent(folder);
     return start("steps.py", command, Map.of("PYTHON_EXEC", python), folder, ranks, ready);

@@ -15,6 +15,7 @@ import java.util.regex.Pattern;
  * @param step last committed step at that moment; -1 when steps are unknown (plain commands)
  * @param exit how the process ended; for a hang or a lost node whatever is known
  * @param error what the trainer reported (class, message, stack trace), empty if nothing
+ * @param kill null unless its agent saw a signal end the process
  */
 public record Failure(
     WorkerId worker,
@@ -23,7 +24,8 @@ public record Failure(
     long step,
     FailureKind kind,
     Exit exit,
-    String error) {
+    String error,
+    Kill kill) {
   private static final String PYTHON_TRACE = "Traceback (most recent call last)";
   private static final Pattern PYTHON_CLASS =
       Pattern.compile("[A-Za-z_][\\w.]*(Error|Exception|Interrupt|Exit)(:.*)?");
@@ -31,6 +33,25 @@ public record Failure(
   /** Of a script that Python cannot read; these come without a trace. */
   private static final Set<String> UNREADABLE =
       Set.of("SyntaxError", "IndentationError", "TabError");
+
+  /** One that is not known to be a kill. */
+  public Failure(
+      WorkerId worker,
+      int rank,
+      Generation generation,
+      long step,
+      FailureKind kind,
+      Exit exit,
+      String error) {
+    this(worker, rank, generation, step, kind, exit, error, null);
+  }
+
+  /** The same failure as a kill, unless the worker reported an error of its own first. */
+  public Failure by(Kill seen) {
+    return kind == FailureKind.INFRASTRUCTURE
+        ? new Failure(worker, rank, generation, step, kind, exit, error, seen)
+        : this;
+  }
 
   /**
    * What makes two failures the same: the kind, and the class of the error or the way the process

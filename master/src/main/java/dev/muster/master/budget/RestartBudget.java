@@ -54,8 +54,8 @@ public record RestartBudget(
 
     /**
      * A SIGKILL comes from outside (an operator, the memory killer, a drill), and so does the end
-     * of a lease: neither speaks against a step. It may tell of progress, though, that was lost
-     * again by the time the same failure comes back.
+     * of a lease: neither speaks against a step, and {@link CrashLoop} limits kills. It may tell of
+     * progress, though, that was lost again by the time the same failure comes back.
      */
     Repeat next(Failure failure) {
       boolean fromOutside =

@@ -74,6 +74,11 @@ public final class CheckpointLedger {
     return valid(point) && stored.add(point);
   }
 
+  /** None of the checkpoints is on storage any more. */
+  public void storageEmptied() {
+    stored.clear();
+  }
+
   /** On storage, oldest first. */
   public List<Point> stored() {
     return List.copyOf(stored);

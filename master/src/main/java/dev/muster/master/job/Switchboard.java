@@ -11,6 +11,7 @@ import dev.muster.master.job.end.Blame;
 import dev.muster.master.job.end.Closing;
 import dev.muster.master.job.end.Ending;
 import dev.muster.master.job.end.Finish;
+import dev.muster.master.job.end.Restarts;
 import dev.muster.master.job.fleet.Fleet;
 import dev.muster.master.job.fleet.LostHolders;
 import dev.muster.master.job.fleet.Node;
@@ -90,6 +91,7 @@ final class Switchboard {
   private final Drain drain;
   private final Publication publication;
   private final Salvage salvage;
+  private final Restarts restarts;
   private final Ending ending;
   private final Closing closing;
   private final GroupLife groupLife;
@@ -117,7 +119,8 @@ final class Switchboard {
 
     var persisting = new Persisting(state, orders, ledger, status, saves, risk);
     salvage = new Salvage(state, fleet, orders, ledger, persisting::failed, this::saved);
-    var blame = new Blame(state, exposure, evidence);
+    restarts = new Restarts(state);
+    var blame = new Blame(state, exposure, evidence, restarts);
     var finish = new Finish(state, steps, fleet, status);
     closing = new Closing(state, fleet, orders, persisting, blame, finish, recoveries, publication);
     ending =
@@ -134,7 +137,8 @@ final class Switchboard {
       var fitness = new Fitness(state, fleet, orders, reach);
       groupLife =
           new CommandGroup(
-              state, steps, fleet, orders, shares, status, losses, ending, reach, fitness);
+              state, steps, fleet, orders, shares, status, losses, ending, restarts, reach,
+              fitness);
     }
 
     workers = new WorkerLife(state, fleet, orders, hung, figures, groupLife, ending, closing);
@@ -192,7 +196,8 @@ final class Switchboard {
             inventory,
             fitness,
             recoveries,
-            layouts),
+            layouts,
+            restarts),
         handover,
         new Rest(state, fleet, layouts, handover),
         new Joining(
@@ -439,6 +444,12 @@ final class Switchboard {
               "order.refused",
               "node %s refused an order: %s (generation %s, newest seen %s)"
                   .formatted(refused.node(), refused.what(), refused.generation(), refused.seen()));
+      case ToMaster.FilesLost lost -> {
+        fx.note("files.lost", "node %s: %s".formatted(lost.node(), lost.text()));
+        if (lost.checkpoints()) {
+          groupLife.checkpoints().deleted(fx);
+        }
+      }
       case ToMaster.Leaving leaving -> departures.wanted(node, leaving.reason(), fx);
       case ToMaster.OutputRead _, ToMaster.HostFigures _ -> {} // for people
       case ToMaster.Register _ -> throw new IllegalStateException("handled above");

@@ -53,7 +53,8 @@ public final class JobSpecReader {
             from.get(Keys.NODE_TRIALS),
             from.get(Keys.MEANWHILE).equals("train"),
             from.get(Keys.JMX),
-            from.get(Keys.TRACES));
+            from.get(Keys.TRACES),
+            from.get(Keys.MAX_KILLS_WITHOUT_PROGRESS));
     return new Settings(
         job(from),
         master,

@@ -21,6 +21,7 @@ final class JobSpecWriter {
     writer.line(Keys.NOT_FINITE, settings.master().lossRule().word());
     writer.line(Keys.NODE_TRIALS, settings.master().triesNodes());
     writer.line(Keys.MEANWHILE, settings.master().trainsMeanwhile() ? "train" : "wait");
+    writer.line(Keys.MAX_KILLS_WITHOUT_PROGRESS, settings.master().maxKillsWithoutProgress());
     writer.line(Keys.LISTEN, ConfigUtil.quoteString(settings.master().listen()));
     writer.line(Keys.LEASE, Units.duration(settings.master().leaseNs()));
     writer.line(Keys.BEAT, Units.duration(settings.master().beatNs()));

@@ -28,6 +28,8 @@ final class Keys {
       Parsers.count("muster.job.max-restarts", 0, Integer.MAX_VALUE);
   static final Key<Integer> MAX_INFRASTRUCTURE_FAILURES =
       Parsers.count("muster.job.max-infrastructure-failures", 0, Integer.MAX_VALUE);
+  static final Key<Integer> MAX_KILLS_WITHOUT_PROGRESS =
+      Parsers.count("muster.job.max-kills-without-progress", 0, 1_000_000);
   static final Key<Long> WAIT_FOR_WORKERS =
       Parsers.duration("muster.job.wait-for-workers", 0, MONTH);
   static final Key<Long> LAST_CALL = Parsers.duration("muster.job.last-call", 0, HOUR);
@@ -89,6 +91,7 @@ final class Keys {
           REPLACE,
           MAX_RESTARTS,
           MAX_INFRASTRUCTURE_FAILURES,
+          MAX_KILLS_WITHOUT_PROGRESS,
           WAIT_FOR_WORKERS,
           LAST_CALL,
           START_TIMEOUT,

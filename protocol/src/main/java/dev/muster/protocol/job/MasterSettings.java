@@ -14,6 +14,7 @@ package dev.muster.protocol.job;
  *     place of those that were lost
  * @param jmx {@code HOST:PORT} for JMX from other machines; empty: none
  * @param traces web address that takes traces of recoveries; empty: none
+ * @param maxKillsWithoutProgress in a row, that end the job; 0: no limit and no back-off
  */
 public record MasterSettings(
     String listen,
@@ -23,7 +24,33 @@ public record MasterSettings(
     boolean triesNodes,
     boolean trainsMeanwhile,
     String jmx,
-    String traces) {
+    String traces,
+    int maxKillsWithoutProgress) {
+  /** The default of {@code muster.job.max-kills-without-progress}. */
+  public static final int MAX_KILLS_WITHOUT_PROGRESS = 6;
+
+  /** With the default limit of kills without progress. */
+  public MasterSettings(
+      String listen,
+      long leaseNs,
+      long beatNs,
+      LossRule lossRule,
+      boolean triesNodes,
+      boolean trainsMeanwhile,
+      String jmx,
+      String traces) {
+    this(
+        listen,
+        leaseNs,
+        beatNs,
+        lossRule,
+        triesNodes,
+        trainsMeanwhile,
+        jmx,
+        traces,
+        MAX_KILLS_WITHOUT_PROGRESS);
+  }
+
   /** That goes on whatever the loss is, and tries nodes. */
   public MasterSettings(String listen, long leaseNs, long beatNs) {
     this(listen, leaseNs, beatNs, LossRule.GO_ON, true, false, "", "");

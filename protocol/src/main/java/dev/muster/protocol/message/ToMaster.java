@@ -1,8 +1,10 @@
 package dev.muster.protocol.message;
 
 import dev.muster.protocol.Exit;
+import dev.muster.protocol.ExitEvidence;
 import dev.muster.protocol.Generation;
 import dev.muster.protocol.NodeId;
+import dev.muster.protocol.Nullable;
 import dev.muster.protocol.WorkerId;
 import java.util.Arrays;
 import java.util.List;
@@ -149,6 +151,7 @@ public sealed interface ToMaster extends Message {
    * @param appliedStep last step it applied
    * @param detectNs from the fault to the agent's notice when the fault was injected here, else 0
    * @param error first error the trainer reported (class, message, stack trace), empty if none
+   * @param evidence null if no process failed, and in journals that were written without it
    */
   record WorkerExited(
       WorkerId worker,
@@ -156,8 +159,33 @@ public sealed interface ToMaster extends Message {
       Exit exit,
       long appliedStep,
       long detectNs,
-      String error)
-      implements ToMaster {}
+      String error,
+      @Nullable ExitEvidence evidence)
+      implements ToMaster {
+    /** Without evidence. */
+    public WorkerExited(
+        WorkerId worker,
+        Generation generation,
+        Exit exit,
+        long appliedStep,
+        long detectNs,
+        String error) {
+      this(worker, generation, exit, appliedStep, detectNs, error, null);
+    }
+
+    /** What to append to the description of the exit; empty unless memory ran out. */
+    public String remark() {
+      return evidence == null ? "" : evidence.remark();
+    }
+  }
+
+  /**
+   * Files of the run were deleted on a node while it ran.
+   *
+   * @param text what was deleted, what the agent did, and what the user can do
+   * @param checkpoints whether the checkpoints on storage were among them
+   */
+  record FilesLost(NodeId node, String text, boolean checkpoints) implements ToMaster {}
 
   /**
    * A member stopped making progress; the agent has already been told nothing: the master decides.

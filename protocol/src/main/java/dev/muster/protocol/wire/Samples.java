@@ -1,6 +1,7 @@
 package dev.muster.protocol.wire;
 
 import dev.muster.protocol.Exit;
+import dev.muster.protocol.ExitEvidence;
 import dev.muster.protocol.Generation;
 import dev.muster.protocol.Group;
 import dev.muster.protocol.Member;
@@ -44,7 +45,14 @@ final class Samples {
         new ToMaster.Beat(List.of(digest())),
         new ToMaster.WorkerReady(FIRST, 4242, "tokens", true, "10.0.0.1:4002"),
         new ToMaster.WorkerExited(
-            SECOND, SEVEN, Exit.signal(9), 49, 1_500_000, "java.lang.Error: ü\n\tat A.b(A.java:1)"),
+            SECOND,
+            SEVEN,
+            Exit.signal(9),
+            49,
+            1_500_000,
+            "java.lang.Error: ü\n\tat A.b(A.java:1)",
+            new ExitEvidence(49, true, 3, 8L << 30, "/slurm/job_7")),
+        new ToMaster.FilesLost(NODE, "the checkpoint folder was deleted", true),
         new ToMaster.WorkerHung(SECOND, SEVEN, 49, 2_000_000_000L, "no collective since step 50"),
         new ToMaster.Revoked(
             NODE, SEVEN, List.of(new ToMaster.Survivor(FIRST, 50)), snapshots(), true),

@@ -1,6 +1,7 @@
 package dev.muster.protocol.wire;
 
 import dev.muster.protocol.Exit;
+import dev.muster.protocol.ExitEvidence;
 import dev.muster.protocol.Generation;
 import dev.muster.protocol.Group;
 import dev.muster.protocol.Member;
@@ -89,6 +90,8 @@ final class WireTypes {
           new Registration(ToMaster.Unreached.class, 96),
           new Registration(ToMaster.NodeTried.class, 93),
           new Registration(ToMaster.WorkerTuned.class, 94),
+          new Registration(ExitEvidence.class, 150),
+          new Registration(ToMaster.FilesLost.class, 151),
           new Registration(ToAgent.Welcome.class, 100),
           new Registration(ToAgent.Lease.class, 101),
           new Registration(ToAgent.Launch.class, 102),

@@ -204,7 +204,8 @@ final class DrillKeys {
       Key<Double> hangFactor,
       Key<Long> hangFloor,
       Key<Optional<ElasticBatch>> batch,
-      Key<Boolean> autopilot) {
+      Key<Boolean> autopilot,
+      Key<Integer> maxKillsWithoutProgress) {
     PolicyKeys(String path) {
       this(
           Parsers.count(path + ".min-workers", 1, MANY),
@@ -220,7 +221,8 @@ final class DrillKeys {
               path + ".elastic-batch",
               "none, or a batch and micro-batches that can share one, such as \"100:8,12\"",
               DrillValues::batch),
-          Parsers.flag(path + ".autopilot"));
+          Parsers.flag(path + ".autopilot"),
+          Parsers.count(path + ".max-kills-without-progress", 0, MANY));
     }
 
     private List<Key<?>> all() {
@@ -235,7 +237,8 @@ final class DrillKeys {
           hangFactor,
           hangFloor,
           batch,
-          autopilot);
+          autopilot,
+          maxKillsWithoutProgress);
     }
   }
 

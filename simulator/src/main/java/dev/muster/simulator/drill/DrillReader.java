@@ -265,7 +265,8 @@ public final class DrillReader {
         from.get(keys.hangFactor()),
         from.get(keys.hangFloor()),
         from.get(keys.batch()),
-        from.get(keys.autopilot()));
+        from.get(keys.autopilot()),
+        from.get(keys.maxKillsWithoutProgress()));
   }
 
   private Expect expect() {

@@ -74,7 +74,8 @@ public final class DrillRun {
                 drill.nodes(),
                 drill.policy().leaseNs(),
                 drill.policy().beatNs())
-            .trainingMeanwhile(drill.policy().autopilot());
+            .trainingMeanwhile(drill.policy().autopilot())
+            .withMaxKillsWithoutProgress(drill.policy().maxKillsWithoutProgress());
     this.checks =
         new Checks(
             config,

@@ -14,6 +14,7 @@ import java.util.Optional;
  * @param batch groups have sizes that share it evenly; empty: any size
  * @param autopilot slow nodes leave the run when the others are faster without them, and workers
  *     train while the places of others are empty
+ * @param maxKillsWithoutProgress in a row, that end the job; 0: no limit and no back-off
  */
 public record Policy(
     int minWorkers,
@@ -26,4 +27,5 @@ public record Policy(
     double hangFactor,
     long hangFloorNs,
     Optional<ElasticBatch> batch,
-    boolean autopilot) {}
+    boolean autopilot,
+    int maxKillsWithoutProgress) {}

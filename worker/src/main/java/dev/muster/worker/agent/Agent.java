@@ -108,6 +108,8 @@ public final class Agent implements Core<AgentEvent> {
       case AgentEvent.NodeTried(var told) -> link.tell(told, fx);
       case AgentEvent.Knocked e ->
           link.tell(new ToMaster.Knocked(settings.node(), e.number(), e.answered()), fx);
+      case AgentEvent.FilesLost e ->
+          link.tell(new ToMaster.FilesLost(settings.node(), e.text(), e.checkpoints()), fx);
       case AgentEvent.FaultFired e -> faults.fired(e, fx);
       case AgentEvent.StopRequested e -> leave(e.reason(), fx);
       case AgentEvent.Due e -> due(e, fx);

@@ -2,6 +2,7 @@ package dev.muster.worker.agent;
 
 import dev.muster.collectives.flight.Standing;
 import dev.muster.protocol.Exit;
+import dev.muster.protocol.ExitEvidence;
 import dev.muster.protocol.NodeId;
 import dev.muster.protocol.Nullable;
 import dev.muster.protocol.WorkerId;
@@ -37,8 +38,17 @@ public sealed interface AgentEvent {
    * @param noticedNs when it came
    * @param appliedStep from its control page, 0 without one
    */
-  record WorkerEnded(WorkerId worker, Exit exit, long noticedNs, long appliedStep)
-      implements AgentEvent {}
+  record WorkerEnded(
+      WorkerId worker, Exit exit, long noticedNs, long appliedStep, ExitEvidence evidence)
+      implements AgentEvent {
+    /** On a host that tells nothing about it. */
+    public WorkerEnded(WorkerId worker, Exit exit, long noticedNs, long appliedStep) {
+      this(worker, exit, noticedNs, appliedStep, ExitEvidence.NONE);
+    }
+  }
+
+  /** See {@link ToMaster.FilesLost}. */
+  record FilesLost(String text, boolean checkpoints) implements AgentEvent {}
 
   /** Token and version were right, its welcome is on the way. */
   record Connected(WorkerId worker) implements AgentEvent {}

@@ -107,6 +107,7 @@ final class Crew {
     fx.cancel(due(AgentEvent.Timer.KILL, worker.id()).key());
     long detectNs = worker.faultAtNs() == 0 ? 0 : Math.max(1, end.noticedNs() - worker.faultAtNs());
     var in = worker.place() == null ? generation : worker.place().generation();
+    boolean endedHere = stopping || link.leaseExpired(fx);
     fx.note("worker.ended", "worker=" + worker.id() + " pid=" + worker.pid() + " " + end.exit());
     link.tell(
         new ToMaster.WorkerExited(
@@ -115,7 +116,8 @@ final class Crew {
             stopping ? goneAlong(worker, end) : end.exit(),
             end.appliedStep(),
             detectNs,
-            worker.error()),
+            worker.error(),
+            endedHere || end.exit().success() ? null : end.evidence()),
         fx);
     return Optional.of(worker);
   }

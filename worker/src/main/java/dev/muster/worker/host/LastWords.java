@@ -62,7 +62,7 @@ final class LastWords {
     return (said + "\n" + stack).strip();
   }
 
-  private static String endOf(Path file) {
+  static String endOf(Path file) {
     try (var log = new RandomAccessFile(file.toFile(), "r")) {
       long from = Math.max(0, log.length() - STDERR_BYTES);
       var bytes = new byte[(int) (log.length() - from)];

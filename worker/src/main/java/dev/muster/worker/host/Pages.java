@@ -44,6 +44,15 @@ final class Pages {
     pages.put(worker, page);
   }
 
+  /** Replaces a deleted page that its worker has not opened yet. */
+  synchronized void recreate(WorkerId worker) throws IOException {
+    var deleted = pages.get(worker);
+    if (deleted != null && Files.notExists(file(worker))) {
+      create(worker);
+      deleted.close();
+    }
+  }
+
   /** Remembers a process group for whoever sweeps after this agent. */
   void remember(WorkerId worker, long pid) throws IOException {
     var stat = ProcessStat.of(pid);

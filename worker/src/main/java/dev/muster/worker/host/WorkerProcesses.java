@@ -1,6 +1,7 @@
 package dev.muster.worker.host;
 
 import dev.muster.protocol.Exit;
+import dev.muster.protocol.ExitEvidence;
 import dev.muster.protocol.Generation;
 import dev.muster.protocol.RunId;
 import dev.muster.protocol.WorkerId;
@@ -18,6 +19,7 @@ import dev.muster.worker.local.LocalServer;
 import dev.muster.worker.preload.PreloadingLauncher;
 import dev.muster.worker.process.DeathWatch;
 import dev.muster.worker.process.LaunchSpec;
+import dev.muster.worker.process.MemoryCgroup;
 import dev.muster.worker.process.OutputFollower;
 import dev.muster.worker.process.ProcessLauncher;
 import dev.muster.worker.process.ProcessStat;
@@ -73,6 +75,7 @@ final class WorkerProcesses implements AutoCloseable {
   private final Path socket;
   private final Map<WorkerId, Running> running = new ConcurrentHashMap<>();
   private final Map<WorkerId, Integer> ranks = new ConcurrentHashMap<>();
+  private final ExitInspector inspector = new ExitInspector(new MemoryCgroup(Path.of("/")));
   private final SecureRandom random = new SecureRandom();
 
   /** One worker process. The pid is 0 until it runs; a signal that comes earlier is kept. */
@@ -86,6 +89,7 @@ final class WorkerProcesses implements AutoCloseable {
     Watch watch;
     Runnable end; // what to tell once its connection is read to the end
     Path logs; // where its last words are
+    long oomKillsAtLaunch;
     boolean plain; // a command, which tells steps at most
     boolean speaks; // it has said hello, and not been dismissed: it tells its errors itself
 
@@ -184,6 +188,28 @@ final class WorkerProcesses implements AutoCloseable {
     return "[" + (rank == null ? "-" : rank) + "/" + worker + "] ";
   }
 
+  /** Whether new workers would find no socket. */
+  boolean socketDeleted() {
+    return Files.notExists(socket);
+  }
+
+  /** After shared memory was emptied. Connected workers keep what they have open and mapped. */
+  void recreateSharedFiles() throws IOException {
+    for (var worker : running.entrySet()) {
+      synchronized (worker.getValue()) {
+        if (!worker.getValue().connected) {
+          pages.recreate(worker.getKey());
+        }
+      }
+    }
+    server.rebind();
+  }
+
+  /** Of the workers that run. */
+  List<Path> logFolders() {
+    return running.keySet().stream().map(settings.folder()::logs).toList();
+  }
+
   /** How long the workers may go on without this agent. */
   void lease(long durationMs) {
     launcher.lease(durationMs);
@@ -217,6 +243,7 @@ final class WorkerProcesses implements AutoCloseable {
       states.plain(id, a.place().localRank());
     }
     worker.logs = settings.folder().logs(id);
+    worker.oomKillsAtLaunch = inspector.oomKills(System.nanoTime());
     worker.plain = !job.worker().managed();
     launcher.start(spec, worker.watch);
   }
@@ -452,9 +479,10 @@ final class WorkerProcesses implements AutoCloseable {
     private void end(Exit exit, long noticedNs) {
       Runnable end =
           () -> {
+            var evidence = exit.success() ? ExitEvidence.NONE : evidence();
             long applied = forget();
             tellLastWords(exit);
-            sink.accept(new AgentEvent.WorkerEnded(id, exit, noticedNs, applied));
+            sink.accept(new AgentEvent.WorkerEnded(id, exit, noticedNs, applied, evidence));
           };
       synchronized (worker) {
         if (worker.ending) {
@@ -468,6 +496,16 @@ final class WorkerProcesses implements AutoCloseable {
         }
       }
       end.run();
+    }
+
+    private ExitEvidence evidence() {
+      var logs =
+          running.values().stream()
+              .filter(w -> w.plain)
+              .map(w -> w.logs)
+              .filter(Objects::nonNull)
+              .toList();
+      return inspector.inspect(worker.oomKillsAtLaunch, logs, System.nanoTime());
     }
 
     private void tellLastWords(Exit exit) {

@@ -60,7 +60,7 @@ public final class LocalServer implements AutoCloseable {
 
   private final Path path;
   private final Door door;
-  private final ServerSocketChannel socket;
+  private volatile ServerSocketChannel socket;
   private final Set<LocalConnection> open = ConcurrentHashMap.newKeySet();
   private final Map<WorkerId, LocalConnection> admitted = new ConcurrentHashMap<>();
   private volatile boolean closed;
@@ -72,8 +72,20 @@ public final class LocalServer implements AutoCloseable {
   public LocalServer(Path path, Door door) throws IOException {
     this.path = path;
     this.door = door;
-    this.socket = bind(path);
-    Thread.ofPlatform().daemon().name("local-server").start(this::accept);
+    listen();
+  }
+
+  private void listen() throws IOException {
+    var bound = bind(path);
+    socket = bound;
+    Thread.ofPlatform().daemon().name("local-server").start(() -> accept(bound));
+  }
+
+  /** Creates the socket's file again after it was deleted. Open connections are not affected. */
+  public void rebind() throws IOException {
+    var deleted = socket;
+    listen();
+    deleted.close();
   }
 
   private static ServerSocketChannel bind(Path path) throws IOException {
@@ -100,14 +112,14 @@ public final class LocalServer implements AutoCloseable {
     }
   }
 
-  private void accept() {
+  private void accept(ServerSocketChannel bound) {
     while (!closed) {
       try {
-        var connection = new LocalConnection(this, socket.accept());
+        var connection = new LocalConnection(this, bound.accept());
         open.add(connection);
         connection.start();
       } catch (IOException e) {
-        if (!closed) {
+        if (!closed && bound == socket) {
           LOG.error("no worker can connect any more: socket={}", path, e);
         }
         return;

@@ -23,6 +23,7 @@ public final class Blame {
   private final JobView job;
   private final Exposure exposure;
   private final Evidence evidence;
+  private final Restarts restarts;
   private final Unexplained unexplained = new Unexplained();
   private RestartBudget budget;
   private FirstCause firstCause; // null: nothing failed, or it is of no matter
@@ -33,8 +34,10 @@ public final class Blame {
    *
    * @param exposure told how often the job fails by nobody's fault
    * @param evidence put behind the first cause
+   * @param restarts may end a job whose budget is not used up
    */
-  public Blame(JobView job, Exposure exposure, Evidence evidence) {
+  public Blame(JobView job, Exposure exposure, Evidence evidence, Restarts restarts) {
+    this.restarts = restarts;
     this.job = job;
     this.exposure = exposure;
     this.evidence = evidence;
@@ -48,6 +51,7 @@ public final class Blame {
   /** The user has mended something: nothing is held against the job. */
   void forget() {
     budget = full();
+    restarts.forget();
     unexplained.clear();
     firstCause = null;
   }
@@ -77,7 +81,7 @@ public final class Blame {
    * @param begins whether nothing of this job can have got anywhere yet
    */
   Verdict charge(Failure failure, String text, boolean begins, Effects<JobEvent> fx) {
-    var verdict = budget.charge(failure, begins);
+    var verdict = restarts.judge(budget.charge(failure, begins), failure, fx);
     budget = verdict.budget();
     say(verdict, failure, fx);
     if (!(verdict instanceof Verdict.Secondary)) {

@@ -2,6 +2,7 @@ package dev.muster.master.job.group;
 
 import dev.muster.master.budget.Failure;
 import dev.muster.master.budget.FailureKind;
+import dev.muster.master.budget.Kill;
 import dev.muster.master.job.fleet.Fleet;
 import dev.muster.master.job.fleet.LostHolders;
 import dev.muster.master.job.fleet.Orders;
@@ -67,7 +68,7 @@ public final class Casualties {
     if (job.group().contains(worker.id) && job.isNewest(exited.generation())) {
       steps.reached(exited.appliedStep()); // newer than the last beat
     }
-    String text = "%s %s".formatted(describe(worker), how(exited));
+    String text = "%s %s".formatted(describe(worker), how(exited) + exited.remark());
     fx.note(
         WorkerNote.of(
             "worker.exited",
@@ -80,9 +81,10 @@ public final class Casualties {
       return Optional.empty();
     }
     var kind = FailureKind.ofManaged(exited.exit(), exited.error());
+    var failure = failure(worker, kind, exited.exit(), exited.error());
+    var kill = Kill.of(exited, worker.launchedNs, worker.ready(), fx.nowNs());
     return Optional.of(
-        new Casualty(
-            failure(worker, kind, exited.exit(), exited.error()), text, exited.detectNs()));
+        new Casualty(kill.map(failure::by).orElse(failure), text, exited.detectNs()));
   }
 
   private static String how(ToMaster.WorkerExited exited) {

@@ -2,8 +2,10 @@ package dev.muster.master.job.group;
 
 import dev.muster.master.budget.Failure;
 import dev.muster.master.budget.FailureKind;
+import dev.muster.master.budget.Kill;
 import dev.muster.master.budget.PeerLoss;
 import dev.muster.master.job.end.Ending;
+import dev.muster.master.job.end.Restarts;
 import dev.muster.master.job.fleet.Fleet;
 import dev.muster.master.job.fleet.Orders;
 import dev.muster.master.job.fleet.Seating;
@@ -53,6 +55,7 @@ public final class CommandGroup implements GroupLife {
   private final StatusLine status;
   private final LossJudge losses;
   private final Ending ending;
+  private final Restarts backoff;
   private final Reach reach;
   private final Fitness fitness;
   private final CommandStore store;
@@ -81,6 +84,7 @@ public final class CommandGroup implements GroupLife {
       StatusLine status,
       LossJudge losses,
       Ending ending,
+      Restarts backoff,
       Reach reach,
       Fitness fitness) {
     this.state = state;
@@ -91,6 +95,7 @@ public final class CommandGroup implements GroupLife {
     this.status = status;
     this.losses = losses;
     this.ending = ending;
+    this.backoff = backoff;
     this.reach = reach;
     this.fitness = fitness;
     this.store = new CommandStore(state, fleet, orders, status);
@@ -126,6 +131,10 @@ public final class CommandGroup implements GroupLife {
       grow(fx);
     }
     if (state.phase() != Phase.GATHERING || !fleet.isEmpty()) {
+      return;
+    }
+    if (backoff.backOff(fx)) {
+      status.says(Doing.WAITING, Restarts.WAITING, fx);
       return;
     }
     long heldBackNs = store.heldBackNs(fx.nowNs());
@@ -340,11 +349,11 @@ public final class CommandGroup implements GroupLife {
     }
     var kind = FailureKind.classify(exited.exit(), exited.error(), worker.condemned());
     if (kind.isPresent() && state.phase() == Phase.TRAINING) {
-      failed(failure(exited, worker, kind.get()), text, fx);
+      failed(failure(exited, worker, kind.get(), fx.nowNs()), text, fx);
     } else {
       if (bystander != null && !orderedEnd(exited.exit(), fx.nowNs())) {
         FailureKind.classify(exited.exit(), exited.error(), false)
-            .ifPresent(own -> culprit(failure(exited, worker, own), text, fx));
+            .ifPresent(own -> culprit(failure(exited, worker, own, fx.nowNs()), text, fx));
       }
       considerGone(fx);
     }
@@ -352,18 +361,21 @@ public final class CommandGroup implements GroupLife {
 
   private static String how(ToMaster.WorkerExited exited) {
     String error = Failure.headline(exited.error());
-    return exited.exit() + (error.isEmpty() ? "" : ": " + error);
+    return exited.exit() + (error.isEmpty() ? "" : ": " + error) + exited.remark();
   }
 
-  private Failure failure(ToMaster.WorkerExited exited, Worker worker, FailureKind kind) {
-    return new Failure(
-        worker.id,
-        state.group().rankOf(worker.id).orElse(-1),
-        state.group().generation(),
-        reachedStep(),
-        kind,
-        exited.exit(),
-        exited.error());
+  private Failure failure(
+      ToMaster.WorkerExited exited, Worker worker, FailureKind kind, long nowNs) {
+    var failure =
+        new Failure(
+            worker.id,
+            state.group().rankOf(worker.id).orElse(-1),
+            state.group().generation(),
+            reachedStep(),
+            kind,
+            exited.exit(),
+            exited.error());
+    return Kill.of(exited, worker.launchedNs, true, nowNs).map(failure::by).orElse(failure);
   }
 
   /**

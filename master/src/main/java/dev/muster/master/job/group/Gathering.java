@@ -1,5 +1,6 @@
 package dev.muster.master.job.group;
 
+import dev.muster.master.job.end.Restarts;
 import dev.muster.master.job.fleet.Fleet;
 import dev.muster.master.job.fleet.Node;
 import dev.muster.master.job.fleet.Orders;
@@ -36,6 +37,7 @@ public final class Gathering {
   private final Meanwhile meanwhile;
   private final Layouts layouts;
   private final Fleet fleet;
+  private final Restarts restarts;
 
   /**
    * For the groups of one job.
@@ -59,12 +61,14 @@ public final class Gathering {
       Inventory inventory,
       Fitness fitness,
       Recoveries recoveries,
-      Layouts layouts) {
+      Layouts layouts,
+      Restarts restarts) {
     this.state = state;
     this.status = status;
     this.holders = holders;
     this.inventory = inventory;
-    this.launching = new Launching(state, fleet, orders, shares);
+    this.launching = new Launching(state, fleet, orders, shares, restarts);
+    this.restarts = restarts;
     this.meanwhile = new Meanwhile(state, layouts, recoveries);
     this.layouts = layouts;
     this.selection = new Selection(state, fleet, shares, parts, fitness.slow(), meanwhile, layouts);
@@ -95,6 +99,7 @@ public final class Gathering {
 
   /** It could join a group. */
   void ready(WorkerId worker) {
+    restarts.started();
     fleet.worker(worker).filter(Worker::ready).ifPresent(meanwhile::ready);
   }
 
@@ -151,6 +156,10 @@ public final class Gathering {
       recheckIn(inventoryLeftNs, fx);
       return Optional.empty();
     }
+    if (tooFew() && launching.backsOff(fx)) { // else the group would shrink: no worker is starting
+      status.says(Doing.WAITING, Restarts.WAITING, fx);
+      return Optional.empty();
+    }
     var decision = selection.decide(fx);
     if (decision instanceof Rendezvous.Decision.Wait(var afterNs, var reason)) {
       status.waiting(reason + fitness.remark(), fx);
@@ -158,6 +167,10 @@ public final class Gathering {
       return Optional.empty();
     }
     return Optional.of(decision);
+  }
+
+  private boolean tooFew() {
+    return fleet.count().survivors() + fleet.count().spares() < state.spec().workers();
   }
 
   private void recheckIn(long ns, Effects<JobEvent> fx) {

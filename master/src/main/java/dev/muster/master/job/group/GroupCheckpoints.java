@@ -108,6 +108,11 @@ public final class GroupCheckpoints implements Checkpointing {
   }
 
   @Override
+  public void deleted(Effects<JobEvent> fx) {
+    persisting.deleted(fx);
+  }
+
+  @Override
   public void persistDue(Effects<JobEvent> fx) {
     persisting.rounds().due(fx);
   }

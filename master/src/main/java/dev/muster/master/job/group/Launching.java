@@ -1,5 +1,6 @@
 package dev.muster.master.job.group;
 
+import dev.muster.master.job.end.Restarts;
 import dev.muster.master.job.fleet.Fleet;
 import dev.muster.master.job.fleet.Node;
 import dev.muster.master.job.fleet.Orders;
@@ -22,18 +23,29 @@ final class Launching {
   private final Fleet fleet;
   private final Orders orders;
   private final Shares shares;
+  private final Restarts restarts;
 
-  Launching(JobView job, Fleet fleet, Orders orders, Shares shares) {
+  Launching(JobView job, Fleet fleet, Orders orders, Shares shares, Restarts restarts) {
     this.job = job;
     this.fleet = fleet;
     this.orders = orders;
     this.shares = shares;
+    this.restarts = restarts;
   }
 
   void launch(Effects<JobEvent> fx) {
-    if (job.ending()) {
+    if (job.ending() || backsOff(fx)) {
       return;
     }
+    launchMissing(fx);
+  }
+
+  /** Whether workers are missing that may not start yet. */
+  boolean backsOff(Effects<JobEvent> fx) {
+    return missing() > 0 && restarts.backOff(fx);
+  }
+
+  private int missing() {
     var count = fleet.count();
     var view =
         new Staffing.View(
@@ -42,7 +54,11 @@ final class Launching {
             count.starting(),
             job.phase() == Phase.TRAINING,
             job.firstGroup());
-    for (int left = Staffing.launches(view, job.config().staffing()); left > 0; left--) {
+    return Staffing.launches(view, job.config().staffing());
+  }
+
+  private void launchMissing(Effects<JobEvent> fx) {
+    for (int left = missing(); left > 0; left--) {
       var node = fleet.roomiest(perNodeLimit(fx));
       if (node.isEmpty()) {
         return;

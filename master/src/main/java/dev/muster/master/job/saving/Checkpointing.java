@@ -25,6 +25,9 @@ public interface Checkpointing {
             request.request(), false, "a plain command holds no state that could be saved"));
   }
 
+  /** The checkpoints on storage were deleted. */
+  default void deleted(Effects<JobEvent> fx) {}
+
   default void persistDue(Effects<JobEvent> fx) {}
 
   default void copyDue(Effects<JobEvent> fx) {}

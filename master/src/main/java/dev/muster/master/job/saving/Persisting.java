@@ -107,6 +107,18 @@ public final class Persisting implements Rounds.Port {
     fx.perform(new JobAction.Answer(request.request(), step.isPresent(), text));
   }
 
+  /** Storage has lost its checkpoints: the next one does not wait until it is due. */
+  public void deleted(Effects<JobEvent> fx) {
+    ledger.storageEmptied();
+    problem = "the checkpoints were deleted";
+    if (job.committedStep() >= job.spec().steps() && !job.ending()) {
+      postponed = job.group().generation();
+      askForLast(fx);
+    } else if (refusal(fx.nowNs()).isEmpty()) {
+      rounds.now(fx);
+    }
+  }
+
   /** Why nothing can be brought to storage now. */
   private Optional<String> refusal(long nowNs) {
     if (!settings().persists()) {
@@ -216,6 +228,7 @@ public final class Persisting implements Rounds.Port {
 
   private void lastFailed(NodeId node, String problem) {
     lastProblem = "node %s: %s".formatted(node, problem);
+    failed(node, problem); // also if its snapshot is gone: no later step makes up for the last
   }
 
   /** A node could not bring its part of a state to storage, or not even into its memory. */

@@ -5,6 +5,7 @@ import dev.muster.master.job.fleet.Staffing;
 import dev.muster.protocol.RunId;
 import dev.muster.protocol.job.JobSpec;
 import dev.muster.protocol.job.LossRule;
+import dev.muster.protocol.job.MasterSettings;
 import dev.muster.protocol.job.Settings;
 import dev.muster.protocol.topology.GroupSizes;
 
@@ -25,6 +26,7 @@ import dev.muster.protocol.topology.GroupSizes;
  * @param triesNodes whether nodes of several machines are tried before they train
  * @param trainsMeanwhile whether a group may train with fewer workers until others have taken the
  *     place of those that were lost
+ * @param maxKillsWithoutProgress in a row, that end the job; 0: no limit and no back-off
  */
 public record JobConfig(
     RunId run,
@@ -38,7 +40,8 @@ public record JobConfig(
     int ranksPerAgent,
     LossRule lossRule,
     boolean triesNodes,
-    boolean trainsMeanwhile) {
+    boolean trainsMeanwhile,
+    int maxKillsWithoutProgress) {
 
   /** Any number of ranks on each agent, whatever the loss is; nodes are tried. */
   public JobConfig(
@@ -62,7 +65,8 @@ public record JobConfig(
         0,
         LossRule.GO_ON,
         true,
-        false);
+        false,
+        MasterSettings.MAX_KILLS_WITHOUT_PROGRESS);
   }
 
   /** As the configuration of a run says. */
@@ -72,7 +76,8 @@ public record JobConfig(
         .withRanksPerAgent(settings.ranksPerAgent())
         .with(terms.lossRule())
         .tryingNodes(terms.triesNodes())
-        .trainingMeanwhile(terms.trainsMeanwhile());
+        .trainingMeanwhile(terms.trainsMeanwhile())
+        .withMaxKillsWithoutProgress(terms.maxKillsWithoutProgress());
   }
 
   /** Of a job whose nodes are given up after a third of their lease. */
@@ -96,7 +101,8 @@ public record JobConfig(
         ranksPerAgent,
         other,
         triesNodes,
-        trainsMeanwhile);
+        trainsMeanwhile,
+        maxKillsWithoutProgress);
   }
 
   /** With another size. */
@@ -113,7 +119,8 @@ public record JobConfig(
         ranksPerAgent,
         lossRule,
         triesNodes,
-        trainsMeanwhile);
+        trainsMeanwhile,
+        maxKillsWithoutProgress);
   }
 
   /** The same, with trials or without. */
@@ -130,7 +137,8 @@ public record JobConfig(
         ranksPerAgent,
         lossRule,
         tries,
-        trainsMeanwhile);
+        trainsMeanwhile,
+        maxKillsWithoutProgress);
   }
 
   /** The same, whose workers may or may not train while others are missing. */
@@ -147,7 +155,8 @@ public record JobConfig(
         ranksPerAgent,
         lossRule,
         triesNodes,
-        trains);
+        trains,
+        maxKillsWithoutProgress);
   }
 
   /** Of which one agent may have so many at most; 0: any number. */
@@ -164,7 +173,26 @@ public record JobConfig(
         most,
         lossRule,
         triesNodes,
-        trainsMeanwhile);
+        trainsMeanwhile,
+        maxKillsWithoutProgress);
+  }
+
+  /** With another limit. */
+  public JobConfig withMaxKillsWithoutProgress(int most) {
+    return new JobConfig(
+        run,
+        job,
+        agents,
+        leaseNs,
+        beatNs,
+        nodeTimeoutNs,
+        reconnectNs,
+        driftNs,
+        ranksPerAgent,
+        lossRule,
+        triesNodes,
+        trainsMeanwhile,
+        most);
   }
 
   /** How many workers it has, and where. */
