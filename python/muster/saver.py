@@ -1,5 +1,6 @@
 """Snapshots of the state in the memory of the host, made by the agent of what this process hands it."""
 
+import os
 import sys
 import time
 
@@ -67,7 +68,8 @@ class Saver:
 
     def _has(self, generation, step):
         """Whether the agent has made a snapshot of it; waits until that is known."""
-        return not self._agent.taken() and self._saved == (generation, step)
+        kept = not self._agent.taken() and self._saved == (generation, step)
+        return kept and os.path.exists(self._path)  # an emptied /dev/shm takes the snapshot with this file
 
     def at_end(self, order, run):
         """The job ends, the group has: hands over what this process holds.

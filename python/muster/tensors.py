@@ -83,13 +83,13 @@ class TensorFile:
             at += size
 
     def _room(self, size):
-        if self._map is None or len(self._map) != size:
+        if self._map is None or len(self._map) != size or not os.path.exists(self._path):
             self._map = None
             remove(self._path)  # somebody may still look at the former
             try:
                 self._map = _made(self._path, size)
-            except OSError:
-                if self._disk is None:
+            except OSError as problem:
+                if self._disk is None or isinstance(problem, FileNotFoundError):  # the agent recreates a deleted folder
                     raise
                 os.makedirs(self._disk, exist_ok=True)
                 place = os.path.join(self._disk, os.path.basename(self._path))

@@ -49,6 +49,15 @@ class SaverTest(unittest.TestCase):
             tensors.remove(path)
             self.assertEqual([[], []], [os.listdir(disk), os.listdir(folder + "/gone")])
 
+    def test_a_deleted_state_file_is_created_again(self):
+        with tempfile.TemporaryDirectory() as folder:
+            path = folder + "/page.state"
+            file = tensors.TensorFile(path)
+            file.write({"a": torch.zeros(3)})
+            os.unlink(path)
+            file.write({"a": torch.arange(3.0)})
+            self.assertEqual([0, 1, 2], tensors.read(path)["a"].tolist())
+
 
 if __name__ == "__main__":
     unittest.main()

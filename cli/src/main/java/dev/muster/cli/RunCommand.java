@@ -292,7 +292,7 @@ final class RunCommand implements Callable<Integer> {
             job.spec().worker(),
             torchrun.output(),
             attempts(folder));
-    session.passingOn(torchrun.signals());
+    session.passingOn(torchrun.signals()).verifying(job.spec().checkpoint());
     if (resumed) {
       session.afterOldEvents();
     }

@@ -10,6 +10,7 @@ import java.nio.file.Path;
 /** What is appended to a file, in pieces. Single-threaded. */
 public final class ByteTail {
   private final Path file;
+  private FileChannel held; // null: the file is only read by its path
   private long offset;
   private long end = Long.MAX_VALUE;
 
@@ -28,11 +29,30 @@ public final class ByteTail {
     if (left <= 0) {
       return 0;
     }
+    var into = ByteBuffer.wrap(piece, 0, (int) Math.min(piece.length, left));
+    int read;
     try (var channel = FileChannel.open(file)) {
-      int wanted = (int) Math.min(piece.length, left);
-      int read = channel.read(ByteBuffer.wrap(piece, 0, wanted), offset);
-      offset += Math.max(0, read);
-      return Math.max(0, read);
+      read = channel.read(into, offset);
+    } catch (NoSuchFileException deleted) {
+      read = held == null ? 0 : held.read(into, offset);
+    }
+    offset += Math.max(0, read);
+    return Math.max(0, read);
+  }
+
+  /** Keeps the file open, so that what is appended can be read even after it was deleted. */
+  void hold() throws IOException {
+    try {
+      held = held == null ? FileChannel.open(file) : held;
+    } catch (NoSuchFileException notYet) {
+      // the next call may find it
+    }
+  }
+
+  void release() throws IOException {
+    if (held != null) {
+      held.close();
+      held = null;
     }
   }
 
@@ -49,8 +69,8 @@ public final class ByteTail {
   private long size() throws IOException {
     try {
       return Files.size(file);
-    } catch (NoSuchFileException notYet) {
-      return 0;
+    } catch (NoSuchFileException absent) {
+      return held == null ? 0 : held.size();
     }
   }
 }

@@ -12,6 +12,7 @@ import dev.muster.worker.host.OwnAddress;
 import java.io.IOException;
 import java.nio.file.DirectoryNotEmptyException;
 import java.nio.file.Files;
+import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.Comparator;
@@ -208,6 +209,7 @@ public final class RunProcesses {
           said.add(died + "no other is started; see " + folder.agentLog(agent.node));
         } else {
           said.add(died + "another one is started");
+          RunFolder.complete(folder.root()); // its log needs a folder, which may have been deleted
           start(agent);
         }
       }
@@ -243,6 +245,11 @@ public final class RunProcesses {
         && agents.stream()
             .map(agent -> agent.service)
             .allMatch(agent -> !agent.alive() && agent.exitValue() == 0);
+  }
+
+  /** Whether this host has an agent of the run, and so sees its checkpoints. */
+  boolean anyAgentHere() {
+    return !agents.isEmpty();
   }
 
   /** Of a master that is gone. */
@@ -339,6 +346,8 @@ public final class RunProcesses {
       for (var path : paths) {
         RunFiles.read(path, AgentFile.class).ifPresent(files::add);
       }
+    } catch (NoSuchFileException deleted) {
+      return List.of();
     }
     return files;
   }

@@ -6,6 +6,7 @@ import dev.muster.cli.console.Summary;
 import dev.muster.cli.torchrun.RankOutput;
 import dev.muster.protocol.job.JobSpec;
 import dev.muster.protocol.job.ShellLine;
+import dev.muster.protocol.run.FileCopies;
 import dev.muster.protocol.run.Result;
 import dev.muster.protocol.run.RunFolder;
 import dev.muster.protocol.run.RunState;
@@ -24,6 +25,7 @@ public final class RunSession {
   private static final long POLL_NS = TimeUnit.MILLISECONDS.toNanos(40);
   private static final long FULL_BYTES = 1L << 20;
   private static final long STUCK_NS = TimeUnit.SECONDS.toNanos(5);
+  private static final long COPY_NS = TimeUnit.SECONDS.toNanos(1);
   private static final long END_NS = TimeUnit.SECONDS.toNanos(20);
 
   private final RunFolder folder;
@@ -31,6 +33,9 @@ public final class RunSession {
   private final Interrupts interrupts;
   private final RunReader reader;
   private final RunDisplay display;
+  private final FileCopies copies;
+  private long copiedNs = System.nanoTime() - COPY_NS;
+  private FinalCheckpoint checkpoint; // null: not verified
   private int signal;
   private long signalledNs;
   private boolean offered; // to be killed
@@ -53,6 +58,7 @@ public final class RunSession {
     this.folder = folder;
     this.processes = processes;
     this.interrupts = interrupts;
+    this.copies = FileCopies.of(folder);
     this.reader = new RunReader(folder);
     this.display = new RunDisplay(folder, screen, worker, choice, attempts);
   }
@@ -64,6 +70,16 @@ public final class RunSession {
    */
   public RunSession passingOn(Set<Integer> signals) {
     passedOn = Set.copyOf(signals);
+    return this;
+  }
+
+  /**
+   * A run counts as succeeded only if its last checkpoint is still where the job saves.
+   *
+   * @return this
+   */
+  public RunSession verifying(JobSpec.Checkpoint settings) {
+    checkpoint = new FinalCheckpoint(folder, settings.folder());
     return this;
   }
 
@@ -90,6 +106,9 @@ public final class RunSession {
       if (result.isPresent()) {
         return end(result.get());
       }
+      if (!alive && !restoreFolder()) {
+        return folderLost();
+      }
       if (!alive && !anotherMaster()) {
         return masterLost();
       }
@@ -104,9 +123,43 @@ public final class RunSession {
         processes.stop(passedOn.contains(next) ? next : 0);
       }
       offerToKill();
+      refreshCopies();
       restartAgents();
       stopWhenDeserted();
     }
+  }
+
+  private void refreshCopies() {
+    if (System.nanoTime() - copiedNs >= COPY_NS) {
+      copiedNs = System.nanoTime();
+      copies.refresh();
+    }
+  }
+
+  /** A living master repairs the run folder itself. False: it is gone for good. */
+  private boolean restoreFolder() {
+    if (copies.missing().isEmpty()) {
+      return true;
+    }
+    try {
+      RunFolder.complete(folder.root());
+      copies.restore();
+      display.say("the run folder " + folder.root() + " was deleted: Muster recreated it");
+      return true;
+    } catch (IOException impossible) {
+      return false;
+    }
+  }
+
+  /** No master can start without the folder; the agents end when they have found none. */
+  private int folderLost() throws IOException, InterruptedException {
+    show(
+        List.of(
+            "failed: the run folder %s is gone and cannot be recreated, so the run ends without a"
+                    .formatted(folder.root())
+                + " result; checkpoints outside that folder are kept; check that its file system"
+                + " is mounted and writable"));
+    return signal == 0 ? ExitCodes.REQUEUE : ExitCodes.signal(signal);
   }
 
   /**
@@ -160,8 +213,10 @@ public final class RunSession {
     }
   }
 
-  private int end(Result result) throws IOException, InterruptedException {
+  private int end(Result written) throws IOException, InterruptedException {
     processes.awaitEnd(END_NS); // the last words of the workers are in their logs then
+    var result =
+        checkpoint != null && processes.anyAgentHere() ? checkpoint.verify(written) : written;
     int exitCode = signal == 0 ? result.exitCode() : ExitCodes.signal(signal);
     show(Summary.lines(result, exitCode, folder.root().toString()));
     return exitCode;

@@ -100,9 +100,21 @@ public final class WorkerOutput {
         var prefix = choice.prefix(place.rank(), place.localRank());
         more |= show(streams(name).out, place, prefix);
         more |= show(streams(name).err, place, prefix);
+        holdIfMember(name);
       }
     }
     return more;
+  }
+
+  /** The ranks' output stays on the console when their log files are deleted. */
+  private void holdIfMember(String worker) throws IOException {
+    for (var stream : new Stream[] {streams(worker).out, streams(worker).err}) {
+      if (members.contains(worker)) {
+        stream.tail.hold();
+      } else {
+        stream.tail.release();
+      }
+    }
   }
 
   /** What is printed from now on is not shown: somebody may never stop. */

@@ -31,7 +31,7 @@ public record SampleCount(RunFolder folder) implements UnaryOperator<Result> {
   public Result apply(Result result) {
     try {
       var logs = logs();
-      if (logs.isEmpty()) {
+      if (logs.isEmpty() || Files.exists(folder.samplesIncomplete())) {
         return result;
       }
       if (!Attendance.complete(logs)) {

@@ -16,6 +16,7 @@ import dev.muster.worker.actor.Transport;
 import dev.muster.worker.link.LinkHandler;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Optional;
 import java.util.function.Consumer;
 import org.apache.pekko.actor.typed.Behavior;
 
@@ -48,8 +49,9 @@ record JobHost(
    * Of a run's journal.
    *
    * @param count told how many entries it has
+   * @param ifLost how far an earlier master of this run came, for a journal that turns out empty
    */
-  Reading<JobEvent> reading(JournalCount count) {
+  Reading<JobEvent> reading(JournalCount count, Optional<JobEvent.Carried> ifLost) {
     var read = new JobReading(config);
     return new Reading<>() {
       @Override
@@ -59,7 +61,12 @@ record JobHost(
 
       @Override
       public Hosted<JobEvent> end(Journal journal) {
-        return start(read.clock(), count.of(journal, read.entries()), read.job(), read.entries());
+        var hosted =
+            start(read.clock(), count.of(journal, read.entries()), read.job(), read.entries());
+        return ifLost
+            .filter(_ -> read.entries() == 0)
+            .map(carried -> new Hosted<>(hosted.shell(), withoutJournal(carried)))
+            .orElse(hosted);
       }
     };
   }
@@ -87,6 +94,11 @@ record JobHost(
             ? new JobEvent.Reopened(incarnation, lastStep)
             : new JobEvent.Started(incarnation, resumed, lastStep, groupStays));
     return first;
+  }
+
+  /** As a resumed job, which asks what is on storage and so does not begin again at step 0. */
+  private List<JobEvent> withoutJournal(JobEvent.Carried carried) {
+    return List.of(carried, new JobEvent.Started(incarnation, true, lastStep, false));
   }
 
   /** What agents say, as events. */

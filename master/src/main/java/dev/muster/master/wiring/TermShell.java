@@ -2,6 +2,7 @@ package dev.muster.master.wiring;
 
 import dev.muster.master.job.state.JobEvent;
 import dev.muster.master.journal.SharedLog;
+import java.util.Optional;
 import org.apache.pekko.actor.PoisonPill;
 import org.apache.pekko.actor.typed.ActorRef;
 import org.apache.pekko.actor.typed.ActorSystem;
@@ -14,7 +15,7 @@ record TermShell(ActorRef<JobEvent> core) implements Leading.Place {
   static TermShell start(
       ActorSystem<?> system, SharedLog.Term term, JobHost host, JournalCount count) {
     var journal = new TermJournal(term);
-    var reading = host.reading(count);
+    var reading = host.reading(count, Optional.empty());
     journal.read(reading::read);
     var hosted = reading.end(journal);
     var core = system.systemActorOf(hosted.shell(), "job-" + term.number(), Props.empty());

@@ -3,7 +3,9 @@ package dev.muster.protocol.run;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.channels.FileChannel;
+import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.StandardCopyOption;
 import java.nio.file.StandardOpenOption;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.util.Set;
@@ -49,6 +51,18 @@ public final class EventLog implements AutoCloseable {
     while (line.hasRemaining()) {
       file.write(line);
     }
+  }
+
+  /** Writes everything so far to a new file, so that readers keep their offsets. */
+  public synchronized void copyTo(Path path) throws IOException {
+    var beside = path.resolveSibling("." + path.getFileName() + ".copy");
+    Files.deleteIfExists(beside);
+    try (var copy = open(beside)) {
+      for (long at = 0; at < file.size(); ) {
+        at += file.transferTo(at, file.size() - at, copy.file);
+      }
+    }
+    Files.move(beside, path, StandardCopyOption.ATOMIC_MOVE);
   }
 
   private static byte lastByte(FileChannel file) throws IOException {

@@ -160,6 +160,11 @@ public record RunFolder(Path root) {
     return samples().resolve(fileName(worker) + ".log");
   }
 
+  /** Exists if sample logs were deleted during the run, so that they cannot be audited. */
+  public Path samplesIncomplete() {
+    return samples().resolve("incomplete");
+  }
+
   public Path journal() {
     return root.resolve("journal");
   }

@@ -48,6 +48,7 @@ public final class AgentRuntime implements AutoCloseable {
   private final GroupStore store;
   private final WorkerProcesses workers;
   private final GroupEnds ends;
+  private final FileRepair repair;
   private final ScheduledExecutorService looks =
       Executors.newSingleThreadScheduledExecutor(
           Thread.ofPlatform().daemon().name("agent-looks").factory());
@@ -101,6 +102,7 @@ public final class AgentRuntime implements AutoCloseable {
             settings.ranks() == null ? null : settings.ranks().address(), workers::rankOfProcess);
     var flights = new FlightLog(settings.folder().flights(settings.node()));
     this.ends = new GroupEnds(pages, groups, flights, checkpoints, looks, e -> sink.accept(e));
+    this.repair = new FileRepair(settings, workers, checkpoints, e -> sink.accept(e));
   }
 
   /**
@@ -171,6 +173,13 @@ public final class AgentRuntime implements AutoCloseable {
   public void perform(Effects.Action action) {
     if (exiting) {
       return; // the core's timers go on until its actor ends
+    }
+    if (action instanceof AgentAction.LaunchProcess) {
+      repair.beforeLaunch();
+    } else if (action instanceof AgentAction.OpenGroup
+        || action instanceof AgentAction.RevokeGroup
+        || action instanceof AgentAction.RemoveGroup) {
+      repair.sharedMemory();
     }
     switch ((AgentAction) action) {
       case AgentAction.LaunchProcess a -> workers.launch(a);
@@ -271,6 +280,7 @@ public final class AgentRuntime implements AutoCloseable {
       return;
     }
     closed = true;
+    repair.close();
     if (door != null) {
       door.close();
     }

@@ -17,6 +17,7 @@ import dev.muster.worker.agent.AgentEvent;
 import dev.muster.worker.checkpoint.snapshot.SnapshotCensus;
 import dev.muster.worker.checkpoint.snapshot.SnapshotPlaces;
 import dev.muster.worker.checkpoint.storage.Catalog;
+import dev.muster.worker.checkpoint.storage.PosixStorage;
 import dev.muster.worker.checkpoint.storage.Storages;
 import java.io.IOException;
 import java.io.UncheckedIOException;
@@ -58,6 +59,8 @@ final class Checkpoints implements AutoCloseable {
   private final ExecutorService fetcher = thread("agent-fetches");
   private volatile Peers peers = Peers.NONE;
   private volatile boolean keeps;
+  private volatile boolean committed; // by this agent, since the storage was last found empty
+  private volatile String ownerMark; // null: not known
   private volatile JobSpec job; // null before the first launch
 
   /**
@@ -96,6 +99,25 @@ final class Checkpoints implements AutoCloseable {
       }
       Files.writeString(owner, run);
     }
+    ownerMark = run;
+  }
+
+  /** After shared memory was emptied: later snapshots are marked as this run's again. */
+  void recreateFolder() throws IOException {
+    Files.createDirectories(shared);
+    if (ownerMark != null) {
+      Files.writeString(shared.resolve(OWNER), ownerMark);
+    }
+  }
+
+  /** Whether the folder to which this agent committed has lost all checkpoints; true once. */
+  boolean deleted() throws IOException {
+    boolean deleted =
+        committed && stores.of(storage()).get() instanceof PosixStorage folder && folder.emptied();
+    if (deleted) {
+      committed = false;
+    }
+    return deleted;
   }
 
   /** Before anything else: what the job wants. */
@@ -133,7 +155,13 @@ final class Checkpoints implements AutoCloseable {
 
   /** What is complete, by headers alone: some microseconds a file. */
   List<ToMaster.Snapshot> census() {
-    var census = SnapshotCensus.of(places);
+    SnapshotCensus census;
+    try {
+      census = SnapshotCensus.of(places);
+    } catch (UncheckedIOException e) { // such as a file that is deleted while it is opened
+      LOG.warn("snapshots cannot be listed: {}", e.getMessage());
+      return List.of();
+    }
     census.damaged().forEach(d -> LOG.warn("damaged snapshot, not counted: {}", d.reason()));
     return census.complete().stream()
         .map(found -> found.point())
@@ -170,11 +198,7 @@ final class Checkpoints implements AutoCloseable {
         fetcher,
         () -> {
           var states = new ArrayList<String>();
-          try {
-            census().forEach(s -> states.add(s.generation() + " " + s.step() + " " + MEMORY));
-          } catch (UncheckedIOException e) { // storage may have some, and the worker waits
-            LOG.warn("snapshots cannot be listed: {}", e.getMessage());
-          }
+          census().forEach(s -> states.add(s.generation() + " " + s.step() + " " + MEMORY));
           var stored = Shards.list(stores.of(storage()), owner());
           stored.stored().forEach(s -> states.add(s.generation() + " " + s.step() + " " + STORAGE));
           if (!stored.problem().isEmpty()) {
@@ -239,7 +263,11 @@ final class Checkpoints implements AutoCloseable {
   /** Posts a {@link AgentEvent.CheckpointCommitted}. */
   void commit(AgentAction.CommitCheckpoint a, Consumer<AgentEvent> sink) {
     of(a.job());
-    execute(() -> sink.accept(Shards.commit(stores.of(storage()), owner(), a)));
+    execute(() -> {
+      var outcome = Shards.commit(stores.of(storage()), owner(), a);
+      committed |= outcome.problem().isEmpty();
+      sink.accept(outcome);
+    });
   }
 
   /** Posts a {@link AgentEvent.CheckpointsListed}. */

@@ -184,7 +184,8 @@ final class Shards {
   }
 
   /** Makes the shards of a step a checkpoint, then removes the ones that are too old. */
-  static AgentEvent commit(Stores.Opened storage, String run, AgentAction.CommitCheckpoint a) {
+  static AgentEvent.CheckpointCommitted commit(
+      Stores.Opened storage, String run, AgentAction.CommitCheckpoint a) {
     String problem = "";
     try {
       commit(storage, run, a.step(), a.generation(), a.shards(), a.job());

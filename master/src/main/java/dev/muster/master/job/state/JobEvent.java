@@ -41,7 +41,7 @@ public sealed interface JobEvent {
   record Resized(int workers, int minWorkers, int spares, int agents) implements JobEvent {}
 
   /**
-   * What the entries before came to, in short; only a replay handles it.
+   * What the entries before came to, in short; also the first event after a lost journal.
    *
    * @param generation highest that was formed or seen
    * @param committedStep newest known

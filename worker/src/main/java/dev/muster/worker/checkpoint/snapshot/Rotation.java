@@ -10,8 +10,8 @@ import java.util.function.LongSupplier;
 
 /**
  * Which file the next save goes to, where {@link Turn} finds a buffer: the one that readers see. A
- * state that has no room there goes to a fresh file, which takes the other's name once it holds a
- * complete snapshot; until then readers see the old one. Step thread.
+ * state that has no room there, or whose file was deleted, goes to a fresh file, which takes the
+ * other's name once it holds a complete snapshot; until then readers see the old one. Step thread.
  */
 final class Rotation implements AutoCloseable {
   private static final int ROOM_FACTOR = 2; // holes cost nothing, a new file costs its pages
@@ -70,10 +70,10 @@ final class Rotation implements AutoCloseable {
 
   /** A file with room for snapshots of {@code bytes}; not visible yet if it is a fresh one. */
   SnapshotFile target(long bytes) {
-    if (visible != null && visible.room() >= bytes) {
+    if (visible != null && visible.room() >= bytes && Files.exists(published(visible))) {
       return visible;
     }
-    if (fresh == null || fresh.room() < bytes) {
+    if (fresh == null || fresh.room() < bytes || Files.notExists(fresh.path())) {
       replaceFresh(bytes);
     }
     return fresh;

@@ -3,6 +3,7 @@ package dev.muster.worker.checkpoint.snapshot;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.file.Files;
+import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.util.Comparator;
@@ -52,10 +53,12 @@ public record SnapshotPlaces(Path shared, Path folder, Consumer<String> notes) {
   }
 
   Path choose(long neededBytes, ToLongFunction<Path> usableBytes) {
+    create(shared); // either may have been deleted
     long inMemory = usableBytes.applyAsLong(shared);
     if (inMemory >= neededBytes) {
       return shared;
     }
+    create(folder);
     long onDisk = usableBytes.applyAsLong(folder);
     String figures = figures(neededBytes, inMemory, onDisk);
     if (onDisk < neededBytes) {
@@ -131,6 +134,8 @@ public record SnapshotPlaces(Path shared, Path folder, Consumer<String> notes) {
           .filter(f -> f.getFileName().toString().matches(NAMES))
           .sorted(Comparator.naturalOrder())
           .toList();
+    } catch (NoSuchFileException deleted) {
+      return List.of();
     } catch (IOException e) {
       throw failed("cannot list", directory, e);
     }

@@ -61,6 +61,11 @@ public final class PosixStorage extends StepStorage {
     device = now;
   }
 
+  /** Whether all that was put here is gone although its disk is still mounted. */
+  public synchronized boolean emptied() throws IOException {
+    return device != null && device == disk.device(root) && steps().isEmpty();
+  }
+
   private void makeDirectory(long step) throws IOException {
     requireSameDisk();
     disk.createDirectory(root);
