@@ -26,6 +26,7 @@ import java.io.BufferedReader;
 import java.io.FileDescriptor;
 import java.io.FileInputStream;
 import java.io.IOException;
+import java.io.InputStreamReader;
 import java.net.InetSocketAddress;
 import java.nio.channels.Channels;
 import java.nio.charset.StandardCharsets;
@@ -199,7 +200,8 @@ public final class MasterMain {
 
   private static void obeyStandardInput(RunningMaster master) {
     var interruptible = new FileInputStream(FileDescriptor.in).getChannel();
-    try (var in = new BufferedReader(Channels.newReader(interruptible, StandardCharsets.UTF_8))) {
+    var bytes = Channels.newInputStream(interruptible); // its reader would wait for a full buffer
+    try (var in = new BufferedReader(new InputStreamReader(bytes, StandardCharsets.UTF_8))) {
       for (var line = in.readLine(); line != null; line = in.readLine()) {
         obey(line.strip().split(" "), master);
       }
