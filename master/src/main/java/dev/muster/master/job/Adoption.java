@@ -6,6 +6,7 @@ import dev.muster.master.job.fleet.Node;
 import dev.muster.master.job.fleet.Orders;
 import dev.muster.master.job.state.JobEvent;
 import dev.muster.master.job.state.JobView;
+import dev.muster.protocol.Generation;
 import dev.muster.protocol.WorkerId;
 import dev.muster.protocol.core.Effects;
 import dev.muster.protocol.message.ToAgent;
@@ -53,6 +54,9 @@ final class Adoption {
       if (hung.contains(worker.id)) { // its node was given up before it obeyed
         fleet.condemn(worker);
       }
+      if (inUnknownGroup(report)) {
+        fleet.condemn(worker);
+      }
       if (worker.pardonable()) { // what it holds is known again
         fleet.pardon(worker);
       }
@@ -66,6 +70,16 @@ final class Adoption {
             fx);
       }
     }
+  }
+
+  /**
+   * A master that has lost its journal cannot revoke the group that still trains, so the step that
+   * a member reports is out of date at once. The next group starts from a snapshot or checkpoint.
+   */
+  private boolean inUnknownGroup(ToMaster.WorkerReport report) {
+    return job.group().isEmpty()
+        && job.committedStep() > 0
+        && !report.generation().equals(Generation.NONE);
   }
 
   /**
