@@ -46,6 +46,7 @@ class Agent:
         self.socket.listen()
         self.socket.settimeout(60)
         self.ranks = 0
+        self.changes: list[str] = []
 
     def environment(self, role: str, **variables: str) -> dict[str, str]:
         path = os.pathsep.join([str(FOLDER), *filter(None, [os.environ.get("PYTHONPATH")])])
@@ -57,7 +58,8 @@ class Agent:
             self.process = subprocess.Popen(command, env=environment, stdin=subprocess.DEVNULL, stdout=out, stderr=err)
         self.link = self.accept()
         self.hear(self.link)
-        self.say(self.link, str(self.own), "", "RANK LOCAL_RANK", excluded, names)
+        program = f"-m {command[3]}" if command[2] == "-m" else command[2]
+        self.say(self.link, str(self.own), "", "RANK LOCAL_RANK", excluded, names, program, "\n".join(self.changes))
         return self.hear(self.link)
 
     def accept(self) -> socket.socket:
@@ -175,7 +177,7 @@ class ParentTest(unittest.TestCase):
         self.write(self.libraries / "uses.py", "import mine")
         self.write(self.own / "mine.py", "where = 'own'")
         names = "colorsys above reader threaded opened uses mine"
-        script = "import above, uses, threading, sys\nprint(above.reader.RANK, uses.mine.where, threading.active_count())"
+        script = "import above, threaded, opened, uses, threading\nprint(above.reader.RANK, uses.mine.where, threading.active_count())"
         kind, *unsafe = self.parent(script, names)
         self.assertEqual(kind, "unsafe")
         reasons = dict(line.split(" ", 1) for line in unsafe)
@@ -185,7 +187,7 @@ class ParentTest(unittest.TestCase):
         self.assertEqual(reasons["uses"], "imports mine, which is no installed module")
         self.agent.end()
         self.assertEqual(self.parent(script, names, " ".join(reasons))[0], "ready")
-        self.assertEqual(self.agent.rank(RANK="7")[1], "7 own 1\n")
+        self.assertEqual(self.agent.rank(RANK="7")[1], "7 own 2\n")
 
     def test_a_parent_says_which_file_is_out_of_date(self) -> None:
         library = self.write(self.libraries / "library.py", "version = 1")

@@ -5,6 +5,8 @@ from __future__ import annotations
 import os
 import sys
 
+from muster_libraries import CORE, package
+
 TYPE_CHECKING = False  # a script is to find no module loaded for our sake
 if TYPE_CHECKING:
     from typing import Any
@@ -26,20 +28,58 @@ def place_of(file: str) -> str:
         return ""
 
 
+def writer(homes: tuple[str, ...]) -> str:
+    """Whose code changes the environment at this moment: `own`, `library`, or empty for the known libraries."""
+    frame: Any = sys._getframe(1).f_back
+    while frame and not place_of(frame.f_code.co_filename):
+        frame = frame.f_back
+    if not frame or package(str(frame.f_globals.get("__name__"))) in CORE:
+        return ""
+    file = frame.f_code.co_filename
+    own = file.startswith(homes) or not os.path.isabs(file)
+    return "own" if own and not any(mark in file for mark in LIBRARIES) else "library"
+
+
 def begin(path: str) -> None:
-    """From now on a line is added for each module that is looked for, in that order."""
+    """From now on a line is added for each module that is looked for, in that order, for each environment variable that is
+    changed, and for each folder that is inserted into `sys.path`."""
     main = os.getpid()
-    told = set()
+    told: set[str] = set()
     getpid, open_file, write, close = os.getpid, os.open, os.write, os.close  # also while Python ends
     flags = os.O_WRONLY | os.O_APPEND | os.O_CLOEXEC
 
+    homes = (os.getcwd() + os.sep, os.path.dirname(os.path.abspath(sys.argv[0])) + os.sep)
+    original = list(sys.path)
+    folders = list(original)
+    variables: set[tuple[str, str]] = set()
+    last = "-"  # the module that was imported last
+
     def note(event: str, arguments: tuple[Any, ...]) -> None:
+        nonlocal last
         if event == "import":
-            line = "import " + arguments[0]
+            note_folders()
+            if "import " + arguments[0] not in told:
+                last = arguments[0]
+            tell("import " + arguments[0])
         elif event == "exec" and hasattr(arguments[0], "co_filename"):
-            line = place_of(arguments[0].co_filename)
-        else:
-            return
+            tell(place_of(arguments[0].co_filename))
+        elif event in ("os.putenv", "os.unsetenv"):
+            note_variable(os.fsdecode(arguments[0]), writer(homes))
+
+    def note_variable(name: str, by: str) -> None:
+        if by and (name, by) not in variables and name.isprintable() and " " not in name:
+            variables.add((name, by))
+            tell(f"variable {by} {name} {last}")
+
+    def note_folders() -> None:
+        if sys.path and sys.path != folders:
+            folders[:] = sys.path
+            end = max((at for at, folder in enumerate(folders) if folder in original), default=len(folders))
+            for folder in folders[:end]:
+                if isinstance(folder, str) and folder not in original and os.path.isdir(folder or "."):
+                    tell("path " + os.path.abspath(folder))
+
+    def tell(line: str) -> None:
         if not line or line in told or getpid() != main:
             return
         told.add(line)

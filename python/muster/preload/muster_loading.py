@@ -6,29 +6,18 @@ import os
 import sys
 
 import muster_variables
+from muster_draws import Draws
+from muster_libraries import INSTALLED, known, modules_in, package
+from muster_schedule import Schedule
+from muster_source import Source
 
 TYPE_CHECKING = False  # a script is to find no module loaded for our sake
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
+    from typing import Any
 
 HARMLESS = ("/dev/null", "/dev/zero", "/dev/urandom", "/dev/random")
 LEFT_TO_PYTHON = ("sitecustomize", "usercustomize")  # each rank has them at its start
-INSTALLED = ("/site-packages/", "/dist-packages/", sys.base_prefix + "/lib/")
-ENDINGS = (".py", ".so", ".pyc")
-
-
-def modules_in(folder: str) -> set[str]:
-    """Names that Python would import from there."""
-    found = set()
-    try:
-        with os.scandir(folder or ".") as entries:
-            for entry in entries:
-                package = "." not in entry.name and os.path.exists(os.path.join(entry.path, "__init__.py"))
-                if package or entry.name.endswith(ENDINGS):
-                    found.add(entry.name.partition(".")[0])
-    except OSError:
-        pass  # a folder that is not there has none
-    return found
 
 
 class Loading:
@@ -39,15 +28,26 @@ class Loading:
     own: folder where Python looks first for what the script imports; its modules are not shared, since
         people edit them
     excluded: modules that are known not to be shareable
+    watched: environment variables that the agent sets for each rank
+    changes: lines of `muster_learning` on what an earlier start has changed between its imports
     """
 
-    def __init__(self, folder: str, own: str, excluded: Iterable[str], watched: Iterable[str]) -> None:
+    def __init__(self, folder: str, own: str, excluded: Iterable[str], watched: Iterable[str], changes: list[str]) -> None:
         self._folder = folder
         self._own = own
-        self._ours = modules_in(own)
+        self._inserted = [line.partition(" ")[2] for line in changes if line.startswith("path ")]
+        self._writes = [line.split(" ")[1:] for line in changes if line.startswith("variable ") and line.count(" ") == 3]
+        self._ours = modules_in(own).union(*map(modules_in, self._inserted))
         self._homes = tuple(home.rstrip(os.sep) + os.sep for home in (own, os.getcwd()))
         self._excluded = set(excluded)
         self._watched = set(watched)
+        self._varying = dict.fromkeys(self._watched, "")  # with the code that sets each
+        self.used: set[str] = set()  # environment variables that the script has used so far
+        self._assigned: dict[str, str | None] = {}  # their values before `assign`
+        self._filters: list[object] = []
+        self._binaries = muster_variables.binaries()
+        self.written: set[str] = set()  # environment variables that imports have changed
+        self.skipped: dict[str, str] = {}
         self._first = set(sys.modules)  # whatever else is hidden or changed, each interpreter begins with these
         self._files = self._open_files()
         self._threads = self._count_threads()
@@ -76,15 +76,66 @@ class Loading:
         return False
 
     def _blame(self, reason: str) -> None:
-        for name in muster_variables.importing(self._folder):
+        self._blame_all(muster_variables.importing(self._folder), reason)
+
+    def _blame_all(self, names: list[str], reason: str) -> None:
+        for name in names:
             self.unsafe.setdefault(name, reason)
 
-    def load(self, names: Iterable[str]) -> BaseException | None:
-        """All of them in this order, behind the `sitecustomize` of the user or the system.
+    def _read(self, variable: str) -> None:
+        """A final `*` stands for all variables with that prefix."""
+        if variable == "*":
+            self._blame("reads all variables")
+        elif variable.endswith("*"):
+            for name in self._varying:
+                if name.startswith(variable[:-1]):
+                    self._read(name)
+        elif variable in self._varying:
+            self._blame(self._reads(variable))
+
+    def _reads(self, variable: str) -> str:
+        return f"reads {variable}" + (self._varying[variable] and f", which {self._varying[variable]}")
+
+    def _write(self, variable: str) -> None:
+        importing = muster_variables.importing(self._folder)
+        if importing:
+            self.written.add(variable)
+            if variable in self.used and not known(importing[0]):  # a rank would see the two in the wrong order
+                self._blame(f"sets {variable}, which the script has used before")
+
+    def assign(self, variable: str, value: str | None) -> None:
+        """Sets a variable for the following imports. A rank starts without it, and sets it when its script does."""
+        self._assigned.setdefault(variable, os.environ.get(variable))
+        muster_variables.assign(variable, value)
+
+    def vary(self, variable: str, setter: str) -> None:
+        """Modules that read this variable from now on cannot be shared."""
+        self._varying.setdefault(variable, setter)
+
+    def filter_warnings(self, function: str, arguments: tuple[Any, ...], named: dict[str, Any]) -> None:
+        """Adds a filter of the script for the following imports."""
+        warnings = __import__("warnings")
+        before = list(warnings.filters)
+        try:
+            getattr(warnings, function)(*arguments, **named)
+        except Exception:  # noqa: BLE001  # each rank reports it
+            return
+        self._filters += [entry for entry in warnings.filters if entry not in before]
+
+    def _undo_script(self) -> None:
+        for variable, value in self._assigned.items():
+            muster_variables.assign(variable, value)
+        if self._filters:
+            warnings = sys.modules["warnings"]
+            warnings.filters[:] = [entry for entry in warnings.filters if entry not in self._filters]
+            warnings._filters_mutated()
+
+    def load(self, program: str, names: list[str]) -> BaseException | None:
+        """Imports those of the modules that the program allows, after the `sitecustomize` of the user or the system.
 
         Returns what that one raised, also when there is none."""
         problem = None
-        muster_variables.watch(self._watched, lambda variable: self._blame(f"reads {variable}"))
+        muster_variables.watch(self._read, self._write)
         sys.meta_path.insert(0, self)  # type: ignore[arg-type]
         before = os.environ.get("PYTORCH_NVML_BASED_CUDA_CHECK")
         os.environ["PYTORCH_NVML_BASED_CUDA_CHECK"] = "1"  # the other check makes a context, which no fork survives
@@ -94,10 +145,20 @@ class Loading:
             except BaseException as raised:  # noqa: BLE001
                 problem = raised
             self.look_at("sitecustomize")
-            for name in names:
-                if name not in sys.modules and not self._left_out(name):
-                    self._import(name)
+            edited = [folder for folder in sys.path if (folder + os.sep).startswith(self._homes) and not self._is_installed(folder)]
+            inserted = [folder for folder in self._inserted if not self._is_installed(folder)]
+            source = Source(program, [*inserted, self._own, *edited], self._watched)
+            self._stamps = {file: self._stamp(file) for file in source.files}
+            schedule = Schedule(self, source, names, self._writes)
+            draws = Draws(self._blame_all)
+            draws.begin()
+            try:
+                schedule.run()
+            finally:
+                draws.end()
+            self.skipped = {name: reason for name, reason in schedule.skipped.items() if name not in sys.modules}
         finally:
+            self._undo_script()
             if before is None:
                 os.environ.pop("PYTORCH_NVML_BASED_CUDA_CHECK", None)
             else:
@@ -113,12 +174,40 @@ class Loading:
             return True
         return any(".".join(parts[:n]) in self._excluded for n in range(1, len(parts) + 1))
 
-    def _import(self, name: str) -> None:
+    @staticmethod
+    def _is_installed(folder: str) -> bool:
+        return any(mark in folder + os.sep for mark in INSTALLED)
+
+    def installed(self, name: str) -> bool:
+        """Whether it is a library that exists and that no earlier parent has excluded."""
+        top = package(name)
+        exists = any(finder.find_spec(top, None) for finder in sys.meta_path if finder is not self and hasattr(finder, "find_spec"))
+        return exists and not self._left_out(name) and not self._edited(top)
+
+    def share(self, name: str, names: tuple[str, ...]) -> bool:
+        """Performs `from name import names`; returns False if that is left to the ranks."""
+        if self._left_out(name) or any(f"{name}.{part}" in self._excluded for part in names):
+            return False
+        if package(name) not in sys.modules and self._edited(package(name)):
+            return False
+        count = len(sys.modules)
+        first = name if package(name) in sys.modules else package(name)
         try:
-            __import__(name)
+            __import__(name, fromlist=names)
         except BaseException:  # noqa: BLE001, S110  # as it failed in the start that this was learnt from
             pass
-        self.look_at(name)
+        if len(sys.modules) != count or name not in sys.modules:
+            self.look_at(first)
+            self._look_at_binaries(first)
+        return True
+
+    def _look_at_binaries(self, name: str) -> None:
+        """Native code reads the environment unobserved, so a variable counts as read if a new binary contains its name."""
+        before, self._binaries = self._binaries, muster_variables.binaries()
+        variables = [variable for variable in self._varying if variable not in self._watched]
+        variable = muster_variables.named_in(self._binaries - before, variables)
+        if variable:
+            self.unsafe.setdefault(name, self._reads(variable))
 
     def look_at(self, name: str) -> None:
         """What it has left that a forked process would not have, or would share with others."""
@@ -178,7 +267,7 @@ class Loading:
             file = getattr(module, "__dict__", {}).get("__file__")
             if isinstance(file, str):
                 self._stamps[file] = self._stamp(file)
-        self._folders = {folder: self._changed(folder) for folder in {self._own, *sys.path}}
+        self._folders = {folder: self._changed(folder) for folder in {*self._inserted, self._own, *sys.path}}
 
     @staticmethod
     def _stamp(file: str) -> tuple[int, int]:
@@ -210,7 +299,7 @@ class Loading:
 
     def _hidden_by(self, folder: str) -> str:
         """A loaded module in whose place a new one there would be imported."""
-        before = [self._own, *sys.path]
+        before = [*self._inserted, self._own, *sys.path]
         later = before[before.index(folder) + 1 :]
         for name in modules_in(folder) - self._first:
             file = getattr(sys.modules.get(name), "__file__", None)

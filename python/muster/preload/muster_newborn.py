@@ -71,12 +71,35 @@ def draw_anew() -> None:
     torch = sys.modules.get("torch")
     if torch and torch.default_generator.initial_seed() > CHOSEN_SEED_MAX:
         torch.default_generator.seed()
+    _reseed_sympy()
+    _renew_template_folder()
     logging = sys.modules.get("logging")
     if logging:
         logging._startTime = time.time_ns() if isinstance(logging._startTime, int) else time.time()  # type: ignore[attr-defined]
     process = sys.modules.get("multiprocessing.process")
     if process:
         process.current_process().authkey = os.urandom(32)
+
+
+def _reseed_sympy() -> None:
+    generators = sys.modules.get("sympy.core.random")
+    if generators:
+        generators.seed()
+    symbols = sys.modules.get("sympy.core.symbol")
+    if symbols and hasattr(symbols.Dummy, "_prng"):
+        symbols.Dummy._prng.seed()
+        symbols.Dummy._base_dummy_index = symbols.Dummy._prng.randint(10**6, 9 * 10**6)
+
+
+def _renew_template_folder() -> None:
+    """Older PyTorch creates a temporary folder at import. The first rank to end would delete it for all."""
+    templates = getattr(sys.modules.get("torch.distributed.nn.jit.instantiator"), "__dict__", {})
+    shared = templates.get("_TEMP_DIR")
+    if shared:
+        shared._finalizer.detach()
+        own = type(shared)()
+        templates.update(_TEMP_DIR=own, INSTANTIATED_TEMPLATE_DIR_PATH=own.name)
+        sys.path[:] = [own.name if folder == shared.name else folder for folder in sys.path]
 
 
 def begin(place: str, order: list[str], printed: list[bytes], changed: dict[str, str | None]) -> None:

@@ -30,11 +30,11 @@ def serve(place: str, folder: str) -> None:
 
 
 def _serve(link: Link, place: str, folder: str) -> BaseException | None:
-    own, calm, watched, excluded, names = link.receive()
-    loading = Loading(folder, own, excluded.split(), watched.split())
+    own, calm, watched, excluded, names, program, changes = link.receive()
+    loading = Loading(folder, own, excluded.split(), watched.split(), changes.splitlines())
     priority = _lower_priority() if calm else None
     before = dict(os.environ)
-    problem = loading.load(names.split())
+    problem = loading.load(program, names.split())
     if priority is not None:
         os.setpriority(os.PRIO_PROCESS, 0, priority)
     after = dict(os.environ)
@@ -48,7 +48,7 @@ def _serve(link: Link, place: str, folder: str) -> BaseException | None:
     printed = [_printed(number) for number in (1, 2)]
     gc.collect()
     gc.freeze()  # a collection in a rank would write to all that it shares
-    link.send("ready", str(len(sys.modules)))
+    link.send("ready", *(f"{name} {why}" for name, why in loading.skipped.items()))
     while True:
         order = link.receive()
         if not order:

@@ -7,10 +7,18 @@ import sys
 
 TYPE_CHECKING = False  # a script is to find no module loaded for our sake
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
+    from collections.abc import Callable, Iterable, Iterator
+    from types import FrameType
 
 # They hand the environment on to programs that they start.
 HANDING_ON = ("ctypes.util", "subprocess", "platform", "sysconfig", "distutils.spawn")
+# Threading runtimes compose the names of these, so a binary may contain only the prefix.
+COMPOSED = ("OMP_", "GOMP_", "KMP_", "MKL_", "OPENBLAS_", "DNNL_", "ONEDNN_")
+# Native code reads these when it first uses a GPU or forms a group, which a parent never does.
+READ_LATER = ("CUDA_VISIBLE_DEVICES", "NCCL_SOCKET_IFNAME", "GLOO_SOCKET_IFNAME")
+DISTINCT_LENGTH = 10
+CHUNK_BYTES = 1 << 22
+NAME_BYTES_MAX = 256
 
 
 def importing(folder: str) -> list[str]:
@@ -30,28 +38,81 @@ def importing(folder: str) -> list[str]:
 class Variables(dict):  # type: ignore[type-arg]  # Python 3.8 knows no dict[...]
     """Stands in for the data of `os.environ`."""
 
-    def __init__(self, data: dict[bytes, bytes], watched: set[bytes], read: Callable[[str], None]) -> None:
+    def __init__(self, data: dict[bytes, bytes], read: Callable[[str], None], write: Callable[[str], None]) -> None:
         super().__init__(data)
-        self._watched = watched
         self._read = read
+        self._write = write
 
     def __getitem__(self, name: bytes) -> bytes:
-        if name in self._watched:
-            self._read(os.fsdecode(name))
+        self._read(os.fsdecode(name))
         return super().__getitem__(name)
+
+    def __setitem__(self, name: bytes, value: bytes) -> None:
+        self._write(os.fsdecode(name))
+        super().__setitem__(name, value)
+
+    def __delitem__(self, name: bytes) -> None:
+        self._write(os.fsdecode(name))
+        super().__delitem__(name)
 
     def __iter__(self) -> Iterator[bytes]:
         frame = sys._getframe(1)
-        while frame and frame.f_globals.get("__name__") in ("os", "_collections_abc"):
+        while frame and frame.f_globals.get("__name__") in ("os", "_collections_abc", "collections.abc"):
             frame = frame.f_back  # type: ignore[assignment]
-        if not frame or frame.f_globals.get("__name__") not in HANDING_ON:
-            self._read("all variables")
-        return super().__iter__()
+        if frame and frame.f_globals.get("__name__") in HANDING_ON:
+            return super().__iter__()
+        prefix = _prefix_of(frame) if frame else ""
+        self._read(prefix + "*")
+        return iter([name for name in super().__iter__() if name.startswith(os.fsencode(prefix))])
 
 
-def watch(watched: set[str], read: Callable[[str], None]) -> None:
-    """From now on `read` hears of each look at one of these variables, or at all."""
-    _put(Variables(_data(), {os.fsencode(name) for name in watched}, read))
+def _prefix_of(reader: FrameType) -> str:
+    """tqdm and fsspec, which PyTorch imports, iterate over the environment only to find the variables with a prefix."""
+    module = reader.f_globals.get("__name__")
+    if module == "tqdm.utils":
+        return str(reader.f_locals.get("prefix", ""))
+    return "FSSPEC_" if module == "fsspec.config" else ""
+
+
+def assign(name: str, value: str | None) -> None:
+    if value is None:
+        os.environ.pop(name, None)
+    else:
+        os.environ[name] = value
+
+
+def binaries() -> set[str]:
+    """The files that this process has mapped as code."""
+    with open("/proc/self/maps", encoding="utf-8", errors="surrogateescape") as maps:
+        return {line[line.index("/") : -1] for line in maps if " r-xp " in line and "/" in line}
+
+
+def named_in(files: Iterable[str], variables: list[str]) -> str:
+    """One of the variables whose name is in one of the binaries; empty if there is none."""
+    patterns = [(name, os.fsencode(text)) for name in variables if name not in READ_LATER for text in _spellings(name)]
+    for path in files if patterns else ():
+        try:
+            with open(path, "rb") as file:
+                tail = b""
+                while chunk := file.read(CHUNK_BYTES):
+                    text, tail = tail + chunk, chunk[-NAME_BYTES_MAX:]
+                    for name, pattern in patterns:
+                        if pattern in text:
+                            return name
+        except OSError:
+            pass  # generated code, whose file has been deleted
+    return ""
+
+
+def _spellings(name: str) -> list[str]:
+    """A linker may store a name as the end of a longer string, but a short name is the end of too many."""
+    whole = name + "\0" if len(name) >= DISTINCT_LENGTH else f"\0{name}\0"
+    return [whole, *("\0" + prefix for prefix in COMPOSED if name.startswith(prefix))]
+
+
+def watch(read: Callable[[str], None], write: Callable[[str], None]) -> None:
+    """Reports each access to a variable from now on. Iteration is reported as a read of `*`, or of `PREFIX*`."""
+    _put(Variables(_data(), read, write))
 
 
 def unwatch() -> None:

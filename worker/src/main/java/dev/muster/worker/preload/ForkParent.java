@@ -33,8 +33,8 @@ final class ForkParent implements AutoCloseable {
 
   /** What becomes of it. */
   sealed interface News {
-    /** It has imported all. */
-    record Ready() implements News {}
+    /** It has imported all but these libraries, which the script imports after other work. */
+    record Ready(Map<String, String> skipped) implements News {}
 
     /** It has ended, since these modules cannot be shared. */
     record Unsafe(Map<String, String> reasons) implements News {}
@@ -58,11 +58,11 @@ final class ForkParent implements AutoCloseable {
    * @param own where Python looks first for what the script imports
    * @param calm whether others need the cores more
    */
-  record Task(String own, boolean calm, List<String> modules, Iterable<String> unsafe) {}
+  record Task(String own, boolean calm, Learnt learnt) {}
 
   private final Task task;
   private final RankVariables variables;
-  private final List<String> arguments;
+  private final PythonCommand command;
   private final Path socket;
   private final ServerSocketChannel server;
   private final Consumer<News> news;
@@ -93,7 +93,7 @@ final class ForkParent implements AutoCloseable {
     this.processes = processes;
     this.task = task;
     this.variables = RankVariables.of(like.environment());
-    this.arguments = command.arguments();
+    this.command = command;
     this.socket = socket;
     this.news = news;
     Files.deleteIfExists(socket);
@@ -172,11 +172,13 @@ final class ForkParent implements AutoCloseable {
             task.own(),
             task.calm() ? "calm" : NOT_CALM,
             String.join(" ", variables.ofOne().keySet()),
-            String.join(" ", task.unsafe()),
-            String.join(" ", task.modules())));
+            String.join(" ", task.learnt().unsafe().keySet()),
+            String.join(" ", task.learnt().modules()),
+            (command.module() ? "-m " : "") + command.program(),
+            String.join("\n", task.learnt().changes())));
     for (var said = caller.receive(); !said.isEmpty(); said = caller.receive()) {
       switch (said.getFirst()) {
-        case "ready" -> news.accept(new News.Ready());
+        case "ready" -> news.accept(new News.Ready(reasons(said)));
         case "outdated" -> news.accept(new News.Outdated(said.get(1)));
         case "unsafe" -> news.accept(new News.Unsafe(reasons(said)));
         default -> throw new IOException("unknown word: " + said.getFirst());
@@ -215,7 +217,10 @@ final class ForkParent implements AutoCloseable {
     for (var file : ProcessLauncher.logsOf(spec)) {
       words.add(file.toAbsolutePath().toString());
     }
-    var own = command.arguments().equals(arguments) ? List.<String>of() : command.arguments();
+    var own =
+        command.arguments().equals(this.command.arguments())
+            ? List.<String>of()
+            : command.arguments();
     words.add(Integer.toString(own.size()));
     words.addAll(own);
     RankVariables.of(spec.environment())
@@ -231,9 +236,9 @@ final class ForkParent implements AutoCloseable {
     to.send(words);
   }
 
-  /** Whether it lacks something that later starts have imported. */
-  boolean outgrownBy(Learnt learnt) {
-    return learnt.modules().size() > task.modules().size();
+  /** Whether a later start has changed variables or paths that it has not taken into account. */
+  boolean missesChangesOf(Learnt learnt) {
+    return !task.learnt().changes().containsAll(learnt.changes());
   }
 
   double seconds() {

@@ -157,7 +157,7 @@ final class Knowledge {
       var libraries = new HashMap<String, Long>();
       notes.libraries().forEach(folder -> libraries.put(folder, changedMs(folder)));
       var more = learnt.with(notes, own(notes.own()), libraries);
-      boolean anything = more.modules().size() > learnt.modules().size();
+      boolean anything = more.exceeds(learnt);
       if (!notes.own().isEmpty()) { // the script has begun
         learnt = more.completed(!anything && from.ended());
         cache.write(key, learnt);

@@ -2,9 +2,11 @@ package dev.muster.worker.preload;
 
 import com.fasterxml.jackson.annotation.JsonIgnore;
 import java.util.ArrayList;
+import java.util.LinkedHashMap;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.TreeMap;
 import java.util.regex.Pattern;
 
@@ -13,6 +15,7 @@ import java.util.regex.Pattern;
  *
  * @param format of the file
  * @param modules that the script looked for, in that order
+ * @param changes see {@link ImportNotes#changes}
  * @param unsafe modules that each rank has to import by itself, with the reasons
  * @param own the user's files that were executed, each with what {@link ImportLines} makes of it
  * @param libraries folders of installed modules, with the time of their last change
@@ -22,14 +25,15 @@ import java.util.regex.Pattern;
 record Learnt(
     int format,
     List<String> modules,
+    List<String> changes,
     Map<String, String> unsafe,
     Map<String, String> own,
     Map<String, Long> libraries,
     double seconds,
     boolean complete) {
-  static final int FORMAT = 1;
+  static final int FORMAT = 2;
   static final Learnt NOTHING =
-      new Learnt(FORMAT, List.of(), Map.of(), Map.of(), Map.of(), 0, false);
+      new Learnt(FORMAT, List.of(), List.of(), Map.of(), Map.of(), Map.of(), 0, false);
 
   private static final Pattern NAME = Pattern.compile("[\\p{L}\\p{N}_.]+");
 
@@ -40,6 +44,7 @@ record Learnt(
             : modules.stream()
                 .filter(name -> name != null && NAME.matcher(name).matches())
                 .toList();
+    changes = changes == null ? List.of() : changes.stream().filter(Objects::nonNull).toList();
     unsafe = unsafe == null ? Map.of() : new TreeMap<>(unsafe);
     own = own == null ? Map.of() : new TreeMap<>(own);
     libraries = libraries == null ? Map.of() : new TreeMap<>(libraries);
@@ -54,26 +59,49 @@ record Learnt(
   Learnt with(ImportNotes notes, Map<String, String> ownNow, Map<String, Long> librariesNow) {
     var all = new LinkedHashSet<>(modules);
     all.addAll(notes.modules());
+    var allChanges = new LinkedHashMap<String, String>();
+    changes.forEach(line -> allChanges.putIfAbsent(subject(line), line));
+    notes.changes().forEach(line -> allChanges.putIfAbsent(subject(line), line));
     var allOwn = new TreeMap<>(own);
     allOwn.putAll(ownNow);
     var allLibraries = new TreeMap<>(libraries);
     allLibraries.putAll(librariesNow);
     return new Learnt(
-        FORMAT, new ArrayList<>(all), unsafe, allOwn, allLibraries, seconds, complete);
+        FORMAT,
+        new ArrayList<>(all),
+        new ArrayList<>(allChanges.values()),
+        unsafe,
+        allOwn,
+        allLibraries,
+        seconds,
+        complete);
+  }
+
+  /**
+   * A variable's line ends with the module that was imported last. Only the first start's counts,
+   * because a forked rank does not see the imports of its parent.
+   */
+  private static String subject(String change) {
+    return change.startsWith("variable ") ? change.substring(0, change.lastIndexOf(' ')) : change;
+  }
+
+  /** Whether a parent that was made from the earlier knowledge would be made differently now. */
+  boolean exceeds(Learnt earlier) {
+    return modules.size() > earlier.modules.size() || changes.size() > earlier.changes.size();
   }
 
   /** Without modules that turned out to belong to each rank alone. */
   Learnt withUnsafe(Map<String, String> more) {
     var all = new TreeMap<>(unsafe);
     more.forEach(all::putIfAbsent);
-    return new Learnt(FORMAT, modules, all, own, libraries, seconds, complete);
+    return new Learnt(FORMAT, modules, changes, all, own, libraries, seconds, complete);
   }
 
   Learnt took(double newest) {
-    return new Learnt(FORMAT, modules, unsafe, own, libraries, newest, complete);
+    return new Learnt(FORMAT, modules, changes, unsafe, own, libraries, newest, complete);
   }
 
   Learnt completed(boolean now) {
-    return new Learnt(FORMAT, modules, unsafe, own, libraries, seconds, now);
+    return new Learnt(FORMAT, modules, changes, unsafe, own, libraries, seconds, now);
   }
 }

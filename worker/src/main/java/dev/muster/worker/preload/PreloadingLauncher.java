@@ -154,7 +154,7 @@ public final class PreloadingLauncher implements WorkerLauncher {
       return;
     }
     waiting.add(start);
-    if (parent == null || !parent.fits(start.spec)) {
+    if (parent == null || !parent.fits(start.spec) || parent.missesChangesOf(known.learnt())) {
       make(false);
     }
     if (ready) {
@@ -224,13 +224,7 @@ public final class PreloadingLauncher implements WorkerLauncher {
    */
   private void make(boolean calm) {
     dismiss();
-    var learnt = known.learnt();
-    var task =
-        new ForkParent.Task(
-            Knowledge.home(newest.command).toString(),
-            calm,
-            learnt.modules(),
-            learnt.unsafe().keySet());
+    var task = new ForkParent.Task(Knowledge.home(newest.command).toString(), calm, known.learnt());
     try {
       int number = ++parents;
       parent =
@@ -260,6 +254,8 @@ public final class PreloadingLauncher implements WorkerLauncher {
       case ForkParent.News.Ready r -> {
         ready = true;
         known.took(parent.seconds());
+        Exclusions.lines(known.learnt().unsafe()).forEach(this::note);
+        Exclusions.skipped(r.skipped()).forEach(this::note);
         show();
         serve();
       }
@@ -280,11 +276,7 @@ public final class PreloadingLauncher implements WorkerLauncher {
   /** Each of them is imported by the ranks themselves; whoever waits does not wait again. */
   private void unsafe(Map<String, String> reasons) {
     known.unsafe(reasons);
-    reasons.forEach((module, reason) -> {
-      if (!reason.startsWith("imports ")) {
-        note("each rank imports %s by itself: it %s".formatted(module, reason));
-      }
-    });
+    Exclusions.lines(known.learnt().unsafe()).forEach(this::note);
     startAll();
     if (reasons.containsKey("sitecustomize")) {
       turnOff("sitecustomize " + reasons.get("sitecustomize"));

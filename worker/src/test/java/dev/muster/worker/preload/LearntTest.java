@@ -38,6 +38,26 @@ class LearntTest {
   }
 
   @Test
+  void givenStartThatChangesAnotherVariable_whenMerged_thenItCountsAsNew() {
+    var first = Learnt.NOTHING.with(notes("import a\npath /p\n"), Map.of(), Map.of());
+    var second = first.with(notes("path /p\nvariable own HOME a\n"), Map.of(), Map.of());
+    assertThat(second.changes()).containsExactly("path /p", "variable own HOME a");
+    assertThat(second.exceeds(first)).isTrue();
+    assertThat(second.with(notes("variable own HOME -\n"), Map.of(), Map.of()).exceeds(second))
+        .isFalse();
+  }
+
+  @Test
+  void givenExcludedModules_whenExplained_thenOneLinePerReason() {
+    var reasons =
+        Map.of("a", "reads RANK", "a.b", "reads RANK", "c", "reads RANK", "d", "imports a");
+    assertThat(Exclusions.lines(reasons))
+        .containsExactly("each rank imports a, c by itself: it reads RANK");
+    assertThat(Exclusions.skipped(Map.of("a", "x", "b", "x", "c", "x", "torch", "x")))
+        .containsExactly("each rank imports torch, a, b and 1 more by itself: x");
+  }
+
+  @Test
   void givenAnEditedFile_whenItsImportsAreTheSame_thenItCountsAsTheSame() {
     var before = ImportLines.of("import a\nlr = 0.1\nfrom b import (\n    c,\n)\n");
     assertThat(ImportLines.of("import a\n\nlr = 0.2\nfrom b import (\n    c,\n)\nx = 1\n"))
@@ -60,11 +80,11 @@ class LearntTest {
     }
     for (var text :
         List.of(
-            "", "{", "[]", "null", "{\"format\":2,\"modules\":[\"a\"]}", "{\"format\":\"x\"}")) {
+            "", "{", "[]", "null", "{\"format\":1,\"modules\":[\"a\"]}", "{\"format\":\"x\"}")) {
       Files.writeString(file, text);
       assertThat(files.read("key").nothing()).as(text).isTrue();
     }
-    Files.writeString(file, "{\"format\":1,\"modules\":[\"a; b\",null,\"ok\"],\"later\":1}");
+    Files.writeString(file, "{\"format\":2,\"modules\":[\"a; b\",null,\"ok\"],\"later\":1}");
     assertThat(files.read("key").modules()).containsExactly("ok");
   }
 

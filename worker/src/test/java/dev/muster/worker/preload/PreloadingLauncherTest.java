@@ -30,10 +30,10 @@ import org.junit.jupiter.api.io.TempDir;
 /** Real parents and ranks, by whatever Python 3 this machine has. */
 @Timeout(120)
 class PreloadingLauncherTest {
-  /** Says in which process its library was loaded, and in which it runs. */
+  /** Says whether it has loaded its library itself; {@code getpid} would prevent the preload. */
   private static final String SCRIPT =
       "import os, sys, library\n"
-          + "print(library.loaded_by == os.getpid(), sys.argv[1:], os.environ['RANK'])\n";
+          + "print(library.loaded_by == os.readlink('/proc/self'), sys.argv[1:], os.environ['RANK'])\n";
 
   @TempDir Path folder;
   private final List<String> notes = new CopyOnWriteArrayList<>();
@@ -74,7 +74,8 @@ class PreloadingLauncherTest {
   void write() throws IOException {
     Assumptions.assumeTrue(ProcessLauncher.findOnPath("python3") != null, "no Python");
     libraries = Files.createDirectory(folder.resolve("libraries"));
-    Files.writeString(libraries.resolve("library.py"), "import os\nloaded_by = os.getpid()\n");
+    Files.writeString(
+        libraries.resolve("library.py"), "import os\nloaded_by = os.readlink('/proc/self')\n");
     script =
         Files.writeString(Files.createDirectory(folder.resolve("own")).resolve("t.py"), SCRIPT);
   }
@@ -165,13 +166,38 @@ class PreloadingLauncherTest {
       throws Exception {
     Files.writeString(
         libraries.resolve("library.py"),
-        "import os\nloaded_by = os.getpid()\nrank = os.environ['RANK']\n");
+        "import os\nloaded_by = os.readlink('/proc/self')\nrank = os.environ['RANK']\n");
     Files.writeString(script, SCRIPT + "import colorsys\nprint(library.rank)\n");
     var launcher = launcher();
     for (int i = 0; i < 3; i++) {
       assertThat(start(launcher).printed()).isEqualTo("True [] %d\n%d".formatted(i, i));
     }
     assertThat(notes).containsExactly("each rank imports library by itself: it reads RANK");
+  }
+
+  @Test
+  void givenSetupBeforeImports_whenForked_thenLibrariesSeeIt_andTheReasonIsNotedInEachRun()
+      throws Exception {
+    Files.writeString(libraries.resolve("hub.py"), "import os\nhome = os.getenv('HUB')\n");
+    Files.writeString(libraries.resolve("late.py"), "import os\nfolder = os.getcwd()\n");
+    Files.writeString(
+        script,
+        """
+        import os
+        os.environ['HUB'] = 'disk'
+        import hub, library
+        os.chdir('/')
+        import late
+        print(library.loaded_by == os.readlink('/proc/self'), hub.home, late.folder)
+        """);
+    var first = launcher();
+    assertThat(start(first).printed()).isEqualTo("True disk /");
+    assertThat(start(first).printed()).isEqualTo("False disk /");
+    assertThat(start(first).printed()).isEqualTo("False disk /");
+    first.close();
+    assertThat(start(launcher()).printed()).isEqualTo("False disk /");
+    var note = "each rank imports late by itself: t.py:4 runs before the import";
+    assertThat(notes).containsExactly(note, note);
   }
 
   @Test
@@ -198,7 +224,7 @@ class PreloadingLauncherTest {
     Files.writeString(
         libraries.resolve("library.py"),
         "import os\n"
-            + "loaded_by = os.getpid()\n"
+            + "loaded_by = os.readlink('/proc/self')\n"
             + "if 'RANK' not in os.environ: os.kill(os.getpid(), 9)\n");
     for (int i = 1; i < 5; i++) {
       assertThat(start(launcher).printed()).isEqualTo("True [] %d\nonce".formatted(i));
