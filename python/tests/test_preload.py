@@ -27,7 +27,7 @@ told = {
     "ours": [name for name in sys.modules if name.startswith("muster")], "files": sorted(os.listdir("/proc/self/fd")),
     "threads": len(os.listdir("/proc/self/task")), "variables": {**os.environ}, "leads": os.getsid(0) == os.getpid(),
     "custom": getattr(sys.modules.get("sitecustomize"), "__file__", None), "tty": sys.stdout.isatty(),
-    "modules": sorted(sys.modules),
+    "modules": sorted(set(sys.modules) - ({"atexit"} if sys.version_info < (3, 10) else set())),
 }
 for name in ("MUSTER_LAUNCH", "SHLVL", "_"):
     told["variables"].pop(name, None)
@@ -90,7 +90,8 @@ class Agent:
         assert all(word.encode() in environ for word in words), environ
         self.say(born, "go")
         born.close()
-        status = os.waitstatus_to_exitcode(os.waitpid(int(pid), 0)[1])
+        ended = os.waitpid(int(pid), 0)[1]
+        status = -os.WTERMSIG(ended) if os.WIFSIGNALED(ended) else os.WEXITSTATUS(ended)
         return status, Path(files[0]).read_text(), Path(files[1]).read_text()
 
     def end(self) -> None:

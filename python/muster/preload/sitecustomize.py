@@ -10,7 +10,8 @@ MUSTER_PRELOAD says what this process is:
 import os
 import sys
 
-KNOWN = set(sys.modules)
+# Before 3.10, Python crashes at its end if the module `atexit` has been freed.
+KNOWN = set(sys.modules) | ({"atexit"} if sys.version_info < (3, 10) else set())
 FOLDER = os.path.dirname(os.path.abspath(__file__))
 
 
