@@ -114,6 +114,7 @@ DRAWS = {
     "uuid.uuid4()": "draws random numbers",
     "secrets.token_hex()": "draws random numbers",
     "os.urandom(8)": "draws random numbers",
+    "open('/dev/urandom', 'rb').read(8)": "draws random numbers",
     "os.getpid()": "reads the process id",
     "time.time_ns()": "reads the clock",
     "tempfile.mktemp()": "draws random numbers",

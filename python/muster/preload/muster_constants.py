@@ -12,7 +12,7 @@ if TYPE_CHECKING:
     from typing import Any
 
 FUNCTIONS = {f"builtins.{name}": getattr(builtins, name) for name in ("str", "int", "float", "bool", "dict", "min", "max", "len")}
-WARNINGS = {f"builtins.{category.__name__}": category for category in (Warning, *Warning.__subclasses__())}
+WARNINGS = {f"builtins.{name}": category for name, category in vars(builtins).items() if name.endswith("Warning")}
 STATEMENTS = (ast.Assign, ast.AugAssign, ast.Delete, ast.Expr, ast.For, ast.If, ast.Pass)
 
 

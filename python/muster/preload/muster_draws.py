@@ -23,8 +23,11 @@ NATIVE = {
     **dict.fromkeys(("urandom", "getrandom", "RAND_bytes", "generate_time_safe", "Generator.seed"), RANDOM),
     **dict.fromkeys(("getpid", "getppid", "getpgrp", "get_native_id"), PROCESS),
     **dict.fromkeys(("time", "time_ns", "monotonic", "monotonic_ns", "perf_counter", "perf_counter_ns", "clock_gettime"), CLOCK),
-    **dict.fromkeys(("datetime.now", "datetime.utcnow", "datetime.today", "date.today", "strftime", "localtime", "ctime"), CLOCK),
+    **dict.fromkeys(("datetime.now", "datetime.utcnow", "datetime.today", "date.today", "strftime", "ctime"), CLOCK),
+    **dict.fromkeys(("localtime", "gmtime", "clock_gettime_ns"), CLOCK),
 }
+READS = ("BufferedReader.read", "FileIO.read")
+DEVICES = ("/dev/urandom", "/dev/random")
 # Modules of the standard library that hand a process id or a time to their caller
 REVEALING = ("uuid", "multiprocessing.process")
 
@@ -85,6 +88,8 @@ class Draws:
             what = NATIVE.get(name, "")
             if name == "Generator.initial_seed" and function.__self__ is sys.modules["torch"].default_generator:
                 what = GENERATOR
+            elif name in READS and getattr(function.__self__, "name", "") in DEVICES:
+                what = RANDOM
             elif what in (PROCESS, CLOCK):
                 caller = str(frame.f_globals.get("__name__"))
                 what = "" if known(caller) and caller not in REVEALING or package(caller) in FORK_AWARE else what

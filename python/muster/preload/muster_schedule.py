@@ -32,8 +32,8 @@ class Schedule:
         self._packages = {package(name): at for at, name in reversed(list(enumerate(modules)))}
         self._writes = [(self._positions.get(after, -1), writer, name) for writer, name, after in writes]
         self._assigned = {step.name for step in source.steps if step.kind in (SET, VARY)}
-        self._setup = ""  # the first thing that keeps unknown libraries from being shared
-        self._unknown = ""  # the first thing that keeps all libraries from being shared
+        self._setup = ""  # why unknown libraries are no longer shared
+        self._unknown = ""  # why no library is shared any longer
         self._unsure = False  # whether the script may have loaded PyTorch or NumPy before this process does
 
     def run(self) -> None:
@@ -47,9 +47,9 @@ class Schedule:
             elif step.kind in (FILTER, SETUP, UNKNOWN):
                 if step.kind == FILTER and "torch" not in sys.modules:
                     self._loading.filter_warnings(step.name, *step.value)
-                self._setup = self._setup or f"{step.where} runs"
+                self._setup = self._setup or f"{step.where} runs before the import"
                 if step.kind == UNKNOWN and "torch" not in sys.modules:
-                    self._unknown = self._unknown or f"{step.where} runs"
+                    self._unknown = self._unknown or f"{step.where} runs before the import"
         self._vary_before(len(self._modules))
         for name in self._modules:
             if known(name):
@@ -67,7 +67,7 @@ class Schedule:
         name = step.name
         if package(name) not in self._packages:
             if step.kind == IMPORT and not known(name) and name not in sys.modules:
-                self._setup = self._setup or f"{step.where} runs"  # `importlib.import_module` is not observed
+                self._setup = self._setup or f"{step.where} runs before the import"  # `importlib.import_module` is not observed
             return
         self._vary_before(self._positions.get(name, self._packages[package(name)]))
         self._loading.used = {variable for variable, first in self._source.variables.items() if first <= at}
@@ -80,15 +80,15 @@ class Schedule:
             if name in sys.modules:
                 return
             if self._setup and self._loading.installed(name):
-                self.skipped.setdefault(package(name), f"{self._setup} before the import")
-            self._setup = self._setup or f"{step.where} imports {name}, which is not preloaded,"
+                self.skipped.setdefault(package(name), self._setup)
+            self._setup = self._setup or f"it is imported after {package(name)}, which is not preloaded"
             self._load_beneath(step, at)
 
     def _load_known(self, name: str, names: tuple[str, ...]) -> None:
         if not self._unknown:
             self._loading.share(name, names)
         elif package(name) in HEAVY and package(name) not in sys.modules:
-            self.skipped.setdefault(package(name), f"{self._unknown} before the import")
+            self.skipped.setdefault(package(name), self._unknown)
 
     def _load_beneath(self, step: Step, at: int) -> None:
         """PyTorch and NumPy, where a library that is not shared has been the first to import them."""
