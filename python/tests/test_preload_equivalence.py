@@ -37,7 +37,7 @@ class Job:
         lines = notes.read_text().splitlines()
         names = " ".join(line.split()[1] for line in lines if line.startswith("import "))
         self.agent.changes = [line for line in lines if line.startswith(("variable ", "path "))]
-        for _ in range(5):
+        for _ in range(12):
             kind, *reasons = self.agent.parent(self.command, names, " ".join(self.reasons), PYTHONPATH=f"{FOLDER}:{self.libraries}")
             self.reasons.update(reason.split(" ", 1) for reason in reasons)
             if kind == "ready":
