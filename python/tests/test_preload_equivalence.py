@@ -167,7 +167,7 @@ def test_given_usual_setup_when_forked_then_pytorch_is_preloaded_with_its_thread
         logging.basicConfig(level=logging.INFO)
         print("torch" in globals()["sys"].modules)
         import numpy, torch, sympy.core.random, lib
-        os.environ["OMP_NUM_THREADS"] = os.environ["RANK"]
+        os.environ["TOKENIZERS_PARALLELISM"] = os.environ["RANK"]
         print(torch.get_num_threads(), lib.seeded.random())
         print(torch.rand(1).item(), numpy.random.rand(), sympy.core.random.random(), lib.unseeded.random(), lib.generator.initial_seed())
     """
