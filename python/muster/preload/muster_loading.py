@@ -43,7 +43,7 @@ class Loading:
         self._watched = set(watched)
         self._varying = dict.fromkeys(self._watched, "")  # with the code that sets each
         self.used: set[str] = set()  # environment variables that the script has used so far
-        self._assigned: dict[str, str | None] = {}  # their values before `assign`
+        self.assigned: dict[str, str | None] = {}  # their values before `assign`
         self._filters: list[object] = []
         self._binaries = muster_variables.binaries()
         self.written: set[str] = set()  # environment variables that imports have changed
@@ -105,7 +105,7 @@ class Loading:
 
     def assign(self, variable: str, value: str | None) -> None:
         """Sets a variable for the following imports. A rank starts without it, and sets it when its script does."""
-        self._assigned.setdefault(variable, os.environ.get(variable))
+        self.assigned.setdefault(variable, os.environ.get(variable))
         muster_variables.assign(variable, value)
 
     def vary(self, variable: str, setter: str) -> None:
@@ -122,8 +122,9 @@ class Loading:
             return
         self._filters += [entry for entry in warnings.filters if entry not in before]
 
-    def _undo_script(self) -> None:
-        for variable, value in self._assigned.items():
+    def undo_script(self) -> None:
+        """Call in the rank, not before the fork: LLVM's OpenMP runtime reads the environment again during a fork."""
+        for variable, value in self.assigned.items():
             muster_variables.assign(variable, value)
         if self._filters:
             warnings = sys.modules["warnings"]
@@ -158,7 +159,6 @@ class Loading:
                 draws.end()
             self.skipped = {name: reason for name, reason in schedule.skipped.items() if name not in sys.modules}
         finally:
-            self._undo_script()
             if before is None:
                 os.environ.pop("PYTORCH_NVML_BASED_CUDA_CHECK", None)
             else:

@@ -42,6 +42,7 @@ def _serve(link: Link, place: str, folder: str) -> BaseException | None:
         link.send("unsafe", *(f"{name} {why}" for name, why in loading.unsafe.items()))
         os._exit(0)
     changed = {name: after.get(name) for name in {**before, **after} if before.get(name) != after.get(name)}
+    changed = {name: value for name, value in changed.items() if name not in loading.assigned}
     for stream in (sys.stdout, sys.stderr):
         if stream:
             stream.flush()
@@ -58,6 +59,7 @@ def _serve(link: Link, place: str, folder: str) -> BaseException | None:
             link.send("outdated", outdated)
         elif _fork():
             link.close()
+            loading.undo_script()
             try:
                 muster_newborn.begin(place, order, printed, changed)
             except OSError as trouble:
