@@ -12,7 +12,6 @@ import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
 
 /** A person stops a run, looks at it, and finds nothing left of it. */
-@TestsADay(3)
 @Timeout(Await.TEST_SECONDS)
 class StopTest {
   @RegisterExtension final MusterRuns muster = new MusterRuns();
