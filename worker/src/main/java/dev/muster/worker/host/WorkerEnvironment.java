@@ -128,7 +128,9 @@ final class WorkerEnvironment {
       putUnlessSet(all, "OMP_NUM_THREADS", "1"); // else each rank takes every core
     }
     store(run, place, all);
-    interfaces(all);
+    if (!card.equals(Optional.of("lo"))) { // as under torchrun, it may form groups with other hosts
+      interfaces(all);
+    }
     all.putAll(job.worker().environment());
     addPython(all);
     return all;

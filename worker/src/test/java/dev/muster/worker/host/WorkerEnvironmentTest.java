@@ -138,5 +138,7 @@ class WorkerEnvironmentTest {
         new WorkerEnvironment(Map.of("GLOO_SOCKET_IFNAME", "ib0"), null, Optional.of("eth1"));
     assertThat(plain(ofUser, local(0, 2), job(Map.of()))).doesNotContainKey("GLOO_SOCKET_IFNAME");
     assertThat(plain(0, 2, "127.0.0.1:4003")).doesNotContainKey("GLOO_SOCKET_IFNAME");
+    var alone = new WorkerEnvironment(Map.of(), null, Optional.of("lo"));
+    assertThat(plain(alone, local(0, 2), job(Map.of()))).doesNotContainKey("GLOO_SOCKET_IFNAME");
   }
 }
