@@ -16,13 +16,13 @@ import org.junit.jupiter.api.extension.RegisterExtension;
 @Timeout(Await.TEST_SECONDS)
 class ElasticScriptTest {
   private static final int RANKS = 2;
-  private static final int STEPS = 500;
+  private static final int STEPS = 300;
 
   @RegisterExtension final MusterRuns muster = new MusterRuns();
 
   @BeforeEach
   void needsPyTorch() {
-    muster.environment("PYTHON_EXEC", Torch.python());
+    muster.environment("PYTHON_EXEC", Torch.quickest());
     muster.environment("PYTHONPATH", Path.of("..", "python").toAbsolutePath().toString());
   }
 
@@ -53,6 +53,7 @@ class ElasticScriptTest {
   @Test
   @Tag("smoke")
   void givenRanksThatDieHangAndDieAllAtOnce_whenReplaced_thenNoBitDiffers() {
+    muster.environment("PYTHON_EXEC", Torch.python());
     var run =
         train(STEPS, 0.02, "-Dmuster.checkpoint.memory-every=5", "-Dmuster.job.hang.floor=2s");
     killRankOne(run);
@@ -133,7 +134,6 @@ class ElasticScriptTest {
   /** The one across the lost rank shares no group with it. */
   @Test
   void givenRanksInAMesh_whenOneDies_thenTheOthersLeaveAllTheirGroupsAndKeepTheirProcesses() {
-    muster.environment("PYTHON_EXEC", Torch.oldest()); // MeshScriptTest has the current one
     var script = Torch.script("mesh.py").toString();
     var run = muster.run("--elastic", "--nproc-per-node", "4", script, "150");
     run.awaitStep(10);
@@ -195,6 +195,7 @@ class ElasticScriptTest {
   @Test
   @Tag("smoke")
   void givenAPlainScriptThatSavesItsParts_whenARankDies_thenAllGoOnFromWhatWasSaved() {
+    muster.environment("PYTHON_EXEC", Torch.python());
     var script = Torch.script("saves.py").toString();
     var run = muster.run("--nproc-per-node", "" + RANKS, "--fail", "rank=1@step=43", script);
     assertThat(run.awaitResult().exitCode()).as(run.output()).isZero();

@@ -1,10 +1,8 @@
 package dev.muster.e2e;
 
 import static org.assertj.core.api.Assertions.assertThat;
-import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
 import dev.muster.cli.MusterCommand;
-import dev.muster.cli.process.Programs;
 import java.io.PrintWriter;
 import java.io.StringWriter;
 import java.nio.file.Files;
@@ -50,8 +48,6 @@ class ExportModelTest {
   @Test
   void givenShardsOfFsdpAndPipelineStages_whenExported_thenThePlainModelsLoadThem()
       throws Exception {
-    var fsdp2 = List.of(Torch.python(), "-c", "from torch.distributed.fsdp import fully_shard");
-    assumeTrue(Programs.output(fsdp2, Await.LONG).isPresent(), "this PyTorch has no FSDP2");
     train("--elastic", "--nproc-per-node", "2", "--spares", "0", SCRIPT, "elastic");
 
     export(0, "model", "--model-only");
@@ -62,7 +58,7 @@ class ExportModelTest {
   }
 
   private void train(String... flags) {
-    muster.environment("PYTHON_EXEC", Torch.python());
+    muster.environment("PYTHON_EXEC", Torch.current());
     var all = new ArrayList<>(List.of(flags));
     all.add(files.toString());
     var process = muster.run(all.toArray(String[]::new));
@@ -84,7 +80,7 @@ class ExportModelTest {
 
   private void assertLoads(String... names) throws Exception {
     var log = files.resolve("check.log");
-    var check = new ProcessBuilder(Torch.python(), "-B", SCRIPT, "check", files.toString());
+    var check = new ProcessBuilder(Torch.current(), "-B", SCRIPT, "check", files.toString());
     check.environment().put("PYTHONPATH", Path.of("..", "python").toAbsolutePath().toString());
     int exitCode = check.redirectErrorStream(true).redirectOutput(log.toFile()).start().waitFor();
     assertThat(exitCode).as(Files.readString(log)).isZero();

@@ -27,7 +27,7 @@ class FilesVanishTest {
 
   @Test
   void givenElasticScript_whenAllFilesVanish_thenResumesFromTheLastStep() {
-    muster.environment("PYTHON_EXEC", Torch.python());
+    muster.environment("PYTHON_EXEC", Torch.quickest());
     String script = Torch.script("endless.py").toString();
     var run = muster.run("--elastic", "--nproc-per-node", "2", "--spares", "0", script);
 

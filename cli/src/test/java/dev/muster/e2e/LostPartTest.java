@@ -25,6 +25,7 @@ class LostPartTest {
     for (var setting : (sizes + " evaluation-windows=20 decay-steps=50 " + model).split(" ")) {
       flags.add("-Dmuster.worker.settings." + setting);
     }
+    flags.add(SmallModel.QUICK_JIT);
     flags.addAll(more);
     return flags.toArray(String[]::new);
   }

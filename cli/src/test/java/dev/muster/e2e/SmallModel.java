@@ -23,6 +23,10 @@ final class SmallModel {
   /** A state whose transfer lasts long enough to be interrupted. */
   static final String LARGE = "-Dmuster.worker.settings.hidden=256";
 
+  /** These workers live for seconds: the optimizing compiler would be 40 % of their work. */
+  static final String QUICK_JIT =
+      "-Dmuster.worker.environment.JAVA_TOOL_OPTIONS=-XX:TieredStopAtLevel=1";
+
   private static final Map<List<String>, Outcome> OUTCOMES = new HashMap<>();
 
   private SmallModel() {}
@@ -46,6 +50,7 @@ final class SmallModel {
     }
     // the default for the shipped trainer alone
     flags.add("-Dmuster.worker.settings.decay-steps=" + steps);
+    flags.add(QUICK_JIT);
     flags.addAll(List.of(more));
     return flags.toArray(String[]::new);
   }

@@ -171,7 +171,7 @@ class StoredRunsTest {
   /** As torchrun starts a single rank. */
   private static String python(Path folder) throws IOException, InterruptedException {
     var builder =
-        new ProcessBuilder(Torch.python(), "plain.py")
+        new ProcessBuilder(Torch.quickest(), "plain.py")
             .directory(folder.toFile())
             .redirectErrorStream(true);
     builder

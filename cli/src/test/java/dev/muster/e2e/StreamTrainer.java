@@ -69,6 +69,7 @@ final class StreamTrainer implements Trainer {
     for (var setting : List.of("records=" + records, "pace-ms=20", "handed-over=" + handedOver)) {
       flags.add("-Dmuster.worker.settings." + setting);
     }
+    flags.add(SmallModel.QUICK_JIT);
     flags.addAll(List.of(more));
     flags.add("--");
     flags.addAll(JavaCommand.trainer(StreamTrainer.class.getName()));

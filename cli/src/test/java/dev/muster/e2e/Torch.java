@@ -43,10 +43,18 @@ final class Torch {
     return python();
   }
 
+  /** For tests of Muster rather than of PyTorch: 1.13 imports in a third of the time of 2.13. */
+  static String quickest() {
+    return hasOldest() ? OLDEST : python();
+  }
+
+  private static boolean hasOldest() {
+    return version(OLDEST).equals(Optional.of("1.13"));
+  }
+
   /** A Python with PyTorch 1.13. */
   static String oldest() {
-    Assumptions.assumeTrue(
-        version(OLDEST).equals(Optional.of("1.13")), "no PyTorch 1.13 for " + OLDEST);
+    Assumptions.assumeTrue(hasOldest(), "no PyTorch 1.13 for " + OLDEST);
     return OLDEST;
   }
 
@@ -104,7 +112,7 @@ final class Torch {
     var logs = Files.createDirectories(directory.resolve("torchrun-logs"));
     var command =
         new ArrayList<>(
-            List.of(python(), "-m", "torch.distributed.run", "--nproc_per_node", "" + RANKS));
+            List.of(quickest(), "-m", "torch.distributed.run", "--nproc_per_node", "" + RANKS));
     command.addAll(
         List.of("-r", "1", "-t", "2", "--log_dir", logs.toString(), "--master_port", "" + port));
     command.addAll(words);

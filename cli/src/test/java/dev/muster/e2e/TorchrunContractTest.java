@@ -48,7 +48,7 @@ class TorchrunContractTest {
    * @param way {@code WAYS} in turn: the first start teaches the parent
    */
   private Torch.Ended ours(String way, List<String> words) throws IOException {
-    muster.environment("PYTHON_EXEC", Torch.python());
+    muster.environment("PYTHON_EXEC", Torch.quickest());
     var logs = muster.directory().resolve("logs");
     var flags =
         new ArrayList<>(List.of("--nproc_per_node", "" + RANKS, "-r", "3", "--max_restarts", "0"));
