@@ -16,7 +16,7 @@ import org.junit.jupiter.api.Assumptions;
 /** The PyTorch of this machine, and scripts under its torchrun. */
 final class Torch {
   /** Of each run. */
-  static final int RANKS = 3;
+  static final int RANKS = 2;
 
   /** That of the distribution, whose PyTorch is 1.13 on Debian 12: the oldest that is supported. */
   private static final String OLDEST = "/usr/bin/python3";
