@@ -116,6 +116,7 @@ final class MusterRuns implements AfterEachCallback {
 
   private String differences() {
     return ended()
+        .filter(run -> run.events("files.lost").isEmpty()) // the journal may be one of them
         .map(MusterProcess::folder)
         .distinct()
         .map(Replays::difference)

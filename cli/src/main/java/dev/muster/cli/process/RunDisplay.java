@@ -8,6 +8,7 @@ import dev.muster.protocol.job.JobSpec;
 import dev.muster.protocol.run.Progress;
 import dev.muster.protocol.run.RunFolder;
 import java.io.IOException;
+import java.nio.file.NoSuchFileException;
 import java.util.ArrayDeque;
 import java.util.List;
 import java.util.Queue;
@@ -172,6 +173,14 @@ final class RunDisplay {
 
   /** Returns whether there may be more at once. */
   private boolean show() throws IOException {
+    try {
+      return showNews();
+    } catch (NoSuchFileException deletedMeanwhile) {
+      return false; // the master reports and recreates what is missing
+    }
+  }
+
+  private boolean showNews() throws IOException {
     for (var event : reader.newEvents()) {
       output.members(event);
       attempts.formed(event);
