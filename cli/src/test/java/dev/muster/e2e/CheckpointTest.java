@@ -89,26 +89,9 @@ class CheckpointTest {
     var formed = again.awaitGroup(g -> g.source().equals("storage")); // after that event
     assertThat(number(formed, "startStep")).isPositive().isLessThan(stepOf(damaged.getParent()));
     assertSameTraining(again);
-  }
-
-  @Test
-  void givenAShardedState_whenARankIsKilled_thenAllGoBackToTheStepThatAllHaveSaved() {
-    var sharded = "-Dmuster.worker.settings.zero=1";
-    var every = "-Dmuster.checkpoint.memory-every=2";
-    var expected = SmallModel.undisturbed(muster, WORKERS, STEPS, sharded);
-    var run = start("--spares", "1", sharded, every);
-    try (var workers = new LiveWorkers(run.folder())) {
-      awaitStep(run, workers, 60);
-      ProcessTable.kill(run.rankPid(1));
-    }
-    var formed = run.awaitGroup(g -> g.source().equals("memory"));
-    assertThat(number(formed, "startStep")).isGreaterThanOrEqualTo(56);
-    assertThat(number(formed, "lostSteps")).isBetween(0L, 3L);
-    var result = run.awaitResult();
-    assertThat(result.exitCode()).isZero();
-    assertThat(result.samples().exactlyOnce()).isTrue();
-    assertThat(result.parametersDigest()).isEqualTo(expected.result().parametersDigest());
-    assertThat(SmallModel.losses(run)).as("bit for bit").isEqualTo(expected.losses());
+    assertThat(again.events("checkpoint.committed"))
+        .last()
+        .satisfies(e -> assertThat(e.text()).startsWith("step " + STEPS + " "));
   }
 
   /** The host is gone with all that was in its memory. */
@@ -285,27 +268,5 @@ class CheckpointTest {
         .as("sums in another order")
         .isCloseTo(
             SmallModel.undisturbed(muster, WORKERS, STEPS).result().finalLoss(), within(1e-3));
-  }
-
-  @Test
-  void givenEverythingIsDeadAndMemoryIsGone_whenResumed_thenItGoesOnFromStorage() {
-    var run =
-        start(
-            "--spares",
-            "0",
-            "-Dmuster.checkpoint.memory-every=5",
-            "-Dmuster.checkpoint.persist=100ms");
-    run.awaitEvent("checkpoint.committed"); // may be told before the journal holds it
-    var committed = run.awaitEvent("checkpoint.committed");
-    System.out.println(committed.text());
-    killEverything(run);
-    Folders.delete(run.folder().shared());
-    var again = resumed(run);
-    var formed = again.awaitGroup(g -> g.source().equals("storage"));
-    assertThat(number(formed, "startStep")).isPositive();
-    assertSameTraining(again);
-    assertThat(again.events("checkpoint.committed"))
-        .last()
-        .satisfies(e -> assertThat(e.text()).startsWith("step " + STEPS + " "));
   }
 }

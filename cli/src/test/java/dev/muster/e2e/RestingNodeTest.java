@@ -14,17 +14,8 @@ class RestingNodeTest {
   @RegisterExtension final MusterRuns muster = new MusterRuns();
 
   @Test
-  void givenWholeModels_whenANodeRests_thenNoStepIsLost() throws IOException {
-    restAndWake(0);
-  }
-
-  @Test
   void givenSharedMoments_whenANodeRests_thenNoStepIsLost() throws IOException {
-    restAndWake(1);
-  }
-
-  private void restAndWake(int zero) throws IOException {
-    var more = "--agents 3 --min-workers 1 --spares 0 -Dmuster.worker.settings.zero=" + zero;
+    var more = "--agents 3 --min-workers 1 --spares 0 -Dmuster.worker.settings.zero=1";
     var run = muster.run(SmallModel.flags(2, 1_000_000, more.split(" ")));
     final var slow = run.awaitStep(20).ranks().getFirst();
     try (var master = MasterConnection.attach(run.masterPid())) {

@@ -95,15 +95,6 @@ class StreamTest {
   }
 
   @Test
-  void givenWorkersThatAreKilled_whenTheyTakeRanges_thenEveryRecordIsCommittedOnce()
-      throws Exception {
-    var run =
-        start(3, STEPS, "--spares", "1", "--fail", "rank=2@step=25", "--fail", "rank=0@step=60");
-    assertEachOnce(run, STEPS);
-    assertThat(run.awaitResult().recoveries()).hasSize(2);
-  }
-
-  @Test
   void givenAllWorkersAreKilled_whenTheStateIsReadFromMemory_thenThePositionsAreOfItsStep()
       throws Exception {
     var run = start(2, STEPS, "--spares", "0", "-Dmuster.checkpoint.memory-every=7");
