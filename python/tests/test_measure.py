@@ -10,9 +10,12 @@ import tempfile
 import unittest
 from pathlib import Path
 
+import pytest
 import torch
 from muster.measure.machine import side
 from muster.measure.shape import transformer
+
+pytestmark = pytest.mark.slow
 
 PYTHON = Path(__file__).resolve().parents[1]
 

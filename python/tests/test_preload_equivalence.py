@@ -13,6 +13,8 @@ from pathlib import Path
 import pytest
 from test_preload import FOLDER, Agent
 
+pytestmark = pytest.mark.slow
+
 HUB = "import os\nvalue = os.environ.get('HUB')"
 needs_torch = pytest.mark.skipif(not find_spec("torch") or not find_spec("numpy"), reason="PyTorch or NumPy is not installed")
 

@@ -15,16 +15,23 @@ import org.junit.jupiter.api.Timeout;
 /** The tests of the package in python/, under pytest. */
 @Timeout(Await.TEST_SECONDS)
 class PythonClientTest {
-  /** The report lies where the summary of the build finds what pytest skipped. */
+  /** The reports lie where the summary of the build finds what pytest skipped. */
+  private static final String REPORT = "--junitxml=../cli/target/surefire-runs/TEST-python-";
+
   @Test
   @Tag("smoke")
-  void givenThePackage_whenItsOwnTestsRun_thenAllPass() throws Exception {
-    pytest(Torch.python(), "--junitxml=../cli/target/surefire-runs/TEST-python.xml");
+  void givenThePackage_whenItsQuickTestsRun_thenAllPass() throws Exception {
+    pytest(Torch.python(), "-m", "not slow", REPORT + "quick.xml");
   }
 
   @Test
-  void givenTheOldestPyTorch_whenThePackagesTestsRun_thenAllPassThatItCanRun() throws Exception {
-    pytest(Torch.oldest());
+  void givenThePackage_whenItsSlowTestsRun_thenAllPass() throws Exception {
+    pytest(Torch.python(), "-m", "slow", REPORT + "slow.xml");
+  }
+
+  @Test
+  void givenTheOldestPyTorch_whenTheQuickTestsRun_thenAllPassThatItCanRun() throws Exception {
+    pytest(Torch.oldest(), "-m", "not slow");
   }
 
   private static void pytest(String python, String... flags) throws Exception {
