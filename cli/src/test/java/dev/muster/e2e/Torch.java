@@ -116,12 +116,12 @@ final class Torch {
     command.addAll(
         List.of("-r", "1", "-t", "2", "--log_dir", logs.toString(), "--master_port", "" + port));
     command.addAll(words);
-    var process =
+    var builder =
         new ProcessBuilder(command)
             .directory(directory.toFile())
             .redirectErrorStream(true)
-            .redirectOutput(directory.resolve("torchrun.log").toFile())
-            .start();
-    return Ended.of(process.waitFor(), logs);
+            .redirectOutput(directory.resolve("torchrun.log").toFile());
+    builder.environment().put("PYTHON_EXEC", quickest()); // torchrun starts its ranks with that
+    return Ended.of(builder.start().waitFor(), logs);
   }
 }
