@@ -134,7 +134,8 @@ final class MasterSurface {
 
   void beans() throws Exception {
     var worker = new JobSnapshot.WorkerSnapshot("n0", 1, 12, -1, "READY", 0, 1);
-    beans.publish( // the recorded run has ended, so it has no worker that lives
+    // the recorded run has ended, so it has no worker that lives
+    beans.publish(
         new JobSnapshot(
             "job", progress, 1, 0, 0, Map.of(), 3, null, null, 0, 0, "", List.of(worker)));
     for (var name : server.queryNames(new ObjectName(MusterBeans.DOMAIN + ":*"), null)) {

@@ -115,7 +115,7 @@ final class Switchboard {
     saves = new SavePacing(state, orders, risk);
     var status = new StatusLine(fleet);
     publication = new Publication(state, fleet, figures, status, recoveries, stragglers);
-    var losses = new LossJudge();
+    final var losses = new LossJudge();
 
     var persisting = new Persisting(state, orders, ledger, status, saves, risk);
     salvage = new Salvage(state, fleet, orders, ledger, persisting::failed, this::saved);

@@ -88,7 +88,7 @@ final class FileRepair implements AutoCloseable {
 
   private void runFolder() throws IOException {
     var folder = settings.folder();
-    boolean gone = Files.notExists(folder.root());
+    final boolean gone = Files.notExists(folder.root());
     boolean incomplete =
         Files.notExists(folder.samples()) || hadLogs && Files.notExists(folder.logs());
     checksWithoutFolder = incomplete ? checksWithoutFolder + 1 : 0;

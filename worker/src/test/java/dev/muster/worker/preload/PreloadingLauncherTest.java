@@ -33,7 +33,8 @@ class PreloadingLauncherTest {
   /** Says whether it has loaded its library itself; {@code getpid} would prevent the preload. */
   private static final String SCRIPT =
       "import os, sys, library\n"
-          + "print(library.loaded_by == os.readlink('/proc/self'), sys.argv[1:], os.environ['RANK'])\n";
+          + "print(library.loaded_by == os.readlink('/proc/self'),"
+          + " sys.argv[1:], os.environ['RANK'])\n";
 
   @TempDir Path folder;
   private final List<String> notes = new CopyOnWriteArrayList<>();
