@@ -36,6 +36,7 @@ class UserEnvironmentTest {
             "protocol",
             "collectives",
             "worker",
+            "storage-s3",
             "master",
             "raft",
             "simulator",
