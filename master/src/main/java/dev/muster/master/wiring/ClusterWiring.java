@@ -52,7 +52,6 @@ final class ClusterWiring<E> {
    * {@link #host}.
    */
   static <E> ClusterWiring<E> start(Path journalFolder) {
-    JvmFlags.require();
     return start(
         journalFolder,
         journal ->
@@ -67,6 +66,7 @@ final class ClusterWiring<E> {
 
   private static <E> ClusterWiring<E> start(
       Path journalFolder, Function<Config, ActorSystem<Void>> actors) {
+    JvmFlags.require();
     var file = new JournalFile(journalFolder);
     var database =
         CompletableFuture.supplyAsync(
