@@ -9,10 +9,12 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** The drill command: tables, verdicts, exit codes. */
+@Tag("slow")
 class DrillCommandTest {
   @TempDir private Path folder;
   private final StringWriter out = new StringWriter();

@@ -23,12 +23,14 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.stream.Stream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /**
  * Kills, hangs, broken links and new masters at random: a committed step is given up only when
  * nobody holds it whose lease goes on, and the master says so.
  */
+@Tag("slow")
 class IncidentsTest {
   private static final long MS = 1_000_000L;
   private static final long SECOND = 1000 * MS;

@@ -7,7 +7,9 @@ import dev.muster.collectives.LaneContract;
 import dev.muster.collectives.OperationsContract;
 import dev.muster.collectives.RevokeContract;
 import org.junit.jupiter.api.Nested;
+import org.junit.jupiter.api.Tag;
 
+@Tag("slow")
 class LocalGroupsTest {
   @Nested
   class Collectives extends CollectivesContract {

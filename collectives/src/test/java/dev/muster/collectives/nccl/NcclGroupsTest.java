@@ -26,9 +26,11 @@ import java.util.stream.IntStream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Nested;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** All of NCCL's side that needs no GPU, on fake ones whose memory is that of the process. */
+@Tag("slow")
 class NcclGroupsTest {
   @BeforeAll
   static void build() throws Exception {

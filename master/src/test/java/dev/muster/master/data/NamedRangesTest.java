@@ -10,8 +10,10 @@ import dev.muster.worker.RangeSource;
 import dev.muster.worker.data.Positions;
 import dev.muster.worker.data.Spans;
 import java.util.SortedMap;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
+@Tag("slow")
 class NamedRangesTest {
   private static final NamedDataset STREAM = NamedDataset.stream("x", 10);
   private static final Generation FIRST = new Generation(1);

@@ -12,10 +12,12 @@ import java.math.BigInteger;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.EnumSet;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Every GPU-nanosecond of a fleet has one class. */
+@Tag("slow")
 class LedgerTest {
   private static final long SECOND = 1_000_000_000L;
   private static final long STEP_NS = SECOND / 10;

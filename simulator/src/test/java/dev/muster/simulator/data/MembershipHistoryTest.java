@@ -2,9 +2,11 @@ package dev.muster.simulator.data;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** A slice of {@code ./muster bench seeds --samples}. */
+@Tag("slow")
 class MembershipHistoryTest {
   @Test
   void givenRandomMembers_whenPlayed_thenEachSampleIsCommittedOncePerEpoch() {

@@ -3,9 +3,11 @@ package dev.muster.simulator.drill;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import java.util.Locale;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** Drills whose job makes checkpoints of its own. */
+@Tag("slow")
 final class SavingTest {
   private static final String JOB =
       """

@@ -2,9 +2,11 @@ package dev.muster.simulator.drill;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** A master that was killed while it wrote learns from the nodes what it ordered. */
+@Tag("slow")
 class TornJournalTest {
   private static final Drill DRILL =
       DrillReader.parse(

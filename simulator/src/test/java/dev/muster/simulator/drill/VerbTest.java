@@ -6,12 +6,14 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import dev.muster.simulator.fault.Verb;
 import java.util.Arrays;
 import java.util.List;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** Each verb does to a cluster what its name says, and training goes on. */
+@Tag("slow")
 class VerbTest {
   private static final String SMALL =
       "horizon = 5m, fleet { nodes = 8, slots = 3, nodes-per-rack = 2 }, job { workers = 12, spares"

@@ -12,11 +12,13 @@ import dev.muster.worker.gang.GangMessage.ToHost;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
 
 /** Gangs of many clients on the production cores, in virtual time. */
+@Tag("slow")
 class GangRunTest {
   private static final int SEEDS = 40;
 

@@ -9,11 +9,13 @@ import dev.muster.simulator.drill.HostKind;
 import dev.muster.simulator.drill.Outcome;
 import java.util.ArrayList;
 import java.util.List;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
 /** Three hosts, each with a master and workers, and one thing that happens to them. */
+@Tag("slow")
 class SharedMastersTest {
   private static final String SMALL =
       """

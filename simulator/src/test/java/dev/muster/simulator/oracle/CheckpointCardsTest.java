@@ -6,6 +6,7 @@ import static org.assertj.core.api.Assertions.within;
 import dev.muster.master.account.TimeClass;
 import dev.muster.planner.Renewal;
 import dev.muster.simulator.drill.Drill;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
@@ -14,6 +15,7 @@ import org.junit.jupiter.params.provider.CsvSource;
  * What DLRover published of a week of GLM-65B before and after its flash checkpoint, in minutes a
  * week. Their cards of the speed of copies and of storage wait for a model of sizes.
  */
+@Tag("slow")
 class CheckpointCardsTest {
   private static final int WEEK_MIN = 7 * 24 * 60;
   private static final double WEEK = WEEK_MIN * 60.0;

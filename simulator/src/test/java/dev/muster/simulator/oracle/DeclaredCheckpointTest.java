@@ -11,6 +11,7 @@ import dev.muster.simulator.drill.DrillRun;
 import dev.muster.simulator.drill.HostKind;
 import java.util.ArrayList;
 import java.util.List;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
@@ -20,6 +21,7 @@ import org.junit.jupiter.params.provider.CsvSource;
  * results that were found by hand. Training begins 3.0 s after the job, steps take 1 s, the first
  * checkpoint is made after step 120.
  */
+@Tag("slow")
 class DeclaredCheckpointTest {
   private static final String FLEET = "horizon = 30m, fleet { nodes = 8, slots = 4 }\n";
 

@@ -8,6 +8,7 @@ import dev.muster.simulator.drill.DrillRun;
 import dev.muster.simulator.drill.HostKind;
 import java.util.Collections;
 import java.util.List;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
@@ -17,6 +18,7 @@ import org.junit.jupiter.params.provider.CsvSource;
  * are in {@link DetectionTest}. DLRover hears of a crashed process by polls, up to 15 s later on
  * the other nodes: there is nothing here that polls.
  */
+@Tag("slow")
 class DetectionCardsTest {
   private static final double STEP = 1;
 

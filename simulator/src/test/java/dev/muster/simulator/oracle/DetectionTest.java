@@ -8,10 +8,12 @@ import dev.muster.simulator.drill.DrillRun;
 import dev.muster.simulator.drill.HostKind;
 import java.util.Collections;
 import java.util.List;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
 /** When a silent node is missed, and what a group costs after it, against the formulas. */
+@Tag("slow")
 class DetectionTest {
 
   private static Moments play(String policy, int days) {

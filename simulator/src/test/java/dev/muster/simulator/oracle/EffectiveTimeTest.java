@@ -18,11 +18,13 @@ import dev.muster.simulator.drill.HostKind;
 import java.math.BigInteger;
 import java.util.stream.DoubleStream;
 import java.util.stream.Stream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
 /** Share of the time that counts, played with the production cores, against closed forms. */
+@Tag("slow")
 class EffectiveTimeTest {
 
   /**

@@ -9,6 +9,7 @@ import dev.muster.simulator.drill.HostKind;
 import dev.muster.simulator.fault.Plan;
 import java.util.List;
 import java.util.stream.IntStream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
@@ -16,6 +17,7 @@ import org.junit.jupiter.params.provider.ValueSource;
  * More faults never do good: every fault of a plan that is left out leaves at least as many steps.
  * Only of faults that are told of at once: a crash that strikes a hung worker does tell of it.
  */
+@Tag("slow")
 class MoreFaultsTest {
   private static final Drill DRILL =
       DrillReader.parse(

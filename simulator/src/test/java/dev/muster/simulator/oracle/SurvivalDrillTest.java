@@ -8,6 +8,7 @@ import dev.muster.simulator.cluster.ClusterListener;
 import dev.muster.simulator.drill.DrillReader;
 import dev.muster.simulator.drill.DrillRun;
 import dev.muster.simulator.drill.HostKind;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
@@ -15,6 +16,7 @@ import org.junit.jupiter.params.provider.ValueSource;
  * Eight hosts with a shard each and one copy of it at a peer: after some of them restart at once,
  * training goes on from memory as often as the exact formula says.
  */
+@Tag("slow")
 class SurvivalDrillTest {
   private static final int HOSTS = 8;
   private static final int COPIES = 2;

@@ -21,10 +21,12 @@ import java.util.List;
 import java.util.stream.DoubleStream;
 import java.util.stream.LongStream;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** What a drill leaves behind. */
+@Tag("slow")
 class ReportTest {
   @TempDir private Path folder;
   private Drill drill;

@@ -15,6 +15,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Set;
 import java.util.function.Consumer;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import software.amazon.awssdk.core.interceptor.Context;
@@ -30,6 +31,7 @@ import software.amazon.awssdk.services.s3.model.UploadPartRequest;
 import software.amazon.awssdk.services.s3.model.UploadPartResponse;
 
 /** What stores do that are not Amazon's, played before one that does as Amazon's. */
+@Tag("slow")
 class OtherStoresTest {
   private static final String SHARD = "shard-0.g1.safetensors";
   @RegisterExtension static final Store STORE = new Store();

@@ -14,10 +14,12 @@ import java.net.URI;
 import java.nio.ByteBuffer;
 import java.util.Arrays;
 import java.util.Random;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import software.amazon.awssdk.core.sync.RequestBody;
 
+@Tag("slow")
 class S3StorageTest extends StorageContract {
   @RegisterExtension static final Store STORE = new Store();
 

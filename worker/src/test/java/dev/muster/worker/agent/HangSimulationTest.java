@@ -9,6 +9,7 @@ import dev.muster.protocol.message.ToAgent;
 import dev.muster.protocol.message.ToMaster;
 import java.util.ArrayList;
 import java.util.List;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
@@ -17,6 +18,7 @@ import org.junit.jupiter.params.provider.ValueSource;
  * CPU; ten minutes of virtual time per seed. Everything is a function of the seed in the test's
  * name.
  */
+@Tag("slow")
 class HangSimulationTest {
   private static final long MS = 1_000_000L;
   private static final long TICK_NS = 5 * MS;

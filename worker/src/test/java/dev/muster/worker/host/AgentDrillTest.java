@@ -22,12 +22,14 @@ import java.util.Map;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 /** A whole node with real worker processes; the test is the master. */
 @Timeout(120)
+@Tag("slow")
 class AgentDrillTest {
   private static final NodeId NODE = new NodeId("n0");
   private static final long STEPS = 4_000;

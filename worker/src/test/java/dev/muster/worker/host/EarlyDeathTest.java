@@ -27,12 +27,14 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.LinkedBlockingQueue;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 /** A real worker that is killed, while the operating system's exit notice is held back. */
 @Timeout(120)
+@Tag("slow")
 class EarlyDeathTest {
   private static final NodeId NODE = new NodeId("n0");
   private static final WorkerId WORKER = new WorkerId(NODE, 0);

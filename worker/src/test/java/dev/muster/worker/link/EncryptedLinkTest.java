@@ -47,6 +47,7 @@ import org.junit.jupiter.api.io.TempDir;
  * Hosts join by a token; whoever else comes is shut out, and those that are in hear nothing of it.
  */
 @Timeout(120)
+@Tag("slow")
 class EncryptedLinkTest {
   private final LinkFixture links = new LinkFixture();
 

@@ -18,12 +18,14 @@ import java.util.Optional;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 /** What masters say to each other, and how agents find the one that leads. */
 @Timeout(120)
+@Tag("slow")
 class MasterLinksTest {
   private final LinkFixture links = new LinkFixture();
 

@@ -23,12 +23,14 @@ import java.util.concurrent.locks.LockSupport;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Assumptions;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Real parents and ranks, by whatever Python 3 this machine has. */
 @Timeout(120)
+@Tag("slow")
 class PreloadingLauncherTest {
   /** Says whether it has loaded its library itself; {@code getpid} would prevent the preload. */
   private static final String SCRIPT =

@@ -12,12 +12,14 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Real processes, real signals; waits are for events, the time-outs only end a broken run. */
 @Timeout(60)
+@Tag("slow")
 class ProcessLauncherTest {
   @TempDir Path folder;
   private final BlockingQueue<String> console = new LinkedBlockingQueue<>();

@@ -12,10 +12,12 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.TimeUnit;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** What only a process can show: exit codes, halting, one sentence on stderr. */
+@Tag("slow")
 class WorkerProcessTest {
   @TempDir Path folder;
 

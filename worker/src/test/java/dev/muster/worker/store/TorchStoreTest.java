@@ -14,6 +14,7 @@ import java.util.OptionalInt;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.LockSupport;
 import java.util.stream.Stream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -23,6 +24,7 @@ import org.junit.jupiter.params.provider.MethodSource;
  * Real clients: a session of queries and three ranks of gloo, of the PyTorch that the distribution
  * has. Others: {@code -Dmuster.torch.pythons=/usr/bin/python3,/opt/venv/bin/python}.
  */
+@Tag("slow")
 class TorchStoreTest {
   private static final long LOOK_NS = 5_000_000;
 

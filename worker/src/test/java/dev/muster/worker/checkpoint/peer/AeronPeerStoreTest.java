@@ -5,8 +5,10 @@ import dev.muster.collectives.bulk.BulkLimits;
 import dev.muster.collectives.bulk.BulkTransport;
 import java.io.IOException;
 import java.nio.file.Path;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.io.TempDir;
 
+@Tag("slow")
 class AeronPeerStoreTest extends PeerStoreContract {
   @TempDir private Path media;
 

@@ -14,12 +14,14 @@ import java.util.Random;
 import java.util.concurrent.locks.LockSupport;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Real processes push or receive and are killed with SIGKILL, wherever they are. */
 @Timeout(600)
+@Tag("slow")
 class PeerKillTest {
   private static final int KILLS = Integer.getInteger("muster.peer.kills", 4);
   private static final long SEED = Long.getLong("muster.peer.seed", 20_261_122);

@@ -26,10 +26,12 @@ import java.util.Arrays;
 import java.util.List;
 import java.util.Random;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** From snapshots to a committed checkpoint, and back into memory. */
+@Tag("slow")
 class PersistTest {
   private static final long GENERATION = 2;
 

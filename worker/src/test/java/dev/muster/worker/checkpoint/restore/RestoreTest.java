@@ -13,12 +13,14 @@ import java.nio.file.Path;
 import java.util.List;
 import java.util.Random;
 import java.util.stream.Stream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** States under one layout, restored under another, from memory and from storage. */
+@Tag("slow")
 class RestoreTest {
   private static final int SEEDS = Integer.getInteger("muster.restore.seeds", 60);
   private static final long FIRST_SEED = Long.getLong("muster.restore.seed", 1);

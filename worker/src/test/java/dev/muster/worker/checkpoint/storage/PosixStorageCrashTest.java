@@ -11,9 +11,11 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Random;
 import java.util.TreeSet;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** Stops at every operation of a training's checkpoints, and looks at what is left. */
+@Tag("slow")
 class PosixStorageCrashTest {
   private static final Path ROOT = Path.of("/checkpoints");
   private static final int POWER_FAILURES = 8;

@@ -21,12 +21,14 @@ import java.util.concurrent.CompletableFuture;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 /** The same islands with a process for each host. */
 @Timeout(120)
+@Tag("slow")
 class HostProcessesTest {
   private static final Program ALL = new Program("all", List.of(new Stage("s", "a", 4)));
   private static Islands islands;

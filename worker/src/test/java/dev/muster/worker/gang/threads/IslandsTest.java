@@ -12,11 +12,13 @@ import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CountDownLatch;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
 /** Programs on real actors and threads. A test that hangs is one of gangs that wait in a circle. */
 @Timeout(120)
+@Tag("slow")
 class IslandsTest {
   private static final Map<String, Islands.Size> TWO =
       Map.of("a", new Islands.Size(2, 2), "b", new Islands.Size(1, 3));
