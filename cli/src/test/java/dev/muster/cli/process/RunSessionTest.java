@@ -24,12 +24,14 @@ import java.util.Map;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 /** The command's side of a run against processes that keep or break the contract of a master. */
 @Timeout(120)
+@Tag("slow")
 class RunSessionTest {
   private static final int RESTARTS = 2;
 
