@@ -26,7 +26,7 @@ class AccessOnHostsTest {
   @Test
   void givenElasticRanksOnTwoHosts_whenRankZeroIsReplaced_thenEachListensOnItsHostAddressOnly()
       throws Exception {
-    final var python = Torch.quickest();
+    final var python = Torch.current(); // the gloo of 1.13 stops listening once connected
     var runs = Files.createDirectory(shared.resolve("runs"));
     var up = hosts.up(List.of(runs), List.of());
     var job = "--elastic --workers 2 --spares 0 --no-node-trials";

@@ -22,7 +22,7 @@ class AccessTest {
 
   @Test
   void givenElasticRanksOnOneMachine_whenTheyTrain_thenTheyListenOnLoopbackAndHaveNoToken() {
-    muster.environment("PYTHON_EXEC", Torch.python());
+    muster.environment("PYTHON_EXEC", Torch.current());
     muster.environment("MUSTER_TOKEN", Token.founding().text());
     var script = Torch.script("listeners.py").toString();
     var run = muster.run("--elastic", "--nproc-per-node", "2", "--spares", "0", script);
