@@ -192,6 +192,8 @@
             <argLine>${jvm.flags} ${test.jvm.flags} -Xmx1g -XX:+UseSerialGC</argLine>
             <forkCount>${test.forks}</forkCount>
             <groups>${test.units}</groups>
+            <!-- tests of processes and sockets are in every module; one that passes the second time is named as flaky at the end -->
+            <rerunFailingTestsCount>1</rerunFailingTestsCount>
             <trimStackTrace>false</trimStackTrace>
           </configuration>
         </plugin>

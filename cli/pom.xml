@@ -56,7 +56,6 @@
               <includes><include>${of.runs}</include></includes>
               <groups>${test.runs}</groups>
               <forkCount>3</forkCount><!-- on two cores: runs also wait -->
-              <rerunFailingTestsCount>1</rerunFailingTestsCount><!-- named as flaky at the end of the build -->
               <reportsDirectory>${project.build.directory}/surefire-runs</reportsDirectory>
               <classesDirectory>${project.build.directory}/muster.jar</classesDirectory>
               <systemPropertyVariables>

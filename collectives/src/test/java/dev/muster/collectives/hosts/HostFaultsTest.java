@@ -185,7 +185,7 @@ class HostFaultsTest {
     var cable = namespaces();
     network = cable;
     try {
-      cable.lose("1%");
+      cable.lose(1);
     } catch (IOException e) {
       Assumptions.abort("skipped, packets cannot be lost here: " + e.getMessage());
     }

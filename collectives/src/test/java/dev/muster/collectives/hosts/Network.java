@@ -100,26 +100,16 @@ interface Network extends AutoCloseable {
     }
 
     /**
-     * Of packets in both directions.
+     * Drops this share of the packets that arrive at either host.
      *
-     * @throws IOException the kernel has no netem
+     * @throws IOException nftables is missing
      */
-    void lose(String percent) throws IOException {
-      for (int host = 0; host < 2; host++) {
-        run(
-            "ip",
-            "netns",
-            "exec",
-            names[host],
-            "tc",
-            "qdisc",
-            "replace",
-            "dev",
-            "c" + host,
-            "root",
-            "netem",
-            "loss",
-            percent);
+    void lose(int percent) throws IOException {
+      var rules =
+          "add table inet loss; add chain inet loss in { type filter hook input priority 0; };"
+              + " add rule inet loss in iifname != lo numgen random mod 100 < %d drop";
+      for (var name : names) {
+        run("ip", "netns", "exec", name, "nft", rules.formatted(percent));
       }
     }
 
