@@ -10,7 +10,11 @@
   <modules>
     <module>protocol</module>
     <module>collectives</module>
+    <module>link</module>
+    <module>gangs</module>
     <module>worker</module>
+    <module>agent</module>
+    <module>console</module>
     <module>storage-s3</module>
     <module>master</module>
     <module>raft</module>
@@ -67,7 +71,11 @@
     <dependencies>
       <dependency><groupId>dev.muster</groupId><artifactId>muster-protocol</artifactId><version>${project.version}</version></dependency>
       <dependency><groupId>dev.muster</groupId><artifactId>muster-collectives</artifactId><version>${project.version}</version></dependency>
+      <dependency><groupId>dev.muster</groupId><artifactId>muster-link</artifactId><version>${project.version}</version></dependency>
+      <dependency><groupId>dev.muster</groupId><artifactId>muster-gangs</artifactId><version>${project.version}</version></dependency>
       <dependency><groupId>dev.muster</groupId><artifactId>muster-worker</artifactId><version>${project.version}</version></dependency>
+      <dependency><groupId>dev.muster</groupId><artifactId>muster-agent</artifactId><version>${project.version}</version></dependency>
+      <dependency><groupId>dev.muster</groupId><artifactId>muster-console</artifactId><version>${project.version}</version></dependency>
       <dependency><groupId>dev.muster</groupId><artifactId>muster-master</artifactId><version>${project.version}</version></dependency>
       <dependency><groupId>dev.muster</groupId><artifactId>muster-simulator</artifactId><version>${project.version}</version></dependency>
       <dependency><groupId>dev.muster</groupId><artifactId>muster-planner</artifactId><version>${project.version}</version></dependency>
@@ -185,6 +193,12 @@
               <arg>--add-modules</arg><arg>jdk.incubator.vector</arg>
             </compilerArgs>
           </configuration>
+          <executions>
+            <execution><!-- fixtures (fuzzers, sample messages, random drills) serve a module's tests and ./muster bench, and are in no production jar -->
+              <id>default-testCompile</id>
+              <configuration><compileSourceRoots><root>${project.basedir}/src/test/java</root><root>${project.basedir}/src/fixtures/java</root></compileSourceRoots></configuration>
+            </execution>
+          </executions>
         </plugin>
         <plugin>
           <artifactId>maven-surefire-plugin</artifactId><version>3.6.1</version>
@@ -209,6 +223,7 @@
             <propertyExpansion>org.checkstyle.google.suppressionfilter.config=${maven.multiModuleProjectDirectory}/.ci/checkstyle-suppressions.xml</propertyExpansion>
             <includeTestSourceDirectory>true</includeTestSourceDirectory>
             <includeResources>false</includeResources>
+            <testSourceDirectories><dir>src/test/java</dir><dir>src/fixtures/java</dir></testSourceDirectories>
             <includeTestResources>false</includeTestResources>
             <violationSeverity>warning</violationSeverity>
             <consoleOutput>true</consoleOutput>

@@ -17,7 +17,8 @@
 
   <dependencies>
     <dependency><groupId>dev.muster</groupId><artifactId>muster-master</artifactId></dependency>
-    <dependency><groupId>dev.muster</groupId><artifactId>muster-worker</artifactId></dependency>
+    <dependency><groupId>dev.muster</groupId><artifactId>muster-agent</artifactId></dependency>
+    <dependency><groupId>dev.muster</groupId><artifactId>muster-console</artifactId></dependency>
     <dependency><groupId>dev.muster</groupId><artifactId>muster-trainer</artifactId></dependency>
     <dependency><groupId>dev.muster</groupId><artifactId>muster-simulator</artifactId></dependency>
     <dependency><groupId>dev.muster</groupId><artifactId>muster-planner</artifactId></dependency>

@@ -4,11 +4,15 @@
   <parent><groupId>dev.muster</groupId><artifactId>muster-parent</artifactId><version>0.1.0-SNAPSHOT</version></parent>
   <artifactId>muster-master</artifactId>
   <name>Muster master</name>
-  <description>What decides: rendezvous, membership, recovery; JMX</description>
+  <description>What decides: rendezvous, membership, recovery, and the journal of these decisions</description>
 
   <dependencies>
     <dependency><groupId>dev.muster</groupId><artifactId>muster-protocol</artifactId></dependency>
+    <dependency><groupId>dev.muster</groupId><artifactId>muster-link</artifactId></dependency>
     <dependency><groupId>dev.muster</groupId><artifactId>muster-worker</artifactId></dependency>
+    <dependency><groupId>dev.muster</groupId><artifactId>muster-console</artifactId></dependency>
+    <!-- only for Embedded, which runs an agent in the same JVM -->
+    <dependency><groupId>dev.muster</groupId><artifactId>muster-agent</artifactId></dependency>
     <dependency><groupId>dev.muster</groupId><artifactId>muster-planner</artifactId></dependency>
     <dependency><groupId>org.apache.pekko</groupId><artifactId>pekko-actor-typed_${scala.binary}</artifactId></dependency>
     <dependency><groupId>org.apache.pekko</groupId><artifactId>pekko-cluster-typed_${scala.binary}</artifactId></dependency>

@@ -8,7 +8,8 @@
 
   <dependencies>
     <dependency><groupId>dev.muster</groupId><artifactId>muster-protocol</artifactId></dependency>
-    <dependency><groupId>dev.muster</groupId><artifactId>muster-worker</artifactId></dependency>
+    <dependency><groupId>dev.muster</groupId><artifactId>muster-agent</artifactId></dependency>
+    <dependency><groupId>dev.muster</groupId><artifactId>muster-gangs</artifactId></dependency>
     <dependency><groupId>dev.muster</groupId><artifactId>muster-master</artifactId></dependency>
     <dependency><groupId>dev.muster</groupId><artifactId>muster-raft</artifactId></dependency>
     <dependency><groupId>dev.muster</groupId><artifactId>muster-planner</artifactId></dependency>

@@ -4,16 +4,14 @@
   <parent><groupId>dev.muster</groupId><artifactId>muster-parent</artifactId><version>0.1.0-SNAPSHOT</version></parent>
   <artifactId>muster-worker</artifactId>
   <name>Muster worker</name>
-  <description>What runs on every host: node agent, worker supervision, trainer API</description>
+  <description>The API for trainers and the runtime of one rank: step loop, data, snapshots, checkpoints</description>
 
   <dependencies>
     <dependency><groupId>dev.muster</groupId><artifactId>muster-protocol</artifactId></dependency>
     <dependency><groupId>dev.muster</groupId><artifactId>muster-collectives</artifactId></dependency>
-    <dependency><groupId>org.apache.pekko</groupId><artifactId>pekko-actor-typed_${scala.binary}</artifactId></dependency>
-    <dependency><groupId>org.apache.pekko</groupId><artifactId>pekko-stream-typed_${scala.binary}</artifactId></dependency>
-    <dependency><groupId>org.apache.pekko</groupId><artifactId>pekko-slf4j_${scala.binary}</artifactId></dependency>
+    <!-- not used here: programs written against a release find gangs through this artifact -->
+    <dependency><groupId>dev.muster</groupId><artifactId>muster-gangs</artifactId></dependency>
     <dependency><groupId>org.hdrhistogram</groupId><artifactId>HdrHistogram</artifactId></dependency>
-    <dependency><groupId>org.apache.pekko</groupId><artifactId>pekko-actor-testkit-typed_${scala.binary}</artifactId><scope>test</scope></dependency>
     <dependency><groupId>ch.qos.logback</groupId><artifactId>logback-classic</artifactId><scope>test</scope></dependency>
   </dependencies>
 

@@ -1,8 +1,8 @@
 package dev.muster.cli;
 
+import dev.muster.cli.check.CheckTable;
 import dev.muster.cli.check.Finding;
 import dev.muster.cli.check.MachineCheck;
-import dev.muster.cli.console.CheckTable;
 import java.util.concurrent.Callable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;

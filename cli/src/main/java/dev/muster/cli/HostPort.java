@@ -1,6 +1,6 @@
 package dev.muster.cli;
 
-import dev.muster.worker.host.OwnAddress;
+import dev.muster.worker.link.OwnAddress;
 import picocli.CommandLine.ITypeConverter;
 import picocli.CommandLine.TypeConversionException;
 

@@ -3,7 +3,7 @@ package dev.muster.cli;
 import dev.muster.cli.process.Interrupts;
 import dev.muster.cli.process.JavaCommand;
 import dev.muster.cli.torchrun.Meeting;
-import dev.muster.worker.host.OwnAddress;
+import dev.muster.worker.link.OwnAddress;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.List;

@@ -7,7 +7,7 @@ import dev.muster.cli.process.ServiceCommands;
 import dev.muster.cli.torchrun.PythonClient;
 import dev.muster.protocol.job.UserPath;
 import dev.muster.protocol.run.RunFolder;
-import dev.muster.worker.actor.Signals;
+import dev.muster.worker.os.Signals;
 import java.io.IOException;
 import java.io.OutputStream;
 import java.nio.file.Files;

@@ -3,7 +3,7 @@ package dev.muster.cli;
 import dev.muster.master.wiring.MasterGroup;
 import dev.muster.protocol.run.RunFolder;
 import dev.muster.protocol.tls.Token;
-import dev.muster.worker.host.OwnAddress;
+import dev.muster.worker.link.OwnAddress;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;

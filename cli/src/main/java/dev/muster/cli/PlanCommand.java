@@ -1,7 +1,7 @@
 package dev.muster.cli;
 
-import dev.muster.cli.console.PlanTable;
 import dev.muster.cli.plan.Measurement;
+import dev.muster.cli.plan.PlanTable;
 import dev.muster.cli.plan.SeenFailures;
 import dev.muster.cli.plan.ShippedModel;
 import dev.muster.cli.plan.WhatIf;

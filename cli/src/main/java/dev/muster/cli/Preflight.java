@@ -12,7 +12,7 @@ import dev.muster.protocol.run.MasterFile;
 import dev.muster.protocol.run.RunFiles;
 import dev.muster.protocol.run.RunFolder;
 import dev.muster.worker.checkpoint.storage.Storages;
-import dev.muster.worker.host.OwnAddress;
+import dev.muster.worker.link.OwnAddress;
 import java.io.IOException;
 import java.net.ServerSocket;
 import java.nio.file.Files;

@@ -23,7 +23,7 @@ import dev.muster.protocol.run.RunFolder;
 import dev.muster.protocol.run.RunState;
 import dev.muster.protocol.tls.Admissions;
 import dev.muster.trainer.ReferenceTrainers;
-import dev.muster.worker.host.OwnAddress;
+import dev.muster.worker.link.OwnAddress;
 import dev.muster.worker.preload.Preload;
 import java.io.IOException;
 import java.nio.file.Files;

@@ -2,7 +2,7 @@ package dev.muster.cli;
 
 import dev.muster.cli.attach.MasterConnection;
 import dev.muster.cli.attach.Status;
-import dev.muster.cli.console.StatusTable;
+import dev.muster.cli.attach.StatusTable;
 import dev.muster.cli.console.Summary;
 import dev.muster.cli.process.ForkParents;
 import dev.muster.cli.process.Pids;

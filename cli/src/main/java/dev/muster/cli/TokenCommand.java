@@ -9,7 +9,7 @@ import dev.muster.protocol.run.RunFiles;
 import dev.muster.protocol.run.RunFolder;
 import dev.muster.protocol.tls.Admissions;
 import dev.muster.protocol.tls.Token;
-import dev.muster.worker.host.OwnAddress;
+import dev.muster.worker.link.OwnAddress;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.util.concurrent.Callable;

@@ -1,7 +1,7 @@
 package dev.muster.cli.process;
 
-import dev.muster.worker.actor.SignalBurst;
-import dev.muster.worker.actor.Signals;
+import dev.muster.worker.os.SignalBurst;
+import dev.muster.worker.os.Signals;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.TimeUnit;
 

@@ -8,7 +8,7 @@ import dev.muster.protocol.run.Result;
 import dev.muster.protocol.run.RunFiles;
 import dev.muster.protocol.run.RunFolder;
 import dev.muster.protocol.run.RunState;
-import dev.muster.worker.host.OwnAddress;
+import dev.muster.worker.link.OwnAddress;
 import java.io.IOException;
 import java.nio.file.DirectoryNotEmptyException;
 import java.nio.file.Files;

@@ -10,7 +10,7 @@ import dev.muster.protocol.run.FileCopies;
 import dev.muster.protocol.run.Result;
 import dev.muster.protocol.run.RunFolder;
 import dev.muster.protocol.run.RunState;
-import dev.muster.worker.actor.SignalBurst;
+import dev.muster.worker.os.SignalBurst;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.List;

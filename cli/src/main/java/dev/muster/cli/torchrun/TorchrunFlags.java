@@ -2,8 +2,8 @@ package dev.muster.cli.torchrun;
 
 import dev.muster.cli.UserError;
 import dev.muster.protocol.job.ScriptStart;
-import dev.muster.worker.actor.Signals;
-import dev.muster.worker.host.OwnAddress;
+import dev.muster.worker.link.OwnAddress;
+import dev.muster.worker.os.Signals;
 import java.nio.file.Path;
 import java.util.HashSet;
 import java.util.LinkedHashMap;

@@ -3,6 +3,8 @@ package dev.muster.cli.console;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.muster.cli.attach.Status;
+import dev.muster.cli.attach.StatusTable;
+import dev.muster.cli.check.CheckTable;
 import dev.muster.cli.check.Finding;
 import dev.muster.cli.process.ForkParents;
 import dev.muster.master.jmx.JobMXBean;

@@ -1,6 +1,6 @@
 package dev.muster.worker.checkpoint.snapshot;
 
-import dev.muster.worker.process.ProcessStat;
+import dev.muster.worker.os.ProcessStat;
 import java.lang.foreign.MemorySegment;
 import java.lang.foreign.ValueLayout;
 import java.lang.invoke.VarHandle;

@@ -1,0 +1,243 @@
+package dev.muster.worker.host;
+
+import com.typesafe.config.ConfigFactory;
+import dev.muster.collectives.bulk.BulkLimits;
+import dev.muster.collectives.bulk.BulkTransport;
+import dev.muster.collectives.shared.SharedMemoryGroups;
+import dev.muster.protocol.NodeId;
+import dev.muster.protocol.PeerId;
+import dev.muster.protocol.RunId;
+import dev.muster.protocol.job.JobSpecException;
+import dev.muster.protocol.run.MasterFile;
+import dev.muster.protocol.run.RunFiles;
+import dev.muster.protocol.run.RunFolder;
+import dev.muster.protocol.run.StoredJob;
+import dev.muster.protocol.tls.Tls;
+import dev.muster.protocol.wire.Secret;
+import dev.muster.worker.actor.LocalActors;
+import dev.muster.worker.agent.AgentSettings;
+import dev.muster.worker.link.Backoff;
+import dev.muster.worker.link.LinkClient;
+import dev.muster.worker.link.LinkIdentity;
+import dev.muster.worker.link.LinkLimits;
+import dev.muster.worker.link.OwnAddress;
+import dev.muster.worker.link.SeveralMasters;
+import dev.muster.worker.os.Signals;
+import java.io.IOException;
+import java.net.InetSocketAddress;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.security.SecureRandom;
+import java.time.Duration;
+import java.util.HexFormat;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.concurrent.atomic.AtomicReference;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/** The process of a node agent. */
+public final class AgentMain {
+  private static final Logger LOG = LoggerFactory.getLogger(AgentMain.class);
+  private static final int FAILED = 1;
+  private static final int BROKEN_INVARIANT = 70;
+  private static final long RECONNECT_NS = Duration.ofSeconds(60).toNanos();
+
+  /**
+   * Which run, which node, how to find the master.
+   *
+   * @param run as the master calls it
+   * @param folder of the run on this host, of any name; its {@code master.json}, if there is one,
+   *     is read before every attempt to connect
+   * @param join where the master is when there is no {@code master.json}; null or port 0 for none
+   * @param slots worker processes at once, spares included
+   * @param credentials of a host that joined by a token; null: what lies beside the secret, if
+   *     anything
+   * @param domains what this host fails together with, outermost first
+   * @param host empty, or this agent shares memory only with agents that name the same
+   * @param reachedAt where other hosts reach this one's workers and snapshots; of any port
+   * @param shipped what this installation brings for the workers
+   * @param masters HOST:PORT of each, where the run has several; else none
+   * @param showsOutput whether what workers print is shown here, too; it is in their logs anyway
+   */
+  public record Options(
+      RunId run,
+      RunFolder folder,
+      InetSocketAddress join,
+      Path secret,
+      Credentials credentials,
+      NodeId node,
+      int slots,
+      List<String> domains,
+      String host,
+      InetSocketAddress reachedAt,
+      Shipped shipped,
+      List<String> masters,
+      boolean showsOutput) {}
+
+  private AgentMain() {}
+
+  /** Arguments: run folder, node name, slots. */
+  public static void main(String[] args) {
+    if (args.length != 3) {
+      System.err.println("usage: AgentMain RUN_FOLDER NODE SLOTS");
+      System.exit(2);
+    }
+    var folder = new RunFolder(Path.of(args[0]));
+    System.exit(
+        run(
+            new Options(
+                folder.run(),
+                folder,
+                null,
+                folder.secret(),
+                null,
+                new NodeId(args[1]),
+                Integer.parseInt(args[2]),
+                List.of(),
+                "",
+                BulkTransport.LOOPBACK,
+                Shipped.NOTHING,
+                List.of(),
+                true)));
+  }
+
+  /**
+   * Runs the agent until the master sends it home, its lease is over for good, or a signal; returns
+   * the exit code.
+   */
+  public static int run(Options options) {
+    try {
+      return supervise(options);
+    } catch (IOException e) {
+      System.err.println("cannot start the agent: " + e.getMessage());
+      return FAILED;
+    }
+  }
+
+  private static int supervise(Options options) throws IOException {
+    var secret = Secret.read(options.secret());
+    var credentials = credentials(options);
+    var towardsMaster = credentials == null ? null : Tls.towardsMaster(credentials);
+    var identity = new LinkIdentity(options.run(), secret, towardsMaster, null);
+    var shown = credentials == null ? null : options.folder().identity(options.node());
+    var settings =
+        new HostSettings(
+            options.node(),
+            options.folder(),
+            options.folder().shared(options.host()),
+            options.showsOutput() ? System.out::println : line -> {},
+            new SharedMemoryGroups(),
+            RankNetwork.of(options.reachedAt().getAddress(), secret.derive("ranks"), shown),
+            options.shipped());
+    var runtime = new AgentRuntime(settings);
+    runtime.belongsTo(HexFormat.of().formatHex(secret.derive("run")));
+    expectStoredJob(options, runtime);
+    if (credentials != null) {
+      credentials.keep(shown);
+    }
+    String bulk = runtime.servePeers(peers(secret, credentials), options.reachedAt());
+    final String door = runtime.openDoor(options.reachedAt().getAddress());
+    var system = LocalActors.start("agent", ConfigFactory.parseResources("muster-agent.conf"));
+    long incarnation = new SecureRandom().nextLong();
+    boolean several = !options.masters().isEmpty();
+    var link = new AtomicReference<LinkClient>();
+    var agent =
+        AgentHost.start(
+            system,
+            new AgentSettings(
+                options.node(),
+                incarnation,
+                OwnAddress.name(),
+                options.slots(),
+                RECONNECT_NS,
+                bulk,
+                options.domains(),
+                Machine.of(settings.shared()),
+                door),
+            runtime,
+            handler -> {
+              link.set(
+                  LinkClient.start(
+                      system,
+                      identity,
+                      several ? LinkLimits.OF_SEVERAL : LinkLimits.of(identity),
+                      several ? new SeveralMasters(options.masters()) : () -> master(options),
+                      Backoff.quick(incarnation, 0),
+                      new OutputDesk(
+                          options.node(),
+                          options.folder().logs(),
+                          runtime::pid,
+                          link::get,
+                          handler)));
+              return link.get();
+            },
+            AgentMain::halt);
+    Vitals.tell(options.node(), runtime::pids, figures -> link.get().send(PeerId.MASTER, figures));
+    Signals.onStop(signal -> agent.stop("signal " + signal));
+    int code = agent.done().join();
+    link.get().close("the agent has ended");
+    system.terminate();
+    system.getWhenTerminated().toCompletableFuture().join();
+    return code;
+  }
+
+  /** On the master's host the job is in the run folder before the master can name it. */
+  private static void expectStoredJob(Options options, AgentRuntime runtime) {
+    if (!Files.exists(options.folder().job())) {
+      return;
+    }
+    try {
+      runtime.expect(options.run(), StoredJob.inForce(options.folder(), Map.of()));
+    } catch (JobSpecException unreadable) {
+      LOG.info("nothing is prepared for the workers: cause={}", unreadable.getMessage());
+    }
+  }
+
+  /** With a key of its own, which tells nothing of the link's. */
+  private static BulkTransport peers(Secret secret, Credentials credentials) {
+    return BulkTransport.tcp(
+        secret.derive("peers"),
+        BulkLimits.DEFAULT,
+        credentials == null ? null : Tls.member(credentials));
+  }
+
+  /** Null: all of the run is on this host. */
+  private static Credentials credentials(Options options) throws IOException {
+    if (options.credentials() != null) {
+      return options.credentials();
+    }
+    var own = Credentials.ofFolder(new RunFolder(options.secret().toAbsolutePath().getParent()));
+    var join = options.join();
+    boolean elsewhere =
+        join != null && !join.isUnresolved() && !join.getAddress().isLoopbackAddress();
+    if (own.isEmpty() && elsewhere) {
+      throw new IOException(
+          "a secret alone is for masters that listen on loopback: join="
+              + join.getHostString()
+              + "; join with --token, which muster token RUN shows on the master's host");
+    }
+    return own.orElse(null);
+  }
+
+  private static Optional<InetSocketAddress> master(Options options) {
+    try {
+      return RunFiles.read(options.folder().master(), MasterFile.class)
+          .map(file -> new InetSocketAddress(file.host(), file.port()))
+          .or(() -> Optional.ofNullable(options.join()).filter(at -> at.getPort() != 0));
+    } catch (IOException unreadable) {
+      LOG.warn(
+          "cannot read the master's address: file={} cause={}",
+          options.folder().master(),
+          unreadable.getMessage());
+      return Optional.ofNullable(options.join());
+    }
+  }
+
+  /** No shutdown hooks: they could wait for what is broken. The warden ends the workers. */
+  private static void halt(Throwable broken) {
+    LOG.error("the agent ends: exitCode={}", BROKEN_INVARIANT, broken);
+    Runtime.getRuntime().halt(BROKEN_INVARIANT);
+  }
+}

@@ -1,0 +1,114 @@
+package dev.muster.worker.process;
+
+import dev.muster.worker.os.Posix;
+import dev.muster.worker.os.ProcessStat;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Set;
+import java.util.stream.Collectors;
+
+/**
+ * A process that was started here, and all that it has started since: the processes of its group,
+ * and whoever has left the group, as daemons do, but bears its {@link LaunchMark}.
+ *
+ * <p>Asked to end, the process hears of it first and alone: loaders that end beside a rank break
+ * the checkpoint that it saves. Once it has ended, what is left is asked, each time those whose
+ * parents are gone: a wrapper may end before the program that it runs. Shells hand no signal on, so
+ * what they run is asked with them.
+ *
+ * <p>Any thread.
+ */
+final class ProcessFamily {
+  private static final Set<String> SHELLS =
+      Set.of("sh", "bash", "dash", "ash", "zsh", "ksh", "mksh", "busybox");
+
+  private final long leader;
+  private final String mark;
+  private final Set<Long> asked = new HashSet<>();
+  private int signal; // by which it was asked to end; 0: nobody has
+
+  ProcessFamily(long leader, String mark) {
+    this.leader = leader;
+    this.mark = mark;
+  }
+
+  /** Asks the process to end; after its end, whoever is left. */
+  synchronized void ask(int by) {
+    signal = by;
+    asked.clear();
+    if (ProcessStat.of(leader).filter(s -> !s.zombie()).isPresent()) {
+      askWithWhatItRuns(leader);
+    } else {
+      askNext(living());
+    }
+  }
+
+  synchronized boolean asked() {
+    return signal != 0;
+  }
+
+  /**
+   * For after the end of the process, again and again: asks whose turn it is.
+   *
+   * @return whether nobody is left
+   */
+  synchronized boolean gone() {
+    var living = living();
+    if (signal != 0 && living.stream().noneMatch(p -> asked.contains(p.pid()))) {
+      askNext(living);
+    }
+    return living.isEmpty();
+  }
+
+  private void askNext(List<ProcessStat> living) {
+    var pids = living.stream().map(ProcessStat::pid).collect(Collectors.toSet());
+    living.stream()
+        .filter(p -> !pids.contains(p.parent()))
+        .forEach(p -> askWithWhatItRuns(p.pid()));
+  }
+
+  private void askWithWhatItRuns(long pid) {
+    var children = isShell(pid) ? ProcessStat.childrenOf(pid) : List.<ProcessStat>of();
+    asked.add(pid);
+    Posix.kill(pid, ignores(pid, signal) ? Posix.SIGTERM : signal);
+    children.forEach(child -> askWithWhatItRuns(child.pid()));
+  }
+
+  private static boolean isShell(long pid) {
+    return ProcessHandle.of(pid)
+        .flatMap(process -> process.info().command())
+        .map(program -> SHELLS.contains(Path.of(program).getFileName().toString()))
+        .orElse(false);
+  }
+
+  /** Background jobs of scripts ignore SIGINT, for example, without anybody's intention. */
+  private static boolean ignores(long pid, int signal) {
+    try (var lines = Files.lines(Path.of("/proc", Long.toString(pid), "status"))) {
+      return lines
+          .filter(line -> line.startsWith("SigIgn:"))
+          .map(line -> Long.parseUnsignedLong(line.substring(7).strip(), 16))
+          .anyMatch(mask -> (mask >>> (signal - 1) & 1) != 0);
+    } catch (IOException | RuntimeException gone) {
+      return false;
+    }
+  }
+
+  /**
+   * SIGKILL to the group at once.
+   *
+   * @return whether there was one
+   */
+  boolean killGroup() {
+    return Posix.killGroup(leader, Posix.SIGKILL);
+  }
+
+  private List<ProcessStat> living() {
+    return ProcessStat.all().stream()
+        .filter(process -> !process.zombie())
+        .filter(process -> process.group() == leader || LaunchMark.bears(process.pid(), mark))
+        .toList();
+  }
+}

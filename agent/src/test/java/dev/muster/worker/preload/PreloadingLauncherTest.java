@@ -1,0 +1,249 @@
+package dev.muster.worker.preload;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import dev.muster.protocol.Exit;
+import dev.muster.protocol.run.ParentFile;
+import dev.muster.protocol.run.RunFiles;
+import dev.muster.worker.os.ProcessStat;
+import dev.muster.worker.process.LaunchSpec;
+import dev.muster.worker.process.OutputFollower;
+import dev.muster.worker.process.ProcessLauncher;
+import dev.muster.worker.process.WorkerLauncher;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.locks.LockSupport;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Assumptions;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.io.TempDir;
+
+/** Real parents and ranks, by whatever Python 3 this machine has. */
+@Timeout(120)
+@Tag("slow")
+class PreloadingLauncherTest {
+  /** Says whether it has loaded its library itself; {@code getpid} would prevent the preload. */
+  private static final String SCRIPT =
+      "import os, sys, library\n"
+          + "print(library.loaded_by == os.readlink('/proc/self'),"
+          + " sys.argv[1:], os.environ['RANK'])\n";
+
+  @TempDir Path folder;
+  private final List<String> notes = new CopyOnWriteArrayList<>();
+  private final List<WorkerLauncher> launchers = new ArrayList<>();
+  private final OutputFollower output = new OutputFollower((name, line) -> {});
+  private Path script;
+  private Path libraries;
+  private int ranks;
+
+  private static final class Heard implements WorkerLauncher.Listener {
+    final CompletableFuture<Long> pid = new CompletableFuture<>();
+    final CompletableFuture<Exit> exit = new CompletableFuture<>();
+    final CompletableFuture<String> failure = new CompletableFuture<>();
+    Path logs;
+
+    @Override
+    public void started(long started) {
+      pid.complete(started);
+    }
+
+    @Override
+    public void startFailed(String reason) {
+      failure.complete(reason);
+    }
+
+    @Override
+    public void ended(Exit ended, long noticedNs) {
+      exit.complete(ended);
+    }
+
+    String printed() throws Exception {
+      exit.get();
+      return Files.readString(logs.resolve("stdout.log")).strip();
+    }
+  }
+
+  @BeforeEach
+  void write() throws IOException {
+    Assumptions.assumeTrue(ProcessLauncher.findOnPath("python3") != null, "no Python");
+    libraries = Files.createDirectory(folder.resolve("libraries"));
+    Files.writeString(
+        libraries.resolve("library.py"), "import os\nloaded_by = os.readlink('/proc/self')\n");
+    script =
+        Files.writeString(Files.createDirectory(folder.resolve("own")).resolve("t.py"), SCRIPT);
+  }
+
+  @AfterEach
+  void close() {
+    launchers.forEach(WorkerLauncher::close);
+    output.close();
+  }
+
+  private PreloadingLauncher launcher() {
+    var hook = Path.of("../python/muster/preload").toAbsolutePath().normalize();
+    var places = new PreloadingLauncher.Places(hook, folder.resolve("s"), folder.resolve("n0"));
+    var cache = Map.of("XDG_CACHE_HOME", folder.resolve("cache").toString());
+    var launcher =
+        new PreloadingLauncher(new ProcessLauncher(output, null), places, cache, notes::add);
+    launchers.add(launcher);
+    return launcher;
+  }
+
+  private Heard start(WorkerLauncher by, String... arguments) {
+    var command = new ArrayList<>(List.of("python3", "-u", script.toString()));
+    command.addAll(List.of(arguments));
+    var variables = new HashMap<String, String>();
+    variables.put("PYTHONPATH", libraries.toString());
+    variables.put("RANK", "" + ranks);
+    var heard = new Heard();
+    heard.logs = folder.resolve("logs-" + ranks++);
+    by.start(new LaunchSpec("w", command, variables, heard.logs, false, 0, true), heard);
+    return heard;
+  }
+
+  @Test
+  void givenAScript_whenItStartsAgain_thenItIsForked_alsoInTheNextRun() throws Exception {
+    var first = launcher();
+    assertThat(start(first, "0").printed()).isEqualTo("True ['0'] 0");
+    var again = List.of(start(first, "1"), start(first, "23"));
+    assertThat(again.get(0).printed()).isEqualTo("False ['1'] 1");
+    assertThat(again.get(1).printed()).isEqualTo("False ['23'] 2");
+    var parent = RunFiles.read(folder.resolve("n0.parent"), ParentFile.class).orElseThrow();
+    ProcessHandle.of(parent.pid()).orElseThrow().destroyForcibly();
+    assertThat(start(first, "3").printed()).endsWith("['3'] 3"); // perhaps before that is noticed
+    first.close();
+    assertThat(start(launcher(), "4").printed()).isEqualTo("False ['4'] 4");
+    assertThat(notes).isEmpty();
+  }
+
+  @Test
+  void givenAnEarlierRun_whenRanksAreExpected_thenTheirParentIsReadyBeforeThem() throws Exception {
+    var first = launcher();
+    start(first).printed();
+    first.close();
+    var next = launcher();
+    var command = List.of("python3", "-u", script.toString());
+    var variables = Map.of("PYTHONPATH", libraries.toString(), "RANK", "0");
+    next.expect(new LaunchSpec("w", command, variables, folder.resolve("none"), false, 0, true));
+    var shown = folder.resolve("n0.parent");
+    while (!Files.exists(shown)) {
+      LockSupport.parkNanos(10_000_000); // until the time limit of the test
+      assertThat(Thread.interrupted()).isFalse();
+    }
+    var parent = RunFiles.read(shown, ParentFile.class).orElseThrow();
+    assertThat(start(next).printed()).isEqualTo("False [] 1");
+    assertThat(RunFiles.read(shown, ParentFile.class)).contains(parent);
+  }
+
+  @Test
+  void givenAForkedRank_whenItEnds_thenItsCodeOrSignalIsKnown_andItLedAGroup() throws Exception {
+    Files.writeString(
+        script,
+        "import sys, time\ncode = int(sys.argv[1])\nif code: sys.exit(code)\ntime.sleep(99)\n");
+    var launcher = launcher();
+    assertThat(start(launcher, "3").exit.get()).isEqualTo(Exit.code(3));
+    assertThat(start(launcher, "4").exit.get()).isEqualTo(Exit.code(4));
+    var killed = start(launcher, "0");
+    launcher.kill(killed.pid.get());
+    assertThat(killed.exit.get()).hasToString("SIGKILL");
+    var asked = start(launcher, "0");
+    long pid = asked.pid.get();
+    assertThat(ProcessStat.of(pid).orElseThrow().group()).isEqualTo(pid);
+    assertThat(ProcessStat.of(pid).orElseThrow().parent()).isEqualTo(ProcessHandle.current().pid());
+    launcher.ask(pid, WorkerLauncher.SIGTERM);
+    assertThat(asked.exit.get()).hasToString("SIGTERM");
+  }
+
+  @Test
+  void givenModulesThatCannotBeShared_whenStartedAgain_thenEachRankImportsThemItself()
+      throws Exception {
+    Files.writeString(
+        libraries.resolve("library.py"),
+        "import os\nloaded_by = os.readlink('/proc/self')\nrank = os.environ['RANK']\n");
+    Files.writeString(script, SCRIPT + "import colorsys\nprint(library.rank)\n");
+    var launcher = launcher();
+    for (int i = 0; i < 3; i++) {
+      assertThat(start(launcher).printed()).isEqualTo("True [] %d\n%d".formatted(i, i));
+    }
+    assertThat(notes).containsExactly("each rank imports library by itself: it reads RANK");
+  }
+
+  @Test
+  void givenSetupBeforeImports_whenForked_thenLibrariesSeeIt_andTheReasonIsNotedInEachRun()
+      throws Exception {
+    Files.writeString(libraries.resolve("hub.py"), "import os\nhome = os.getenv('HUB')\n");
+    Files.writeString(libraries.resolve("late.py"), "import os\nfolder = os.getcwd()\n");
+    Files.writeString(
+        script,
+        """
+        import os
+        os.environ['HUB'] = 'disk'
+        import hub, library
+        os.chdir('/')
+        import late
+        print(library.loaded_by == os.readlink('/proc/self'), hub.home, late.folder)
+        """);
+    var first = launcher();
+    assertThat(start(first).printed()).isEqualTo("True disk /");
+    assertThat(start(first).printed()).isEqualTo("False disk /");
+    assertThat(start(first).printed()).isEqualTo("False disk /");
+    first.close();
+    assertThat(start(launcher()).printed()).isEqualTo("False disk /");
+    var note = "each rank imports late by itself: t.py:4 runs before the import";
+    assertThat(notes).containsExactly(note, note);
+  }
+
+  @Test
+  void givenAnEdit_whenStartedAgain_thenTheNewTextRuns_andChangedLibrariesAreLoadedAnew()
+      throws Exception {
+    var launcher = launcher();
+    start(launcher).printed();
+    assertThat(start(launcher).printed()).startsWith("False");
+    Files.writeString(script, SCRIPT + "print('more')\n");
+    assertThat(start(launcher).printed()).startsWith("False").endsWith("more");
+    Files.writeString(libraries.resolve("library.py"), "loaded_by = 'new'\n");
+    Files.writeString(script, SCRIPT + "print(library.loaded_by)\n");
+    assertThat(start(launcher).printed()).endsWith("new");
+    Files.writeString(script, "import os, sys\nprint('library' in sys.modules)\n");
+    assertThat(start(launcher).printed()).isEqualTo("False");
+  }
+
+  @Test
+  void givenAParentThatFails_whenRanksWaitForIt_thenEachRunsOnce() throws Exception {
+    Files.writeString(script, SCRIPT + "print('once')\n");
+    var launcher = launcher();
+    start(launcher).printed();
+    // while it is imported for the second time, which is in the parent
+    Files.writeString(
+        libraries.resolve("library.py"),
+        "import os\n"
+            + "loaded_by = os.readlink('/proc/self')\n"
+            + "if 'RANK' not in os.environ: os.kill(os.getpid(), 9)\n");
+    for (int i = 1; i < 5; i++) {
+      assertThat(start(launcher).printed()).isEqualTo("True [] %d\nonce".formatted(i));
+    }
+    assertThat(notes).singleElement().asString().contains("without a parent", "SIGKILL");
+  }
+
+  @Test
+  void givenACommandThatIsNoScript_whenStarted_thenItIsStartedAsItStands() throws Exception {
+    var heard = new Heard();
+    heard.logs = folder.resolve("logs-shell");
+    launcher()
+        .start(
+            new LaunchSpec(
+                "w", List.of("sh", "-c", "echo hi"), Map.of(), heard.logs, false, 0, true),
+            heard);
+    assertThat(heard.printed()).isEqualTo("hi");
+  }
+}

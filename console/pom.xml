@@ -1,0 +1,14 @@
+<?xml version="1.0" encoding="UTF-8"?>
+<project xmlns="http://maven.apache.org/POM/4.0.0">
+  <modelVersion>4.0.0</modelVersion>
+  <parent><groupId>dev.muster</groupId><artifactId>muster-parent</artifactId><version>0.1.0-SNAPSHOT</version></parent>
+  <artifactId>muster-console</artifactId>
+  <name>Muster console</name>
+  <description>What a run shows: dashboard, terminal view, JMX beans, metrics, reports</description>
+
+  <dependencies>
+    <dependency><groupId>dev.muster</groupId><artifactId>muster-protocol</artifactId></dependency>
+    <dependency><groupId>dev.muster</groupId><artifactId>muster-worker</artifactId></dependency>
+    <dependency><groupId>ch.qos.logback</groupId><artifactId>logback-classic</artifactId><scope>test</scope></dependency>
+  </dependencies>
+</project>

@@ -1,0 +1,187 @@
+package dev.muster.worker.link;
+
+import java.io.IOException;
+import java.net.DatagramSocket;
+import java.net.InetAddress;
+import java.net.InetSocketAddress;
+import java.net.NetworkInterface;
+import java.net.SocketException;
+import java.net.UnknownHostException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.List;
+import java.util.Optional;
+import java.util.SortedMap;
+import java.util.TreeMap;
+import java.util.stream.Collectors;
+
+/** Which of its addresses this host uses towards others. */
+public final class OwnAddress {
+  private static final Path NAME = Path.of("/proc/sys/kernel/hostname");
+  private static final Path ROUTES = Path.of("/proc/net/route");
+
+  private OwnAddress() {}
+
+  /**
+   * Where to listen for a name as a user types it. The own name is often that of a loopback address
+   * (Debian writes 127.0.1.1) or of none: then the address of this host's card is meant.
+   *
+   * @throws IllegalArgumentException unknown, or this host has several cards; one sentence
+   */
+  public static InetSocketAddress listening(String host, int port) {
+    var address = named(host);
+    boolean unclear = address == null || address.isLoopbackAddress() && isName(host);
+    if (unclear && host.equalsIgnoreCase(name())) {
+      return new InetSocketAddress(chosen(host, port, cards(), defaultCard()), port);
+    }
+    if (address == null) {
+      throw new IllegalArgumentException("unknown host: host=" + host);
+    }
+    return new InetSocketAddress(address, port);
+  }
+
+  private static InetAddress named(String host) {
+    try {
+      return InetAddress.getByName(host);
+    } catch (UnknownHostException e) {
+      return null;
+    }
+  }
+
+  private static boolean isName(String host) {
+    return !host.equals("localhost") && !host.matches("[0-9.]+|.*:.*");
+  }
+
+  /**
+   * Of several cards the one with the default route.
+   *
+   * @param cards their addresses by name
+   */
+  static InetAddress chosen(
+      String host, int port, SortedMap<String, InetAddress> cards, Optional<String> byDefault) {
+    if (cards.size() == 1) {
+      return cards.get(cards.firstKey());
+    }
+    return byDefault
+        .map(cards::get)
+        .orElseThrow(() ->
+            new IllegalArgumentException(
+                cards.isEmpty()
+                    ? "no network: host=%s has loopback addresses only".formatted(host)
+                    : ("%s does not say at which address of this host the others reach it; name"
+                            + " one: %s")
+                        .formatted(
+                            host,
+                            cards.entrySet().stream()
+                                .map(e -> text(e.getValue(), port) + " (" + e.getKey() + ")")
+                                .collect(Collectors.joining(", ")))));
+  }
+
+  /** HOST:PORT, as {@code --join} reads it. */
+  public static String text(InetAddress address, int port) {
+    return text(address.getHostAddress(), port);
+  }
+
+  /** The same of a name or an address. */
+  public static String text(String host, int port) {
+    return (host.contains(":") ? "[" + host + "]" : host) + ":" + port;
+  }
+
+  private static SortedMap<String, InetAddress> cards() {
+    var cards = new TreeMap<String, InetAddress>();
+    try {
+      for (var card : NetworkInterface.networkInterfaces().toList()) {
+        if (card.isUp() && !card.isLoopback()) {
+          card.inetAddresses()
+              .filter(address -> !address.isLinkLocalAddress())
+              .min((a, b) -> Integer.compare(a.getAddress().length, b.getAddress().length))
+              .ifPresent(address -> cards.put(card.getName(), address));
+        }
+      }
+    } catch (SocketException none) {
+      // said by whoever needs one
+    }
+    return cards;
+  }
+
+  private static Optional<String> defaultCard() {
+    try {
+      return Files.readAllLines(ROUTES).stream()
+          .map(line -> line.split("\\s+"))
+          .filter(words -> words.length > 1 && words[1].equals("00000000"))
+          .map(words -> words[0])
+          .findFirst();
+    } catch (IOException unreadable) {
+      return Optional.empty();
+    }
+  }
+
+  /** Of this host, as the kernel has it; asks no name server. */
+  public static String name() {
+    try {
+      return Files.readString(NAME).strip();
+    } catch (IOException unreadable) {
+      return "localhost";
+    }
+  }
+
+  /** What others reach for whom all addresses of this host are one. */
+  public static InetAddress ofAll(InetAddress any, int port) {
+    return any.isAnyLocalAddress() ? chosen("the address", port, cards(), defaultCard()) : any;
+  }
+
+  /**
+   * The address from which this host reaches another; sends nothing.
+   *
+   * @throws IOException there is no way
+   */
+  public static InetAddress towards(InetSocketAddress other) throws IOException {
+    if (other.isUnresolved()) {
+      throw new IOException("unknown host: host=" + other.getHostString());
+    }
+    try (var socket = new DatagramSocket()) {
+      socket.connect(other.getAddress(), Math.max(1, other.getPort())); // sends nothing
+      return socket.getLocalAddress();
+    }
+  }
+
+  /** Of the card that has this address; empty: none has. */
+  public static Optional<String> card(InetAddress address) {
+    try {
+      return Optional.ofNullable(NetworkInterface.getByInetAddress(address))
+          .map(NetworkInterface::getName);
+    } catch (SocketException none) {
+      return Optional.empty();
+    }
+  }
+
+  /** Whether a name leads to this host from anywhere; the own name may, see {@link #listening}. */
+  public static boolean isLoopback(String host) {
+    var address = named(host);
+    return address != null && address.isLoopbackAddress() && !host.equalsIgnoreCase(name());
+  }
+
+  /** Whether a name or an address is that of this host. */
+  public static boolean isOwn(String host) {
+    if (host.equalsIgnoreCase(name())) {
+      return true;
+    }
+    try {
+      for (var address : InetAddress.getAllByName(host)) {
+        if (address.isLoopbackAddress() || card(address).isPresent()) {
+          return true;
+        }
+      }
+    } catch (UnknownHostException other) {
+      // not one that this host knows
+    }
+    return false;
+  }
+
+  /** All that this host has, for a message. */
+  public static List<String> all() {
+    return cards().entrySet().stream()
+        .map(e -> e.getValue().getHostAddress() + " (" + e.getKey() + ")")
+        .toList();
+  }
+}
