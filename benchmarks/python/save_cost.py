@@ -12,8 +12,8 @@ import time
 
 import torch
 
-from muster.state import State
-from muster.tensors import TensorFile
+from muster._state.state import State
+from muster._tensors.tensors import TensorFile
 
 
 def state_of(mib):

@@ -15,12 +15,14 @@
     muster.elastic(train)
 """
 
-from . import checkpoint, optim
-from .dataset import Samples
+from . import _aliases, checkpoint, optim
+from ._data.dataset import Samples
+from ._state.perrank import PerRank
+from ._tensors.parts import Part
 from .elastic import elastic
-from .parts import Part
-from .perrank import PerRank
 from .run import GroupEnded, Run
 from .steps import step
 
 __all__ = ["GroupEnded", "Part", "PerRank", "Run", "Samples", "checkpoint", "elastic", "optim", "step"]
+
+_aliases.install()

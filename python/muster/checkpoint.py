@@ -16,9 +16,10 @@ from __future__ import annotations
 import sys
 import typing
 
-from . import fit, script
-from .files import Files
-from .hoststates import HostStates
+from ._agent import script
+from ._saving.files import Files
+from ._saving.hoststates import HostStates
+from ._state import validation
 
 _place = None
 
@@ -54,9 +55,9 @@ def load(into: typing.Optional[typing.Mapping[str, typing.Any]] = None) -> typin
     """
     try:
         found = _where().load(into)
-    except fit.StateError as error:
-        fit.warn(f"muster.checkpoint.load: {error}")
-        sys.exit(fit.NEVER_RESTART)
+    except validation.StateError as error:
+        validation.warn(f"muster.checkpoint.load: {error}")
+        sys.exit(validation.NEVER_RESTART)
     return found and Saved(*found)
 
 

@@ -13,18 +13,21 @@ from typing import Any, Callable, Optional
 import torch
 import torch.distributed as dist
 
-from . import feeding, objects, rehearsal, script
-from .agent import Agent, fence
-from .fit import NEVER_RESTART, StateError
-from .generators import Defaults
-from .groups import ProcessGroup, default_backend, forget_meshes
-from .micro import TooLargeError
-from .page import Phase
+from ._agent import script
+from ._agent.agent import Agent, fence
+from ._agent.page import Phase
+from ._agent.signals import Signals
+from ._data import loader_tuning
+from ._data.micro_batch import TooLargeError
+from ._groups.groups import ProcessGroup, default_backend, forget_meshes
+from ._groups.hang_detection import StuckWatch
+from ._groups.store_client import own_endpoint
+from ._saving.saver import Saver
+from ._state import warmup
+from ._state.rng import Defaults
+from ._state.validation import NEVER_RESTART, StateError
+from ._tensors import garbage_collection
 from .run import GroupEnded, Run
-from .saver import Saver
-from .signals import Signals
-from .store import own_endpoint
-from .stuck import StuckWatch
 
 UNIT = "samples"
 ALONE = {"RANK": 0, "LOCAL_RANK": 0, "WORLD_SIZE": 1}
@@ -106,7 +109,7 @@ class Worker:
 
     def work(self, train):
         signals = Signals(self._agent.outlives)
-        feeding.begin()
+        loader_tuning.begin()
         self._rehearse()
         run, finished = None, False
         while form := self._agent.next_group(lambda order: self._saver.at_end(order, run)):
@@ -120,13 +123,13 @@ class Worker:
             sys.exit(0)  # a spare, or told to stop before the end: nothing may come after it
 
     def _rehearse(self):
-        rehearsal.update()
+        warmup.update()
         if self._sharded and not self._agent.is_wanted(CALM_SECONDS):
             try:
-                rehearsal.restore_on_mesh()
+                warmup.restore_on_mesh()
             except Exception as problem:  # of a PyTorch that cannot, say; it only takes longer when it counts
                 print(f"a spare has not rehearsed: {problem!r}", file=sys.stderr, flush=True)
-        objects.keep()
+        garbage_collection.keep()
 
     def _enter(self, run, train):
         """Whether this process was through when the group ended."""

@@ -9,15 +9,16 @@ from typing import Any, Iterator, Optional
 import torch
 from torch.utils.hooks import unserializable_hook
 
-from . import fit, perrank, records, replicas
-from .agreement import Agreement
-from .layout import BATCH_VARIABLE, VARIABLE, Batch, evenly, share, sizes
-from .losses import LossWatch
-from .micro import MicroBatch
-from .page import Phase
-from .rankplan import LostError
-from .rankstate import RankState
-from .state import State
+from ._agent.page import Phase
+from ._data.layout import BATCH_VARIABLE, VARIABLE, Batch, evenly, share, sizes
+from ._data.micro_batch import MicroBatch
+from ._data.nonfinite_loss import LossWatch
+from ._groups import replicas
+from ._groups.update_barrier import Agreement
+from ._state import perrank, records, validation
+from ._state.rankplan import LostError
+from ._state.rankstate import RankState
+from ._state.state import State
 
 LOOKS_UNTIL = 1024  # steps; ranks that hold the same show it sooner
 UNREADABLE = "[unreadable]"  # as in the Java class RestoreProblem
@@ -177,7 +178,7 @@ class Run:
             self._tell(line)
 
     def _tell(self, line):
-        fit.warn(line)
+        validation.warn(line)
         self.tuned(line)
 
     def tensors(self, step):

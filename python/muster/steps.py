@@ -8,10 +8,10 @@ import threading
 import time
 from typing import Any, Optional
 
-from . import script
-from .losses import LossWatch
-from .page import ControlPage, Phase
-from .watch import LOOK_SECONDS, PhaseWatch
+from ._agent import script
+from ._agent.page import ControlPage, Phase
+from ._agent.watch import LOOK_SECONDS, PhaseWatch
+from ._data.nonfinite_loss import LossWatch
 
 _teller = None
 

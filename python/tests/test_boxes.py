@@ -6,8 +6,8 @@ import unittest
 
 import torch
 import torch.distributed as dist
-from muster.groups import forget_groups, forget_meshes
-from muster.parts import Part, local
+from muster._groups.groups import forget_groups, forget_meshes
+from muster._tensors.parts import Part, local
 from processes import ranks
 from torch import nn
 

@@ -5,7 +5,7 @@ import unittest
 
 import torch
 
-from muster.dataset import Samples
+from muster._data.dataset import Samples
 
 
 def run(rank, size, step=0):

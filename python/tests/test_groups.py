@@ -10,8 +10,8 @@ from unittest import mock
 
 import torch
 import torch.distributed as dist
+from muster._groups.groups import ProcessGroup
 from muster.elastic import Worker
-from muster.groups import ProcessGroup
 from processes import await_state, ranks
 from torch.nn.parallel import DistributedDataParallel
 

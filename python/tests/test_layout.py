@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import unittest
 
-from muster.layout import Batch, Share, evenly, share, sizes
+from muster._data.layout import Batch, Share, evenly, share, sizes
 
 
 class LayoutTest(unittest.TestCase):

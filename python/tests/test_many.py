@@ -8,8 +8,10 @@ import unittest
 from unittest import mock
 
 import torch
-from muster import batches, loading, spread, tensors
-from muster.state import State
+from muster._groups import spread
+from muster._state import loading
+from muster._state.state import State
+from muster._tensors import coalescing, tensors
 
 LAYERS = 300
 
@@ -60,7 +62,7 @@ class ManyTensorsTest(unittest.TestCase):
 
     def test_they_go_to_other_ranks_in_a_few_pieces(self) -> None:
         source, target, wire = built(), built(), Wire()
-        with mock.patch.object(spread, "dist", wire), mock.patch("muster.state.dist", wire):
+        with mock.patch.object(spread, "dist", wire), mock.patch("muster._state.state.dist", wire):
             source.spread(0)
             self.assertLess(len(wire.sent), 20)
             wire.rank = 1
@@ -72,7 +74,7 @@ class ManyTensorsTest(unittest.TestCase):
         with tempfile.TemporaryDirectory() as folder:
             file = tensors.TensorFile(os.path.join(folder, "state"))
             state, other = built(), built()
-            joins = mock.patch.object(tensors, "join_into", wraps=batches.join_into)
+            joins = mock.patch.object(tensors, "join_into", wraps=coalescing.join_into)
             with joins as copies, mock.patch.object(tensors.json, "dumps", wraps=tensors.json.dumps) as heads:
                 file.write(other.tensors())
                 file.write(state.tensors())
@@ -83,8 +85,8 @@ class ManyTensorsTest(unittest.TestCase):
 
     def test_large_ones_are_alone_and_no_batch_is_larger_than_it_may_be(self) -> None:
         sizes = [1, 5, 40, 3, 3, 3, 10, 0, 2]
-        with mock.patch.object(batches, "BYTES", 10):
-            found = list(batches.batches(torch.empty(n, dtype=torch.uint8) for n in sizes))
+        with mock.patch.object(coalescing, "BYTES", 10):
+            found = list(coalescing.batches(torch.empty(n, dtype=torch.uint8) for n in sizes))
         self.assertEqual([[1, 5], [40], [3, 3, 3], [10, 0], [2]], [[len(t) for t in b] for b in found])
 
 

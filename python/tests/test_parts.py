@@ -6,11 +6,11 @@ import unittest
 
 import torch
 
-from muster.hoststates import Value, newest_first
-from muster.parts import Part
-from muster.state import State
-from muster.tensors import LENGTH, TensorFile, read
-from muster.updates import settle
+from muster._saving.hoststates import Value, newest_first
+from muster._tensors.parts import Part
+from muster._state.state import State
+from muster._tensors.tensors import LENGTH, TensorFile, read
+from muster._state.updates import settle
 
 
 class PartTest(unittest.TestCase):

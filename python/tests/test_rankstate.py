@@ -12,10 +12,10 @@ from unittest import mock
 import muster
 import pytest
 import torch
-from muster import fit, perrank, rankplan, records
-from muster.perrank import Kind
-from muster.rankplan import LostError, Wanted
-from muster.records import Record
+from muster._state import perrank, rankplan, records, validation
+from muster._state.perrank import Kind
+from muster._state.rankplan import LostError, Wanted
+from muster._state.records import Record
 
 
 def record(rank: int, value: bytes, step: int = 5, committed: bool = True, settled: bool | None = None, generation: int = 1) -> Record:
@@ -56,7 +56,7 @@ class PlanTest(unittest.TestCase):
 
     def test_another_world_size_is_refused_dealt_out_or_reported(self) -> None:
         seen = record(0, b"a"), record(1, b"b")
-        with self.assertRaisesRegex(fit.StateError, "from 2 to 3.*`x`"):
+        with self.assertRaisesRegex(validation.StateError, "from 2 to 3.*`x`"):
             plan(Wanted(Kind.SOURCE), *seen, world_size=3)
         self.assertEqual(["x"], plan(Wanted(Kind.BOUND, resizes=True), *seen, world_size=3).resized)
         made = plan(Wanted(Kind.LOOSE), *seen, world_size=3)
@@ -70,7 +70,7 @@ class Broken:
 
 class SortTest(unittest.TestCase):
     def test_a_state_dict_that_raises_is_named(self) -> None:
-        with self.assertRaisesRegex(fit.StateError, "`odd` raised NotImplementedError: not yet"):
+        with self.assertRaisesRegex(validation.StateError, "`odd` raised NotImplementedError: not yet"):
             perrank.sort({"odd": Broken()}, sharded=False)
 
     def test_schedulers_and_copies_of_weights_are_shared(self) -> None:

@@ -5,8 +5,8 @@ from __future__ import annotations
 import unittest
 
 import torch
-from muster import replicas
-from muster.parts import Part
+from muster._groups import replicas
+from muster._tensors.parts import Part
 from processes import ranks
 
 WHOLE = torch.arange(24.0).reshape(6, 4)

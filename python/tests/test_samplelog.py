@@ -7,8 +7,8 @@ import tempfile
 import types
 import unittest
 
-from muster.dataset import Samples
-from muster.samplelog import SampleLog
+from muster._data.dataset import Samples
+from muster._data.samplelog import SampleLog
 
 
 class SampleLogTest(unittest.TestCase):

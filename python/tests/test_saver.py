@@ -7,9 +7,9 @@ from unittest import mock
 
 import torch
 
-from muster import tensors
-from muster.saver import Saver
-from muster.state import State
+from muster._tensors import tensors
+from muster._saving.saver import Saver
+from muster._state.state import State
 
 
 class SaverTest(unittest.TestCase):

@@ -14,7 +14,7 @@ SCRIPT = """
 import multiprocessing, sys, types
 sys.modules["muster"] = package = types.ModuleType("muster")
 package.__path__ = [sys.argv[2]]
-from muster import script
+from muster._agent import script
 
 def loads() -> None:
     print("loaded", flush=True)

@@ -5,7 +5,7 @@ import signal
 import threading
 import unittest
 
-from muster.signals import Signals
+from muster._agent.signals import Signals
 
 
 class SignalsTest(unittest.TestCase):

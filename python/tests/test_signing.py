@@ -10,8 +10,8 @@ from typing import Any
 from unittest import mock
 
 import torch
-from muster import replicas, signing, spread
-from muster.skeleton import pack, unpack
+from muster._groups import replicas, signing, spread
+from muster._tensors.skeleton import pack, unpack
 from processes import ranks
 
 

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any
 from unittest import mock
 
 import torch.distributed as dist
-from muster.sockets import Sockets, peer
+from muster._groups.sockets import Sockets, peer
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -6,7 +6,7 @@ import unittest
 from unittest import mock
 
 import torch
-from muster.spread import gather, spread
+from muster._groups.spread import gather, spread
 from processes import ranks
 
 

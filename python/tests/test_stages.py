@@ -6,8 +6,8 @@ import unittest
 from unittest import mock
 
 import torch
-from muster import replicas
-from muster.state import State
+from muster._groups import replicas
+from muster._state.state import State
 from processes import ranks
 
 
@@ -37,7 +37,7 @@ class StagesTest(unittest.TestCase):
             _, own = stage(rank, 1.0)
             own.compare()
             before = own.tensors().keys(), [type(value) for value in own.tensors().values()]
-            with mock.patch("muster.state.lonely", side_effect=RuntimeError("connection closed by peer")):
+            with mock.patch("muster._state.state.lonely", side_effect=RuntimeError("connection closed by peer")):
                 try:
                     own.compare()
                 except RuntimeError:

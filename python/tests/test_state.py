@@ -3,7 +3,7 @@ import unittest
 
 import torch
 
-from muster.state import State
+from muster._state.state import State
 
 
 class HeldTest(unittest.TestCase):

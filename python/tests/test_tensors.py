@@ -7,8 +7,8 @@ import unittest
 
 import torch
 
-from muster.state import State
-from muster.tensors import TensorFile, as_bytes, read
+from muster._state.state import State
+from muster._tensors.tensors import TensorFile, as_bytes, read
 
 
 class Holder:

@@ -9,8 +9,8 @@ from typing import Any
 from unittest import mock
 
 import torch
-from muster import marks
-from muster.state import State
+from muster._state import rollback
+from muster._state.state import State
 
 
 class UndoTest(unittest.TestCase):
@@ -19,7 +19,7 @@ class UndoTest(unittest.TestCase):
         self.model = torch.nn.ModuleDict({"student": torch.nn.Linear(4, 1), "teacher": torch.nn.Linear(4, 1)})
         self.model.register_buffer("calls", torch.zeros(()))
         self.use(torch.optim.Adam(self.model["student"].parameters(), lr=0.1))
-        rarely = mock.patch.object(marks, "CHECKSUM_SHARE", 1e-12)  # only in the first steps
+        rarely = mock.patch.object(rollback, "CHECKSUM_SHARE", 1e-12)  # only in the first steps
         rarely.start()
         self.addCleanup(rarely.stop)
 

@@ -7,7 +7,7 @@ import unittest
 
 import torch
 
-from muster.watch import Activity, PhaseWatch, activity_in
+from muster._agent.watch import Activity, PhaseWatch, activity_in
 
 
 class ActivityTest(unittest.TestCase):

@@ -55,7 +55,7 @@ final class AutoFlag {
       int fewest = smaller ? 1 : Math.min(job.unit(), job.spec().workers());
       chosen.putIfAbsent(MIN_WORKERS, Integer.toString(fewest));
     } else if (job.spec().worker().ownGroups()) {
-      chosen.putIfAbsent("muster.worker.environment.MUSTER_AUTO", "1"); // see muster.feeding
+      chosen.putIfAbsent("muster.worker.environment.MUSTER_AUTO", "1"); // see loader_tuning.py
     }
     return JobFile.of(file, overrides, chosen);
   }

@@ -14,8 +14,8 @@ from typing import Any
 import torch
 import torch.distributed as dist
 import torch.multiprocessing as mp
-from muster.groups import ProcessGroup
-from muster.store import CONNECT, PATIENCE
+from muster._groups.groups import ProcessGroup
+from muster._groups.store_client import CONNECT, PATIENCE
 
 HERE = "127.0.0.1"
 

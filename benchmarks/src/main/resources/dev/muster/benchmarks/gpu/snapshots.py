@@ -12,7 +12,7 @@ import time
 from collections.abc import Callable
 
 import torch
-from muster.tensors import TensorFile
+from muster._tensors.tensors import TensorFile
 
 TENSORS = 16
 

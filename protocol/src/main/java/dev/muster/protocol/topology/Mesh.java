@@ -16,7 +16,7 @@ public final class Mesh {
 
   static final int OPEN = 0;
 
-  /** Ranks that differ along one of these use the same samples; python/muster/layout.py agrees. */
+  /** Ranks that differ along one of these use the same samples; the Python layout.py agrees. */
   private static final Set<String> OF_A_MODEL =
       Set.of(
           "tp",

@@ -8,7 +8,7 @@ import java.util.List;
 import java.util.function.LongToDoubleFunction;
 import org.junit.jupiter.api.Test;
 
-/** What is told of a loss that is no number; {@code python/tests/test_losses.py} has the same. */
+/** What is told of a loss that is no number; {@code test_nonfinite_loss.py} has the same. */
 class LossWatchTest {
   private static List<LossNotFinite> told(int steps, LongToDoubleFunction loss) {
     var watch = new LossWatch(3);

@@ -15,7 +15,7 @@ import java.util.TreeMap;
 
 /**
  * Finds the state dicts in a checkpoint. A script's checkpoint describes its structure in a pickle
- * (python/muster/skeleton.py); that of a Java trainer has only the names of its tensors.
+ * (python/muster/_tensors/skeleton.py); that of a Java trainer has only the names of its tensors.
  */
 final class StateDicts {
   /** Also the name of those tensors of a Java trainer that have no prefix. */
@@ -23,7 +23,7 @@ final class StateDicts {
 
   private static final String SKELETON = "muster\\.rest(\\.\\d+)?";
   private static final String TENSOR = "muster.skeleton.Place";
-  private static final String DATA_PARALLEL = "muster.data_parallel"; // python/muster/wrappers.py
+  private static final String DATA_PARALLEL = "muster.data_parallel"; // see wrappers.py
 
   /** Positions in datasets, and the error feedback of gradient compression. */
   private static final String NOT_PARAMETERS = "muster\\..*|compress\\.(ranks|means)";

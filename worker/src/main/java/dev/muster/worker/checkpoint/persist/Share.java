@@ -23,7 +23,7 @@ record Share(Entry entry, Box box, long offset, long bytes) {
   /** A piece of its own costs a header entry and a read of its own; below this it saves nothing. */
   static final long SPLIT_BYTES_MIN = 256 << 10;
 
-  private static final String REST = "muster.rest"; // python/muster/skeleton.py
+  private static final String REST = "muster.rest"; // python/muster/_tensors/skeleton.py
 
   /** In the order of the layout's names. */
   static List<Share> of(SnapshotLayout layout, int rank, int worldSize) {

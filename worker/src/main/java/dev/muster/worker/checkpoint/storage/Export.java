@@ -18,7 +18,7 @@ public final class Export {
   private static final long SLAB_BYTES = 8 << 20;
   private static final String FORMAT = "format";
   private static final String STEP = "step";
-  private static final String RANK_RECORD = "muster.rank."; // python/muster/records.py
+  private static final String RANK_RECORD = "muster.rank."; // python/muster/_state/records.py
 
   private final CheckpointReader checkpoint;
   private final Map<String, Manifest.Tensor> sources = new HashMap<>();

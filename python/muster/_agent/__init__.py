@@ -1,0 +1,1 @@
+"""The link to the node agent: messages, the control page, signals and the phase of the main thread."""

@@ -1,0 +1,201 @@
+"""What a worker hears from its agent, and what makes it stop by itself: the end of the connection,
+and a lease that ran out (Gray and Cheriton, "Leases", 1989)."""
+
+import os
+import sys
+import threading
+import time
+
+from .._data.samplelog import SampleLog
+from ..preload import muster_ending, muster_stack
+from .link import Link
+from .page import ControlPage, Phase
+from .watch import LOOK_SECONDS, PhaseWatch
+
+FENCED = 75  # "requeue me", as every fenced process of a run
+
+
+class Agent:
+    """Orders arrive on a thread of their own, so that the end of a group reaches a worker whatever
+    its main thread does."""
+
+    def __init__(self, link, on_revoke):
+        self.link = link
+        self.welcome = link.receive()
+        if self.welcome is None:
+            raise OSError("the agent refused this worker; its log says why")
+        self.page = ControlPage(self.welcome["controlPage"])
+        self.folder = os.path.dirname(self.welcome["controlPage"])  # all workers of this host have one
+        self.samples = SampleLog(self.welcome["sampleLog"])
+        self._on_revoke = on_revoke
+        self._news = threading.Condition()
+        self._form = None  # newest that was not taken yet
+        self._revoked = 0  # newest generation that is over
+        self._stopped = None
+        self._recalled = None  # newest answer
+        self._halted = 0  # newest generation in which no further step is begun
+        self._begun = (0, 0)  # newest generation and step
+        self._last = None  # the order to save what is held, as the job ends
+        self.save_every = 0  # steps between two snapshots; 0: none
+        self.file_is_free = True  # the agent has done with the state file
+        self._signalled = False  # somebody asked this process to end
+        self._unkept = None  # why it made no snapshot of it
+        self._phases = PhaseWatch(self.page, threading.get_ident(), threading.get_native_id())
+        muster_ending.begin()
+        muster_stack.begin()
+        for work in (self._read, self._watch):
+            threading.Thread(target=work, daemon=True, name="muster-" + work.__name__).start()
+
+    @staticmethod
+    def connect(environment, on_revoke):
+        link = Link(
+            environment["MUSTER_SOCKET"], environment["MUSTER_WORKER"], environment["MUSTER_TOKEN"]
+        )
+        return Agent(link, on_revoke)
+
+    def is_wanted(self, seconds):
+        """Whether an order is there, at the latest after so long."""
+        with self._news:
+            return self._news.wait_for(self._has_order, seconds)
+
+    def _has_order(self):
+        return bool(self._form or self._last or self._stopped is not None)
+
+    def next_group(self, save):
+        """Waits for the order to enter a group; None: this worker is to stop.
+
+        save: called with the order to save what this worker holds, should the job end"""
+        while True:
+            with self._news:
+                self._news.wait_for(self._has_order)
+                last, self._last = self._last, None
+                if self._stopped is not None:
+                    return None
+                if not last:
+                    form, self._form = self._form, None
+                    return form
+            save(last)
+
+    def begins(self, generation, step):
+        """Before each step. Once the group is to halt, all ranks come to stand after the same one:
+        returns when it is over."""
+        with self._news:
+            if self._halted != generation:
+                self._begun = generation, step
+                return
+        self.page.phase(Phase.IDLE)
+        self._tell_halted(generation)
+        self.wait_for_end(generation, None)
+
+    def _tell_halted(self, generation):
+        applied = self.page.step()  # first: what is begun meanwhile is not applied
+        of, step = self._begun
+        begun = step if of == generation else applied
+        self.link.send("halted", generation=generation, begunStep=begun, appliedStep=applied)
+
+    def wait_for_end(self, generation, seconds):
+        """Whether that group is over, or everything is, at the latest after so long."""
+        with self._news:
+            return self._news.wait_for(lambda: self.over(generation), seconds)
+
+    def over(self, generation):
+        return self._revoked >= generation or self._stopped is not None
+
+    def wait_for_file(self, generation):
+        """Until the agent has done with it, or the group is over."""
+        with self._news:
+            self._news.wait_for(lambda: self.file_is_free or self.over(generation))
+
+    def outlives(self, number):
+        """Whether this process may go on although it was asked to end: the agent decides."""
+        if self._stopped is not None:
+            return False
+        self._signalled = True
+        try:
+            self.link.send("signalled", signal=number)
+        except OSError:
+            return False
+        return True
+
+    def gives_up(self, generation):
+        """The step in flight fails on this rank. Whether that is no matter, since the job ends: a signal to
+        all of it also ends the processes of loaders."""
+        if not self._signalled and self._halted != generation:
+            return False
+        with self._news:
+            self._begun = generation, self.page.step()  # so nobody commits the one in flight
+            self._halted = generation
+        self._tell_halted(generation)
+        return self.wait_for_end(generation, None)
+
+    def taken(self):
+        """Waits until the agent has done with the file, of whatever group; why it has no snapshot of it,
+        or nothing."""
+        with self._news:
+            self._news.wait_for(lambda: self.file_is_free or self._stopped is not None)
+            return self._unkept if self.file_is_free else "told to stop"
+
+    def recall(self, form, whole):
+        """Asks for the state that a group starts from, and waits for it; the problem, or nothing."""
+        generation, self._recalled = form["generation"], None
+        asked = {key: form[key] for key in ("generation", "startStep", "restoreFrom", "restoreGeneration")}
+        self.link.send("recall", whole=whole, **asked)
+        with self._news:
+            self._news.wait_for(
+                lambda: self.over(generation)
+                or (self._recalled and self._recalled["generation"] == generation)
+            )
+            return "the group ended" if self.over(generation) else self._recalled["problem"]
+
+    def _read(self):
+        try:
+            message = self.link.receive()
+            while message is not None:
+                self._heard(message)
+                message = self.link.receive()
+            reason = "the agent closed the connection"
+        except (OSError, ValueError) as broken:
+            reason = f"the connection to the agent broke: {broken}"
+        if self._stopped is None:
+            fence(reason)
+
+    def _heard(self, message):
+        kind = message["type"]
+        with self._news:
+            if kind == "form":
+                self._form = message
+                self.save_every = message["saveEvery"]
+            elif kind == "saveEvery":
+                self.save_every = message["steps"]
+            elif kind == "kept":
+                self.file_is_free = True
+                self._unkept = message.get("problem")
+            elif kind == "halt":
+                self._halted = message["generation"]
+            elif kind == "saveLast":
+                self._last = message
+            elif kind == "recalled":
+                self._recalled = message
+            elif kind == "revoke":
+                self._revoked = max(self._revoked, message["generation"])
+            elif kind == "stop":
+                self._stopped = message["reason"]
+            self._news.notify_all()
+        if kind == "halt":
+            self._tell_halted(message["generation"])
+        if kind in ("revoke", "stop"):
+            self._on_revoke(self._revoked)
+
+    def _watch(self):
+        while True:
+            self._phases.look()
+            deadline = self.page.lease_deadline_ns()
+            if deadline and time.monotonic_ns() > deadline:
+                fence("the lease ran out")
+            time.sleep(LOOK_SECONDS)
+
+
+def fence(reason):
+    """Ends the process at once: nothing may run on with a state that is out of date."""
+    print(f"worker stops itself: {reason}", file=sys.stderr, flush=True)
+    os._exit(FENCED)

@@ -1,0 +1,58 @@
+"""The connection of a script that is restarted as a whole: a plain command of `muster run`, whose rank
+the environment gives."""
+
+import multiprocessing
+import os
+
+from ..preload import muster_ending, muster_stack
+from .link import Link
+
+_script = None
+
+
+class Script:
+    """Of this process; whoever asks also reads the answer."""
+
+    def __init__(self):
+        of = os.environ
+        self.link = Link(of["MUSTER_SOCKET"], of["MUSTER_WORKER"], of["MUSTER_TOKEN"])
+        self.welcome = self.link.receive()
+        if self.welcome is None:
+            raise OSError("the agent refused this process; its log says why")
+        self.generation = int(of["MUSTER_GENERATION"])
+        muster_ending.begin()
+        muster_stack.begin()
+
+    def answer(self, kind):
+        """Waits for it."""
+        message = self.link.receive()
+        while message is not None and message["type"] != kind:
+            message = self.link.receive()
+        if message is None:
+            raise OSError(f"the agent closed the connection before it said {kind}")
+        return message
+
+
+def require_main_process(call: str) -> None:
+    """A process that multiprocessing spawns (`spawn`, `forkserver`) runs the script again before it does its
+    work: a call without a guard would begin the training there once more."""
+    if getattr(multiprocessing.current_process(), "_inheriting", False):
+        raise RuntimeError(
+            f"{call} was called by a process that only loads the script to do a part of its work, such as a "
+            'DataLoader worker; put the call under: if __name__ == "__main__":'
+        )
+
+
+def started_by_muster():
+    return "MUSTER_GENERATION" in os.environ
+
+
+def in_groups():
+    """A worker that `muster.elastic` brings into group after group."""
+    return "MUSTER_SOCKET" in os.environ and not started_by_muster()
+
+
+def connected():
+    global _script
+    _script = _script or Script()
+    return _script

@@ -1,0 +1,96 @@
+"""What the main thread is at, seen from beside it: PyTorch waits in calls that say nothing; but which call
+it is, the interpreter knows."""
+
+import enum
+import sys
+import time
+
+from .page import Phase
+
+# How often; 15 looks a second cost no measurable CPU.
+LOOK_SECONDS = 0.065
+
+# Where Python code ends that waits for peers: DDP reduces within the backward pass.
+WAITS = ("/torch/autograd/", "/torch/distributed/", "/torch/nn/parallel/")
+
+
+class Activity(enum.IntEnum):
+    """As in the Java class of this name."""
+
+    DATA = 0
+    FORWARD = 1
+    BACKWARD = 2
+    WAIT = 3
+    UPDATE = 4
+    SAVE = 5
+
+
+# Where this package waits for the agent, which may take a state to a slow storage.
+SAVES = tuple(f"/muster/_saving/{name}.py" for name in ("saver", "hoststates", "files"))
+
+# The innermost one says it; all else is the forward pass.
+PLACES = (
+    *((file, Activity.SAVE) for file in SAVES),
+    ("/torch/utils/data/", Activity.DATA),
+    ("/torch/optim/", Activity.UPDATE),
+    ("/torch/autograd/", Activity.BACKWARD),
+    ("/torch/distributed/", Activity.WAIT),
+)
+
+
+# An evaluation between two steps may take long, and moves through code all the time; a rank that is stuck
+# does not. Nor does one that waits for the agent to save, which is no fault of its own. Whoever does
+# either without end is given as long as PyTorch would wait for it.
+MOVES_SECONDS = 1800
+
+
+class PhaseWatch:
+    """Called again and again by one thread. A rank that is stuck in code of its own says COMPUTING
+    and is found at once; those that wait for it say WAITING and are spared."""
+
+    def __init__(self, page, thread_id, native_id):
+        self._page = page
+        self._thread_id = thread_id
+        self._state = f"/proc/self/task/{native_id}/stat"
+        self._looked_ns = time.monotonic_ns()
+        self._place = None
+        self._step = None
+        self._step_began_ns = 0
+
+    def look(self):
+        frame = sys._current_frames().get(self._thread_id)
+        file = frame.f_code.co_filename if frame else ""
+        activity = activity_in(frame)
+        self._note_moves(frame, activity)
+        waits = activity == Activity.SAVE or any(part in file for part in WAITS)
+        now_ns = time.monotonic_ns()
+        if self._page.seen(Phase.WAITING if waits else Phase.COMPUTING):
+            self._page.spent(self._refined(activity), now_ns - self._looked_ns)
+        self._looked_ns = now_ns
+
+    def _note_moves(self, frame, activity):
+        place = frame and (frame.f_code, frame.f_lasti)
+        step, now_ns = self._page.step(), time.monotonic_ns()
+        if step != self._step:
+            self._step, self._step_began_ns = step, now_ns
+        moves = place != self._place or activity == Activity.SAVE
+        if moves and now_ns - self._step_began_ns < MOVES_SECONDS * 1e9:
+            self._page.progressed()
+        self._place = place
+
+    def _refined(self, activity):
+        return Activity.WAIT if activity == Activity.BACKWARD and self._sleeps() else activity
+
+    def _sleeps(self):
+        """Within the backward pass that is waiting for the gradients of others."""
+        with open(self._state) as file:
+            return file.read().rsplit(")", 1)[1].split()[0] == "S"
+
+
+def activity_in(frame):
+    while frame:
+        for part, activity in PLACES:
+            if part in frame.f_code.co_filename:
+                return activity
+        frame = frame.f_back
+    return Activity.FORWARD

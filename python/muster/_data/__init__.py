@@ -1,0 +1,1 @@
+"""Which samples a step uses and how they are loaded: sampler, mesh layout, micro-batches, DataLoader tuning."""

@@ -1,0 +1,180 @@
+"""Processes that load data for a rank, where it is seen to wait for it: what `muster run --auto` changes of a
+script while it trains. The batches and their order stay, and so do all random numbers."""
+
+from __future__ import annotations
+
+import math
+import os
+import random
+import sys
+import time
+import warnings
+from collections.abc import Callable, Iterator
+from typing import Any, NamedTuple
+
+import torch
+from torch.utils.data import DataLoader
+
+from .dataset import Samples
+from .micro_batch_search import ms
+
+VARIABLE = "MUSTER_AUTO"
+WORTH = 0.1  # share of a step that is waited: for less no process is started
+GAIN = 0.98  # of what a step took before: else the change did not pay
+MOST = 8
+SETTLES = 5  # steps after a change that say little
+STEPS = 30  # that are looked at, at least, and for so long:
+SECONDS = 2.0
+
+
+class Seen(NamedTuple):
+    """Of a step, in the mean, in seconds."""
+
+    whole: float
+    waited: float  # for data
+    worked: float  # of that, processor time
+
+
+class Judge:
+    """Decides how many processes load, by what steps take."""
+
+    def __init__(self, cores: int = 0) -> None:
+        """cores: of this host, that no rank needs"""
+        self.cores = cores
+        self._before: Seen | None = None  # while a change is judged
+        self.done = False
+
+    def count(self, seen: Seen) -> tuple[int, str] | None:
+        """The number from now on, and why; None: it stays."""
+        before, self._before = self._before, None
+        if before:
+            self.done = True
+            if seen.whole <= GAIN * before.whole:
+                return None
+            return 0, f"loads its data by itself again: a step takes {ms(seen.whole)} ms, {ms(before.whole)} before"
+        if seen.waited < WORTH * seen.whole:
+            return None
+        needed = math.ceil(seen.waited / max(seen.whole - seen.waited, seen.whole / MOST))
+        computes = seen.worked > seen.waited / 2  # then it takes a core
+        count = min(needed, MOST, self.cores if computes else MOST)
+        if count < 1:
+            return None
+        self._before = seen
+        told = f"{ms(seen.waited)} of {ms(seen.whole)} ms of a step it waited for data"
+        return count, f"{count} processes load its data instead of none: {told}"
+
+
+def drawn() -> list[Any]:
+    """Where the random numbers of this process are."""
+    numpy = sys.modules.get("numpy")
+    states: list[Any] = [torch.get_rng_state().tolist(), random.getstate()]
+    return states + ([str(numpy.random.get_state())] if numpy else [])
+
+
+class Feeding:
+    """Of one process, through all its groups."""
+
+    def __init__(self, plain: Callable[[Any], Iterator[Any]], judge: Judge) -> None:
+        """plain: makes an iterator of a loader, as PyTorch does"""
+        self._plain = plain
+        self.judge = judge
+        self.count = 0
+
+    def batches(self, loader: DataLoader[Any]) -> Iterator[Any]:
+        """With as many processes as load now."""
+        was = loader.num_workers, loader.prefetch_factor
+        if self.count:
+            loader.num_workers, loader.prefetch_factor = self.count, 2
+        try:
+            with warnings.catch_warnings():
+                warnings.simplefilter("ignore")  # more processes than cores: they wait for a disk
+                return self._plain(loader)
+        finally:
+            loader.num_workers, loader.prefetch_factor = was
+
+
+class Feed:
+    """The batches of one loader in the order of their steps, whoever loads them."""
+
+    def __init__(self, feeding: Feeding, loader: DataLoader[Any], run: Any) -> None:
+        self._feeding = feeding
+        self._loader = loader
+        self._run = run
+        self._batches = feeding.batches(loader)
+        self._next: int | None = None  # step of the next batch; None: that of the run
+        self._changed = False
+        self._begin()
+
+    def _begin(self) -> None:
+        self._steps = -SETTLES
+        self._since = self._waited = self._worked = 0.0
+
+    def __iter__(self) -> Iterator[Any]:
+        return self
+
+    def __next__(self) -> Any:
+        if self._next is None:
+            self._next = self._run.step
+        if self._changed:
+            self._change()
+        self._next += 1
+        micro = self._run.micro
+        if micro and micro.tries:  # steps take now longer, now shorter
+            self._begin()
+            return next(self._batches)
+        return next(self._batches) if self._feeding.judge.done else self._watched()
+
+    def _change(self) -> None:
+        state = torch.get_rng_state()  # PyTorch draws a seed for each iterator
+        samples: Any = self._loader.batch_sampler
+        samples.begins = self._next
+        self._batches = self._feeding.batches(self._loader)
+        samples.begins = None
+        torch.set_rng_state(state)
+        self._changed = False
+
+    def _watched(self) -> Any:
+        looks = self._feeding.count == 0 and self._steps < 0
+        before = drawn() if looks else None
+        began, worked = time.perf_counter(), time.thread_time()
+        batch = next(self._batches)
+        now, worked = time.perf_counter(), time.thread_time() - worked
+        if looks and drawn() != before:
+            self._feeding.judge.done = True  # other processes would draw other numbers
+            return batch
+        self._steps += 1
+        if self._steps <= 0:
+            self._since = now
+        else:
+            self._waited += now - began
+            self._worked += worked
+        if self._steps >= STEPS and now - self._since >= SECONDS:
+            self._judge(now)
+        return batch
+
+    def _judge(self, now: float) -> None:
+        seen = Seen(*(value / self._steps for value in (now - self._since, self._waited, self._worked)))
+        decided = self._feeding.judge.count(seen)
+        self._begin()
+        if decided:
+            self._feeding.count, why = decided
+            self._changed = True
+            self._run.tuned(why)
+
+
+def begin() -> None:
+    """From now on this process looks after its loaders, if the run is one that tunes itself."""
+    plain = DataLoader.__iter__
+    if not os.environ.get(VARIABLE) or getattr(plain, "feeds", False):
+        return
+    feeding = Feeding(plain, Judge())
+
+    def feed(loader: DataLoader[Any]) -> Any:
+        samples = loader.batch_sampler
+        if loader.num_workers or not isinstance(samples, Samples):
+            return plain(loader)  # its user says who loads
+        feeding.judge.cores = len(os.sched_getaffinity(0)) - samples.run.world_size
+        return Feed(feeding, loader, samples.run)
+
+    feed.feeds = True  # type: ignore[attr-defined]
+    DataLoader.__iter__ = feed  # type: ignore[method-assign]

@@ -1,0 +1,168 @@
+"""The micro-batch of a script, of the sizes that `muster run --elastic-batch` allows: smaller where memory runs out,
+and with `--auto` the one that makes the fastest steps."""
+
+from __future__ import annotations
+
+import math
+import os
+from typing import Any
+
+import torch
+import torch.distributed as dist
+from torch.nn.modules.batchnorm import _BatchNorm
+
+from .layout import BATCH_VARIABLE, VARIABLE, Batch, evenly, fitting, share
+from .micro_batch_search import Trials
+from .out_of_memory import KillMarkers, is_short
+from .run_view import RunView
+
+AUTO = "MUSTER_AUTO"
+LOOKS = 3  # steps in which a script has to ask for its batch
+LONGEST = 200  # of what PyTorch says
+
+# Why no other size is tried; the largest counts.
+READ, READ_BEFORE, NORMS, UNREAD = range(4)
+REASONS = {
+    READ_BEFORE: "the script asks run.batch() before its steps only; asked in each, it tells the fastest size",
+    NORMS: "the model has BatchNorm, whose results depend on them",
+}
+
+
+class TooLargeError(RuntimeError):
+    """The smallest micro-batch does not fit into memory: the next start would end in the same way."""
+
+
+class MicroBatch:
+    """Of one entry into the training function. All ranks of a group use the same size in the same step.
+
+    crowded: the smallest size that did not fit into memory; infinite: all did
+    """
+
+    def __init__(self, run: RunView, agent: Any, former: MicroBatch | None) -> None:
+        """former: of this process, before it entered the training function again"""
+        self._run = run
+        self._agent = agent
+        self._text = os.environ[BATCH_VARIABLE]
+        self._copies = share(os.environ.get(VARIABLE), run.rank, run.world_size).copies
+        self._markers = KillMarkers(agent.folder)
+        self.crowded: float = former.crowded if former else math.inf
+        self._why: str | None = former._why if former else None  # it is, as long as nobody has told
+        self._settled: tuple[int, int] = former._settled if former else (0, 0)  # the fastest size, and for how many copies
+        self._size = 0  # in use; 0: none that fits
+        self._marked = 0
+        self._asked = self._asked_ever = False
+        self._looked = 0  # steps in which the script has been watched
+        self._unasked = False  # in one of them
+        self._trials: Trials | None = None
+        self._took: float | None = None  # a step with the size that is tried
+        self.tries = False  # now, so that steps say little of anything else
+
+    def _fitting(self) -> list[int]:
+        return fitting(self._text, self._copies, self.crowded)
+
+    def joined(self) -> None:
+        """Called by all ranks of a group, first of all: they tell each other what they know of sizes."""
+        killed = self._markers.killed() if self._run.device.type == "cpu" else math.inf
+        if killed < self.crowded:
+            self.crowded, self._why = killed, "the kernel has killed a rank for want of memory"
+        teller = self._run.world_size - self._run.rank if self._why else 0
+        crowded, first, *settled = self._greatest(-self.crowded, teller, *self._settled)
+        self.crowded = -crowded
+        self._settled = int(settled[0]), int(settled[1])
+        sizes = self._fitting()
+        if math.isfinite(self.crowded) and not sizes:
+            raise self._too_large()
+        self._size = sizes[-1] if sizes else 0
+        if first and first == teller:
+            self._tell(f"{self.crowded:.0f} samples at once do not fit into memory: {self._size} from now on ({self._why})")
+        self._why = None
+        if self._settled[0] in sizes and self._settled[1] == self._copies:
+            self._size = self._settled[0]
+        else:
+            self.tries = bool(os.environ.get(AUTO)) and len(sizes) > 1
+
+    def _too_large(self) -> TooLargeError:
+        size, _, allowed = self._text.partition(":")
+        return TooLargeError(
+            f"out of memory with {self.crowded:.0f} samples at once, and --elastic-batch {size}:{allowed} allows no smaller"
+            f" micro-batch that {self._copies} copies of the model can share evenly; name smaller ones, or take a smaller model"
+        )
+
+    def batch(self) -> Batch:
+        self._asked = self._asked_ever = True
+        if self._size != self._marked:
+            self._markers.make(self._size)
+            self._marked = self._size
+        return evenly(self._text, self._copies, self._size)
+
+    def begins(self) -> None:
+        """A step; called by all ranks."""
+        self._asked = False
+        if self._took is not None and self._trials:
+            self._judge(self._trials, self._took)
+        elif self.tries and not self._trials and self._looked == LOOKS:
+            self._decide()
+
+    def after(self, seconds: float) -> None:
+        """A step took so long."""
+        if not self.tries:
+            return
+        if self._trials:
+            self._took = self._trials.after(seconds)
+        else:
+            self._looked += 1
+            self._unasked = self._unasked or not self._asked
+
+    def _judge(self, trials: Trials, took: float) -> None:
+        trials.judge(*self._greatest(took))
+        self._took = None
+        self._size = trials.size
+        if trials.done:
+            self.tries = False
+            self._settled = trials.size, self._copies
+        if trials.told and self._run.rank == 0:
+            self._tell(trials.told)
+        trials.told = None
+
+    def _decide(self) -> None:
+        """Whether other sizes are tried."""
+        reason = READ
+        if self._unasked:
+            reason = READ_BEFORE if self._asked_ever else UNREAD
+        elif any(isinstance(part, _BatchNorm) for part in self._run.state.layers()):
+            reason = NORMS
+        reason = int(*self._greatest(reason))
+        sizes = self._fitting()
+        if reason == READ:
+            self._trials = Trials(sizes, {size: evenly(self._text, self._copies, size).accumulation for size in sizes})
+            return
+        self.tries = False
+        self._settled = self._size, self._copies
+        if reason in REASONS and self._run.rank == 0:
+            self._tell(f"{self._size} samples at once stay: {REASONS[reason]}")
+
+    def shrinks(self, error: BaseException) -> bool:
+        """Whether the next group goes on with smaller micro-batches, since this one did not fit. TooLargeError: there is
+        none."""
+        if not self._asked_ever or not self._run.begun or not is_short(error):
+            return False
+        self.crowded = min(self.crowded, self._size)
+        if not self._fitting():
+            raise self._too_large() from error
+        self._why = str(error).partition("\n")[0][:LONGEST] or type(error).__name__
+        return True
+
+    def leaves(self) -> None:
+        self._markers.remove()
+
+    def _tell(self, text: str) -> None:
+        self._run.tuned(text)
+
+    def _greatest(self, *values: float) -> list[float]:
+        """Of all ranks, each by itself."""
+        if self._run.world_size == 1:
+            return list(values)
+        there = torch.device("cuda" if dist.get_backend() == "nccl" else "cpu")
+        told = torch.tensor(values, dtype=torch.float64, device=there)
+        dist.all_reduce(told, op=dist.ReduceOp.MAX)
+        return told.tolist()

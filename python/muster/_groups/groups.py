@@ -1,0 +1,132 @@
+"""PyTorch process groups that can be left: the one of a generation is taken down while its peers are
+dead or silent, and the next is made in the same process."""
+
+from __future__ import annotations
+
+import contextlib
+import gc
+import sys
+import threading
+from collections.abc import Callable, Iterator
+from typing import Any
+
+import torch
+import torch.distributed as dist
+
+from . import store_client
+from .sockets import Sockets
+
+LOOK_SECONDS = 0.05
+
+
+class ProcessGroup:
+    """The default group of one generation, and all that a script makes beside it: sub-groups, meshes."""
+
+    def __init__(self, form: dict[str, Any], backend: str) -> None:
+        self.form = form
+        self._backend = backend
+        self._sockets = Sockets()
+        self._cutting = threading.Lock()
+        self._unwound = threading.Event()
+        self._left = threading.Event()
+        self._was_cut = self._aborted = False
+
+    def join(self, connect: Callable[..., Any] = store_client.connect) -> None:
+        """Makes it; an error when it is cut meanwhile.
+
+        connect: returns the store at which the ranks meet"""
+        rank, size = self.form["rank"], self.form["worldSize"]
+        dist.init_process_group(
+            self._backend, store=connect(self.form, self._sockets), rank=rank, world_size=size
+        )
+
+    def was_left(self) -> bool:
+        """Whether nobody is in it any more."""
+        return self._left.is_set()
+
+    def keep_cut(self, is_stuck: Callable[[], bool] = lambda: False) -> None:
+        """Until it is left: a connection, or a group, may be made only now. Returns then, or once
+        whoever is in it will never leave; any thread.
+
+        is_stuck: asked again and again; whether that is so"""
+        seconds = 0.0
+        while not self._left.wait(seconds) and not is_stuck():
+            with self._cutting:  # whoever has left may be making the next group
+                if not self._unwound.is_set():
+                    self.cut()
+            seconds = LOOK_SECONDS
+
+    def cut(self) -> None:
+        """Whoever waits for a peer in one of its groups gets an error now; any thread."""
+        self._sockets.cut()
+        if self._was_cut:  # and somebody is still in it
+            self._sockets.answer(self.form["worldSize"])
+        self._was_cut = True
+        if "nccl" in self._backend and not self._aborted:
+            self._aborted = _abort()
+
+    def leave(self) -> None:
+        """After the step thread has unwound."""
+        with self._cutting:
+            self._unwound.set()
+        groups = _groups()
+        if dist.is_initialized():
+            self.cut()
+            dist.destroy_process_group()
+        forget_groups()
+        gc.collect()  # wrappers such as DDP hold the group in cycles
+        # Whoever lets go of a group last waits for its threads, and these may wait for the interpreter. Python
+        # lets them have it; a part of PyTorch, such as the reducer of DDP, would not.
+        while groups:
+            groups.pop()
+        self._left.set()
+
+
+def _abort() -> bool:
+    """NCCL's connections are not all sockets; PyTorch ends them from 2.6 on, those of all groups. Whether
+    there were any."""
+    abort = getattr(dist.distributed_c10d, "_abort_process_group", None)
+    begun = dist.is_initialized()
+    if abort and begun:
+        abort()
+    return begun
+
+
+def _groups() -> list[Any]:
+    """All that there are, each behind what it is made of."""
+    module = dist.distributed_c10d
+    groups = list(module._world.pg_map if hasattr(module, "_world") else module._pg_map)
+    return [backend for group in groups for backend in _backends(group)] + groups
+
+
+def _backends(group: Any) -> Iterator[Any]:
+    """From PyTorch 2 on they have the threads."""
+    for device in getattr(group, "_device_types", ()):
+        with contextlib.suppress(RuntimeError):  # there is none for GPUs, say
+            yield group._get_backend(device)
+
+
+def forget_groups() -> None:
+    """Ranks name their groups by how many they have made, also where that failed halfway; those of a
+    new process have made none."""
+    world: Any = getattr(dist.distributed_c10d, "_world", None)
+    if hasattr(world, "group_count"):
+        world.group_count = 0
+    else:
+        dist.distributed_c10d._group_count = 0
+
+
+def forget_meshes() -> None:
+    """Before this process enters a group with another rank than it has had. What PyTorch has found
+    out for a tensor on a mesh tells where this rank was in it, and is taken to hold for every equal
+    mesh: a part would be taken for another one."""
+    if "torch.distributed.tensor" not in sys.modules:
+        return
+    from torch.distributed.tensor import _redistribute, debug
+
+    debug._clear_sharding_prop_cache()
+    getattr(_redistribute._gen_transform_infos, "cache_clear", int)()  # a plain function in some versions
+
+
+def default_backend() -> str:
+    return "nccl" if torch.cuda.is_available() else "gloo"

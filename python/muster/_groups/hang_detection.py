@@ -1,0 +1,41 @@
+"""Whether a thread will never return from a group whose connections have ended."""
+
+from __future__ import annotations
+
+import sys
+import time
+
+from .._agent.watch import WAITS
+
+LEAVES = "/muster/_groups/groups.py"  # and waits for the threads of the group
+PATIENCE_SECONDS = 5.0
+
+
+class StuckWatch:
+    """When a connection ends, gloo tells those who wait for it, but for one that has just begun to send: it
+    waits for as long as the group allows, half an hour. Nothing that PyTorch offers ends that.
+
+    Seen as stuck is a thread that has slept at one place within PyTorch, or as it leaves, for some seconds.
+    """
+
+    def __init__(self, thread_id: int, native_id: int) -> None:
+        self._thread_id = thread_id
+        self._stat = f"/proc/self/task/{native_id}/stat"
+        self._place: tuple[object, ...] | None = None
+        self._since = time.monotonic()
+
+    def look(self) -> bool:
+        """Called again and again by another thread."""
+        frame = sys._current_frames().get(self._thread_id)
+        sleeps, spent = self._looked_up()
+        place = (id(frame), frame and frame.f_lasti, spent)
+        waits = frame is not None and any(part in frame.f_code.co_filename for part in (*WAITS, LEAVES))
+        if not (waits and sleeps) or place != self._place:
+            self._place, self._since = place, time.monotonic()
+        return time.monotonic() - self._since > PATIENCE_SECONDS
+
+    def _looked_up(self) -> tuple[bool, list[str]]:
+        """Whether it sleeps, and what it has spent of the processors."""
+        with open(self._stat, encoding="utf-8", errors="replace") as file:
+            fields = file.read().rpartition(")")[2].split()
+        return fields[0] == "S", fields[11:13]

@@ -1,0 +1,295 @@
+"""Who holds the same part of a state as another rank, and what a new member gets from those who live.
+
+Ranks hold the same part when their tensors have the same names, shapes and places in the whole, and
+begin alike: stages of a pipeline may have the same names for other layers.
+"""
+
+from __future__ import annotations
+
+import ctypes
+import hashlib
+from collections.abc import Iterator
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+import torch
+import torch.distributed as dist
+
+from .._tensors.coalescing import batches, elements, join_into, split_into
+from .._tensors.parts import Part
+from .._tensors.skeleton import REST
+from .._tensors.tensors import as_bytes
+from .spread import gather, signed, verified
+
+if TYPE_CHECKING:  # Python 3.8 cannot evaluate these
+    Found = dict[str, Any]  # what a rank holds, by name: tensors, and parts of some
+    Box = tuple[tuple[int, ...], tuple[int, ...]]  # where a part begins, and its shape
+    Piece = tuple[str, Box | None]  # of a tensor; None: all that is there
+    Asks = dict[int, list[Piece] | None]  # by rank that has them; None: all that it has
+
+LOOKED_AT = 4  # elements of each tensor
+
+
+class Unlike(Exception):
+    """Ranks have whole tensors that others have not: `lonely` tells which."""
+
+
+class Told(NamedTuple):
+    """By each rank, in one round.
+
+    plain: equal on ranks whose whole tensors have the same names, types and shapes
+    wants, has: equal for the same parts; has: empty when there is none
+    begins: equal on ranks whose tensors begin alike
+    """
+
+    plain: bytes
+    wants: str
+    has: str
+    begins: str
+
+
+def numbers(found: Found) -> list[int]:
+    """Called by all ranks: for each, the number of the part that it holds."""
+    return _numbered(gather((_kind(found), _glance(found))))
+
+
+def _numbered(parts: list[tuple[str, str]]) -> list[int]:
+    seen: dict[tuple[str, str], int] = {}
+    return [seen.setdefault(part, len(seen)) for part in parts]
+
+
+def lonely(found: Found) -> set[str]:
+    """Called by all ranks: names of whole tensors that this one has and some others have not, as stages of a
+    pipeline and experts do.
+
+    ValueError, on all of them: one name stands for several tensors
+    """
+    plain = _plain(found)
+    if len(set(gather(_digest(plain)))) == 1:
+        return set()
+    told = gather(plain)
+    first: dict[str, int] = {}
+    for rank, others in enumerate(told):
+        for name, shape in others.items():
+            before = first.setdefault(name, rank)
+            if told[before][name] != shape:
+                raise ValueError(
+                    f"{name} is {told[before][name]} on rank {before} and {shape} on rank {rank}: give"
+                    " what each pipeline stage or expert has names of its own, such as"
+                    ' run.restore(**{f"model{stage}": model, f"optimizer{stage}": optimizer})'
+                )
+    return set(plain) - set.intersection(*map(set, told))
+
+
+def _plain(found: Found) -> dict[str, tuple[tuple[int, ...], str]]:
+    return {
+        name: (tuple(value.shape), str(value.dtype))
+        for name, value in found.items()
+        if not isinstance(value, Part) and not name.startswith(REST)
+    }
+
+
+def _digest(plain: dict[str, tuple[tuple[int, ...], str]]) -> bytes:
+    return hashlib.blake2b(repr(sorted(plain.items())).encode(), digest_size=16).digest()
+
+
+def complete(wanted: Found, held: Found, rest: str) -> tuple[Found, list[int] | None]:
+    """Called by all ranks: each gets what it wants, from its own part or those of others. Also returns what
+    `numbers` would tell then, where that is known.
+
+    wanted: tells which tensors, of which places; they may be written
+    held: of the state that is to go on; empty: nothing
+    rest: name under which this rank looks for what is no tensor
+
+    Unlike, on all of them: look for what is `lonely` first
+    OSError, on all of them: some of it is nowhere
+    """
+    if held:
+        held = {**{name: held[name] for name in _names(held)}, rest: _rest(held)}
+    told = [
+        Told(*each)
+        for each in gather(
+            (_digest(_plain(wanted)), _kind(wanted), *((_kind(held), _glance(held)) if held else ("", "")))
+        )
+    ]
+    if len({each.plain for each in told}) > 1:
+        raise Unlike
+    holders: dict[str, list[int]] = {}
+    for rank, each in enumerate(told):
+        if each.has:
+            holders.setdefault(each.has, []).append(rank)
+    if not holders:
+        raise OSError("no rank holds anything of the state")
+    if any(each.wants not in holders for each in told):
+        put_together = _orders(wanted, held, holders, [each.wants for each in told])
+        return _exchange(put_together, wanted, held, rest), None
+    sources = []
+    for rank, each in enumerate(told):
+        same = holders[each.wants]
+        sources.append(rank if rank in same else same[rank % len(same)])
+    parts = _numbered([(each.wants, told[source].begins) for each, source in zip(told, sources)])
+    orders: list[Asks] = [{} if rank == source else {source: None} for rank, source in enumerate(sources)]
+    return _exchange(orders, wanted, held, rest), parts
+
+
+def _orders(wanted: Found, held: Found, holders: dict[str, list[int]], wants: list[str]) -> list[Asks]:
+    """By rank, where some want parts that nobody holds as such; OSError, on all of them."""
+    here = dist.get_rank()
+    first = bool(held) and holders[_kind(held)][0] == here
+    places = gather(_places(held) if first else None)
+    problem = ""
+    asks: Asks = {}
+    if wants[here] in holders:
+        same = holders[wants[here]]
+        if here not in same:
+            asks = {same[here % len(same)]: None}
+    else:
+        try:
+            asks = _assembled(wanted, places)
+        except KeyError as nowhere:
+            problem = f"no living rank holds all of {nowhere.args[0]}"
+    orders = gather((problem, asks))
+    problems = [told for told, _ in orders if told]
+    if problems:
+        raise OSError(problems[0])
+    return [asks for _, asks in orders]
+
+
+@torch.no_grad()
+def _exchange(orders: list[Asks], wanted: Found, held: Found, rest: str) -> Found:
+    """One pair of ranks after the other, in the same order everywhere."""
+    here = dist.get_rank()
+    others = held.get(rest)
+    for to, asks in enumerate(orders):
+        for source in sorted(asks):
+            if here == source == to:
+                for own, there in zip(_cut(wanted, asks[source]), _cut(held, asks[source])):
+                    own.copy_(there)
+            elif here == source:
+                _send(held[rest], _cut(held, asks[source]), to)
+            elif here == to:
+                told = _receive(_cut(wanted, asks[source]), source)
+                others = told if others is None else others
+    own = wanted if orders[here] else held
+    return {**{name: own[name] for name in _names(own)}, rest: others}
+
+
+def _own(value: Any) -> torch.Tensor:
+    tensor: torch.Tensor = value.tensor if isinstance(value, Part) else value
+    return tensor
+
+
+def _names(found: Found) -> list[str]:
+    """In the same order on ranks of the same kind."""
+    return sorted(name for name in found if not name.startswith(REST))
+
+
+def _rest(held: Found) -> torch.Tensor:
+    return next(_own(value) for name, value in held.items() if name.startswith(REST))
+
+
+def _kind(found: Found) -> str:
+    """Equal on ranks that hold tensors of the same names, types, shapes and places."""
+    hashed = hashlib.blake2b(digest_size=16)
+    for name in _names(found):
+        value = found[name]
+        place = (value.shape, value.offset) if isinstance(value, Part) else None
+        hashed.update(repr((name, str(value.dtype), tuple(_own(value).shape), place)).encode())
+    return hashed.hexdigest()
+
+
+def _glance(found: Found) -> str:
+    """Equal on ranks whose tensors begin alike."""
+    hashed = hashlib.blake2b(digest_size=16)
+    tensors = [_own(found[name]).detach() for name in _names(found)]
+    begins = [each.reshape(-1)[:LOOKED_AT] for each in tensors if each.is_floating_point()]
+    for batch in batches(begins):
+        flat = torch.empty(elements(batch), dtype=batch[0].dtype)
+        join_into(flat, batch)
+        raw = as_bytes(flat)
+        hashed.update(ctypes.string_at(raw.data_ptr(), raw.numel()))
+    return hashed.hexdigest()
+
+
+def _places(held: Found) -> dict[str, Box | None]:
+    """None: the tensor is whole, and the same wherever it is."""
+    return {
+        name: (held[name].offset, tuple(held[name].tensor.shape))
+        if isinstance(held[name], Part)
+        else None
+        for name in _names(held)
+    }
+
+
+def _assembled(wanted: Found, places: list[dict[str, Box | None] | None]) -> Asks:
+    """Which piece of which rank; KeyError: a tensor that is not there in full."""
+    pieces: dict[int, list[Piece]] = {}
+    for name in _names(wanted):
+        there = {
+            place[name]: rank for rank, place in reversed([*enumerate(places)]) if place and name in place
+        }
+        if not isinstance(wanted[name], Part):
+            if None not in there:
+                raise KeyError(name)
+            pieces.setdefault(there[None], []).append((name, None))
+            continue
+        own = (wanted[name].offset, tuple(wanted[name].tensor.shape))
+        open_elements = wanted[name].tensor.numel()
+        for place, rank in there.items():
+            common = place and _common(own, place)
+            if common:
+                pieces.setdefault(rank, []).append((name, common))
+                open_elements -= torch.Size(common[1]).numel()
+        if open_elements:
+            raise KeyError(name)
+    return dict(pieces)
+
+
+def _common(one: Box, other: Box) -> Box | None:
+    begins = tuple(map(max, one[0], other[0]))
+    ends = [min(a + n, b + m) for a, n, b, m in zip(*one, *other)]
+    shape = tuple(end - begin for begin, end in zip(begins, ends))
+    return (begins, shape) if all(size > 0 for size in shape) else None
+
+
+def _cut(found: Found, pieces: list[Piece] | None) -> list[torch.Tensor]:
+    """Views."""
+    if pieces is None:
+        return [_own(found[name]) for name in _names(found)]
+    return [_view(found[name], box) for name, box in pieces]
+
+
+def _view(value: Any, box: Box | None) -> torch.Tensor:
+    if box is None:
+        return _own(value)
+    begins = [at - start for at, start in zip(box[0], value.offset)]
+    return _own(value)[tuple(slice(at, at + size) for at, size in zip(begins, box[1]))]
+
+
+def _there() -> torch.device:
+    """NCCL takes tensors of GPUs only."""
+    return torch.device("cuda" if dist.get_backend() == "nccl" else "cpu")
+
+
+def _send(rest: torch.Tensor, tensors: list[torch.Tensor], to: int) -> None:
+    rest = signed(rest)
+    dist.send(torch.tensor([rest.numel()], device=_there()), to)
+    for flat, batch in _flat([rest, *tensors]):
+        join_into(flat, batch)
+        dist.send(as_bytes(flat), to)
+
+
+def _receive(into: list[torch.Tensor], source: int) -> torch.Tensor:
+    """What is no tensor."""
+    length = torch.empty(1, dtype=torch.int64, device=_there())
+    dist.recv(length, source)
+    rest = torch.empty(int(length), dtype=torch.uint8)
+    for flat, batch in _flat([rest, *into]):
+        dist.recv(as_bytes(flat), source)
+        split_into(batch, flat)
+    return verified(rest)
+
+
+def _flat(tensors: list[torch.Tensor]) -> Iterator[tuple[torch.Tensor, list[torch.Tensor]]]:
+    for batch in batches(tensors):
+        if elements(batch):
+            yield torch.empty(elements(batch), dtype=batch[0].dtype, device=_there()), batch

@@ -1,0 +1,105 @@
+"""A state from one rank to all others, over the process group."""
+
+from __future__ import annotations
+
+import ctypes
+import pickle
+from typing import Any
+
+import torch
+import torch.distributed as dist
+
+from .._tensors.coalescing import batches, elements, join_into, split_into
+from .._tensors.skeleton import leaves
+from .._tensors.tensors import as_bytes
+from .signing import sign, verify
+
+SHORT = 1024  # bytes
+
+
+def spread(rest: Any, found: Any, source: int) -> tuple[Any, dict[str, torch.Tensor]]:
+    """Called by all ranks; rest and found count on that of `source` only, and are returned by all."""
+    sends = dist.get_rank() == source
+    rest = _broadcast_object(rest, source)
+    places = [place for _, place in leaves(rest)]  # in the same order everywhere
+    if not sends:
+        found = {place.name: place.empty() for place in places}
+    for batch in batches([found[place.name] for place in places]):
+        _broadcast(batch, source)
+    return rest, found
+
+
+def _there() -> torch.device:
+    """NCCL takes tensors of GPUs only."""
+    return torch.device("cuda" if dist.get_backend() == "nccl" else "cpu")
+
+
+def _bytes(told: Any) -> torch.Tensor:
+    """PyTorch has the same for objects, which needs NumPy and authenticates nothing."""
+    return _tensor(sign(pickle.dumps(told)))
+
+
+def _object(raw: torch.Tensor) -> Any:
+    return pickle.loads(verify(_content(raw)))
+
+
+def signed(pickled: torch.Tensor) -> torch.Tensor:
+    """A pickle in a tensor of bytes, as it is sent to another rank."""
+    return _tensor(sign(_content(pickled)))
+
+
+def verified(received: torch.Tensor) -> torch.Tensor:
+    """The inverse of `signed`; raises AuthenticationError."""
+    return _tensor(verify(_content(received)))
+
+
+def _tensor(content: bytes) -> torch.Tensor:
+    return torch.frombuffer(bytearray(content), dtype=torch.uint8)
+
+
+def _content(raw: torch.Tensor) -> bytes:
+    raw = raw.cpu().contiguous()
+    return ctypes.string_at(raw.data_ptr(), raw.numel())
+
+
+def _broadcast_object(told: Any, source: int) -> Any:
+    own = _bytes(told if dist.get_rank() == source else None).to(_there())
+    size = torch.tensor([own.numel()], device=_there())
+    dist.broadcast(size, source)
+    raw = own if dist.get_rank() == source else own.new_empty(int(size))
+    dist.broadcast(raw, source)
+    return _object(raw)
+
+
+def _broadcast(batch: list[torch.Tensor], source: int) -> None:
+    there = _there()
+    alone = len(batch) == 1 and batch[0].device.type == there.type and batch[0].is_contiguous()
+    flat = batch[0] if alone else torch.empty(elements(batch), dtype=batch[0].dtype, device=there)
+    if dist.get_rank() == source and not alone:
+        join_into(flat, batch)
+    dist.broadcast(as_bytes(flat), source)  # whatever its type: networks know few
+    if dist.get_rank() != source and not alone:
+        split_into(batch, flat)
+
+
+def gather(told: Any) -> list[Any]:
+    """What each rank tells, by rank. Most of it is short, and goes in one message."""
+    if not dist.is_initialized():
+        return [told]
+    own = _bytes(told)
+    length = torch.tensor([own.numel()]).view(torch.uint8)
+    heard = _gather_bytes(torch.cat([length, own[:SHORT]]), len(length) + SHORT)
+    sizes = [int(raw[: len(length)].view(torch.int64)) for raw in heard]
+    parts = [[raw[len(length) :]] for raw in heard]
+    if max(sizes) > SHORT:
+        for part, more in zip(parts, _gather_bytes(own[SHORT:], max(sizes) - SHORT)):
+            part.append(more)
+    return [_object(torch.cat(part)[:size]) for part, size in zip(parts, sizes)]
+
+
+def _gather_bytes(own: torch.Tensor, room: int) -> list[torch.Tensor]:
+    padded = own.new_zeros(room, device=_there())
+    padded[: own.numel()] = own
+    heard = [torch.empty_like(padded) for _ in range(dist.get_world_size())]
+    dist.all_gather(heard, padded)
+    return [raw.cpu() for raw in heard]

@@ -1,0 +1,1 @@
+"""Snapshots and checkpoints: handing a state to the agent and reading it back, or plain files without Muster."""

@@ -1,0 +1,50 @@
+"""States in files, for a script that Muster has not started: under torchrun, or by itself."""
+
+import os
+
+import torch
+
+from .._groups.spread import gather
+from .hoststates import Value, classes_of, fill, in_parts
+
+FOLDER = "checkpoints"
+KEPT = 2
+
+
+class Files:
+    """One file for each step, written by rank 0, in $MUSTER_CHECKPOINTS or ./checkpoints; all ranks have
+    to see it."""
+
+    def __init__(self):
+        self._folder = os.environ.get("MUSTER_CHECKPOINTS", FOLDER)
+
+    def save(self, step, state, durable):
+        if in_parts(state):
+            raise RuntimeError("a state of which each rank holds parts is saved under `muster run` only")
+        if int(os.environ.get("RANK", 0)) > 0:
+            return
+        os.makedirs(self._folder, exist_ok=True)
+        plain = {name: Value(value).state_dict() for name, value in state.items()}
+        torch.save({**plain, **classes_of(state)}, self._file("unfinished"))
+        os.replace(self._file("unfinished"), self._file(step))
+        for old in self._steps()[:-KEPT]:
+            os.unlink(self._file(old))
+
+    def load(self, into):
+        newest = gather(self._steps()[-1:])
+        if any(steps != newest[0] for steps in newest):
+            raise RuntimeError(f"not all ranks see the same files: folder={self._folder} steps={newest}")
+        if not newest[0]:
+            return None
+        (step,) = newest[0]
+        state = torch.load(self._file(step), map_location="cpu", weights_only=False)
+        fill(into, state)
+        return step, state
+
+    def _file(self, step):
+        return os.path.join(self._folder, f"step-{step}.pt")
+
+    def _steps(self):
+        names = os.listdir(self._folder) if os.path.isdir(self._folder) else []
+        numbers = (name[len("step-") : -len(".pt")] for name in names if name.startswith("step-"))
+        return sorted(int(number) for number in numbers if number.isdigit())

@@ -1,0 +1,238 @@
+"""States that the agent of this host keeps for a script, and which one all ranks go on from."""
+
+import atexit
+import os
+import re
+import sys
+
+import torch
+import torch.distributed as dist
+
+from .._groups.spread import gather, spread
+from .._state import validation
+from .._state.state import State
+from .._state.updates import settle
+from .._state.wrappers import state_dict_of
+from .._tensors.parts import Part, local
+from .._tensors.skeleton import REST, join, leaves, unpack
+from .._tensors.tensors import TensorFile, read
+from .saver import disk_of, read_parts
+
+MEMORY, STORAGE = "memory", "storage"
+
+
+class HostStates:
+    """One save is under way at most."""
+
+    def __init__(self, script):
+        of = os.environ
+        self._script = script
+        self._rank, self._size = int(of["RANK"]), int(of["WORLD_SIZE"])
+        self._host, self._hosts = int(of["GROUP_RANK"]), int(of["GROUP_WORLD_SIZE"])
+        self._speaks = int(of["LOCAL_RANK"]) == 0  # for its host, where all ranks hold the same
+        self._path = script.welcome["controlPage"] + ".state"
+        self._file = self._tensors()
+        self._awaited = []
+        self._told = None  # the problem that is known; None: the newest state was saved
+        atexit.register(self._finish)
+
+    def _tensors(self):
+        return TensorFile(self._path, disk_of(self._script.welcome))
+
+    def save(self, step, state, durable):
+        self._wait()
+        sharded = in_parts(state)
+        if not sharded and not self._speaks:
+            return
+        place = (self._rank, self._size) if sharded else (self._host, self._hosts)
+        try:
+            self._file.write(_of(state, self._rank if sharded else None).tensors())
+        except (OSError, TypeError) as problem:
+            self._complain(step, str(problem))
+            self._script.link.send(
+                "saveFailed", generation=self._script.generation, step=step, problem=str(problem)
+            )
+            return
+        self._ask("keep", "kept", step, shard=place[0], shards=place[1], blockedNs=0, stepNs=0)
+        if durable:
+            self._ask("persist", "persisted", step)
+
+    def _ask(self, question, answer, step, **fields):
+        self._script.link.send(
+            question, **{"generation": self._script.generation, "step": step, **fields}
+        )
+        self._awaited.append(answer)
+
+    def _wait(self):
+        while self._awaited:
+            answer = self._script.answer(self._awaited.pop(0))
+            if answer["problem"]:
+                self._complain(answer["step"], answer["problem"])
+            elif answer["type"] == "persisted":
+                self._told = None
+
+    def _complain(self, step, problem):
+        """Once, whatever its numbers: a disk that is full stays so for a while."""
+        told = re.sub("[0-9]+", "", problem)
+        if told != self._told:
+            self._told = told
+            text = f"step {step} is not saved: {problem}; later ones are tried again"
+            print(text, file=sys.stderr, flush=True)
+
+    def _finish(self):
+        """The agent may end with the last rank. Those of a script that failed are in no hurry to save."""
+        if not hasattr(sys, "last_value"):
+            self._wait()
+
+    def load(self, into):
+        if self._size > 1 and not dist.is_initialized():
+            raise RuntimeError("call init_process_group before checkpoint.load: ranks agree on a state")
+        self._wait()
+        states = newest_first(gather((self._host, self._listed())))
+        for state, holders in states:
+            if into and in_parts(into):
+                found = self._parts(state, into)
+            else:
+                found = next(filter(None, (self._whole(state, rank) for rank in holders)), None)
+                fill(into, found)
+            if found:
+                if (state[0], state[1], STORAGE) not in dict(states):
+                    self._bring_to_storage(state, in_parts(into or {}))
+                return state[1], found
+        stored = sorted({step for (_, step, place), _ in states if place == STORAGE})
+        if stored:
+            raise validation.StateError(
+                f"none of the checkpoints can be read (steps {stored}), so the run stops instead of starting from step 0."
+                " `muster checkpoints verify` names the damaged files; to start over, move the checkpoints away"
+            )
+        return None
+
+    def _bring_to_storage(self, state, sharded):
+        """There was no room for it there before, and the script may have no step left to save after."""
+        generation, step, _ = state
+        if sharded or self._speaks:
+            self._ask("persist", "persisted", step, generation=generation)
+
+    def _listed(self):
+        self._script.link.send("listStates", generation=self._script.generation)
+        words = (state.split() for state in self._script.answer("statesListed")["states"])
+        return [(int(generation), int(step), place) for generation, step, place in words]
+
+    def _whole(self, state, source):
+        """Read by one rank, which passes it on; nothing if it cannot."""
+        found = self._recall(state) if source == self._rank else None
+        if not gather(found is not None)[source]:
+            return None
+        if not gather(found is not None and REST in found)[source]:
+            raise RuntimeError(
+                f"each rank had parts of the state of step {state[1]}: say which ones are wanted with"
+                " checkpoint.load(into={'model': model, …})"
+            )
+        rest = unpack(found.pop(REST)) if found else None
+        if self._size > 1:
+            rest, found = spread(rest, found, source)
+        return {name: join(value, found) for name, value in rest.items()}
+
+    def _parts(self, state, into):
+        """Read by each rank; nothing if one of them cannot."""
+        for value in into.values():
+            if isinstance(value, torch.optim.Optimizer):
+                settle(value)
+        own = _of(into, self._rank)
+        try:
+            found = read_parts(own, lambda wanted, whole: self._read(state, wanted, whole))
+        except OSError as problem:
+            found = _left_out(state, problem)
+        if not all(gather(found is not None)):
+            return None
+        own.load(found)
+        return {name: value.state_dict() for name, value in own.objects.items()}
+
+    def _recall(self, state):
+        try:
+            return self._read(state, None, None)
+        except OSError as problem:
+            return _left_out(state, problem)
+
+    def _read(self, state, wanted, whole):
+        generation, step, place = state
+        if wanted:
+            self._file.write(wanted)
+        self._script.link.send(
+            "recall",
+            generation=self._script.generation,
+            startStep=step,
+            restoreFrom=place,
+            restoreGeneration=generation,
+            whole=whole,
+        )
+        problem = self._script.answer("recalled")["problem"]
+        self._file = self._tensors()  # the agent has made another one
+        if problem:
+            raise OSError(problem)
+        return {name: tensor.clone() for name, tensor in read(self._path).items()}
+
+
+def _left_out(state, problem):
+    print(f"state of step {state[1]} is left out: {problem}", file=sys.stderr, flush=True)
+
+
+def fill(into, state):
+    """Objects, from what `state_dict` has returned. Takes the list of classes out of `state`."""
+    classes = state.pop(validation.CLASSES, {}) if state else {}
+    for name, value in (into or {}).items() if state else ():
+        if name in state:
+            validation.check(name, value, state[name], classes.get(name))
+            validation.load(name, Value(value), state[name])
+            continue
+        validation.check_new(name, Value(value).state_dict(), {other: state[other] for other in state.keys() - into.keys()})
+        validation.warn(validation.fresh(name))
+
+
+def classes_of(state):
+    """What `fill` checks optimizers and schedulers against, to be saved with a state."""
+    classes = {name: validation.class_of(value) for name, value in state.items() if validation.class_of(value)}
+    return {validation.CLASSES: classes} if classes else {}
+
+
+def in_parts(state):
+    """Whether this rank has parts of some of its tensors."""
+    return any(
+        isinstance(local(tensor), Part)
+        for value in state.values()
+        for _, tensor in leaves(Value(value).state_dict())
+    )
+
+
+def _of(state, rank):
+    return State({name: Value(value) for name, value in state.items()}, rank=rank, apart=None)
+
+
+class Value:
+    """What stands in a state under a name: an object with `state_dict`, or what one has returned."""
+
+    def __init__(self, value):
+        self._value = self.muster_wrapped = value
+
+    def state_dict(self):
+        return state_dict_of(self._value) if hasattr(self._value, "state_dict") else self._value
+
+    def load_state_dict(self, value):
+        if hasattr(self._value, "load_state_dict"):
+            self._value.load_state_dict(value)
+        else:
+            self._value = value
+
+
+def newest_first(listed):
+    """States, each as (generation, step, place), with one rank of each host that can read it. What a
+    later group has saved comes after all of an earlier one: it went on from there.
+
+    listed: by rank, its host and what that can read
+    """
+    holders = {}
+    for rank, (host, states) in enumerate(listed):
+        for state in states:
+            holders.setdefault(state, {}).setdefault(host, rank)
+    ordered = sorted(holders, key=lambda s: (s[0], s[1], s[2] == MEMORY), reverse=True)
+    return [(state, list(holders[state].values())) for state in ordered]

@@ -1,0 +1,157 @@
+"""Snapshots of the state in the memory of the host, made by the agent of what this process hands it."""
+
+from __future__ import annotations
+
+import os
+import sys
+import time
+from collections.abc import Callable
+from typing import Any
+
+from .._state import records
+from .._tensors.tensors import TensorFile, read
+
+LAST_TRIES = 10
+BETWEEN_TRIES_SECONDS = 0.3
+
+
+def disk_of(welcome: dict[str, Any]) -> str | None:
+    """Where states go for which shared memory has no room; None: nowhere."""
+    return (welcome.get("snapshots") or [None])[-1]
+
+
+def read_parts(state: Any, recall: Callable[[Any, list[str]], dict[str, Any]]) -> dict[str, Any]:
+    """The parts that `state` has, of a saved state that may lack some of its objects.
+
+    recall: takes the tensors that say which parts are wanted, and the names of those that are wanted whole where
+        they exist; raises OSError"""
+    whole = state.whole() + state.optional()
+    try:
+        return recall(state.tensors(), whole)
+    except OSError:
+        absent = state.absent(recall(state.tensors(without=state.tensors().keys() - whole), whole))
+        if not absent:
+            raise
+        return recall(state.tensors(without=absent), whole)
+
+
+class Saver:
+    """The step thread waits for one copy of the state; the rest is done beside it."""
+
+    def __init__(self, agent: Any) -> None:
+        self._agent = agent
+        self._path = agent.welcome["controlPage"] + ".state"
+        self._file = self._tensors()
+        self._saved: tuple[int, int] | None = None  # generation and step of the newest
+
+    def _tensors(self) -> TensorFile:
+        return TensorFile(self._path, disk_of(self._agent.welcome))
+
+    def after(self, run: Any) -> None:
+        """A step is committed: saves it when it is its turn and the agent has done with the last."""
+        every = self._agent.save_every
+        if not every or run.step % every:
+            return
+        if run.sharded:
+            self._agent.wait_for_file(run.generation)  # a step that one rank leaves out is nobody's
+        if self._agent.file_is_free:
+            self._save(run)
+
+    def last(self, run: Any) -> None:
+        """No step follows: saves this one, and waits until the host has it. Snapshots that are on their
+        way elsewhere may be in the way of this one for a moment."""
+        for _ in range(LAST_TRIES):
+            if not self._agent.save_every or self._agent.over(run.generation):
+                return
+            if not self._has(run.generation, run.step):
+                self._save(run)
+            if self._has(run.generation, run.step):
+                return
+            time.sleep(BETWEEN_TRIES_SECONDS)
+
+    def _has(self, generation: int, step: int) -> bool:
+        """Whether the agent has made a snapshot of it; waits until that is known."""
+        kept = not self._agent.taken() and self._saved == (generation, step)
+        return kept and os.path.exists(self._path)  # an emptied /dev/shm takes the snapshot with this file
+
+    def at_end(self, order: dict[str, Any], run: Any) -> None:
+        """The job ends, the group has: hands over what this process holds.
+
+        run: the last one that it entered; None: none"""
+        held = run.held if run else -1
+        problem = None if held > 0 else "no committed state is here"
+        if held > 0 and not self._has(run.generation, held):
+            problem = self._hand_over(order, run, held)
+        self._agent.link.send(
+            "lastSaved", generation=order["generation"], step=held, problem=problem
+        )
+
+    def keep_held(self, run: Any) -> None:
+        """This rank fails, and may be the last that holds a state."""
+        try:
+            held = run.leaves()
+            if held > 0 and run.form["shards"] and not self._has(run.generation, held):
+                self._hand_over(run.form, run, held)
+        except Exception as problem:  # noqa: BLE001 - what it failed of is told, not this
+            print(f"step {run.step} is lost with this rank: {problem!r}", file=sys.stderr, flush=True)
+
+    def _hand_over(self, order: dict[str, Any], run: Any, step: int) -> str | None:
+        self._agent.taken()
+        form = run.form if run.sharded else order
+        try:
+            self._file.write(run.tensors(step))
+        except (OSError, RuntimeError) as problem:
+            return str(problem)
+        self._keep(form["generation"], step, form["shard"], form["shards"], 0, run.step_ns)
+        return self._agent.taken()
+
+    def _save(self, run: Any) -> None:
+        started = time.monotonic_ns()
+        try:
+            self._file.write(run.tensors(run.step))
+        except OSError as problem:  # training without snapshots is better than none; the next may have room
+            if self._agent.over(run.generation):
+                return
+            self._agent.link.send(
+                "saveFailed", generation=run.generation, step=run.step, problem=str(problem)
+            )
+            return
+        self._saved = (run.generation, run.step)
+        blocked_ns = time.monotonic_ns() - started
+        form = run.form
+        self._keep(run.generation, run.step, form["shard"], form["shards"], blocked_ns, run.step_ns)
+
+    def _keep(self, generation: int, step: int, shard: int, shards: int, blocked_ns: int, step_ns: int) -> None:
+        self._agent.file_is_free = False
+        self._agent.link.send(
+            "keep",
+            generation=generation,
+            step=step,
+            shard=shard,
+            shards=shards,
+            blockedNs=blocked_ns,
+            stepNs=step_ns,
+        )
+
+    def recall(self, form: dict[str, Any], state: Any) -> dict[str, Any]:
+        """The tensors that `state` needs of what the group starts from, with the records of ranks; OSError: they
+        cannot be read."""
+        if not state.whole():
+            return self._recall(form, None, None)
+        state.settle()
+        ranks = [f"{records.TENSOR}{rank}" for rank in records.read_by(form["rank"], form["worldSize"])]
+        return read_parts(state, lambda wanted, whole: self._recall(form, wanted, whole + ranks))
+
+    def _recall(self, form: dict[str, Any], wanted: Any, whole: list[str] | None) -> dict[str, Any]:
+        self._agent.taken()  # a snapshot of the former group may still be read from the file
+        if wanted:
+            self._file.write(wanted)  # which parts, that is; the agent reads no more of it
+        self._agent.file_is_free = False
+        try:
+            problem = self._agent.recall(form, whole)
+        finally:
+            self._file = self._tensors()  # the agent makes another one
+            self._agent.file_is_free = True
+        if problem:
+            raise OSError(problem)
+        return read(self._path)

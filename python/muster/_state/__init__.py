@@ -1,0 +1,1 @@
+"""The training state: what all ranks share, what each rank owns, validation and rollback."""

@@ -1,0 +1,45 @@
+"""Objects whose `state_dict` runs a collective. Snapshots and recoveries read a state on one rank, or after the group
+has ended, so all ranks call it together at each commit and the result is kept."""
+
+from __future__ import annotations
+
+import contextlib
+import copy
+from typing import Any
+
+import torch.distributed as dist
+
+from . import validation
+
+
+def collectives() -> int:
+    """A number that grows with each collective of this rank, in any group."""
+    module = dist.distributed_c10d
+    count = 0
+    for group in list(module._world.pg_map if hasattr(module, "_world") else module._pg_map):
+        with contextlib.suppress(RuntimeError):  # a backend that does not count
+            count += group._get_sequence_number_for_group()
+    return count
+
+
+class Cached:
+    """Stands in for such an object."""
+
+    def __init__(self, name: str, own: Any, state: Any) -> None:
+        self.muster_wrapped = own
+        self._name = name
+        self._state = copy.deepcopy(state)
+
+    def state_dict(self) -> Any:
+        return self._state
+
+    def load_state_dict(self, state: Any) -> None:
+        self._state = state
+
+    def refresh(self) -> None:
+        """Called by all ranks."""
+        self._state = copy.deepcopy(self.muster_wrapped.state_dict())
+
+    def apply(self) -> None:
+        """Called by all ranks: loading may run a collective too."""
+        validation.load(self._name, self.muster_wrapped, copy.deepcopy(self._state))

@@ -1,0 +1,85 @@
+"""Objects take a state."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import torch
+from torch.nn import Module
+from torch.nn.modules.batchnorm import _NormBase
+from torch.optim import Optimizer
+
+from .._tensors.parts import DTensor
+
+# What a module may do of its own while it is loaded or asked for its state.
+_METHODS = ("state_dict", "_save_to_state_dict", "get_extra_state", "set_extra_state")
+_HOOKS = (
+    "_state_dict_hooks",
+    "_state_dict_pre_hooks",
+    "_load_state_dict_pre_hooks",
+    "_load_state_dict_post_hooks",
+)
+# The latter only adds what states of old versions lack.
+_LOADERS = (Module._load_from_state_dict, _NormBase._load_from_state_dict)
+
+
+def give(own: Any, state: Any) -> None:
+    """As `load`, of a state that nobody else holds."""
+    load(own, _Given(state) if isinstance(own, Optimizer) else state)
+
+
+def load(own: Any, state: Any) -> None:
+    """As `own.load_state_dict(state)`. That of a module looks at each name once for each module within,
+    3 s of 3,000 layers; where it would do nothing but copy, the copy is made here."""
+    if isinstance(own, Module) and _is_plain(own):
+        mine = own.state_dict()
+        if _alike(mine, state):
+            with torch.no_grad():
+                for name, tensor in mine.items():
+                    _own(tensor).copy_(_own(state[name]))
+            return
+    own.load_state_dict(state)
+
+
+class _Given(dict):
+    """Before PyTorch 2 optimizers copy what they are given, tensor by tensor: half a second of 3,000
+    layers."""
+
+    def __deepcopy__(self, _: Any) -> dict[str, Any]:
+        return dict(self)
+
+
+def _is_plain(module: Module) -> bool:
+    return type(module).load_state_dict is Module.load_state_dict and all(
+        type(part)._load_from_state_dict in _LOADERS
+        and all(getattr(type(part), name) is getattr(Module, name) for name in _METHODS)
+        and all(_gathers(hook) for hooks in _HOOKS for hook in getattr(part, hooks, {}).values())
+        and not any(name in part.__dict__ for name in ("load_state_dict", *_METHODS))
+        for part in module.modules()
+    )
+
+
+def _gathers(hook: Any) -> bool:
+    """Of `fully_shard`: brings parameters back to their parts, which is done when `state_dict` returns."""
+    return getattr(hook, "__module__", "").startswith("torch.distributed.fsdp._fully_shard")
+
+
+def _own(tensor: Any) -> Any:
+    """What this rank has of it. PyTorch would look for a way to copy parts, for each shape anew."""
+    return tensor.to_local() if isinstance(tensor, DTensor) else tensor
+
+
+def _alike(mine: dict[str, Any], state: Any) -> bool:
+    """Whether each is a tensor of the same shape, or the same part of one."""
+    return (
+        isinstance(state, dict)
+        and mine.keys() == state.keys()
+        and all(
+            type(tensor) in (torch.Tensor, DTensor)
+            and isinstance(state[name], torch.Tensor)
+            and type(state[name]) in (type(tensor), torch.nn.Parameter)
+            and state[name].shape == tensor.shape
+            and _own(state[name]).shape == _own(tensor).shape
+            for name, tensor in mine.items()
+        )
+    )

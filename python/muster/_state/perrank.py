@@ -1,0 +1,177 @@
+"""Which objects of `run.restore` are the same on all ranks, and which belong to each rank."""
+
+from __future__ import annotations
+
+import enum
+from typing import Any, Callable, NamedTuple
+
+import torch
+from torch.utils.data import DataLoader
+
+from .._tensors.parts import DTensor, Part
+from .._tensors.skeleton import leaves
+from . import rng, validation, zero
+from .collective_state_dict import Cached, collectives
+
+# An object of an unknown class with more than this in tensors is taken to be the same on all ranks.
+GUESSED_BYTES_MAX = 1 << 20
+
+
+class PerRank:
+    """Marks an object for `run.restore` as state of which each rank has its own.
+
+        run.restore(model=model, optimizer=optimizer, buffer=muster.PerRank(replay_buffer))
+
+    value: has `state_dict` and `load_state_dict`, or is a random number generator
+    resize: called when the world size has changed, with the states of all former ranks; returns the state for this
+        rank. Without it such a change stops the run
+    """
+
+    def __init__(self, value: Any, resize: Callable[[list[Any]], Any] | None = None) -> None:
+        self.value = value
+        self.resize = resize
+
+
+class Kind(enum.Enum):
+    """How the state of each rank is treated where it cannot be restored exactly."""
+
+    DEFAULTS = enum.auto()  # the default generators: training continues without them
+    LOOSE = enum.auto()  # generators and metrics: survive another world size
+    SOURCE = enum.auto()  # samplers and datasets: survive it only if all ranks agree
+    BOUND = enum.auto()  # survives it only through `resize`
+    GUESSED = enum.auto()  # of an unknown class: also part of the shared state
+
+
+class Own(NamedTuple):
+    """An object of which each rank has its own state."""
+
+    value: Any
+    kind: Kind
+    resize: Callable[[list[Any]], Any] | None = None
+
+
+class Sorted(NamedTuple):
+    """The arguments of `run.restore`.
+
+    trained: the models and optimizers as they were given
+    cached: those whose `state_dict` runs a collective
+    notes: lines for the user
+    """
+
+    shared: dict[str, Any]
+    own: dict[str, Own]
+    dropped: list[str]
+    trained: list[Any]
+    cached: list[Cached]
+    notes: list[str]
+
+
+def sort(objects: dict[str, Any], sharded: bool) -> Sorted:
+    """Called by all ranks."""
+    found = Sorted({}, {}, [name for name, value in objects.items() if value is None], [], [], [])
+    models = [value for value in objects.values() if isinstance(value, torch.nn.Module) and not _is_metric(value)]
+    for name, given in objects.items():
+        if given is None:
+            continue
+        value = given.value if isinstance(given, PerRank) else given
+        if isinstance(value, (torch.nn.Module, torch.optim.Optimizer)) and not _is_metric(value):
+            found.trained.append(value)
+        adapted, state = _adapted(name, value, sharded, found)
+        own = Own(adapted, Kind.BOUND, given.resize) if isinstance(given, PerRank) else _recognized(value, adapted, sharded)
+        if own is None:
+            found.shared[name] = adapted
+            if _is_shared(value, state, models):
+                continue
+            if is_large(state):
+                found.notes.append(taken_as_shared(name))
+            else:
+                found.own[name] = Own(adapted, Kind.GUESSED)
+        else:
+            found.own[name] = own
+    return found
+
+
+def _adapted(name: str, value: Any, sharded: bool, found: Sorted) -> tuple[Any, Any]:
+    """An object whose `state_dict` is local, and its state where that was read."""
+    if rng.is_generator(value):
+        return rng.Generator(value), None
+    if _is_metric(value):
+        return _Metric(value), None
+    if zero.is_zero(value):
+        if value._overlap_with_ddp:
+            raise validation.StateError(f"`{name}` updates during backward, which cannot be undone: set overlap_with_ddp=False")
+        if not sharded:
+            found.notes.append(f"each rank copies its share of `{name}` in every step; muster.elastic(sharded=True) avoids that")
+        return zero.ZeroShard(value, sharded), None
+    if isinstance(value, DataLoader) and hasattr(value, "state_dict"):
+        return value, None  # state_dict() would start its workers
+    before = collectives()
+    try:
+        state = value.state_dict()
+    except Exception as error:
+        raise validation.StateError(
+            f"state_dict() of `{name}` raised {type(error).__name__}: {error}. Muster calls it in run.restore and between"
+            " steps, so the run stops. Pass an object whose state_dict() works there"
+        ) from error
+    if collectives() == before:
+        return value, state
+    found.notes.append(f"state_dict() of `{name}` runs a collective, so all ranks call it and copy the result in every step")
+    found.cached.append(Cached(name, value, state))
+    return found.cached[-1], state
+
+
+def _recognized(value: Any, adapted: Any, sharded: bool) -> Own | None:
+    if isinstance(adapted, (rng.Generator, _Metric)):
+        return Own(adapted, Kind.LOOSE)
+    if isinstance(adapted, zero.ZeroShard):
+        return None if sharded else Own(adapted, Kind.BOUND, zero.merged)
+    if isinstance(value, DataLoader):
+        return Own(adapted, Kind.BOUND)  # counts its batches, which mean other records at another world size
+    iterable = hasattr(value, "__iter__") or hasattr(value, "__next__")
+    if iterable and not isinstance(value, (torch.nn.Module, torch.optim.Optimizer)) and not hasattr(value, "keys"):
+        return Own(adapted, Kind.SOURCE)
+    return None
+
+
+def _is_shared(value: Any, state: Any, models: list[torch.nn.Module]) -> bool:
+    """Models, optimizers, schedulers, scalers, and whatever holds a copy of a model's weights."""
+    stock = ("torch.optim", "torch.amp.", "torch.cuda.amp.")
+    if isinstance(value, torch.nn.Module) or any(each.__module__.startswith(stock) for each in type(value).__mro__):
+        return True
+    tensors = [tensor for _, tensor in leaves(state)]
+    if any(isinstance(tensor, (Part, DTensor)) for tensor in tensors):
+        return True
+    shapes = {tensor.shape for tensor in tensors}
+    weights = [{p.shape for p in model.parameters() if p.requires_grad} for model in models] if shapes else []
+    return any(each and each <= shapes for each in weights)
+
+
+def is_large(state: Any) -> bool:
+    return sum(each.numel() * each.element_size() for _, each in leaves(state) if torch.is_tensor(each)) > GUESSED_BYTES_MAX
+
+
+def taken_as_shared(name: str) -> str:
+    return f"`{name}` is taken to be the same on all ranks; if it is not, pass muster.PerRank({name})"
+
+
+def _is_metric(value: Any) -> bool:
+    return any(each.__module__.startswith("torchmetrics.") for each in type(value).__mro__)
+
+
+class _Metric:
+    """A metric or collection of TorchMetrics, whose `state_dict` leaves out what it has accumulated."""
+
+    def __init__(self, metric: Any) -> None:
+        self._parts = {name: part for name, part in metric.named_modules() if hasattr(part, "_defaults")}
+
+    def state_dict(self) -> dict[str, Any]:
+        return {
+            name: {key: getattr(part, key) for key in (*part._defaults, "_update_count") if hasattr(part, key)}
+            for name, part in self._parts.items()
+        }
+
+    def load_state_dict(self, state: dict[str, Any]) -> None:
+        for name, part in self._parts.items():
+            for key, value in state[name].items():
+                setattr(part, key, value)
+            part._computed = None

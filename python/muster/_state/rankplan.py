@@ -1,0 +1,127 @@
+"""Which record each rank takes the state of its own objects from. Pure: all ranks come to the same plan."""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+from . import validation
+from .perrank import Kind
+from .records import Record
+
+
+class LostError(Exception):
+    """The state of a rank at this step is gone; an earlier snapshot has it."""
+
+
+class Wanted(NamedTuple):
+    """An object of each rank.
+
+    differs: between the ranks as the script has just built it
+    resizes: the script can deal it out to another number of ranks
+    without: ranks that have no such object, as the later stages of a pipeline have no loader
+    """
+
+    kind: Kind
+    differs: bool = False
+    resizes: bool = False
+    without: frozenset[int] = frozenset()
+
+
+class Plan(NamedTuple):
+    """sources: by object, for each rank the former rank whose state it takes; None: it keeps what it has
+    resized: objects whose `resize` gets the states of all former ranks
+    """
+
+    sources: dict[str, list[int | None]]
+    resized: list[str]
+    notes: list[str]
+
+
+def newest(records: list[Record], step: int, generation: int | None = None) -> dict[int, Record]:
+    """By rank, the best record of this step, in the given generation or else the newest."""
+    of_step = [record for record in records if record.step == step]
+    if generation is None:
+        generation = max((record.generation for record in of_step), default=0)
+    return {r.rank: r for r in sorted(of_step, key=lambda r: r.committed) if r.generation == generation}
+
+
+def plan(
+    wanted: dict[str, Wanted], now: dict[int, Record], before: dict[int, Record], world_size: int, rolls_back: bool
+) -> Plan:
+    """now, before: the records of the step that training resumes from, and of the step before
+    rolls_back: whether the group can fall back to a snapshot instead of relying on an uncommitted record
+
+    Raises LostError, or StateError where the world size has changed and an object cannot follow.
+    """
+    made = Plan({}, [], [])
+    former = next(iter(now.values())).world_size
+    for name, want in wanted.items():
+        if not any(name in record.values for record in now.values()):
+            continue
+        subject = _Object(name, want, now, before, made.notes)
+        if former == world_size or want.kind is Kind.DEFAULTS:
+            made.sources[name] = [subject.source(rank, rolls_back) if rank < former else None for rank in range(world_size)]
+        else:
+            subject.resize(former, world_size, made)
+    return made
+
+
+class _Object:
+    def __init__(self, name: str, want: Wanted, now: dict[int, Record], before: dict[int, Record], notes: list[str]):
+        self._name, self._want, self._now, self._before, self._notes = name, want, now, before, notes
+        self._step = next(iter(now.values())).step
+        values = [{rank: r.values[name] for rank, r in of.items() if r.committed and name in r.values} for of in (now, before)]
+        self._committed = sorted(values[0])
+        self._alike = not want.differs and all(len(set(each.values())) <= 1 for each in values)
+        self._compared = max(map(len, values)) > 1
+
+    def source(self, rank: int, rolls_back: bool = False) -> int | None:
+        """At the same world size."""
+        name, kind, record = self._name, self._want.kind, self._now.get(rank)
+        if rank in self._want.without:
+            return None
+        if rank in self._committed:
+            return rank
+        value = record.values.get(name) if record else None
+        settled = record.settled.get(name) if record else None
+        if kind is Kind.DEFAULTS:
+            if settled is False and rolls_back:
+                raise LostError(f"rank {rank} ended before it had drawn all random numbers of step {self._step}")
+            if value is None:
+                self._notes.append(f"rank {rank} left no random number state of step {self._step} and keeps its initial one")
+            elif settled is False:
+                self._notes.append(f"rank {rank} ended during step {self._step} and may draw some random numbers again")
+            return None if value is None else rank
+        if kind is Kind.GUESSED and self._alike:
+            known = {r.values.get(name) for r in self._now.values() if r.committed}
+            known |= {r.values.get(name) for r in self._before.values() if r.committed}
+            if not settled or value in known:
+                if not self._compared:
+                    self._notes.append(f"rank {rank} left no `{name}` and takes another rank's; muster.PerRank prevents that")
+                return None
+        if settled and not rolls_back:
+            self._notes.append(f"rank {rank} ended during step {self._step}; `{name}` resumes from its last backward pass")
+            return rank
+        raise LostError(f"rank {rank} left no state of `{name}` at step {self._step}")
+
+    def resize(self, former: int, world_size: int, made: Plan) -> None:
+        name, kind = self._name, self._want.kind
+        change = f"the world size changes from {former} to {world_size}"
+        if self._want.resizes:
+            for rank in range(former):
+                self.source(rank)
+            made.resized.append(name)
+        elif kind is Kind.GUESSED and self._alike:
+            return
+        elif kind is Kind.SOURCE and self._alike and self._committed:
+            made.sources[name] = [self._committed[0]] * world_size
+            self._notes.append(f"{change}: all ranks take `{name}` from rank {self._committed[0]}")
+        elif kind in (Kind.SOURCE, Kind.BOUND):
+            raise validation.StateError(
+                f"{change}, and each rank has its own state of `{name}`: records would be lost or read twice. The run stops"
+                f" and its checkpoints are kept. Resume with {former} ranks, or pass muster.PerRank({name}, resize=...)"
+            )
+        else:
+            made.sources[name] = [rank if rank in self._committed else None for rank in range(world_size)]
+            kept = sum(source is not None for source in made.sources[name])
+            self._notes.append(f"{change}: {kept} ranks keep their `{name}`; what the others had is not restored")

@@ -1,0 +1,279 @@
+"""The state that belongs to this rank: random number generators, loaders, samplers, metrics. It is recorded in the
+host's shared memory in every step, without a collective, and goes into each snapshot."""
+
+from __future__ import annotations
+
+import hashlib
+import os
+import pickle
+import time
+from typing import Any, NamedTuple
+
+import torch
+from torch.utils.data import DataLoader, IterableDataset
+
+from .._groups.spread import gather, spread
+from . import rankplan, records, rng, validation, zero
+from .perrank import Kind, Own, is_large, taken_as_shared
+from .rankplan import Wanted
+from .records import Record, RecordFiles
+
+RANDOM = "muster.random"
+
+PEER_SECONDS = 2.0  # that a snapshot waits for the other ranks of its node to commit, at least
+POLL_SECONDS = 0.0002
+STILL_STEPS = 3  # after which a dataset that has not moved is reported
+
+
+class _Offer(NamedTuple):
+    """What a rank reports at a recovery.
+
+    own: its objects of each rank, with their kind and whether they can be resized
+    named: all other names that it has passed to `run.restore`
+    built: digests of its objects as the script has built them
+    seen: the records that it can read, with digests for values
+    generation: of the records in the snapshot that it has read
+    shared: objects of each rank that this snapshot has only once, for all ranks
+    """
+
+    node: str
+    own: dict[str, tuple[Kind, bool]]
+    named: list[str]
+    built: dict[str, bytes]
+    seen: list[Record]
+    generation: int | None
+    shared: dict[str, bytes]
+
+
+class RankState:
+    """Of one entry into the training function."""
+
+    def __init__(self, run: Any, agent: Any, own: dict[str, Own]) -> None:
+        self._run, self._agent = run, agent
+        self._own = {**own, RANDOM: Own(rng.Defaults(run.device), Kind.DEFAULTS)}
+        self._files = RecordFiles(agent.folder)
+        self._large: set[str] = set()  # objects of unknown classes that have outgrown being recorded
+        self._built = self._values([name for name, each in own.items() if not _is_costly(each)])
+        self._wanted: dict[str, Wanted] = {}
+        self._neighbors = [run.rank]  # the ranks of this node
+        self._committed: Record | None = None
+        self._open: list[Record] = []  # taken during this step
+        self._settled: list[dict[str, bool]] = []  # by position in `_open`
+        self._pending: dict[str, bytes] = {}  # generators, which are set just before the next step
+        self._restored = self._built
+        self._first: dict[str, bytes] | None = None  # the data sources when the first step began
+        self._ahead: list[str] = []  # sources from which the next batch is fetched before the commit
+        self._steps = self._snapshots = 0
+
+    # ---- recovery
+
+    def restore(self, former: RankState | None, saved: list[Record], shared: dict[str, Any], dropped: list[str]) -> None:
+        """Called by all ranks, after the shared state is restored. Raises LostError or StateError on all of them.
+
+        saved, shared: from the snapshot that this rank has read"""
+        run = self._run
+        mine = self._visible(former) + saved if run.step else []
+        offers = gather(
+            _Offer(
+                os.environ.get("MUSTER_WORKER", "").rpartition("/")[0],
+                {name: (own.kind, own.resize is not None) for name, own in self._own.items()},
+                [*run.state.objects, *dropped],
+                _digests(self._built),
+                [record._replace(values=_digests(record.values)) for record in mine],
+                saved[0].generation if saved else None,
+                {name: records.dumps(state) for name, state in shared.items()},
+            )
+        )
+        self._neighbors = [rank for rank, offer in enumerate(offers) if offer.node == offers[run.rank].node]
+        for name, (kind, resizes) in {name: own for offer in offers for name, own in offer.own.items()}.items():
+            without = frozenset(rank for rank, offer in enumerate(offers) if name not in offer.own)
+            differs = len({offer.built.get(name) for offer in offers if name in offer.own}) > 1
+            self._wanted[name] = Wanted(kind, differs, resizes, without)
+            if differs and kind is Kind.GUESSED and not run.step:
+                run.say(f"`{name}` differs between ranks, so each rank keeps its own")
+        if run.step:
+            self._resume(offers, mine)
+
+    def _visible(self, former: RankState | None) -> list[Record]:
+        found = self._files.read(None if self._run.local_rank == 0 else self._run.rank)
+        if former and former._committed:
+            found += [former._committed, *former._open[-1:]]
+        return [record for record in found if record.step in (self._run.step, self._run.step - 1)]
+
+    def _resume(self, offers: list[_Offer], mine: list[Record]) -> None:
+        run = self._run
+        seen = [record for offer in offers for record in offer.seen]
+        generation = next((offer.generation for offer in offers if offer.generation is not None), None)
+        now = rankplan.newest(seen, run.step, generation)
+        names = {name for record in now.values() for name in record.values}
+        unused = names - {name for offer in offers for name in (*offer.own, *offer.named)}
+        if unused:
+            raise validation.removed(min(unused))
+        values = self._unrecorded(names, {name: value for offer in offers for name, value in offer.shared.items()})
+        generation = run.generation
+        if now:
+            rolls_back = not run.form.get("restoreFrom") and bool(self._agent.welcome.get("snapshots"))
+            plan = rankplan.plan(self._wanted, now, rankplan.newest(seen, run.step - 1), run.world_size, rolls_back)
+            for note in plan.notes:
+                run.say(note)
+            values.update(self._fetch(plan, now, offers, mine))
+            first = next(iter(now.values()))
+            generation = first.generation if first.world_size == run.world_size else generation
+        self._load(values, generation)
+
+    def _unrecorded(self, recorded: set[str], shared: dict[str, bytes]) -> dict[str, bytes]:
+        """Objects of which no rank has a record: they are new, or were saved as part of the shared state."""
+        run = self._run
+        for name in sorted(self._own.keys() - recorded):
+            if name == RANDOM:
+                run.say("the saved state has no random number generators; they keep their initial state")
+            elif name in shared and run.world_size > 1:
+                run.say(f"the saved state has no record of each rank's `{name}`; ranks take the one that was saved")
+            elif name not in shared and self._own[name].kind is not Kind.GUESSED:
+                run.say(validation.fresh(name))
+        return {name: value for name, value in shared.items() if name not in recorded}
+
+    def _fetch(self, plan: rankplan.Plan, now: dict[int, Record], offers: list[_Offer], mine: list[Record]) -> dict[str, bytes]:
+        """This rank's values. A record travels only if a rank that needs it cannot read it."""
+        run = self._run
+        chosen = [{record.rank for record in offer.seen if now.get(record.rank) == record} for offer in offers]
+        held = {r.rank: r for r, digested in zip(mine, offers[run.rank].seen) if now.get(r.rank) == digested}
+        lacking: set[int] = set()
+        for rank, has in enumerate(chosen):
+            needs = set(now) if plan.resized else {sources[rank] for sources in plan.sources.values()}
+            lacking |= {source for source in needs if source is not None} - has
+        for holder, has in enumerate(chosen):
+            if lacking & has:
+                sent = {rank: tuple(held[rank]) for rank in has & lacking} if holder == run.rank else None
+                held.update({rank: Record(*fields) for rank, fields in spread(sent, {}, holder)[0].items()})
+                lacking -= has
+        sources = {name: by_rank[run.rank] for name, by_rank in plan.sources.items() if name in self._own}
+        values = {name: held[source].values[name] for name, source in sources.items() if source is not None}
+        for name in sorted(self._own.keys() & set(plan.resized)):
+            resize: Any = self._own[name].resize
+            states = [pickle.loads(held[rank].values[name]) for rank in sorted(now) if name in held[rank].values]
+            values[name] = records.dumps(resize(states))
+        return values
+
+    def _load(self, values: dict[str, bytes], generation: int) -> None:
+        for name, value in values.items():
+            own = self._own[name]
+            if name != RANDOM:
+                state = pickle.loads(value)
+                validation.check(name, own.value, state, None)
+                validation.load(name, own.value, state)
+            if isinstance(own.value, (rng.Defaults, rng.Generator)):
+                self._pending[name] = value
+        others = [name for name, own in self._own.items() if name not in values and not isinstance(own.value, DataLoader)]
+        self._restored = self._values(list(self._built))
+        self._commit({**self._values(others), **values}, self._run.step, generation)
+
+    def resumes(self) -> None:
+        """The next step follows: what the script drew since `restore`, for a loader's seed say, does not count."""
+        if self._first is None:
+            sources = [n for n, own in self._own.items() if own.kind is Kind.SOURCE or isinstance(own.value, DataLoader)]
+            self._first = self._values(sources)  # first: a StatefulDataLoader draws a seed when it is asked
+        for name, value in self._pending.items():
+            self._own[name].value.load_state_dict(pickle.loads(value))
+        self._pending = {}
+
+    # ---- steps
+
+    def note(self) -> None:
+        """Before this rank lets others complete the step: they may commit it although this rank dies."""
+        names = [name for name, own in self._own.items() if not isinstance(own.value, zero.ZeroShard)]
+        run, position = self._run, len(self._open)
+        settled = self._settled[position] if position < len(self._settled) else {}
+        self._open.append(Record(run.rank, run.world_size, run.step + 1, run.generation, False, self._values(names), settled))
+        self._files.write(self._open[-1])
+
+    def commit(self, step: int) -> None:
+        """This step is complete on this rank."""
+        values = self._values(list(self._own))
+        self._steps += 1
+        if self._open:
+            self._watch_sources(values)
+            values.update({name: self._open[-1].values[name] for name in self._ahead})
+        self._settled[: len(self._open)] = [
+            {name: record.settled.get(name, True) and value == values.get(name) for name, value in record.values.items()}
+            for record in self._open
+        ]
+        self._commit(values, step, self._run.generation)
+
+    def _watch_sources(self, values: dict[str, bytes]) -> None:
+        for name, first in (self._first or {}).items():
+            value = self._own[name].value
+            fetched = isinstance(value, DataLoader) or first != self._restored.get(name)
+            if self._steps == 1 and fetched and first == self._open[-1].values[name] != values[name]:
+                self._ahead.append(name)  # as in zip(loader, run.steps()): the batch is the next step's
+            if self._steps == STILL_STEPS and isinstance(value, IterableDataset) and first == values[name]:
+                self._run.say(
+                    f"the state of `{name}` has not changed in {STILL_STEPS} steps. If DataLoader workers read copies of it,"
+                    " a recovery reads records again: pass a StatefulDataLoader to run.restore instead"
+                )
+
+    def _commit(self, values: dict[str, bytes], step: int, generation: int) -> None:
+        run = self._run
+        self._committed, self._open = Record(run.rank, run.world_size, step, generation, True, values, {}), []
+        self._files.write(self._committed)
+
+    def _values(self, names: list[str]) -> dict[str, bytes]:
+        values = {}
+        for name in names:
+            if name in self._large:
+                continue
+            state = self._own[name].value.state_dict()
+            if self._own[name].kind is Kind.GUESSED and is_large(state):
+                self._large.add(name)
+                self._run.say(taken_as_shared(name))
+            else:
+                values[name] = records.dumps(state)
+        return values
+
+    # ---- snapshots
+
+    def tensors(self, step: int) -> dict[str, torch.Tensor]:
+        """The records for this rank's snapshot: its own if each rank makes one, else those of its node. Raises OSError
+        if the snapshot could not be restored for lack of one."""
+        own, run = self._committed, self._run
+        if own is None or own.step != step:
+            return {}
+        ranks = [own.rank] if run.sharded else self._neighbors
+        deadline = time.monotonic() + max(PEER_SECONDS, 2 * run.step_ns / 1e9)
+        found = [own if rank == own.rank else self._await(rank, own, deadline) for rank in ranks]
+        now = {record.rank: record for record in found if record}
+        for rank in ranks:
+            self._require(rank, now.get(rank), own)
+        if not run.sharded and len(ranks) < run.world_size:
+            self._snapshots += 1
+            for record in now.values():
+                self._files.pin(record, self._snapshots)
+        tensors: dict[str, Any] = records.as_tensors(list(now.values()))
+        return tensors
+
+    def _require(self, rank: int, record: Record | None, own: Record) -> None:
+        """An uncommitted record will do only for the last snapshot of a rank, which has no later one."""
+        if record and record.committed:
+            return
+        if not self._run.left and self._agent.over(self._run.generation):
+            raise OSError(f"rank {rank} has not committed step {own.step}")
+        for name, want in self._wanted.items():
+            needed = name in own.values and (want.differs or want.kind not in (Kind.DEFAULTS, Kind.GUESSED))
+            if needed and not (self._run.left and record and record.settled.get(name)):
+                raise OSError(f"rank {rank} left no state of `{name}` at step {own.step}")
+
+    def _await(self, rank: int, own: Record, deadline: float) -> Record | None:
+        while time.monotonic() < deadline and not self._agent.over(self._run.generation):
+            record = self._files.committed(rank, own.step)
+            if record and record.generation == own.generation and record.step >= own.step:
+                return record if record.step == own.step else None
+            time.sleep(POLL_SECONDS)
+        return rankplan.newest(self._files.read(rank), own.step, own.generation).get(rank)
+
+
+def _is_costly(own: Own) -> bool:
+    return isinstance(own.value, (DataLoader, zero.ZeroShard))
+
+
+def _digests(values: dict[str, bytes]) -> dict[str, bytes]:
+    return {name: hashlib.blake2b(value, digest_size=8).digest() for name, value in values.items()}

@@ -1,0 +1,150 @@
+"""Records of the state that belongs to one rank, in files in the host's shared memory, which outlive the rank."""
+
+from __future__ import annotations
+
+import contextlib
+import ctypes
+import io
+import os
+import pickle
+from typing import Any, NamedTuple
+
+import torch
+
+from .._tensors.parts import Part
+from .._tensors.tensors import as_bytes
+
+# Followed by the rank: the name of a record among the tensors of a snapshot or checkpoint.
+TENSOR = "muster.rank."
+
+COMMITS_KEPT = 2  # ranks that train together are at most one step apart
+SNAPSHOTS_KEPT = 4
+SHRINKS_BY_MAX = 256
+
+
+class Record(NamedTuple):
+    """The state of one rank after `step` steps.
+
+    generation: in which that step was computed; tells a history that was rolled back from the current one
+    committed: False for a record taken during the step, in case the rank dies before it commits a step that the
+        other ranks complete
+    values: pickled, by the name of the object
+    settled: of an uncommitted record, by name: whether the object kept this value until the commit in all earlier
+        steps; absent where there was no earlier step
+    """
+
+    rank: int
+    world_size: int
+    step: int
+    generation: int
+    committed: bool
+    values: dict[str, bytes]
+    settled: dict[str, bool]
+
+
+class _Pickler(pickle.Pickler):
+    """Equal tensors give equal bytes; PyTorch's own format contains their addresses."""
+
+    def reducer_override(self, value: Any) -> Any:
+        if type(value) not in (torch.Tensor, torch.nn.Parameter) or value.layout != torch.strided:
+            return NotImplemented
+        raw = as_bytes(value).cpu()
+        content = bytes((ctypes.c_char * raw.numel()).from_address(raw.data_ptr())) if raw.numel() else b""
+        return _tensor, (content, str(value.dtype)[len("torch.") :], tuple(value.shape), value.is_cuda)
+
+
+def _tensor(content: bytes, dtype: str, shape: tuple[int, ...], on_gpu: bool) -> torch.Tensor:
+    kind = getattr(torch, dtype)
+    tensor = torch.frombuffer(bytearray(content), dtype=kind).reshape(shape) if content else torch.empty(shape, dtype=kind)
+    return tensor.cuda() if on_gpu and torch.cuda.is_available() else tensor
+
+
+_tensor.__module__ = "muster.records"  # part of the checkpoint format; see _aliases.py
+
+
+def dumps(state: Any) -> bytes:
+    """Equal states give equal bytes, unless they contain cycles."""
+    try:
+        return _dumps(state, memo=False)
+    except (RecursionError, ValueError):
+        return _dumps(state, memo=True)
+
+
+def _dumps(state: Any, memo: bool) -> bytes:
+    out = io.BytesIO()
+    pickler = _Pickler(out, protocol=4)
+    pickler.fast = not memo  # with a memo the bytes depend on which equal strings are one object
+    pickler.dump(state)
+    return out.getvalue()
+
+
+def encode(record: Record) -> bytes:
+    return pickle.dumps(tuple(record), protocol=4)
+
+
+def decode(content: bytes) -> Record:
+    return Record(*pickle.loads(content))
+
+
+def as_tensors(records: list[Record]) -> dict[str, Part]:
+    """For a snapshot. Padded, because a snapshot whose size changes is allocated again."""
+    found = {}
+    for record in records:
+        content = bytearray(encode(record))
+        unit = max(1 << 14, 1 << max(0, len(content).bit_length() - 3))
+        tensor = torch.frombuffer(content + bytes(-len(content) % unit), dtype=torch.uint8)
+        found[f"{TENSOR}{record.rank}"] = Part(tensor, tensor.shape, [0])
+    return found
+
+
+def read_by(rank: int, world_size: int) -> range:
+    """The former ranks whose records this rank reads from a sharded state, whose world size it does not know yet."""
+    return range(rank, world_size * SHRINKS_BY_MAX, world_size)
+
+
+def take_from(found: dict[str, Any]) -> list[Record]:
+    """Removes the records from the tensors of a snapshot."""
+    tensors = [found.pop(name) for name in list(found) if name.startswith(TENSOR)]
+    return [decode(bytes((ctypes.c_char * each.numel()).from_address(each.data_ptr()))) for each in tensors]
+
+
+class RecordFiles:
+    """The records of the ranks of one host. Each file is replaced atomically."""
+
+    def __init__(self, folder: str) -> None:
+        self._prefix = os.path.join(folder, "rank-")
+
+    def write(self, record: Record) -> None:
+        self._write(record, record.step % COMMITS_KEPT if record.committed else "open")
+
+    def pin(self, record: Record, snapshot: int) -> None:
+        """Keeps a record as long as its snapshot, of which another host's copy may be the one that is read."""
+        self._write(record, f"saved{snapshot % SNAPSHOTS_KEPT}")
+
+    def _write(self, record: Record, slot: int | str) -> None:
+        unfinished = f"{self._prefix}new-{os.getpid()}"
+        with contextlib.suppress(OSError):  # a recovery reports the record as missing
+            with open(unfinished, "wb") as file:
+                file.write(encode(record))
+            os.replace(unfinished, f"{self._prefix}{record.rank}-{slot}")
+
+    def committed(self, rank: int, step: int) -> Record | None:
+        """The record in the slot of this step, which may be of another one."""
+        return _read(f"{self._prefix}{rank}-{step % COMMITS_KEPT}")
+
+    def read(self, rank: int | None = None) -> list[Record]:
+        """All records of one rank, or of all."""
+        folder, prefix = os.path.split(self._prefix if rank is None else f"{self._prefix}{rank}-")
+        try:
+            names = [name for name in os.listdir(folder) if name.startswith(prefix) and "-new-" not in name]
+        except OSError:
+            return []
+        return [record for record in (_read(os.path.join(folder, name)) for name in names) if record]
+
+
+def _read(path: str) -> Record | None:
+    try:
+        with open(path, "rb") as file:
+            return decode(file.read())
+    except OSError:
+        return None

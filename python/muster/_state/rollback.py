@@ -1,0 +1,173 @@
+"""Undoes what an interrupted step changed before its update: running means, a teacher's weights, a buffer assigned in
+`forward`, clamped parameters, a learning rate.
+
+Small buffers are copied in every step. Parameters and large buffers are copied only once they have been seen to change
+before an update. Version counters show that in every step. Writes through `.data` bypass those, so checksums are compared
+too: those of trained parameters in the first steps, and then as often as fits into a small share of the time.
+"""
+
+from __future__ import annotations
+
+import copy
+import time
+from typing import Any
+
+import torch
+
+from .._tensors.parts import DTensor
+
+SMALL_BYTES = 1 << 20
+CHECKED_STEPS = 2
+CHECKSUM_SHARE = 0.01  # of the time
+
+_INTEGERS = {1: torch.uint8, 2: torch.int16, 4: torch.int32, 8: torch.int64}
+
+
+class Rollback:
+    """What models and optimizers were like when the step began."""
+
+    def __init__(self, modules: list[torch.nn.Module], optimizers: list[torch.optim.Optimizer]) -> None:
+        self._layers = list({layer: None for module in modules for layer in module.modules()})
+        self._extras = [layer for layer in self._layers if type(layer).get_extra_state is not torch.nn.Module.get_extra_state]
+        self._optimizers = optimizers
+        trained = {p: None for optimizer in optimizers for group in optimizer.param_groups for p in group["params"]}
+        self._parameters = list({**{p: None for module in modules for p in module.parameters()}, **trained})
+        # Positions in `_watched`:
+        self.moving: set[int] = set()  # of tensors that change before the update
+        self._untrained = {i for i, p in enumerate(self._parameters) if p not in trained}  # no optimizer has them
+        self._constant = set(self._untrained)  # have never changed, so an old checksum is up to date
+        self._watched: list[torch.Tensor] = []
+        self._versions: list[tuple[int, int]] = []
+        self._sums: list[torch.Tensor | None] = []
+        self._copies: list[tuple[torch.Tensor, torch.Tensor]] = []
+        self._buffers: list[tuple[dict[str, Any], dict[str, Any]]] = []
+        self._settings: list[tuple[dict[str, Any], dict[str, Any]]] = []
+        self._extra_states: list[Any] = []
+        self._checked = False  # `_sums` are of this step
+        self._steps = 0
+        self._due = 0.0
+
+    @torch.no_grad()
+    def take(self) -> None:
+        """A step begins."""
+        self._buffers = [(layer._buffers, dict(layer._buffers)) for layer in self._layers if layer._buffers]
+        buffers = [b for _, of in self._buffers for b in of.values() if b is not None]
+        small = [b for b in buffers if b.numel() * b.element_size() <= SMALL_BYTES]
+        large = [b for b in buffers if b.numel() * b.element_size() > SMALL_BYTES]
+        self._watched = [t._local_tensor if isinstance(t, DTensor) else t for t in self._parameters + large]
+        before, self._versions = self._versions, _versions(self._watched)
+        if len(before) != len(self._versions):
+            self._steps, self._sums = 0, []
+            count = len(self._parameters)
+            self._untrained = {i for i in self._untrained if i < count} | {*range(count, len(self._watched))}
+            self._constant = set(self._untrained)
+        else:
+            self._constant = {i for i in self._constant if before[i] == self._versions[i]}
+        self._steps += 1
+        self._checked = self._steps <= CHECKED_STEPS or time.monotonic() >= self._due
+        if self._checked:
+            self._take_sums()
+        else:
+            for i in self._untrained - self._constant - self.moving:  # such as an average, which may move at any time
+                self._sums[i] = _checksum(self._watched[i])
+        self._copies = []  # frees the former ones first
+        self._copies = [(t, t.clone()) for t in small + [self._watched[i] for i in self.moving if i < len(self._watched)]]
+        groups = [group for optimizer in self._optimizers for group in optimizer.param_groups]
+        self._settings = [(g, {k: v.clone() if torch.is_tensor(v) else v for k, v in g.items() if k != "params"}) for g in groups]
+        self._extra_states = [copy.deepcopy(layer.get_extra_state()) for layer in self._extras]
+
+    def _take_sums(self) -> None:
+        began = time.monotonic()
+        before, self._sums = self._sums, [_checksum(tensor) for tensor in self._watched]
+        if before:
+            self._constant = {i for i in self._constant if _same(before[i], self._sums[i])}
+        if torch.cuda.is_initialized():
+            torch.cuda.current_stream().synchronize()
+        self._due = began + 2 * (time.monotonic() - began) / CHECKSUM_SHARE
+
+    def learn(self) -> None:
+        """The update is about to begin: tensors that have changed by now are copied in later steps."""
+        versions = _versions(self._watched)
+        if self._checked:
+            self.moving |= self._changed(range(len(self._watched)))
+            # Also those that were written with the same values, which later steps could not tell from a change.
+            self.moving |= {i for i, version in enumerate(versions) if version[0] != self._versions[i][0]}
+        elif versions != self._versions:
+            self.moving |= self._changed(())
+
+    def update_undone(self) -> None:
+        """All tensors have the values again that `learn` saw."""
+        self._versions = _versions(self._watched)
+
+    def _changed(self, summed: Any) -> set[int]:
+        """Among the tensors that have no copy.
+
+        summed: positions whose checksums are up to date"""
+        changed = set()
+        for i, tensor in enumerate(self._watched):
+            if i in self.moving:
+                continue
+            if i in summed and self._sums[i] is not None:
+                if not _same(self._sums[i], _checksum(tensor)):
+                    changed.add(i)
+            elif _version(tensor) != self._versions[i]:
+                changed.add(i)
+        return changed
+
+    @torch.no_grad()
+    def put_back(self) -> bool:
+        """Whether everything is as it was when the step began; not so if a tensor without a copy has changed."""
+        copied = {id(tensor) for tensor, _ in self._copies}
+        changed = self._changed(range(len(self._watched)) if self._checked else self._untrained)
+        clean = not changed and all(id(t) in copied for i, t in enumerate(self._watched) if i in self.moving)
+        self.moving |= changed
+        for buffers, before in self._buffers:
+            for name, buffer in before.items():
+                buffers[name] = buffer
+        for tensor, before in self._copies:
+            if tensor.shape == before.shape:
+                tensor.copy_(before)
+            else:
+                tensor.data = before
+        for group, settings in self._settings:
+            for key, value in settings.items():
+                group[key] = group[key].copy_(value) if torch.is_tensor(group.get(key)) and torch.is_tensor(value) else value
+        for layer, state in zip(self._extras, self._extra_states):
+            layer.set_extra_state(state)
+        self.forget()
+        return clean
+
+    def forget(self) -> None:
+        """Nothing is put back until the next `take`."""
+        self._watched, self._copies, self._buffers, self._settings, self._extra_states = [], [], [], [], []
+
+
+def _is_plain(tensor: torch.Tensor) -> bool:
+    return type(tensor) in (torch.Tensor, torch.nn.Parameter) and tensor.layout == torch.strided and not tensor.is_quantized
+
+
+def _versions(tensors: list[torch.Tensor]) -> list[tuple[int, int]]:
+    """As `_version` of each, without a call for each."""
+    try:
+        return [(tensor._version, tensor.data_ptr()) for tensor in tensors]
+    except (RuntimeError, ValueError):
+        return [_version(tensor) for tensor in tensors]
+
+
+def _version(tensor: torch.Tensor) -> tuple[int, int]:
+    """Changes with each write in place, and when `.data` is assigned."""
+    try:
+        return tensor._version, tensor.data_ptr()
+    except (RuntimeError, ValueError):  # sparse, or not yet materialized
+        return 0, 0
+
+
+def _checksum(tensor: torch.Tensor) -> torch.Tensor | None:
+    integers = _INTEGERS.get(tensor.element_size()) if _is_plain(tensor) and not tensor.is_meta else None
+    if integers is None or (tensor.numel() and not tensor.data_ptr()):  # FSDP frees the storage of some
+        return None
+    return tensor.detach().view(integers).sum(dtype=integers)
+
+
+def _same(one: torch.Tensor | None, other: torch.Tensor | None) -> bool:
+    return one is None or other is None or (one.dtype == other.dtype and one.item() == other.item())

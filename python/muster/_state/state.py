@@ -1,0 +1,276 @@
+"""What has to be the same on all ranks after a change of members: objects with `state_dict`, such as
+models, optimizers, schedulers and scalers."""
+
+from __future__ import annotations
+
+import copy
+import ctypes
+import hashlib
+from collections.abc import Callable, Collection, Iterator
+from typing import Any
+
+import torch
+import torch.distributed as dist
+
+from .._groups.replicas import lonely
+from .._groups.spread import gather, spread
+from .._tensors.garbage_collection import without_collector
+from .._tensors.parts import Part, like, local
+from .._tensors.skeleton import REST, join, leaves, pack, split, unpack
+from .._tensors.tensors import as_bytes
+from . import validation, zero
+from .collective_state_dict import Cached
+from .rollback import Rollback
+from .updates import Updates, settle
+from .wrappers import state_dict_of
+
+
+class State:
+    """The objects of one entry into the training function, and which step they are of.
+
+    rank: of this process, where each holds a part of the state; None: all hold all of it
+    trained: the models and optimizers, where `objects` has stand-ins for some or lacks them
+    apart: names that a saved state may have although `objects` has not; None: any
+    say: takes a line for the user
+
+    unclaimed: what the loaded state had under the names in `apart`
+    """
+
+    def __init__(
+        self,
+        objects: dict[str, Any],
+        before_update: Callable[[], None] = lambda: None,
+        rank: int | None = None,
+        trained: Collection[Any] | None = None,
+        apart: Collection[str] | None = (),
+        say: Callable[[str], None] = validation.warn,
+    ) -> None:
+        self.objects = objects
+        self._rank = rank
+        self._apart = apart
+        self._say = say
+        self.unclaimed: dict[str, Any] = {}
+        trained = objects.values() if trained is None else trained
+        self._modules = [o for o in trained if isinstance(o, torch.nn.Module)]
+        self.optimizers = [o for o in trained if isinstance(o, torch.optim.Optimizer)]
+        unmarked = (torch.nn.Module, torch.optim.Optimizer, zero.ZeroShard, Cached)
+        self._others = {name: o for name, o in objects.items() if not isinstance(o, unmarked)}
+        self._before_update = before_update
+        self._rollback = Rollback(self._modules, self.optimizers)
+        self._updates = Updates(self.optimizers, self._update_begins, self._rollback.update_undone)
+        self._notes: dict[str, Any] = {}
+        self._lonely: set[str] = set()  # names of whole tensors that other ranks lack
+
+    def follows(self, former: State) -> None:
+        """Keeps what the former entry has learned about the script's steps."""
+        self._rollback.moving |= former._rollback.moving
+        self._updates.repeats = self._updates.repeats or former._updates.repeats
+
+    def begins(self) -> None:
+        """A step: what changes without an update, such as running means, can be put back."""
+        self._rollback.take()
+        self._notes = {name: copy.deepcopy(other.state_dict()) for name, other in self._others.items()}
+        self._updates.begun = False
+
+    def _update_begins(self) -> None:
+        self._before_update()
+        if not self._updates.begun:
+            self._rollback.learn()
+
+    def ends(self) -> None:
+        """A step. One without an update may have changed parameters by hand."""
+        if not self._updates.begun:
+            self._rollback.learn()
+
+    def finished(self) -> None:
+        """The training function has returned: what it did after its last step stays."""
+        self._rollback.forget()
+
+    def held(self, committed: int) -> int:
+        """The step these objects are of after training was cut short. -1, none: updates had begun,
+        and nobody knows whether all that belongs to the step was done; or a change cannot be undone."""
+        self._updates.close()
+        if self._updates.begun or not self._rollback.put_back():
+            self._updates.begun = True
+            return -1
+        for name, note in self._notes.items():
+            self._others[name].load_state_dict(note)
+        return committed
+
+    def updated(self) -> bool:
+        """Within this step."""
+        return self._updates.begun
+
+    def layers(self) -> list[torch.nn.Module]:
+        """Of all models, those within others too."""
+        return [layer for module in self._modules for layer in module.modules()]
+
+    def lighten(self) -> None:
+        """Gradients are of no use any more."""
+        for module in self._modules:
+            module.zero_grad(set_to_none=True)
+
+    def take(self, former: State) -> None:
+        """Of the same process, before it entered the training function again."""
+        for name, own in self.objects.items():
+            if name not in former.objects:
+                self._say(validation.fresh(name))
+            elif own is not former.objects[name]:
+                validation.load(name, own, former.objects[name].state_dict())
+
+    def settle(self) -> None:
+        """Before parts are read: objects tell which ones they have."""
+        for optimizer in self.optimizers:
+            settle(optimizer)
+        self._updates.begun = False
+
+    @without_collector()
+    def tensors(self, without: Collection[str] = ()) -> dict[str, Any]:
+        """All that this rank holds, by name.
+
+        without: names of tensors that are left out"""
+        found: dict[str, Any] = {}
+        rest = self._split(found)
+        classes = {name: validation.class_of(own) for name, own in self.objects.items() if validation.class_of(own)}
+        rest = pack({**rest, validation.CLASSES: classes} if classes else rest)
+        if self._rank is None:
+            found[REST] = rest
+        else:
+            found[_rest_of(self._rank)] = Part(rest, rest.shape, [0])
+            for name in self._lonely & found.keys():
+                whole = found[name] if found[name].dim() else found[name].reshape(1)
+                found[name] = Part(whole, whole.shape, [0] * whole.dim())
+        return {name: tensor for name, tensor in found.items() if name not in without} if without else found
+
+    def compare(self) -> None:
+        """Called by all ranks of a state in parts, once optimizers have theirs. Whoever is cut short in it
+        keeps what was told before."""
+        before, self._lonely = self._lonely, set()
+        try:
+            before = lonely(self.tensors())
+        finally:
+            self._lonely = before
+
+    def of_former(self, former: State) -> dict[str, Any]:
+        """All that this rank held before its group ended, as a part of what ranks have now."""
+        former._lonely = self._lonely
+        return former.tensors()
+
+    def whole(self) -> list[str] | None:
+        """Names of what is to be read whole beside this rank's parts: a rank that there was not when
+        the state was saved takes what rank 0 had. Of a state that all had, there is one."""
+        return None if self._rank is None else [_rest_of(self._rank), _rest_of(0), REST]
+
+    def optional(self) -> list[str]:
+        """Names of whole tensors that a saved state may lack: those of a ZeRO shard, whose parameters were
+        perhaps another rank's or never had a gradient."""
+        shards = {name: own for name, own in self.objects.items() if isinstance(own, zero.ZeroShard)}
+        return [key for name, own in shards.items() for key, _ in leaves(own.state_dict(), name)]
+
+    def absent(self, found: dict[str, Any]) -> set[str]:
+        """Of a state in parts that could not be read as this one: names of the tensors that it lacks and can do
+        without, such as those of a new object. Raises StateError if it does not fit.
+
+        found: has what `whole` names"""
+        rest = self._rest(found)
+        self._check(rest)
+        absent = set()
+        for name, own in self.objects.items():
+            saved = dict(leaves(rest.get(name), name))
+            for key, mine in leaves(own.state_dict(), name) if not isinstance(own, zero.ZeroShard) else ():
+                if key not in saved:
+                    if name in rest and validation.class_of(own) is None:
+                        raise validation.mismatch(name, f"{key} was not saved")
+                    absent.add(key)
+                elif (saved[key].shape, saved[key].dtype) != (tuple(mine.shape), mine.dtype):
+                    kinds = f"{saved[key].dtype} {saved[key].shape}, and the script has {mine.dtype} {tuple(mine.shape)}"
+                    raise validation.mismatch(name, f"{key} was saved as {kinds}")
+        return absent
+
+    def _rest(self, found: dict[str, Any]) -> dict[str, Any]:
+        rest = next(found[name] for name in self.whole() or [REST] if name in found)
+        return unpack(rest.tensor if isinstance(rest, Part) else rest)
+
+    @without_collector()
+    def load(self, found: dict[str, Any]) -> None:
+        """The inverse of `tensors`; some optimizers keep the very tensors they are given."""
+        rest = self._rest(found)
+        self._check(rest)
+        own = {
+            name: (value.tensor if isinstance(value, Part) else value).clone()
+            for name, value in found.items()
+        }
+        if self._rank is not None:
+            own.update({name: like(mine, own[name]) for name, mine in self._leaves() if name in own})
+        self._join(rest, own)
+        for name in rest.keys() & set(self._apart or ()):
+            if all(place.name in own for _, place in leaves(rest[name])):
+                self.unclaimed[name] = join(rest[name], own)
+
+    def _check(self, rest: dict[str, Any]) -> None:
+        unused = {name: rest[name] for name in sorted(rest.keys() - {*self.objects, *(self._apart or ()), validation.CLASSES})}
+        if unused and self._apart is not None:
+            raise validation.removed(next(iter(unused)))
+        for name, own in self.objects.items():
+            if name in rest:
+                validation.check(name, own, rest[name], rest.get(validation.CLASSES, {}).get(name))
+            else:
+                validation.check_new(name, own.state_dict(), unused)
+
+    @without_collector()
+    def spread(self, source: int, without: Collection[str] = ()) -> None:
+        """From one rank to all others; called by all.
+
+        without: names of objects that each rank keeps"""
+        found: dict[str, Any] = {}
+        sent = self._split(found, without) if dist.get_rank() == source else None
+        rest, found = spread(sent, found, source)
+        if dist.get_rank() != source:
+            self._join(rest, found, without)
+
+    def _split(self, found: dict[str, Any], without: Collection[str] = ()) -> dict[str, Any]:
+        return {
+            name: split(state_dict_of(own), name, found)
+            for name, own in self.objects.items()
+            if name not in without
+        }
+
+    def _leaves(self) -> Iterator[tuple[str, Any]]:
+        for name, own in self.objects.items():
+            yield from leaves(own.state_dict(), name)
+
+    def _join(self, rest: dict[str, Any], found: dict[str, Any], without: Collection[str] = ()) -> None:
+        for name, own in self.objects.items():
+            if name in without:
+                continue
+            if name not in rest:
+                if any(key in found for key, _ in leaves(own.state_dict(), name)):
+                    raise validation.mismatch(name, "another rank held it when the state was saved")
+                if isinstance(own, torch.optim.Optimizer):
+                    own.state.clear()  # what `settle` has made
+                self._say(validation.fresh(name))
+                continue
+            saved = rest[name]
+            if isinstance(own, zero.ZeroShard):
+                saved = zero.relaid(saved, split(own.state_dict(), name, {}), found)
+            for _, place in leaves(saved):
+                if place.name not in found:
+                    raise validation.mismatch(name, f"{place.name} was saved, and the script does not have it")
+            validation.load(name, own, join(saved, found))
+
+    def digest(self) -> str:
+        """Ranks with the same parameters have the same one; of parts, all ranks that of them all. Then
+        called by all."""
+        hashed = hashlib.blake2b(digest_size=16)
+        for module in self._modules:
+            for parameter in module.parameters():
+                own = local(parameter)
+                raw = as_bytes((own.tensor if isinstance(own, Part) else own).cpu())
+                hashed.update((ctypes.c_char * raw.numel()).from_address(raw.data_ptr()))
+        if self._rank is not None:
+            hashed = hashlib.blake2b("".join(gather(hashed.hexdigest())).encode(), digest_size=16)
+        return hashed.hexdigest()
+
+
+def _rest_of(rank: int) -> str:
+    return f"{REST}.{rank}"

@@ -1,0 +1,131 @@
+"""Whether optimizers have begun to change the state within a step."""
+
+from __future__ import annotations
+
+import copy
+import functools
+import types
+from collections.abc import Callable
+from typing import Any
+
+import torch
+
+from .sharded_optimizer import as_whole, zeros
+from .zero import is_zero
+
+
+class Updates:
+    """
+    before: called ahead of each update; what it raises prevents it
+    undone: called when an update that had begun was undone
+
+    repeats: an optimizer evaluates its closure more than once, as LBFGS does, and moves the parameters in
+        between. They and the optimizers' state are then copied, so that the update can be undone
+    """
+
+    def __init__(self, optimizers: list[Any], before: Callable[[], None], undone: Callable[[], None]) -> None:
+        self._undone = undone
+        self._before: Any = before  # None once closed
+        self._optimizers = optimizers
+        self.begun = False
+        self.repeats = any(isinstance(optimizer, torch.optim.LBFGS) for optimizer in optimizers)
+        for optimizer in optimizers:
+            self._watch(optimizer)
+
+    def close(self) -> None:
+        """Optimizers may outlive the entry into the training function."""
+        self._before = None
+
+    def _watch(self, optimizer: Any) -> None:
+        plain = optimizer.step
+
+        @functools.wraps(plain)
+        def step(_: Any, *arguments: Any, **named: Any) -> Any:
+            if self._before is None:
+                return plain(*arguments, **named)
+            if arguments and callable(arguments[0]):
+                return self._with_closure(lambda c: plain(c, *arguments[1:], **named), arguments[0])
+            if callable(named.get("closure")):
+                return self._with_closure(lambda c: plain(*arguments, **{**named, "closure": c}), named["closure"])
+            self._begin()
+            if arguments or named:
+                return plain(*arguments, **named)
+            with as_whole(optimizer):
+                return plain()
+
+        optimizer.step = types.MethodType(step, optimizer)  # schedulers look for a method there
+
+    def _begin(self) -> None:
+        self._before()
+        self.begun = True
+
+    def _with_closure(self, step: Callable[[Any], Any], closure: Callable[..., Any]) -> Any:
+        """The closure runs forward and backward: the update begins when it has returned."""
+        calls, undo = 0, None
+
+        @functools.wraps(closure)
+        def evaluate(*arguments: Any, **named: Any) -> Any:
+            nonlocal calls, undo
+            calls += 1
+            self.repeats = self.repeats or calls > 1
+            loss = closure(*arguments, **named)
+            if calls == 1:
+                undo = _backup(self._optimizers) if self.repeats and not self.begun else None
+                self._begin()
+            return loss
+
+        try:
+            result = step(evaluate)
+        except BaseException:
+            if undo:
+                undo()
+                self._undone()
+                self.begun = False
+            raise
+        if not calls:
+            self._begin()
+        return result
+
+
+def _backup(optimizers: list[Any]) -> Callable[[], None]:
+    """A function that puts parameters and optimizer state back to what they are now."""
+    parameters = [p for optimizer in optimizers for group in optimizer.param_groups for p in group["params"]]
+    values = [p.detach().clone() for p in parameters]
+    states = [
+        {p: {key: _copy(optimizer, value) for key, value in of.items()} for p, of in optimizer.state.items()}
+        for optimizer in optimizers
+    ]
+
+    @torch.no_grad()
+    def undo() -> None:
+        for parameter, value in zip(parameters, values):
+            parameter.copy_(value)
+        for optimizer, state in zip(optimizers, states):
+            optimizer.state.clear()
+            optimizer.state.update(state)
+
+    return undo
+
+
+def _copy(optimizer: Any, value: Any) -> Any:
+    if torch.is_tensor(value):
+        return value.detach().clone()
+    history = isinstance(optimizer, torch.optim.LBFGS)  # whose entries are never written
+    return copy.copy(value) if history else copy.deepcopy(value)
+
+
+def settle(optimizer: Any) -> None:
+    """Makes the state that an optimizer has only after its first update: whoever reads parts of it has
+    to know which. Nothing is changed: the gradients are 0, and so is the rate."""
+    optimizer = optimizer.optim if is_zero(optimizer) else optimizer
+    if optimizer.state:
+        return
+    rates = [group["lr"] for group in optimizer.param_groups]
+    for group in optimizer.param_groups:
+        group["lr"] = torch.zeros_like(group["lr"]) if torch.is_tensor(group["lr"]) else 0.0
+        for parameter in group["params"]:
+            parameter.grad = zeros(parameter) if parameter.requires_grad else None
+    optimizer.step()
+    for group, rate in zip(optimizer.param_groups, rates):
+        group["lr"] = rate
+    optimizer.zero_grad(set_to_none=True)

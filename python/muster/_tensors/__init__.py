@@ -1,0 +1,1 @@
+"""Tensors and shards of tensors: flattening of state dicts, coalescing, safetensors files."""

@@ -1,0 +1,187 @@
+"""Tensors in a safetensors file that a worker and its agent share: the file is mapped, so a tensor is
+copied once, wherever it is. Of one that is spread over ranks it has this rank's part, and in its
+metadata what it is a part of."""
+
+from __future__ import annotations
+
+import itertools
+import json
+import mmap
+import os
+import struct
+from typing import Any
+
+import torch
+
+from .coalescing import batches, elements, join_into
+from .garbage_collection import without_collector
+from .parts import Part
+
+# By their names in safetensors. PyTorch has some of them only in newer versions.
+NAMES = {
+    "F32": "float32",
+    "F64": "float64",
+    "BF16": "bfloat16",
+    "F16": "float16",
+    "I32": "int32",
+    "I64": "int64",
+    "U8": "uint8",
+    "BOOL": "bool",
+    "I8": "int8",
+    "I16": "int16",
+    "U16": "uint16",
+    "U32": "uint32",
+    "U64": "uint64",
+    "F8_E4M3": "float8_e4m3fn",
+    "F8_E5M2": "float8_e5m2",
+    "F8_E8M0": "float8_e8m0fnu",
+    "F8_E4M3FNUZ": "float8_e4m3fnuz",
+    "F8_E5M2FNUZ": "float8_e5m2fnuz",
+    "C64": "complex64",
+}
+TYPES = {getattr(torch, name): word for word, name in NAMES.items() if hasattr(torch, name)}
+DTYPES = {word: dtype for dtype, word in TYPES.items()}
+LENGTH = struct.Struct("<Q")
+
+
+def plain(tensor: torch.Tensor) -> torch.Tensor:
+    """The same, or what safetensors has a name for: of other complex numbers a dimension more, with the
+    real and the imaginary part; else its bytes. Whoever reads it knows the type."""
+    if tensor.dtype in TYPES:
+        return tensor
+    return torch.view_as_real(tensor.resolve_conj()) if tensor.is_complex() else as_bytes(tensor)
+
+
+def as_bytes(tensor: torch.Tensor) -> torch.Tensor:
+    """All elements in a row, in the same memory where they lie so."""
+    return tensor.detach().contiguous().reshape(-1).view(torch.uint8)
+
+
+class TensorFile:
+    """Written again and again by one process; its pages are taken once. Where shared memory has no room
+    it lies on disk, with a link in its place."""
+
+    def __init__(self, path: str, disk: str | None = None) -> None:
+        self._path = path
+        self._disk = disk  # folder; None: shared memory only
+        self._map: mmap.mmap | None = None
+        self._layout: _Layout | None = None  # most states have the same one each time
+
+    @without_collector()
+    def write(self, found: dict[str, Any]) -> None:
+        """found: by name, each as `split` gives it."""
+        parts = {name: _text(part) for name, part in found.items() if isinstance(part, Part)}
+        tensors = {name: own.tensor if name in parts else own for name, own in found.items()}
+        kinds = [(name, tensor.dtype, tensor.shape) for name, tensor in tensors.items()]
+        if self._layout is None or (self._layout.kinds, self._layout.parts) != (kinds, parts):
+            self._layout = _Layout(kinds, parts, tensors)
+        head = self._layout.head
+        memory = self._room(len(head) + self._layout.size)
+        memory[: len(head)] = head
+        at = len(head)
+        for names, dtype, count, size in self._layout.batches:
+            if count:
+                flat = torch.frombuffer(memory, dtype=dtype, count=count, offset=at)
+                join_into(flat, [tensors[name] for name in names])
+            at += size
+
+    def _room(self, size: int) -> mmap.mmap:
+        if self._map is None or len(self._map) != size or not os.path.exists(self._path):
+            self._map = None
+            remove(self._path)  # somebody may still look at the former
+            try:
+                self._map = _made(self._path, size)
+            except OSError as problem:
+                if self._disk is None or isinstance(problem, FileNotFoundError):  # the agent recreates a deleted folder
+                    raise
+                os.makedirs(self._disk, exist_ok=True)
+                place = os.path.join(self._disk, os.path.basename(self._path))
+                remove(place)
+                self._map = _made(place, size)
+                os.symlink(place, self._path)
+        return self._map
+
+
+def _made(path: str, size: int) -> mmap.mmap:
+    with open(path, "x+b") as file:
+        try:
+            os.posix_fallocate(file.fileno(), 0, size)  # a write without room ends the process
+            return mmap.mmap(file.fileno(), size)
+        except OSError:
+            os.unlink(path)
+            raise
+
+
+def remove(path: str) -> None:
+    """With what it links to; nothing when there is none."""
+    for place in {os.path.realpath(path), path}:
+        if os.path.lexists(place):
+            os.unlink(place)
+
+
+class _Layout:
+    """Where each tensor lies.
+
+    kinds: name, type and shape of each
+    parts: what some of them are a part of
+    """
+
+    def __init__(self, kinds: list[Any], parts: dict[str, str], tensors: dict[str, torch.Tensor]) -> None:
+        self.kinds, self.parts = kinds, parts
+        order = sorted(  # all are aligned, and those of one type lie together
+            tensors, key=lambda name: (-tensors[name].element_size(), str(tensors[name].dtype))
+        )
+        table: dict[str, Any] = {"__metadata__": parts} if parts else {}
+        at = 0
+        for name in order:
+            tensor = tensors[name]
+            end = at + tensor.numel() * tensor.element_size()
+            table[name] = {"dtype": _type(name, tensor), "shape": list(tensor.shape), "data_offsets": [at, end]}
+            at = end
+        text = json.dumps(table).encode()
+        text += b" " * (-len(text) % 8)
+        self.head = LENGTH.pack(len(text)) + text
+        self.size = at
+        self.batches, names = [], iter(order)
+        for batch in batches(tensors[name] for name in order):
+            count = elements(batch)
+            own = list(itertools.islice(names, len(batch)))
+            self.batches.append((own, batch[0].dtype, count, count * batch[0].element_size()))
+
+
+def _text(part: Part) -> str:
+    """As the agent reads it: 1000,512@500,0."""
+    return "@".join(",".join(map(str, numbers)) for numbers in (part.shape, part.offset))
+
+
+def _type(name: str, tensor: torch.Tensor) -> str:
+    if tensor.dtype not in TYPES:
+        raise TypeError(f"a part cannot be saved as {tensor.dtype}: tensor={name}; use {set(TYPES)}")
+    return TYPES[tensor.dtype]
+
+
+@without_collector()
+def read(path: str) -> dict[str, torch.Tensor]:
+    """Tensors by name, in the memory of the file."""
+    with open(path, "r+b") as file:
+        memory = mmap.mmap(file.fileno(), 0)
+    (length,) = LENGTH.unpack(memory[: LENGTH.size])
+    start = LENGTH.size + length
+    table = json.loads(memory[LENGTH.size : start])
+    table.pop("__metadata__", None)
+    found = {}
+    for name, entry in table.items():
+        place = _view(memory, start, entry)
+        found[name] = torch.empty(entry["shape"], dtype=DTYPES[entry["dtype"]]) if place is None else place
+    return found
+
+
+def _view(memory: mmap.mmap, start: int, entry: dict[str, Any]) -> torch.Tensor | None:
+    """None: it has no elements."""
+    at, end = entry["data_offsets"]
+    dtype = DTYPES[entry["dtype"]]
+    if at == end:
+        return None
+    count = (end - at) // torch.empty(0, dtype=dtype).element_size()
+    flat = torch.frombuffer(memory, dtype=dtype, count=count, offset=start + at)
+    return flat.reshape(entry["shape"])
