@@ -1,5 +1,22 @@
 /**
  * Moves large regions of memory between processes of different hosts: {@link
  * dev.muster.collectives.bulk.BulkTransport}.
+ *
+ * <p>A node serves a {@link BulkHandler}, which answers a request with an {@link Offer} and an
+ * offer with a {@link Destination}, or refuses with a reason. Clients fetch and push over a {@link
+ * BulkConnection}, one transfer at a time. A fetch is a request followed by the server's offer, and
+ * a push is the same offer from the client, so one sender and one receiver serve both. Every frame
+ * has a 24-byte header with a CRC32C of itself and of the payload.
+ *
+ * <p>Only data blocks may take another carrier than the connection: Aeron UDP, with its driver in
+ * this process. If the connection uses TLS, each block is encrypted separately. Aeron passes the
+ * same contract test, also with lost, duplicated and reordered datagrams.
+ *
+ * <p>TCP is the default because it copies twice, on two threads, while Aeron's Java driver makes
+ * seven passes over the data, on four threads. System calls are not the limit: {@code
+ * collectives.datagram} batches them, without which Aeron reaches a tenth of TCP's throughput at
+ * MTU 1500. Aeron is faster where packets are lost or travel without offloads. Several connections
+ * share a transfer where one core is too slow for TCP. Aeron IPC is not used: it needs one driver
+ * per host, and processes of one host have shared memory.
  */
 package dev.muster.collectives.bulk;

@@ -1,2 +1,5 @@
-/** Exchanges over slow networks: what is left out of one step is added to the next. */
+/**
+ * Gradient compression for slow networks: a mean that sends little more than one bit per element,
+ * with error feedback into the next step.
+ */
 package dev.muster.collectives.compress;

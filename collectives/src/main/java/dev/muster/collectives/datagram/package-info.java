@@ -1,2 +1,5 @@
-/** Datagrams that the kernel cuts and joins, for Aeron's media driver. */
+/**
+ * UDP segmentation and receive offload (GSO and GRO) for the channel endpoints of Aeron's media
+ * driver, so that one system call moves many datagrams.
+ */
 package dev.muster.collectives.datagram;

@@ -1,2 +1,2 @@
-/** Connections between hosts, encrypted or not. */
+/** TCP connections between hosts, plain or with mutual TLS. */
 package dev.muster.collectives.line;

@@ -1,2 +1,2 @@
-/** Groups of some ranks of another one, in messages between two ranks of that. */
+/** Subgroups of a group, built on the parent group's point-to-point messages. */
 package dev.muster.collectives.sub;

@@ -1,5 +1,6 @@
 /**
- * Where the time of a fleet went, in a drill and in a run: every nanosecond has one class.
+ * Goodput accounting: assigns every nanosecond of every slot to one class, in O(1) per change, for
+ * a drill ({@link Ledger}) and for a real run ({@link RunAccount}), and keeps the history of both.
  *
  * <p>A slot is a place for one worker. The classes of a slot sum to the time from its node's first
  * message to the end of the run. Drills and runs use the same code, so that a prediction can be

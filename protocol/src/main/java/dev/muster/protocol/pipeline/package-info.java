@@ -1,5 +1,5 @@
 /**
- * In which order the stages of a pipeline work, as lists that a trainer and an event clock both
- * play. Pure values.
+ * Pipeline-parallel schedules, as a list of tasks for each stage. The trainer executes the lists,
+ * and a simulation in virtual time predicts their duration and memory. Pure values.
  */
 package dev.muster.protocol.pipeline;

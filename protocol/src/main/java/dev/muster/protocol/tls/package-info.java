@@ -1,2 +1,5 @@
-/** Who belongs to a run that spans hosts: its certificates, and the tokens that give them. */
+/**
+ * Membership of a multi-node run: its certificate authority (CA), the certificates of its
+ * processes, and the join tokens with which a host obtains a certificate.
+ */
 package dev.muster.protocol.tls;

@@ -1,6 +1,7 @@
 /**
- * How the ranks of a group are laid out along named axes: who shares a tensor, a batch or a stage
- * with whom. Pure values. {@link dev.muster.protocol.topology.Topology} is the one that everything
- * else uses; the classes named after other systems make one by their rules.
+ * Device meshes: ranks along named axes, their process groups, and their placement on nodes. {@link
+ * Topology} is the type that other code uses; the classes named after other systems build one by
+ * those systems' rules. The package also computes smaller meshes for fewer ranks, and global batch
+ * sizes that many world sizes divide. Pure values.
  */
 package dev.muster.protocol.topology;

@@ -1,2 +1,5 @@
-/** Finds the models in a checkpoint and names their tensors as a plain PyTorch module does. */
+/**
+ * Finds the models in a checkpoint, and removes the prefixes of PyTorch's wrapper modules from
+ * their keys. A script's pickle is parsed as inert data: no code runs.
+ */
 package dev.muster.worker.checkpoint.model;
