@@ -4,7 +4,7 @@
   <parent><groupId>dev.muster</groupId><artifactId>muster-parent</artifactId><version>0.1.0-SNAPSHOT</version></parent>
   <artifactId>muster-storage-s3</artifactId>
   <name>Muster storage on S3</name>
-  <description>Checkpoints in an S3-compatible object store; see docs/storage.md</description>
+  <description>Checkpoints in an S3-compatible object store; see docs/guides/checkpoints.md</description>
 
   <dependencies>
     <dependency><groupId>dev.muster</groupId><artifactId>muster-worker</artifactId><scope>provided</scope></dependency>

@@ -5,6 +5,6 @@
   </appender>
   <!-- masters in virtual time tell of each power and leader that a history takes away -->
   <logger name="io.microraft" level="OFF"/>
-  <logger name="dev.muster.master.wiring.WhoLeads" level="ERROR"/>
+  <logger name="dev.muster.master.wiring.LeaderTracker" level="ERROR"/>
   <root level="WARN"><appender-ref ref="STDERR"/></root>
 </configuration>

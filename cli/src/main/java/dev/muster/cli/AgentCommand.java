@@ -112,7 +112,7 @@ final class AgentCommand implements Callable<Integer> {
   /** From the words of {@link ServiceCommands#agent}; empty for any other words. */
   static Optional<Callable<Integer>> ofRun(String[] words) {
     var values =
-        ServiceWords.values(
+        ServiceArguments.values(
             words, "agent --run-dir _ --join _ --secret _ --slots _ --node _ --quiet");
     if (values.isEmpty() || !values.get(3).matches("[0-9]{1,9}")) {
       return Optional.empty();
@@ -123,7 +123,7 @@ final class AgentCommand implements Callable<Integer> {
     agent.slots = Integer.parseInt(values.get(3));
     agent.node = values.get(4);
     agent.quiet = true;
-    return ServiceWords.address(values.get(1))
+    return ServiceArguments.address(values.get(1))
         .map(at -> {
           agent.join = List.of(at);
           return agent;
@@ -145,14 +145,14 @@ final class AgentCommand implements Callable<Integer> {
           "no token: this host joins with --token, which muster token RUN shows on the master's"
               + " host, or on that host itself with --secret");
     }
-    var joining = Newcomer.join(join, shown, System.out::println);
-    var folder = Newcomer.folder(runDir, joining);
+    var joining = JoiningHost.join(join, shown, System.out::println);
+    var folder = JoiningHost.folder(runDir, joining);
     return RunningServices.agent(
         joining.admission().run(),
         folder,
         join,
         folder.secret(),
-        Newcomer.credentials(joining, join),
+        JoiningHost.credentials(joining, join),
         slots,
         node(),
         domains,

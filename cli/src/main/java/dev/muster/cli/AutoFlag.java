@@ -1,6 +1,6 @@
 package dev.muster.cli;
 
-import dev.muster.cli.plan.Copilot;
+import dev.muster.cli.plan.AutopilotDriver;
 import dev.muster.cli.torchrun.PythonClient;
 import dev.muster.planner.run.Autopilot;
 import dev.muster.protocol.run.RunFolder;
@@ -93,6 +93,6 @@ final class AutoFlag {
     int unit = job.unit();
     var limits =
         new Autopilot.Limits(spec.minWorkers(), spec.workers(), n -> n % unit == 0, spec.replace());
-    new Copilot(folder, job.settings(), new Autopilot(limits), screen).start();
+    new AutopilotDriver(folder, job.settings(), new Autopilot(limits), screen).start();
   }
 }

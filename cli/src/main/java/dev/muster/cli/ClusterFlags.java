@@ -1,8 +1,8 @@
 package dev.muster.cli;
 
-import dev.muster.planner.Cards;
 import dev.muster.planner.Cluster;
 import dev.muster.planner.MeasuredCluster;
+import dev.muster.planner.SpecCatalog;
 import dev.muster.protocol.job.ConfigFile;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -74,7 +74,7 @@ final class ClusterFlags {
     if (gpus == null) {
       throw UserError.usage("on what? --gpus 64xH100, or --cluster and what --measure wrote");
     }
-    return Cluster.of(Cards.gpus(gpus));
+    return Cluster.of(SpecCatalog.gpus(gpus));
   }
 
   private int number() {

@@ -158,7 +158,7 @@ final class DrillRunCommand implements Callable<Integer> {
       throw UserError.broken(
           "a drill of gangs takes --seeds and --dry-run only: its faults are those of its file");
     }
-    var play = new GangDrillPlay(drill, out);
+    var play = new GangDrillRunner(drill, out);
     if (dryRun) {
       play.header();
       return ExitCodes.SUCCESS;

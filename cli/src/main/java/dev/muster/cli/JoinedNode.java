@@ -2,7 +2,7 @@ package dev.muster.cli;
 
 import dev.muster.cli.process.Interrupts;
 import dev.muster.cli.process.JavaCommand;
-import dev.muster.cli.torchrun.Meeting;
+import dev.muster.cli.torchrun.RendezvousEndpoint;
 import dev.muster.worker.link.OwnAddress;
 import java.io.IOException;
 import java.util.ArrayList;
@@ -23,7 +23,8 @@ final class JoinedNode {
    *
    * @param ranks of this node
    */
-  static int follow(Meeting meeting, int ranks) throws IOException, InterruptedException {
+  static int follow(RendezvousEndpoint meeting, int ranks)
+      throws IOException, InterruptedException {
     var at = new HostPort(meeting.host(), meeting.port());
     var command = new ArrayList<>(List.of("setsid")); // a Ctrl-C reaches it through this command
     command.addAll(
@@ -44,7 +45,7 @@ final class JoinedNode {
   }
 
   /** Nodes are ranked by their names. */
-  private static String name(Meeting meeting) {
+  private static String name(RendezvousEndpoint meeting) {
     return meeting.rank() == null ? OwnAddress.name() : "n" + meeting.rank();
   }
 }

@@ -1,7 +1,7 @@
 package dev.muster.cli;
 
 import dev.muster.cli.console.Screen;
-import dev.muster.cli.console.Voice;
+import dev.muster.cli.console.StreamLineBuffer;
 import dev.muster.cli.process.ByteTail;
 import dev.muster.cli.process.Interrupts;
 import dev.muster.cli.process.RankHistory;
@@ -90,7 +90,7 @@ final class LogsCommand implements Callable<Integer> {
       show(folder, name -> new ByteTail(home.resolve(name + ".log"))::read);
       return;
     }
-    try (var elsewhere = OutputElsewhere.of(folder, id)) {
+    try (var elsewhere = RemoteWorkerOutput.of(folder, id)) {
       show(folder, elsewhere::stream);
     }
   }
@@ -99,7 +99,7 @@ final class LogsCommand implements Callable<Integer> {
       throws IOException, InterruptedException {
     var streams = new ArrayList<Stream>();
     for (var name : stream == null ? new String[] {"stdout", "stderr"} : new String[] {stream}) {
-      streams.add(new Stream(sources.apply(name), new Voice()));
+      streams.add(new Stream(sources.apply(name), new StreamLineBuffer()));
     }
     var pause = Interrupts.none();
     boolean ended;
@@ -118,7 +118,7 @@ final class LogsCommand implements Callable<Integer> {
     int read(byte[] piece) throws IOException;
   }
 
-  private record Stream(Source tail, Voice voice) {}
+  private record Stream(Source tail, StreamLineBuffer voice) {}
 
   private void show(Stream stream) throws IOException {
     var piece = new byte[PIECE_BYTES];

@@ -2,7 +2,7 @@ package dev.muster.cli;
 
 import dev.muster.cli.console.Header;
 import dev.muster.cli.process.JavaCommand;
-import dev.muster.cli.process.MasterWatch;
+import dev.muster.cli.process.MasterSupervisor;
 import dev.muster.cli.process.ServiceCommands;
 import dev.muster.cli.torchrun.PythonClient;
 import dev.muster.protocol.job.UserPath;
@@ -111,14 +111,14 @@ final class MasterCommand implements Callable<Integer> {
 
   /** From the words of {@link ServiceCommands#master}; empty for any other words. */
   static Optional<Callable<Integer>> ofRun(String[] words) {
-    var values = ServiceWords.values(words, "master --run-dir _ --listen _ --attached");
+    var values = ServiceArguments.values(words, "master --run-dir _ --listen _ --attached");
     if (values.isEmpty()) {
       return Optional.empty();
     }
     var master = new MasterCommand();
     master.runDir = Path.of(UserPath.expand(values.get(0)));
     master.attached = true;
-    return ServiceWords.address(values.get(1))
+    return ServiceArguments.address(values.get(1))
         .map(at -> {
           master.listen = at;
           return master;
@@ -132,7 +132,7 @@ final class MasterCommand implements Callable<Integer> {
           "--auto works beside one master that this command watches: leave out --masters,"
               + " --attached and --service-restarts 0");
     }
-    var group = masters.isEmpty() ? null : Masters.group(masters, listen);
+    var group = masters.isEmpty() ? null : MasterAddressList.group(masters, listen);
     if (group != null) {
       listen = HostPort.parse(group.own());
     }
@@ -157,7 +157,7 @@ final class MasterCommand implements Callable<Integer> {
     if (auto.given()) {
       auto.fly(folder, JobFile.of(folder.job(), Map.of()), System.out::println);
     }
-    var watch = new MasterWatch(folder, again(folder), serviceRestarts, System.err::println);
+    var watch = new MasterSupervisor(folder, again(folder), serviceRestarts, System.err::println);
     Signals.onEach(watch::passOn);
     return watch.run();
   }
@@ -184,7 +184,7 @@ final class MasterCommand implements Callable<Integer> {
             List.of("master", "--run-dir", folder.root().toString(), "--listen", listen.text()));
     words.add("--watched");
     if (!masters.isEmpty()) {
-      words.addAll(List.of("--masters", Masters.text(masters)));
+      words.addAll(List.of("--masters", MasterAddressList.text(masters)));
     }
     return JavaCommand.service(words.toArray(String[]::new));
   }
@@ -206,7 +206,7 @@ final class MasterCommand implements Callable<Integer> {
       return NewRun.create(runDir, job);
     }
     Preflight.checkOneOfSeveral(runDir, listen, job);
-    return Masters.create(runDir, job, Tokens.given());
+    return MasterAddressList.create(runDir, job, Tokens.given());
   }
 
   private RunFolder former(Map<String, String> overrides) throws IOException {
@@ -217,7 +217,7 @@ final class MasterCommand implements Callable<Integer> {
             "not a run folder: missing or unreadable file=" + needed + "; muster run makes one");
       }
     }
-    Masters.requireSame(folder, masters);
+    MasterAddressList.requireSame(folder, masters);
     boolean given = config != null || !overrides.isEmpty();
     boolean again = !masters.isEmpty() && given && isJobOf(folder, overrides);
     if (given && !again) {

@@ -70,7 +70,7 @@ public final class MusterCommand implements Runnable {
 
   public static void main(String[] arguments) {
     JavaCommand.unpackBelowCache();
-    var given = GivenArguments.whole(arguments);
+    var given = RawProcessArguments.whole(arguments);
     AgentCommand.ofRun(given).ifPresent(agent -> QuickExit.exit(call(agent)));
     int code = MasterCommand.ofRun(given).map(MusterCommand::call).orElseGet(() -> execute(given));
     System.exit(code);

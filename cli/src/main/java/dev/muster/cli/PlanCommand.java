@@ -1,26 +1,26 @@
 package dev.muster.cli;
 
+import dev.muster.cli.plan.BuiltInModel;
 import dev.muster.cli.plan.Measurement;
+import dev.muster.cli.plan.ObservedFailureRate;
 import dev.muster.cli.plan.PlanTable;
-import dev.muster.cli.plan.SeenFailures;
-import dev.muster.cli.plan.ShippedModel;
 import dev.muster.cli.plan.WhatIf;
 import dev.muster.cli.process.RunsDirectory;
-import dev.muster.planner.Cards;
 import dev.muster.planner.Cluster;
-import dev.muster.planner.Cut;
+import dev.muster.planner.FailureForecast;
 import dev.muster.planner.HuggingFace;
 import dev.muster.planner.Layout;
 import dev.muster.planner.MeasuredCluster;
-import dev.muster.planner.ModelCard;
 import dev.muster.planner.Offload.Kept;
-import dev.muster.planner.Outlook;
+import dev.muster.planner.ParallelDegrees;
 import dev.muster.planner.Search;
+import dev.muster.planner.SpecCatalog;
+import dev.muster.planner.TransformerSpec;
 import dev.muster.protocol.job.ConfigFile;
 import dev.muster.protocol.job.ShellLine;
 import dev.muster.protocol.run.RunFolder;
 import dev.muster.protocol.topology.Mesh;
-import dev.muster.protocol.topology.ModelCuts;
+import dev.muster.protocol.topology.ModelDimensions;
 import dev.muster.protocol.topology.Topology;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -51,7 +51,7 @@ import picocli.CommandLine.Spec;
     },
     footer = {
       "",
-      "Times are predicted from the model's size and the rates of the GPUs; docs/planner.md says"
+      "Times are predicted from the model's size and the rates of the GPUs; docs/guides/planner.md says"
           + " how well.",
       "",
       "Examples:",
@@ -126,7 +126,7 @@ final class PlanCommand implements Callable<Integer> {
       description =
           "GPUs that are lost in 1,000 days of one, with their nodes. Default: as many as Llama 3's"
               + " training lost, 0.47.")
-  private double failures = 1000 * Outlook.FAILURES_PER_GPU_DAY;
+  private double failures = 1000 * FailureForecast.FAILURES_PER_GPU_DAY;
 
   @Option(
       names = "--failures-of",
@@ -249,7 +249,7 @@ final class PlanCommand implements Callable<Integer> {
   }
 
   private boolean shipped() {
-    return ShippedModel.NAME.equals(model);
+    return BuiltInModel.NAME.equals(model);
   }
 
   private static Measurement measurement() {
@@ -299,7 +299,7 @@ final class PlanCommand implements Callable<Integer> {
     }
     var card = sequence == null ? model() : model().over(sequence);
     var on = cluster.on();
-    int usual = shipped() ? ShippedModel.of(Map.of()).batch() : BATCH;
+    int usual = shipped() ? BuiltInModel.of(Map.of()).batch() : BATCH;
     var efficiency = on.of();
     if (program.hasTimed()) {
       var timed = program.timed(Optional.of(card), on);
@@ -317,7 +317,7 @@ final class PlanCommand implements Callable<Integer> {
             efficiency);
     var named = Optional.ofNullable(mesh).map(axes -> Mesh.parse(axes).of(on.gpus()));
     var cuts = named.map(axes -> List.of(cut(search, axes))).orElseGet(() -> cuts(search));
-    int experts = named.map(ModelCuts::expertParts).orElse(0);
+    int experts = named.map(ModelDimensions::expertParts).orElse(0);
     Predicate<Layout> wanted =
         layout -> program.allows(layout) && (experts == 0 || layout.experts() == experts);
     for (var there : on.kind().processor() ? List.of(Kept.NOTHING) : List.of(Kept.values())) {
@@ -343,7 +343,7 @@ final class PlanCommand implements Callable<Integer> {
     if (failuresOf.isEmpty()) {
       return failures / 1000;
     }
-    var seen = SeenFailures.of(failuresOf.stream().map(PlanCommand::folder).toList());
+    var seen = ObservedFailureRate.of(failuresOf.stream().map(PlanCommand::folder).toList());
     say(seen.words());
     return seen.perGpuDay();
   }
@@ -354,22 +354,23 @@ final class PlanCommand implements Callable<Integer> {
   }
 
   /** The one that a user has named. */
-  private static Cut cut(Search search, Topology axes) {
+  private static ParallelDegrees cut(Search search, Topology axes) {
     var card = search.model();
-    new ModelCuts(card.heads(), card.layers(), card.experts()).requireFit(axes);
-    int tensor = ModelCuts.tensorParts(axes);
-    int context = ModelCuts.windowParts(axes);
-    int stages = ModelCuts.stages(axes);
-    var cut = new Cut(tensor, context, stages, search.gpus() / tensor / context / stages);
+    new ModelDimensions(card.heads(), card.layers(), card.experts()).requireFit(axes);
+    int tensor = ModelDimensions.tensorParts(axes);
+    int context = ModelDimensions.windowParts(axes);
+    int stages = ModelDimensions.stages(axes);
+    var cut =
+        new ParallelDegrees(tensor, context, stages, search.gpus() / tensor / context / stages);
     cut.requireFit(search.batch());
     return cut;
   }
 
   /** All that the model allows; the batch divides in one at least. */
-  private static List<Cut> cuts(Search search) {
+  private static List<ParallelDegrees> cuts(Search search) {
     var cuts = search.cuts();
     if (cuts.stream().noneMatch(cut -> search.batch() % cut.data() == 0)) {
-      int copies = Collections.min(cuts, Comparator.comparingInt(Cut::data)).data();
+      int copies = Collections.min(cuts, Comparator.comparingInt(ParallelDegrees::data)).data();
       throw UserError.failed(
           ("%d heads and %d layers on %d GPUs make %d copies of the model at least, among which a"
                   + " batch of %d does not divide; take --batch %d, or fewer GPUs")
@@ -384,16 +385,16 @@ final class PlanCommand implements Callable<Integer> {
     return cuts;
   }
 
-  private ModelCard model() {
+  private TransformerSpec model() {
     if (shipped()) {
-      return ShippedModel.of(Map.of()).card();
+      return BuiltInModel.of(Map.of()).card();
     }
     var file = Files.isDirectory(Path.of(model)) ? Path.of(model, "config.json") : Path.of(model);
     if (!Files.isRegularFile(file)) {
       if (model.endsWith(".json")) {
         throw UserError.usage("no such file: --model " + model);
       }
-      return Cards.model(model);
+      return SpecCatalog.model(model);
     }
     try {
       return HuggingFace.model(model, ConfigFile.text(Files.readAllBytes(file)));

@@ -5,8 +5,8 @@ import dev.muster.planner.Cluster;
 import dev.muster.planner.Layout;
 import dev.muster.planner.Layout.Recompute;
 import dev.muster.planner.MeasuredSteps;
-import dev.muster.planner.ModelCard;
-import dev.muster.planner.Software;
+import dev.muster.planner.ProgramTraits;
+import dev.muster.planner.TransformerSpec;
 import dev.muster.protocol.job.ConfigFile;
 import dev.muster.protocol.pipeline.Schedule;
 import java.io.IOException;
@@ -56,9 +56,9 @@ final class ProgramFlags {
     return timed != null;
   }
 
-  Software software(Cluster on) {
+  ProgramTraits software(Cluster on) {
     var usual = on.software();
-    return new Software(
+    return new ProgramTraits(
         usual.fusedAttention() && !unfused,
         usual.overlapsGradients() && !noOverlap,
         usual.overlapsTensors() && !noOverlap,
@@ -86,7 +86,7 @@ final class ProgramFlags {
   }
 
   /** Of the file that {@link #hasTimed}. */
-  MeasuredSteps timed(Optional<ModelCard> model, Cluster on) throws IOException {
+  MeasuredSteps timed(Optional<TransformerSpec> model, Cluster on) throws IOException {
     if (!Files.isRegularFile(timed) || Files.size(timed) > TABLE_BYTES_MAX) {
       throw UserError.usage("expected a file of 1 MiB at most: --timed " + timed);
     }

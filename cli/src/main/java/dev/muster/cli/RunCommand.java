@@ -10,7 +10,7 @@ import dev.muster.cli.process.RunProcesses;
 import dev.muster.cli.process.RunSession;
 import dev.muster.cli.process.RunsDirectory;
 import dev.muster.cli.process.ServiceCommands;
-import dev.muster.cli.torchrun.Meeting;
+import dev.muster.cli.torchrun.RendezvousEndpoint;
 import dev.muster.cli.torchrun.TorchrunFlags;
 import dev.muster.master.JoinLine;
 import dev.muster.protocol.NodeId;
@@ -331,7 +331,7 @@ final class RunCommand implements Callable<Integer> {
   /**
    * At the address that the others know, or at all when it is that of something before this host.
    */
-  private static HostPort listening(Meeting meeting) {
+  private static HostPort listening(RendezvousEndpoint meeting) {
     boolean own = OwnAddress.isOwn(meeting.host()) && !OwnAddress.isLoopback(meeting.host());
     return new HostPort(own ? meeting.host() : "0.0.0.0", meeting.port());
   }

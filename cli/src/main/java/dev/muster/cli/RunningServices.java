@@ -9,7 +9,7 @@ import dev.muster.protocol.RunId;
 import dev.muster.protocol.run.RunFolder;
 import dev.muster.worker.host.AgentMain;
 import dev.muster.worker.host.Credentials;
-import dev.muster.worker.host.Shipped;
+import dev.muster.worker.host.InstalledDefaults;
 import dev.muster.worker.link.OwnAddress;
 import java.net.InetSocketAddress;
 import java.nio.file.Path;
@@ -60,8 +60,8 @@ final class RunningServices {
             showsOutput));
   }
 
-  private static Shipped shipped() {
-    return new Shipped(
+  private static InstalledDefaults shipped() {
+    return new InstalledDefaults(
         JavaCommand.trainer("dev.muster.trainer.Main"),
         PythonClient.folder(System.getProperty("muster.home")).orElse(null));
   }

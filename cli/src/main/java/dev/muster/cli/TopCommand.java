@@ -1,9 +1,9 @@
 package dev.muster.cli;
 
 import dev.muster.cli.attach.ConsoleClient;
+import dev.muster.cli.console.AlternateScreen;
 import dev.muster.cli.console.TopKeys;
 import dev.muster.cli.console.TopScreen;
-import dev.muster.cli.console.Window;
 import dev.muster.cli.process.RunsDirectory;
 import dev.muster.protocol.run.RunJson;
 import java.io.IOException;
@@ -79,14 +79,14 @@ final class TopCommand implements Callable<Integer> {
     if (json) {
       out.println(new String(RunJson.bytes(view), StandardCharsets.UTF_8));
     } else {
-      new TopScreen().lines(view, Window.PAPER).forEach(out::println);
+      new TopScreen().lines(view, AlternateScreen.PAPER).forEach(out::println);
     }
     out.flush();
   }
 
   private static void watch(ConsoleClient client) throws IOException, InterruptedException {
     var screen = new TopScreen();
-    try (var window = Window.open()) {
+    try (var window = AlternateScreen.open()) {
       while (!screen.left()) {
         var view = client.view();
         long untilNs = System.nanoTime() + EVERY_MS * 1_000_000;

@@ -2,7 +2,7 @@ package dev.muster.cli;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import dev.muster.planner.ClusterCard;
+import dev.muster.planner.ClusterSpec;
 import dev.muster.planner.MeasuredCluster;
 import dev.muster.protocol.run.Event;
 import dev.muster.protocol.run.EventLog;
@@ -80,7 +80,7 @@ class PlanCommandTest {
 
   @Test
   void givenAMeasuredCluster_whenPlanned_thenItsFileSaysOnWhat() throws Exception {
-    var card = new ClusterCard("X core", 2.5e9, 8L << 30, 1e10, 5e9, 6e8, 4, 32L << 30, 5e9, true);
+    var card = new ClusterSpec("X core", 2.5e9, 8L << 30, 1e10, 5e9, 6e8, 4, 32L << 30, 5e9, true);
     var file = temp.resolve("cluster.conf");
     Files.writeString(file, new MeasuredCluster(card, 200e-6, 100e-6).text());
     assertThat(muster("plan", "--model", "gpt2-small", "--cluster", file.toString()))

@@ -8,7 +8,7 @@ import dev.muster.protocol.run.RunFolder;
 import dev.muster.protocol.run.RunState;
 import dev.muster.protocol.tls.Token;
 import dev.muster.protocol.wire.Secret;
-import dev.muster.worker.link.Joining;
+import dev.muster.worker.link.HostEnrollment;
 import java.io.IOException;
 import java.net.InetSocketAddress;
 import java.net.ServerSocket;
@@ -121,7 +121,7 @@ class HandStartedTest {
 
   private static boolean joins(Token token, InetSocketAddress master) {
     try {
-      return Joining.with(token, master).admission().run() != null;
+      return HostEnrollment.with(token, master).admission().run() != null;
     } catch (IOException refused) {
       return false;
     }

@@ -71,7 +71,7 @@ class ExamplesTest {
     var code =
         Files.readString(sources.resolve("WordCount.java"))
             + Files.readString(sources.resolve("OutsideReader.java"));
-    var page = Files.readString(home.resolve("docs/datasets.md"));
+    var page = Files.readString(home.resolve("docs/guides/java-trainers.md"));
     var shown = Pattern.compile("```java\n(.*?)```", Pattern.DOTALL).matcher(page);
     var lines = shown.results().flatMap(block -> block.group(1).lines()).toList();
     assertThat(lines).isNotEmpty();

@@ -4,9 +4,9 @@ import dev.muster.master.jmx.RemoteBeans;
 import dev.muster.master.job.end.ExitCode;
 import dev.muster.master.job.state.JobConfig;
 import dev.muster.master.report.TracesOutlet;
-import dev.muster.master.wiring.LeftAloneException;
 import dev.muster.master.wiring.MasterGroup;
 import dev.muster.master.wiring.MasterProcess;
+import dev.muster.master.wiring.QuorumLostException;
 import dev.muster.master.wiring.RunningMaster;
 import dev.muster.master.wiring.SharedMaster;
 import dev.muster.protocol.Exit;
@@ -169,7 +169,7 @@ public final class MasterMain {
       return ended.join();
     } catch (CompletionException failed) {
       System.err.println("the master ends: " + failed.getCause().getMessage());
-      return failed.getCause() instanceof LeftAloneException ? ExitCode.REQUEUE : USAGE;
+      return failed.getCause() instanceof QuorumLostException ? ExitCode.REQUEUE : USAGE;
     } finally {
       master.close();
       commands.interrupt(); // a JVM that exits waits 300 ms for a thread that reads

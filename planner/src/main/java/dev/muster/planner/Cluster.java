@@ -6,7 +6,7 @@ package dev.muster.planner;
  * @param gpus or cores, over all nodes
  * @param of what programs reach there
  */
-public record Cluster(int gpus, ClusterCard kind, Efficiency of) {
+public record Cluster(int gpus, ClusterSpec kind, Efficiency of) {
   /** Checks what no layout could mend. */
   public Cluster {
     if (gpus < 1) {
@@ -15,7 +15,7 @@ public record Cluster(int gpus, ClusterCard kind, Efficiency of) {
   }
 
   /** GPUs that are known by their data sheets. */
-  public static Cluster of(Cards.Gpus gpus) {
+  public static Cluster of(SpecCatalog.Gpus gpus) {
     return new Cluster(gpus.number(), gpus.kind(), Efficiency.of(gpus.kind()));
   }
 
@@ -25,8 +25,8 @@ public record Cluster(int gpus, ClusterCard kind, Efficiency of) {
   }
 
   /** What programs do by themselves there: cores have nobody who would exchange meanwhile. */
-  public Software software() {
-    return kind.processor() ? new Software(true, false, false) : Software.TODAY;
+  public ProgramTraits software() {
+    return kind.processor() ? new ProgramTraits(true, false, false) : ProgramTraits.TODAY;
   }
 
   /** As people write it. */

@@ -30,7 +30,7 @@ public record Efficiency(
     double fixedSeconds,
     LayerFactors layers) {
 
-  /** Fitted on half of the measured steps that docs/planner.md names. */
+  /** Fitted on half of the measured steps that docs/guides/planner.md names. */
   public static final Efficiency A100 =
       new Efficiency(
           0.792,
@@ -97,7 +97,7 @@ public record Efficiency(
   }
 
   /** What is known of a kind of GPU. */
-  public static Efficiency of(ClusterCard cluster) {
+  public static Efficiency of(ClusterSpec cluster) {
     return cluster.operations() > 500e12 ? H100 : A100;
   }
 }

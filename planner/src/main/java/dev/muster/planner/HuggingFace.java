@@ -59,7 +59,7 @@ public final class HuggingFace {
    * @param name for tables
    * @throws IllegalArgumentException it is no JSON, or lacks something; says what
    */
-  public static ModelCard model(String name, String json) {
+  public static TransformerSpec model(String name, String json) {
     JsonNode all;
     try {
       all = new ObjectMapper().readTree(json);
@@ -84,7 +84,7 @@ public final class HuggingFace {
     boolean pictures = !config.has("vocab_size") && config.has("patch_size");
     boolean gated = gated(config);
     int experts = experts(config, layers + decoder);
-    return new ModelCard(
+    return new TransformerSpec(
         name,
         layers + decoder,
         hidden,
@@ -118,11 +118,12 @@ public final class HuggingFace {
     return named || !plain && config.has("rms_norm_eps");
   }
 
-  private static ModelCard pyramid(String name, JsonNode config) {
+  private static TransformerSpec pyramid(String name, JsonNode config) {
     var layers = new ArrayList<Integer>();
     config.get("depths").forEach(stage -> layers.add(stage.asInt()));
     int width = needed(name, config, List.of("embed_dim"));
-    return new Pyramid(width, layers, patches(name, config), kinds(config)).card(name);
+    return new HierarchicalVisionModel(width, layers, patches(name, config), kinds(config))
+        .card(name);
   }
 
   private static int patches(String name, JsonNode config) {

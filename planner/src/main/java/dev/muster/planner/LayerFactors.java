@@ -16,7 +16,7 @@ public record LayerFactors(Map<Sizes, Double> measured, double others) {
   /** What one rank computes at once. */
   public record Sizes(
       int hidden, int sequence, int tensor, int microBatch, Layout.Recompute recompute) {
-    static Sizes of(ModelCard model, Layout layout) {
+    static Sizes of(TransformerSpec model, Layout layout) {
       return new Sizes(
           model.hidden(),
           model.sequence() / layout.context(),
@@ -26,7 +26,7 @@ public record LayerFactors(Map<Sizes, Double> measured, double others) {
     }
   }
 
-  double of(ModelCard model, Layout layout) {
+  double of(TransformerSpec model, Layout layout) {
     return measured.isEmpty() ? others : measured.getOrDefault(Sizes.of(model, layout), others);
   }
 }

@@ -155,12 +155,12 @@ public record Layout(
   }
 
   /** Layers of the stage that has most. */
-  public int layers(ModelCard model) {
+  public int layers(TransformerSpec model) {
     return Math.ceilDiv(model.layers(), stages);
   }
 
   /** Layers of one stage. */
-  public int layers(ModelCard model, int stage) {
+  public int layers(TransformerSpec model, int stage) {
     return share(model.layers(), stage, stages);
   }
 
@@ -170,12 +170,12 @@ public record Layout(
   }
 
   /** The stage that predicts words. */
-  int outputStage(Software software) {
+  int outputStage(ProgramTraits software) {
     return software.schedule().outputStage(pipeline(stages));
   }
 
   /** Matrices with a row for each word that a stage holds. */
-  int embeddings(ModelCard model, Software software, int stage) {
+  int embeddings(TransformerSpec model, ProgramTraits software, int stage) {
     int held = (stage == 0 ? 1 : 0) + (stage == outputStage(software) ? 1 : 0);
     return model.tied() ? Math.min(held, 1) : held;
   }

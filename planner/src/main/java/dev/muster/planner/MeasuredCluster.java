@@ -21,7 +21,7 @@ import java.util.stream.Collectors;
  * @param waiting how many times as long a step takes where each rank waits for the slowest one
  */
 public record MeasuredCluster(
-    ClusterCard card,
+    ClusterSpec card,
     double elementRate,
     double startSeconds,
     double collectiveSeconds,
@@ -53,7 +53,7 @@ public record MeasuredCluster(
   }
 
   /** Where such functions are as fast as memory, and all ranks take the same time. */
-  public MeasuredCluster(ClusterCard card, double startSeconds, double collectiveSeconds) {
+  public MeasuredCluster(ClusterSpec card, double startSeconds, double collectiveSeconds) {
     this(card, card.memoryRate(), startSeconds, collectiveSeconds, 1);
   }
 
@@ -65,7 +65,7 @@ public record MeasuredCluster(
    * @param batch samples at once
    * @param seconds forward and backward
    */
-  public MeasuredCluster seen(ModelCard layer, int batch, double seconds) {
+  public MeasuredCluster seen(TransformerSpec layer, int batch, double seconds) {
     double without = with(Double.MAX_VALUE).layerSeconds(layer, batch);
     double bytes = (layerSeconds(layer, batch) - without) * elementRate;
     return seconds > without ? with(bytes / (seconds - without)) : this;
@@ -75,7 +75,7 @@ public record MeasuredCluster(
     return new MeasuredCluster(card, rate, startSeconds, collectiveSeconds, waiting);
   }
 
-  private double layerSeconds(ModelCard layer, int batch) {
+  private double layerSeconds(TransformerSpec layer, int batch) {
     var layout = Layout.of(1, 1, 1, batch, Layout.Recompute.NOTHING);
     return StepTime.of(layer, Cluster.of(1, this), layout, batch)
         .seconds()
@@ -113,7 +113,7 @@ public record MeasuredCluster(
   public Cluster sharedBy(int ranks) {
     double turns = Math.max(1, (double) ranks / card.gpusPerNode());
     var part =
-        new ClusterCard(
+        new ClusterSpec(
             card.gpu(),
             card.operations() / turns,
             (long) (card.memoryBytes() / turns),
@@ -154,7 +154,7 @@ public record MeasuredCluster(
       }
     }
     var card =
-        new ClusterCard(
+        new ClusterSpec(
             of.getString("device"),
             of.getDouble("operations") * GIGA,
             (long) (of.getDouble("memory") * GIB),

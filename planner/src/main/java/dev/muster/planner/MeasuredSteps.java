@@ -11,12 +11,12 @@ import java.util.stream.IntStream;
 /**
  * Steps that somebody has timed on one kind of cluster: what they teach, and how far plans are off.
  */
-public record MeasuredSteps(List<Step> steps, ClusterCard cluster, Software software) {
+public record MeasuredSteps(List<Step> steps, ClusterSpec cluster, ProgramTraits software) {
   private static final double FACTOR_MIN =
       0.05; // where a step took less than all but its layers should
 
   /** One of them. */
-  public record Step(ModelCard model, Layout layout, int batch, double seconds) {}
+  public record Step(TransformerSpec model, Layout layout, int batch, double seconds) {}
 
   /** Every second one, from this index on. */
   public MeasuredSteps half(int first) {

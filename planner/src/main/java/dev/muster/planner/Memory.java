@@ -27,7 +27,7 @@ public record Memory(double states, double activations, double output, double ot
   }
 
   /** Whether GPUs and hosts have room for it. */
-  boolean fits(ClusterCard cluster) {
+  boolean fits(ClusterSpec cluster) {
     return total() <= USABLE * cluster.memoryBytes() && host <= cluster.hostBytes();
   }
 
@@ -38,7 +38,11 @@ public record Memory(double states, double activations, double output, double ot
 
   /** Of the stage that holds most: the first has most activations, the last predicts words. */
   public static Memory of(
-      ModelCard model, ClusterCard cluster, Layout layout, int microBatches, Software software) {
+      TransformerSpec model,
+      ClusterSpec cluster,
+      Layout layout,
+      int microBatches,
+      ProgramTraits software) {
     var first = ofStage(model, cluster, layout, microBatches, software, 0);
     var last = ofStage(model, cluster, layout, microBatches, software, layout.stages() - 1);
     return last.total() > first.total() ? last : first;
@@ -46,11 +50,11 @@ public record Memory(double states, double activations, double output, double ot
 
   /** Of one stage, from 0. */
   public static Memory ofStage(
-      ModelCard model,
-      ClusterCard cluster,
+      TransformerSpec model,
+      ClusterSpec cluster,
       Layout layout,
       int microBatches,
-      Software software,
+      ProgramTraits software,
       int stage) {
     var precision = cluster.precision();
     double layers = layout.layers(model, stage);
@@ -103,7 +107,7 @@ public record Memory(double states, double activations, double output, double ot
   }
 
   /** Of one layer and micro-batch. */
-  private static double layer(ModelCard model, Layout layout, Software software) {
+  private static double layer(TransformerSpec model, Layout layout, ProgramTraits software) {
     double stream =
         (double) layout.microBatch() * model.sequence() * model.hidden() / layout.context();
     if (layout.recompute() == Recompute.ALL) {

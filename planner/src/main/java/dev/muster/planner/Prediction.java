@@ -7,11 +7,11 @@ import java.util.EnumMap;
 
 /** What each part of a step takes at the rates of a cluster. */
 record Prediction(
-    ModelCard model,
-    ClusterCard cluster,
+    TransformerSpec model,
+    ClusterSpec cluster,
     Layout layout,
     int batch,
-    Software software,
+    ProgramTraits software,
     Efficiency of) {
   private static final int FORWARD_AND_BACKWARD = 3; // a backward pass is two forward ones
 
@@ -95,8 +95,8 @@ record Prediction(
     int times = layout.microBatches(batch);
     return switch (layout.kept()) {
       case NOTHING -> 0;
-      case OPTIMIZER -> share * (1 + Software.SEEN * times);
-      case OPTIMIZER_AND_WEIGHTS -> share * Software.SEEN * times * (again() ? 4 : 3);
+      case OPTIMIZER -> share * (1 + ProgramTraits.SEEN * times);
+      case OPTIMIZER_AND_WEIGHTS -> share * ProgramTraits.SEEN * times * (again() ? 4 : 3);
     };
   }
 
@@ -184,7 +184,7 @@ record Prediction(
     double sent = wider(2 * tokens() * width) * (ranks - 1);
     boolean inNode = layout.tensor() * ranks <= cluster.gpusPerNode();
     double rate = inNode ? of.node() * cluster.nodeRate() : of.network() * cluster.networkRate();
-    double seen = software.fusedAttention() ? Software.SEEN : 1;
+    double seen = software.fusedAttention() ? ProgramTraits.SEEN : 1;
     return (FORWARD_AND_BACKWARD + (again() ? 1 : 0))
         * (of.collectiveSeconds() + sent / rate * seen);
   }
@@ -213,7 +213,7 @@ record Prediction(
     int times = 4 + (again() ? 2 : 0) + (layout.sequenceParallel() ? 1 : 0);
     double sending = reduced(layout.tensor(), wider(2 * stream())) / among(layout.tensor());
     boolean hidden = software.overlapsTensors() && layout.tensor() <= cluster.gpusPerNode();
-    return times * (of.collectiveSeconds() + sending * (hidden ? Software.SEEN : 1));
+    return times * (of.collectiveSeconds() + sending * (hidden ? ProgramTraits.SEEN : 1));
   }
 
   /** Bytes that each of so many sends to add up {@code bytes}. */
@@ -257,7 +257,8 @@ record Prediction(
     double exchange =
         exchange(layout.copies(), weights()) + exchange(layout.expertCopies(), expertWeights());
     exchange *= 1 + 0.5 * more();
-    return exchange * (software.overlapsGradients() && layout.stages() == 1 ? Software.SEEN : 1);
+    return exchange
+        * (software.overlapsGradients() && layout.stages() == 1 ? ProgramTraits.SEEN : 1);
   }
 
   /** Exchanges of half the volume that all micro-batches need, beyond two a step. */

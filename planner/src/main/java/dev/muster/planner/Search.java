@@ -18,11 +18,11 @@ import java.util.stream.IntStream;
  * @param kept what lies in the memory of the hosts, so that more fits into GPUs
  */
 public record Search(
-    ModelCard model,
-    ClusterCard cluster,
+    TransformerSpec model,
+    ClusterSpec cluster,
     int gpus,
     int batch,
-    Software software,
+    ProgramTraits software,
     Efficiency of,
     Kept kept) {
   private static final int CHUNKS_MAX = 8;
@@ -45,12 +45,17 @@ public record Search(
 
   /** GPUs hold all. */
   public Search(
-      ModelCard model, ClusterCard cluster, int gpus, int batch, Software software, Efficiency of) {
+      TransformerSpec model,
+      ClusterSpec cluster,
+      int gpus,
+      int batch,
+      ProgramTraits software,
+      Efficiency of) {
     this(model, cluster, gpus, batch, software, of, Kept.NOTHING);
   }
 
   /** On a cluster. */
-  public Search(ModelCard model, Cluster on, int batch) {
+  public Search(TransformerSpec model, Cluster on, int batch) {
     this(model, on.kind(), on.gpus(), batch, on.software(), on.of());
   }
 
@@ -93,7 +98,7 @@ public record Search(
   /**
    * The same of some layouts. The event clock plays only those whose estimate leaves them a chance.
    */
-  public List<Choice> best(int most, List<Cut> cuts, Predicate<Layout> wanted) {
+  public List<Choice> best(int most, List<ParallelDegrees> cuts, Predicate<Layout> wanted) {
     record Estimated(Choice choice, double seconds) {}
 
     var byShape = new LinkedHashMap<List<Integer>, Choice>();
@@ -135,8 +140,8 @@ public record Search(
   }
 
   /** All that the model allows, whatever the batch and the memory; at least one. */
-  public List<Cut> cuts() {
-    return Cut.all(model, gpus, cluster.gpusPerNode());
+  public List<ParallelDegrees> cuts() {
+    return ParallelDegrees.all(model, gpus, cluster.gpusPerNode());
   }
 
   /** What each stage of a layout holds, first to last. */
@@ -163,18 +168,20 @@ public record Search(
   }
 
   private List<Integer> experts(int ranks) {
-    return Cut.divisors(model.experts(), SHARERS_MAX).stream().filter(e -> ranks % e == 0).toList();
+    return ParallelDegrees.divisors(model.experts(), SHARERS_MAX).stream()
+        .filter(e -> ranks % e == 0)
+        .toList();
   }
 
   /** With estimated times. */
-  private List<Choice> fitting(Cut cut) {
+  private List<Choice> fitting(ParallelDegrees cut) {
     if (batch % cut.data() != 0) {
       return List.of();
     }
     var found = new ArrayList<Choice>();
     var experts = experts(gpus / cut.stages());
     int share = batch / cut.data();
-    for (int micro : Cut.divisors(share, MICRO_BATCH_MAX)) {
+    for (int micro : ParallelDegrees.divisors(share, MICRO_BATCH_MAX)) {
       for (int chunks : chunks(cut.stages(), share / micro)) {
         for (var recompute : Recompute.values()) {
           consider(
@@ -206,7 +213,7 @@ public record Search(
           case ONE_FORWARD_ONE_BACKWARD -> Math.min(CHUNKS_MAX, model.layers() / stages);
           case ZERO_BUBBLE -> model.layers() % stages == 0 ? 2 : 1;
         };
-    return Cut.divisors(Math.ceilDiv(model.layers(), stages), turns ? most : 1);
+    return ParallelDegrees.divisors(Math.ceilDiv(model.layers(), stages), turns ? most : 1);
   }
 
   private void consider(Layout plain, List<Integer> sharers, List<Choice> found) {

@@ -1,8 +1,8 @@
 package dev.muster.planner;
 
-import dev.muster.protocol.pipeline.EventClock;
 import dev.muster.protocol.pipeline.Pipeline;
 import dev.muster.protocol.pipeline.Schedule;
+import dev.muster.protocol.pipeline.ScheduleSimulation;
 
 /**
  * For how long stages wait for each other. Times are seconds of a micro-batch, forward and back.
@@ -61,7 +61,7 @@ record StageTimes(
       backward[part] = 2 * forward[part];
     }
     var shorter = new Pipeline(pipeline.stages(), pipeline.chunks(), microBatches);
-    return EventClock.playParts(schedule, shorter, forward, backward).time()
+    return ScheduleSimulation.playParts(schedule, shorter, forward, backward).time()
         - microBatches * work(busiest());
   }
 }

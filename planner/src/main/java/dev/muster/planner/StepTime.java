@@ -43,23 +43,24 @@ public record StepTime(Map<Part, Double> seconds) {
    *
    * @param recomputed whether operations that are done again count twice; papers differ
    */
-  public double operationsPerGpu(ModelCard model, Layout layout, int batch, boolean recomputed) {
+  public double operationsPerGpu(
+      TransformerSpec model, Layout layout, int batch, boolean recomputed) {
     double tokens = (double) batch * model.sequence();
     return tokens * model.operationsPerToken(recomputed) / total() / layout.gpus();
   }
 
   /** Predicts it on a cluster. */
-  public static StepTime of(ModelCard model, Cluster on, Layout layout, int batch) {
+  public static StepTime of(TransformerSpec model, Cluster on, Layout layout, int batch) {
     return of(model, on.kind(), layout, batch, on.software(), on.of());
   }
 
   /** Predicts it. */
   public static StepTime of(
-      ModelCard model,
-      ClusterCard cluster,
+      TransformerSpec model,
+      ClusterSpec cluster,
       Layout layout,
       int batch,
-      Software software,
+      ProgramTraits software,
       Efficiency efficiency) {
     return new Prediction(model, cluster, layout, batch, software, efficiency).time();
   }

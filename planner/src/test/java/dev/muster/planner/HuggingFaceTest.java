@@ -16,7 +16,7 @@ class HuggingFaceTest {
              "num_attention_heads": 32, "num_key_value_heads": 8, "vocab_size": 128256, "rms_norm_eps": 1e-05,
              "max_position_embeddings": 8192, "tie_word_embeddings": false}
             """);
-    assertThat(read).isEqualTo(Cards.model("llama3-8b"));
+    assertThat(read).isEqualTo(SpecCatalog.model("llama3-8b"));
   }
 
   @Test
@@ -28,7 +28,7 @@ class HuggingFaceTest {
             {"model_type": "gpt2", "n_embd": 1600, "n_layer": 48, "n_head": 25, "vocab_size": 50257,
              "n_positions": 1024, "n_inner": null}
             """);
-    assertThat(read).isEqualTo(Cards.model("gpt2-xl"));
+    assertThat(read).isEqualTo(SpecCatalog.model("gpt2-xl"));
   }
 
   @Test
@@ -40,7 +40,7 @@ class HuggingFaceTest {
             {"model_type": "t5", "d_model": 1024, "d_ff": 4096, "d_kv": 64, "num_layers": 24, "num_heads": 16,
              "vocab_size": 32128, "n_positions": 512, "is_encoder_decoder": true}
             """);
-    assertThat(read).isEqualTo(Cards.model("t5-large"));
+    assertThat(read).isEqualTo(SpecCatalog.model("t5-large"));
   }
 
   @Test
@@ -52,7 +52,7 @@ class HuggingFaceTest {
             {"model_type": "vit", "hidden_size": 1024, "intermediate_size": 4096, "num_hidden_layers": 24,
              "num_attention_heads": 16, "image_size": 224, "patch_size": 16}
             """);
-    assertThat(vit).isEqualTo(Cards.model("vit-large"));
+    assertThat(vit).isEqualTo(SpecCatalog.model("vit-large"));
     var swin =
         HuggingFace.model(
             "swin-large",
@@ -60,7 +60,7 @@ class HuggingFaceTest {
             {"model_type": "swin", "embed_dim": 192, "depths": [2, 2, 18, 2], "num_heads": [6, 12, 24, 48],
              "image_size": 224, "patch_size": 4, "hidden_size": 1536}
             """);
-    assertThat(swin).isEqualTo(Cards.model("swin-large"));
+    assertThat(swin).isEqualTo(SpecCatalog.model("swin-large"));
   }
 
   @Test
@@ -74,7 +74,7 @@ class HuggingFaceTest {
              "num_attention_heads": 64, "num_key_value_heads": 4, "vocab_size": 151936, "rms_norm_eps": 1e-06,
              "max_position_embeddings": 4096, "tie_word_embeddings": false}
             """);
-    assertThat(read).isEqualTo(Cards.model("qwen3-235b"));
+    assertThat(read).isEqualTo(SpecCatalog.model("qwen3-235b"));
   }
 
   @Test

@@ -10,7 +10,7 @@ import org.junit.jupiter.api.Test;
 class MeasuredClusterTest {
   private static final MeasuredCluster CORES =
       new MeasuredCluster(
-          new ClusterCard("core of X", 2.5e9, 8L << 30, 1e10, 5e9, 6e8, 4, 32L << 30, 5e9, true),
+          new ClusterSpec("core of X", 2.5e9, 8L << 30, 1e10, 5e9, 6e8, 4, 32L << 30, 5e9, true),
           200e-6,
           100e-6);
 
@@ -30,15 +30,15 @@ class MeasuredClusterTest {
 
   @Test
   void givenALayerThatWasTimed_whenPlanned_thenItTakesAsLongAndAWiderOneMore() {
-    var layer = ModelCard.gpt("a layer", 1, 64, 4, 1, 64);
+    var layer = TransformerSpec.gpt("a layer", 1, 64, 4, 1, 64);
     var seen = CORES.seen(layer, 32, 0.5);
     assertThat(seen.elementRate()).isLessThan(CORES.elementRate());
     assertThat(computing(layer, seen)).isCloseTo(0.5, within(1e-6));
-    assertThat(computing(ModelCard.gpt("wider", 1, 128, 4, 1, 64), seen)).isBetween(1.0, 2.0);
+    assertThat(computing(TransformerSpec.gpt("wider", 1, 128, 4, 1, 64), seen)).isBetween(1.0, 2.0);
     assertThat(CORES.seen(layer, 32, 1e-9)).isEqualTo(CORES); // less than its operations take
   }
 
-  private static double computing(ModelCard model, MeasuredCluster on) {
+  private static double computing(TransformerSpec model, MeasuredCluster on) {
     var layout = Layout.of(1, 1, 1, 32, Layout.Recompute.NOTHING);
     return StepTime.of(model, Cluster.of(1, on), layout, 32).seconds().get(StepTime.Part.COMPUTING);
   }
@@ -55,7 +55,7 @@ class MeasuredClusterTest {
 
   @Test
   void givenMoreRanksThanCores_whenTheyShareThem_thenEachIsSlowerAndAllTogetherAreNoFaster() {
-    var model = ModelCard.gpt("gpt", 4, 128, 4, 256, 64);
+    var model = TransformerSpec.gpt("gpt", 4, 128, 4, 256, 64);
     double whole = seconds(model, 4);
     assertThat(seconds(model, 2)).isBetween(1.7 * whole, 2 * whole);
     assertThat(seconds(model, 8)).isBetween(whole, 1.4 * whole);
@@ -66,7 +66,7 @@ class MeasuredClusterTest {
     var disturbed =
         new MeasuredCluster(CORES.card(), CORES.elementRate(), 200e-6, 100e-6, /* waiting */ 1.25);
     assertThat(MeasuredCluster.read("x.conf", disturbed.text())).isEqualTo(disturbed);
-    var layer = ModelCard.gpt("a layer", 1, 64, 4, 1, 64);
+    var layer = TransformerSpec.gpt("a layer", 1, 64, 4, 1, 64);
     assertThat(computing(layer, disturbed)).isEqualTo(computing(layer, CORES));
     var copies = Layout.of(1, 1, 2, 16, Layout.Recompute.NOTHING);
     var parts = StepTime.of(layer, disturbed.sharedBy(2), copies, 32).seconds();
@@ -75,7 +75,7 @@ class MeasuredClusterTest {
     assertThat(parts.get(computing)).isCloseTo(1.25 * quiet.get(computing), within(1e-9));
   }
 
-  private static double seconds(ModelCard model, int copies) {
+  private static double seconds(TransformerSpec model, int copies) {
     var layout = Layout.of(1, 1, copies, 64 / copies, Layout.Recompute.NOTHING);
     return StepTime.of(model, CORES.sharedBy(copies), layout, 64).total();
   }
@@ -84,12 +84,13 @@ class MeasuredClusterTest {
   @Test
   void givenAScript_whenPlannedForMoreCores_thenWorkIsSharedAndExchangesAreCounted() {
     var large =
-        new ScriptCard("a.py", 1000, 64, 5, 20, 1.0, 0.0, 1.0, 1L << 30, false, Optional.empty());
+        new ScriptProfile(
+            "a.py", 1000, 64, 5, 20, 1.0, 0.0, 1.0, 1L << 30, false, Optional.empty());
     var best = large.plan(CORES, Cluster.of(4, CORES), 64, 10).best();
     assertThat(best.getFirst().layout().data()).isEqualTo(4);
     assertThat(best.getFirst().time().total()).isCloseTo(0.25, within(0.01));
     var tiny =
-        new ScriptCard(
+        new ScriptProfile(
             "b.py", 100_000_000, 64, 5, 20, 0.01, 0.0, 0.01, 2L << 30, false, Optional.empty());
     assertThat(tiny.plan(CORES, Cluster.of(4, CORES), 64, 10).best().getFirst().layout().data())
         .isEqualTo(1);
@@ -98,9 +99,9 @@ class MeasuredClusterTest {
   /** What a script takes by itself is what its plan says of one rank. */
   @Test
   void givenATransformer_whenPlannedWhereItWasMeasured_thenOneRankTakesWhatItTook() {
-    var model = ModelCard.gpt("gpt.py", 2, 64, 4, 256, 32);
+    var model = TransformerSpec.gpt("gpt.py", 2, 64, 4, 256, 32);
     var script =
-        new ScriptCard(
+        new ScriptProfile(
             "gpt.py", 134_912, 32, 30, 20, 0.1, 0.0, 0.1, 1L << 28, false, Optional.of(model));
     var plan = script.plan(CORES, Cluster.of(1, CORES), 32, 50);
     assertThat(plan.best())
@@ -111,7 +112,7 @@ class MeasuredClusterTest {
 
   @Test
   void givenStepsWithoutSamples_whenRead_thenOneSentenceSaysSo() {
-    assertThatThrownBy(() -> ScriptCard.read("c.py", "{\"samples\": 0}"))
+    assertThatThrownBy(() -> ScriptProfile.read("c.py", "{\"samples\": 0}"))
         .hasMessageStartingWith("c.py called no model of PyTorch");
   }
 }

@@ -21,8 +21,8 @@ import org.junit.jupiter.params.provider.CsvSource;
  * A100s, bad ones among them. Every other row had no part in the fit.
  */
 class MeasuredTest {
-  private static final ClusterCard A100 =
-      new ClusterCard("A100", 312e12, 80L << 30, 2.039e12, 300e9, 25e9, 8, 1L << 40, 24e9);
+  private static final ClusterSpec A100 =
+      new ClusterSpec("A100", 312e12, 80L << 30, 2.039e12, 300e9, 25e9, 8, 1L << 40, 24e9);
   private static final int VOCABULARY = 51_200;
 
   private record Row(double[] of, int offset) {
@@ -30,8 +30,8 @@ class MeasuredTest {
       return (int) of[column + offset];
     }
 
-    ModelCard model() {
-      return ModelCard.gpt("measured", at(5), at(3), at(4), VOCABULARY, at(6));
+    TransformerSpec model() {
+      return TransformerSpec.gpt("measured", at(5), at(3), at(4), VOCABULARY, at(6));
     }
 
     double measured() {
@@ -45,7 +45,7 @@ class MeasuredTest {
     double predicted(Recompute recompute) {
       var layout = layout(recompute);
       return StepTime.of(
-              model(), A100, layout, at(1), new Software(false, false, false), Efficiency.A100)
+              model(), A100, layout, at(1), new ProgramTraits(false, false, false), Efficiency.A100)
           .total();
     }
 
@@ -118,7 +118,7 @@ class MeasuredTest {
                 new MeasuredSteps.Step(
                     r.model(), r.layout(Recompute.NOTHING), r.at(1), r.measured()))
             .toList();
-    var all = new MeasuredSteps(steps, A100, new Software(false, false, false));
+    var all = new MeasuredSteps(steps, A100, new ProgramTraits(false, false, false));
     var taught = all.half(1).teach(Efficiency.A100);
     assertThat(Arrays.stream(all.half(0).errors(taught)).average().orElseThrow()).isLessThan(0.02);
     assertThat(Arrays.stream(all.half(0).regrets(taught)))
@@ -136,11 +136,11 @@ class MeasuredTest {
   })
   void givenH100s_whenPredicted_thenWithinFourteenPercent(
       int heads, int hidden, int layers, int tensor, int stages, int batch, double measured) {
-    var model = ModelCard.gpt("gpt", layers, hidden, heads, 131_072, 4096);
+    var model = TransformerSpec.gpt("gpt", layers, hidden, heads, 131_072, 4096);
     int chunks = stages == 1 ? 1 : 7; // not published; it hides nearly all waiting
     var layout = new Layout(tensor, stages, 48, 1, chunks, Recompute.NOTHING, true, 1);
-    var h100 = Cards.gpus("8xH100").kind();
-    var time = StepTime.of(model, h100, layout, batch, Software.TODAY, Efficiency.of(h100));
+    var h100 = SpecCatalog.gpus("8xH100").kind();
+    var time = StepTime.of(model, h100, layout, batch, ProgramTraits.TODAY, Efficiency.of(h100));
     double reached = time.operationsPerGpu(model, layout, batch, false) / 1e12;
     assertThat(reached / measured).isBetween(0.86, 1.14);
   }
@@ -179,9 +179,9 @@ class MeasuredTest {
       int microBatch,
       int chunks,
       double measured) {
-    var model = ModelCard.gpt("gpt", layers, hidden, heads, VOCABULARY, 2048);
+    var model = TransformerSpec.gpt("gpt", layers, hidden, heads, VOCABULARY, 2048);
     var layout = Layout.of(tensor, stages, data, microBatch, Recompute.ALL).interleaved(chunks);
-    var time = StepTime.of(model, A100, layout, batch, Software.EARLY, Efficiency.A100);
+    var time = StepTime.of(model, A100, layout, batch, ProgramTraits.EARLY, Efficiency.A100);
     double operations =
         96.0
             * batch

@@ -12,12 +12,14 @@ import org.junit.jupiter.api.Test;
 /** The figures that papers and programs print, to the digit. */
 class MemoryTest {
   private static final double GIB = 1L << 30;
-  private static final ClusterCard A100 = Cards.gpus("8xA100").kind();
-  private static final Software UNFUSED = new Software(false, false, false);
-  private static final ModelCard GPT_22B = ModelCard.gpt("22B", 48, 6144, 64, 51_200, 2048);
-  private static final ModelCard GPT_175B = ModelCard.gpt("175B", 96, 12_288, 96, 51_200, 2048);
+  private static final ClusterSpec A100 = SpecCatalog.gpus("8xA100").kind();
+  private static final ProgramTraits UNFUSED = new ProgramTraits(false, false, false);
+  private static final TransformerSpec GPT_22B =
+      TransformerSpec.gpt("22B", 48, 6144, 64, 51_200, 2048);
+  private static final TransformerSpec GPT_175B =
+      TransformerSpec.gpt("175B", 96, 12_288, 96, 51_200, 2048);
 
-  private static double activations(ModelCard model, Layout layout) {
+  private static double activations(TransformerSpec model, Layout layout) {
     return Memory.ofStage(model, A100, layout, 64, UNFUSED, 0).activations() / GIB;
   }
 
@@ -49,7 +51,8 @@ class MemoryTest {
   /** DeepSpeed trains as many on one V100 of 32 GB, with 290 GiB in the host. */
   @Test
   void givenThirteenBillionParametersAndOneSmallGpu_whenPlanned_thenTheyFitWithTheHost() {
-    var search = new Search(Cards.model("gpt3-13b"), Cluster.of(Cards.gpus("1xV100")), 32);
+    var search =
+        new Search(SpecCatalog.model("gpt3-13b"), Cluster.of(SpecCatalog.gpus("1xV100")), 32);
     assertThat(search.best(1)).isEmpty();
     var memory = search.with(Kept.OPTIMIZER).best(1).getFirst().memory();
     assertThat(memory.total() / GIB).isBetween(24.0, 32.0);
@@ -80,7 +83,7 @@ class MemoryTest {
         .containsExactly(new double[] {62.0, 56.5, 18.5, 8.7}, within(0.05));
   }
 
-  private static double[] percents(ModelCard model) {
+  private static double[] percents(TransformerSpec model) {
     double all = activations(model, Layout.of(8, 1, 1, 1, Recompute.NOTHING));
     return Stream.of(
             new Layout(8, 1, 1, 1, 1, Recompute.NOTHING, true, 0),
@@ -102,13 +105,13 @@ class MemoryTest {
   @Test
   void givenATrillionParameters_whenCutAsDeepSpeedDid_thenEachGpuHoldsWhatItsBlogSays() {
     assertThat(Precision.HALF.bytes(1e12 / 8 / 64, 8, 0) / GIB).isCloseTo(29.1, within(0.05));
-    double parameters = ModelCard.gpt("1T", 298, 17_408, 128, 50_257, 2048).parameters();
+    double parameters = TransformerSpec.gpt("1T", 298, 17_408, 128, 50_257, 2048).parameters();
     assertThat(Precision.HALF.bytes(parameters / 800, 1, 0) / 1e9).isCloseTo(21.7, within(0.05));
   }
 
   @Test
   void givenAnOutputWithItsOwnMatrix_whenStagesAreAddedUp_thenEachParameterCountsOnce() {
-    var model = Cards.model("llama3-8b");
+    var model = SpecCatalog.model("llama3-8b");
     for (int stages : new int[] {1, 2, 5}) {
       var layout = Layout.of(1, stages, 1, 1, Recompute.ALL);
       var states =
@@ -123,7 +126,11 @@ class MemoryTest {
   void givenManyWords_whenLayersKeepLittle_thenTheLastStageHoldsMost() {
     var memory =
         Memory.of(
-            Cards.model("llama3-8b"), A100, Layout.of(1, 4, 1, 1, Recompute.ALL), 64, UNFUSED);
+            SpecCatalog.model("llama3-8b"),
+            A100,
+            Layout.of(1, 4, 1, 1, Recompute.ALL),
+            64,
+            UNFUSED);
     assertThat(memory.output()).isEqualTo(4.0 * 8192 * 128_256);
   }
 }

@@ -8,9 +8,14 @@ import org.junit.jupiter.api.Test;
 
 class SearchTest {
   private static Search search(String model, String gpus, int batch) {
-    var of = Cards.gpus(gpus);
+    var of = SpecCatalog.gpus(gpus);
     return new Search(
-        Cards.model(model), of.kind(), of.number(), batch, Software.TODAY, Efficiency.A100);
+        SpecCatalog.model(model),
+        of.kind(),
+        of.number(),
+        batch,
+        ProgramTraits.TODAY,
+        Efficiency.A100);
   }
 
   @Test
@@ -24,10 +29,10 @@ class SearchTest {
 
   @Test
   void givenNoBubblesAndTwoChunks_whenSearched_thenTheFirstStageHoldsBothEndsOfTheModel() {
-    var of = Cards.gpus("64xH100");
-    var software = new Software(true, true, true, Schedule.ZERO_BUBBLE);
+    var of = SpecCatalog.gpus("64xH100");
+    var software = new ProgramTraits(true, true, true, Schedule.ZERO_BUBBLE);
     var search =
-        new Search(Cards.model("llama3-70b"), of.kind(), 64, 64, software, Efficiency.A100);
+        new Search(SpecCatalog.model("llama3-70b"), of.kind(), 64, 64, software, Efficiency.A100);
     var folded =
         search.all().stream().map(Search.Choice::layout).filter(l -> l.chunks() > 1).toList();
     assertThat(folded).isNotEmpty().allMatch(layout -> layout.chunks() == 2);
@@ -48,10 +53,10 @@ class SearchTest {
   /** DeepSpeed trained a model of 10^12 parameters on 800 V100s. */
   @Test
   void givenATrillionParameters_whenSearchedFor800SmallGpus_thenTheyFit() {
-    var model = ModelCard.gpt("1T", 298, 17_408, 128, 50_257, 2048);
-    var v100 = Cards.gpus("800xV100");
+    var model = TransformerSpec.gpt("1T", 298, 17_408, 128, 50_257, 2048);
+    var v100 = SpecCatalog.gpus("800xV100");
     var search =
-        new Search(model, v100.kind().with(16), 800, 2048, Software.EARLY, Efficiency.A100);
+        new Search(model, v100.kind().with(16), 800, 2048, ProgramTraits.EARLY, Efficiency.A100);
     assertThat(search.best(10)).isNotEmpty();
     assertThat(model.parameters()).isGreaterThan(1_000_000_000_000L);
   }
@@ -59,9 +64,9 @@ class SearchTest {
   /** DeepSpeed found layouts in three dimensions faster than those in two, at 180 billion. */
   @Test
   void givenALayoutInThreeDimensions_whenComparedWithTwo_thenItIsFaster() {
-    var model = ModelCard.gpt("180B", 100, 12_288, 96, 50_257, 2048);
-    var v100 = Cards.gpus("800xV100").kind().with(16);
-    var search = new Search(model, v100, 800, 2000, Software.EARLY, Efficiency.A100);
+    var model = TransformerSpec.gpt("180B", 100, 12_288, 96, 50_257, 2048);
+    var v100 = SpecCatalog.gpus("800xV100").kind().with(16);
+    var search = new Search(model, v100, 800, 2000, ProgramTraits.EARLY, Efficiency.A100);
     var best = search.all().stream().filter(c -> c.layout().zero() < 3).toList();
     double three = fastest(best, true);
     double two = fastest(best, false);
@@ -91,7 +96,9 @@ class SearchTest {
 
   @Test
   void givenSixteenThousandGpus_whenSearched_thenMatricesStayInANodeAsLlamasDid() {
-    var search = new Search(Cards.model("llama3-405b"), Cluster.of(Cards.gpus("16384xH100")), 2048);
+    var search =
+        new Search(
+            SpecCatalog.model("llama3-405b"), Cluster.of(SpecCatalog.gpus("16384xH100")), 2048);
     assertThat(search.best(10).getFirst().layout().tensor()).isEqualTo(8);
   }
 

@@ -18,11 +18,11 @@ final class Leadership implements SharedLog.Term {
   private static final int TOGETHER_BYTES = 128 << 10;
 
   /** Clocks may differ by a tenth in how fast they go. */
-  private static final long ALONE_NS = Pace.SILENCE_NS / 10 * 9;
+  private static final long ALONE_NS = ScaledClock.SILENCE_NS / 10 * 9;
 
-  private static final long CONFIRM_NS = Pace.SILENCE_NS / 6;
+  private static final long CONFIRM_NS = ScaledClock.SILENCE_NS / 6;
 
-  private record Pending(Entries.Entry entry, Runnable durable) {}
+  private record Pending(JournalStateMachine.Entry entry, Runnable durable) {}
 
   private final RaftNode node;
   private final SharedLog.Host host;
@@ -93,7 +93,11 @@ final class Leadership implements SharedLog.Term {
       return;
     }
     long askedNs = host.nowNs();
-    node.query(Entries.nothing(), QueryPolicy.LINEARIZABLE, Optional.empty(), Optional.empty())
+    node.query(
+            JournalStateMachine.nothing(),
+            QueryPolicy.LINEARIZABLE,
+            Optional.empty(),
+            Optional.empty())
         .whenComplete((_, failure) -> {
           if (failure == null) {
             aloneUntilNs = Math.max(aloneUntilNs, askedNs + ALONE_NS);
@@ -122,8 +126,8 @@ final class Leadership implements SharedLog.Term {
 
   @Override
   public void append(byte[] entry, boolean begins, Runnable durable) {
-    var kind = begins ? Entries.Kind.BEGINS : Entries.Kind.GOES_ON;
-    add(new Entries.Entry(entry, kind), durable);
+    var kind = begins ? JournalStateMachine.Kind.BEGINS : JournalStateMachine.Kind.GOES_ON;
+    add(new JournalStateMachine.Entry(entry, kind), durable);
   }
 
   @Override
@@ -133,10 +137,10 @@ final class Leadership implements SharedLog.Term {
 
   @Override
   public void note(byte[] next) {
-    add(new Entries.Entry(next, Entries.Kind.NOTE), () -> {});
+    add(new JournalStateMachine.Entry(next, JournalStateMachine.Kind.NOTE), () -> {});
   }
 
-  private void add(Entries.Entry entry, Runnable durable) {
+  private void add(JournalStateMachine.Entry entry, Runnable durable) {
     host.execute(() -> {
       if (!over) {
         pending.add(new Pending(entry, durable));
@@ -156,7 +160,8 @@ final class Leadership implements SharedLog.Term {
       together.add(pending.peek());
       bytes += pending.poll().entry().bytes().length;
     }
-    node.replicate(Entries.append(number, together.stream().map(Pending::entry).toList()))
+    node.replicate(
+            JournalStateMachine.append(number, together.stream().map(Pending::entry).toList()))
         .whenComplete((answer, failure) -> {
           boolean counts = failure == null && Boolean.TRUE.equals(answer.getResult());
           host.execute(() -> sent(together, counts));

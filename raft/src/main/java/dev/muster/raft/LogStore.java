@@ -55,8 +55,8 @@ final class LogStore implements RaftStore {
   public void persistAndFlushLocalEndpoint(RaftEndpointPersistentState own) throws IOException {
     records.put(
         OWN,
-        RaftForm.bytes(out -> {
-          RaftForm.master(out, own.getLocalEndpoint());
+        RaftCodec.bytes(out -> {
+          RaftCodec.master(out, own.getLocalEndpoint());
           out.writeBoolean(own.isVoting());
         }));
     records.flush();
@@ -64,7 +64,7 @@ final class LogStore implements RaftStore {
 
   @Override
   public void persistAndFlushInitialGroupMembers(RaftGroupMembersView members) throws IOException {
-    records.put(FOUNDERS, RaftForm.bytes(out -> RaftForm.view(out, members)));
+    records.put(FOUNDERS, RaftCodec.bytes(out -> RaftCodec.view(out, members)));
     records.flush();
   }
 
@@ -72,9 +72,9 @@ final class LogStore implements RaftStore {
   public void persistAndFlushTerm(RaftTermPersistentState term) throws IOException {
     records.put(
         TERM,
-        RaftForm.bytes(out -> {
+        RaftCodec.bytes(out -> {
           out.writeInt(term.getTerm());
-          RaftForm.master(out, term.getVotedFor());
+          RaftCodec.master(out, term.getVotedFor());
         }));
     records.flush();
   }
@@ -82,7 +82,7 @@ final class LogStore implements RaftStore {
   @Override
   public void persistLogEntries(List<LogEntry> entries) throws IOException {
     for (var entry : entries) {
-      records.put(entry(entry.getIndex()), RaftForm.bytes(out -> RaftForm.entry(out, entry)));
+      records.put(entry(entry.getIndex()), RaftCodec.bytes(out -> RaftCodec.entry(out, entry)));
       newest = Math.max(newest, entry.getIndex());
     }
   }
@@ -90,7 +90,7 @@ final class LogStore implements RaftStore {
   @Override
   public void persistSnapshotChunk(SnapshotChunk chunk) throws IOException {
     var name = chunks(chunk.getIndex()) + "%06d".formatted(chunk.getSnapshotChunkIndex());
-    records.put(name, RaftForm.bytes(out -> RaftForm.chunk(out, chunk)));
+    records.put(name, RaftCodec.bytes(out -> RaftCodec.chunk(out, chunk)));
   }
 
   @Override
@@ -143,13 +143,13 @@ final class LogStore implements RaftStore {
     for (var record : records.below(ENTRIES).entrySet()) {
       newest = index(record.getKey());
       if (newest > from) {
-        entries.add(RaftForm.read(record.getValue(), RaftForm::entry));
+        entries.add(RaftCodec.read(record.getValue(), RaftCodec::entry));
       }
     }
     return Optional.of(
         new RestoredRaftState(
             own(own, snapshot),
-            RaftForm.read(founders, RaftForm::view),
+            RaftCodec.read(founders, RaftCodec::view),
             term(),
             snapshot.orElse(null),
             entries));
@@ -161,12 +161,12 @@ final class LogStore implements RaftStore {
    */
   private static RaftEndpointPersistentState own(byte[] record, Optional<SnapshotEntry> snapshot)
       throws IOException {
-    return RaftForm.read(
+    return RaftCodec.read(
         record,
         in -> {
-          var self = RaftForm.master(in);
+          var self = RaftCodec.master(in);
           boolean voted = in.readBoolean();
-          return RaftForm.MODELS
+          return RaftCodec.MODELS
               .createRaftEndpointPersistentStateBuilder()
               .setLocalEndpoint(self)
               .setVoting(
@@ -179,24 +179,24 @@ final class LogStore implements RaftStore {
 
   private RaftTermPersistentState term() throws IOException {
     var record = records.get(TERM);
-    var term = RaftForm.MODELS.createRaftTermPersistentStateBuilder();
+    var term = RaftCodec.MODELS.createRaftTermPersistentStateBuilder();
     return record == null
         ? term.setTerm(0).setVotedFor(null).build()
-        : RaftForm.read(
-            record, in -> term.setTerm(in.readInt()).setVotedFor(RaftForm.master(in)).build());
+        : RaftCodec.read(
+            record, in -> term.setTerm(in.readInt()).setVotedFor(RaftCodec.master(in)).build());
   }
 
   private Optional<SnapshotEntry> snapshot() throws IOException {
     var all = new TreeMap<Long, List<SnapshotChunk>>();
     for (var record : records.below(CHUNKS).entrySet()) {
       all.computeIfAbsent(index(record.getKey()), _ -> new ArrayList<>())
-          .add(RaftForm.read(record.getValue(), RaftForm::chunk));
+          .add(RaftCodec.read(record.getValue(), RaftCodec::chunk));
     }
     return all.descendingMap().values().stream()
         .filter(chunks -> chunks.size() == chunks.getFirst().getSnapshotChunkCount())
         .findFirst()
         .map(chunks ->
-            RaftForm.MODELS
+            RaftCodec.MODELS
                 .createSnapshotEntryBuilder()
                 .setIndex(chunks.getFirst().getIndex())
                 .setTerm(chunks.getFirst().getTerm())

@@ -56,18 +56,18 @@ final class RaftLog implements SharedLog {
    */
   private record Hello(Master from, String terms, List<RaftEndpoint> founders) {
     byte[] bytes() {
-      return RaftForm.bytes(out -> {
+      return RaftCodec.bytes(out -> {
         out.writeByte(HELLO);
-        RaftForm.master(out, from);
+        RaftCodec.master(out, from);
         out.writeUTF(terms);
-        RaftForm.masters(out, founders);
+        RaftCodec.masters(out, founders);
       });
     }
   }
 
   private final Records records;
   private final LogStore store;
-  private final Entries entries = new Entries(this::noted);
+  private final JournalStateMachine entries = new JournalStateMachine(this::noted);
   private final Master own;
   private final List<String> members;
   private final String terms;
@@ -75,14 +75,14 @@ final class RaftLog implements SharedLog {
   private final Random random;
   private final Host host;
   private final Listener listener;
-  private final Precedence precedence;
-  private final Rewind rewind = new Rewind();
+  private final ElectionTieBreak precedence;
+  private final LogBacktracking rewind = new LogBacktracking();
   private final Map<String, RaftEndpoint> seen = new HashMap<>(); // before there is a log
   private final Map<String, String> refused = new HashMap<>(); // terms by address
   private volatile boolean founded;
   private List<RaftEndpoint> founders = List.of();
   private RaftNode node; // null before there is a log
-  private Pace pace; // the node's
+  private ScaledClock pace; // the node's
   private Leadership leadership; // null: does not lead
   private long heardNs; // a leader, or may have before the last end
   private long greetings;
@@ -104,7 +104,7 @@ final class RaftLog implements SharedLog {
     this.records = records;
     this.store = new LogStore(records);
     this.own = own;
-    this.precedence = new Precedence(own);
+    this.precedence = new ElectionTieBreak(own);
     this.members = List.copyOf(members);
     this.terms = terms;
     this.commitsPerSnapshot = commitsPerSnapshot;
@@ -133,11 +133,11 @@ final class RaftLog implements SharedLog {
     var birth = records.get(BIRTH);
     if (birth == null) {
       long fresh = random.nextLong();
-      birth = RaftForm.bytes(out -> RaftForm.master(out, new Master(own, fresh)));
+      birth = RaftCodec.bytes(out -> RaftCodec.master(out, new Master(own, fresh)));
       records.put(BIRTH, birth);
       records.flush();
     }
-    var self = RaftForm.read(birth, RaftForm::master);
+    var self = RaftCodec.read(birth, RaftCodec::master);
     var log =
         new RaftLog(records, self, members, terms, commitsPerSnapshot, random, host, listener);
     var restored = log.store.restored();
@@ -288,17 +288,17 @@ final class RaftLog implements SharedLog {
   // ---- the log
 
   private void startNode(Optional<RestoredRaftState> restored) {
-    pace = new Pace(host, restored.isPresent());
+    pace = new ScaledClock(host, restored.isPresent());
     var builder =
         RaftNode.newBuilder()
             .setGroupId(group())
-            .setConfig(Pace.config(commitsPerSnapshot, members.indexOf(own.address())))
+            .setConfig(ScaledClock.config(commitsPerSnapshot, members.indexOf(own.address())))
             .setExecutor(pace)
             .setClock(pace)
             .setRandom(random)
             .setStore(store)
             .setStateMachine(entries)
-            .setModelFactory(RaftForm.MODELS)
+            .setModelFactory(RaftCodec.MODELS)
             .setTransport(new Sending())
             .setRaftNodeReportListener(_ -> host.execute(this::look));
     if (restored.isPresent()) {
@@ -306,7 +306,7 @@ final class RaftLog implements SharedLog {
     } else {
       builder.setLocalEndpoint(own).setInitialGroupMembers(founders);
     }
-    heardNs = host.nowNs() - (restored.isPresent() ? 0 : Pace.SILENCE_NS);
+    heardNs = host.nowNs() - (restored.isPresent() ? 0 : ScaledClock.SILENCE_NS);
     node = builder.build();
     founded = true;
     node.start();
@@ -330,10 +330,10 @@ final class RaftLog implements SharedLog {
       }
       host.send(
           ((Master) to).address(),
-          RaftForm.bytes(out -> {
+          RaftCodec.bytes(out -> {
             out.writeByte(RAFT);
-            RaftForm.master(out, to);
-            RaftForm.message(out, message);
+            RaftCodec.master(out, to);
+            RaftCodec.message(out, message);
           }));
     }
 
@@ -352,7 +352,7 @@ final class RaftLog implements SharedLog {
   }
 
   private long promisedNs() {
-    return heardNs + Pace.SILENCE_NS - host.nowNs();
+    return heardNs + ScaledClock.SILENCE_NS - host.nowNs();
   }
 
   @Override
@@ -377,14 +377,14 @@ final class RaftLog implements SharedLog {
 
   private void take(byte[] message) throws IOException {
     var raft =
-        RaftForm.read(
+        RaftCodec.read(
             message,
             in -> {
               if (in.readByte() == HELLO) {
-                heard(new Hello(RaftForm.master(in), in.readUTF(), RaftForm.masters(in)));
+                heard(new Hello(RaftCodec.master(in), in.readUTF(), RaftCodec.masters(in)));
                 return null;
               }
-              return own.equals(RaftForm.master(in)) ? RaftForm.readMessage(in) : null;
+              return own.equals(RaftCodec.master(in)) ? RaftCodec.readMessage(in) : null;
             });
     if (raft != null && node != null && raft.getGroupId().equals(node.getGroupId())) {
       boolean leads =
@@ -425,7 +425,7 @@ final class RaftLog implements SharedLog {
         .thenAccept(now -> {
           boolean current = now.getResult().getTerm().getTerm() == sent.getTerm();
           long committed = now.getResult().getLog().getCommitIndex();
-          Rewind.tooFar(sent, own, committed)
+          LogBacktracking.tooFar(sent, own, committed)
               .filter(_ -> current)
               .ifPresent(answer -> new Sending().send(sent.getSender(), answer));
         });
@@ -440,7 +440,7 @@ final class RaftLog implements SharedLog {
     var known = node.getTerm();
     if (refused.getTerm() > known.getTerm() + 1 && known.getLeaderEndpoint() == null) {
       node.handle(
-          RaftForm.MODELS
+          RaftCodec.MODELS
               .createVoteRequestBuilder()
               .setGroupId(node.getGroupId())
               .setSender(refused.getSender())
@@ -490,7 +490,7 @@ final class RaftLog implements SharedLog {
     claiming = true;
     long askedNs = host.nowNs();
     int term = node.getTerm().getTerm();
-    node.<Long>replicate(Entries.claim())
+    node.<Long>replicate(JournalStateMachine.claim())
         .whenComplete((answer, failure) -> {
           var kept = failure == null ? entries.kept() : null;
           var note = entries.note();

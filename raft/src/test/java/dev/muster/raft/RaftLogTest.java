@@ -112,7 +112,7 @@ class RaftLogTest {
   void givenASnapshotInWhichAMemberVotes_whenItStarts_thenItDoes() throws Exception {
     var own = new Master("a:1", 7);
     var members =
-        RaftForm.MODELS
+        RaftCodec.MODELS
             .createRaftGroupMembersViewBuilder()
             .setLogIndex(0)
             .setMembers(List.of(own))
@@ -121,7 +121,7 @@ class RaftLogTest {
     var store = new LogStore(new MemoryRecords(new MemoryRecords.Disk(), () -> false));
     store.persistAndFlushInitialGroupMembers(members);
     store.persistAndFlushLocalEndpoint(
-        RaftForm.MODELS
+        RaftCodec.MODELS
             .createRaftEndpointPersistentStateBuilder()
             .setLocalEndpoint(own)
             .setVoting(false)
@@ -129,11 +129,11 @@ class RaftLogTest {
     assertThat(store.restored().orElseThrow().getLocalEndpointPersistentState().isVoting())
         .isFalse();
     store.persistSnapshotChunk(
-        RaftForm.MODELS
+        RaftCodec.MODELS
             .createSnapshotChunkBuilder()
             .setIndex(20)
             .setTerm(1)
-            .setOperation(Entries.append(1, List.of()))
+            .setOperation(JournalStateMachine.append(1, List.of()))
             .setSnapshotChunkIndex(0)
             .setSnapshotChunkCount(1)
             .setGroupMembersView(members)

@@ -8,7 +8,7 @@ import dev.muster.master.job.journal.Replay;
 import dev.muster.master.job.state.JobAction;
 import dev.muster.master.job.state.JobConfig;
 import dev.muster.master.job.state.JobEvent;
-import dev.muster.master.wiring.Balances;
+import dev.muster.master.wiring.JournalSnapshots;
 import dev.muster.protocol.NodeId;
 import dev.muster.protocol.PeerId;
 import dev.muster.protocol.RunId;
@@ -216,7 +216,7 @@ class IncidentsTest {
       return core;
     }
     try {
-      return Balances.job(Balances.of(core, config(), carried.get()), config());
+      return JournalSnapshots.job(JournalSnapshots.of(core, config(), carried.get()), config());
     } catch (IOException unreadable) {
       throw new AssertionError(story(), unreadable);
     }

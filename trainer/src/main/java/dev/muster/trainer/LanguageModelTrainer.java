@@ -28,7 +28,7 @@ final class LanguageModelTrainer implements Trainer {
   private final Model model;
   private final ModelState state;
   private final Optimizer optimizer;
-  private final Optional<Nearby> nearby;
+  private final Optional<PerturbedModel> nearby;
   private final Corpus corpus;
   private final Windows windows;
   private final Plan plan;
@@ -92,7 +92,7 @@ final class LanguageModelTrainer implements Trainer {
       Model model,
       ModelState state,
       Optimizer optimizer,
-      Optional<Nearby> nearby,
+      Optional<PerturbedModel> nearby,
       Corpus corpus,
       Plan plan,
       Arena arena) {

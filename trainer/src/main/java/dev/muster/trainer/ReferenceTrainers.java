@@ -10,9 +10,9 @@ import dev.muster.trainer.optimizer.Layout;
 import dev.muster.trainer.optimizer.ModelState;
 import dev.muster.trainer.optimizer.Optimizer;
 import dev.muster.trainer.optimizer.ReplicatedOptimizer;
-import dev.muster.trainer.optimizer.Rule;
 import dev.muster.trainer.optimizer.ShardedOptimizer;
 import dev.muster.trainer.optimizer.SharpnessAware;
+import dev.muster.trainer.optimizer.UpdateRule;
 import dev.muster.trainer.settings.InvalidSettingException;
 import dev.muster.trainer.settings.Settings;
 import dev.muster.trainer.text.Corpus;
@@ -60,12 +60,12 @@ public final class ReferenceTrainers {
       var nearby =
           Optional.ofNullable(optimizer.sharpness())
               .map(_ -> new SharpnessAware(optimizer, state))
-              .map(sharp -> new Nearby(sharp, model.apply(sharp.elsewhere())));
+              .map(sharp -> new PerturbedModel(sharp, model.apply(sharp.elsewhere())));
       return new LanguageModelTrainer(
           model.apply(state),
           state,
           nearby
-              .<Optimizer>map(Nearby::optimizer)
+              .<Optimizer>map(PerturbedModel::optimizer)
               .orElseGet(() -> spread.apply(new AdamW(optimizer), state)),
           nearby,
           corpus,
@@ -104,9 +104,9 @@ public final class ReferenceTrainers {
   /** A {@link dev.muster.worker.TrainerFactory}. */
   public static Trainer create(Map<String, String> settings, long seed) {
     Recipe recipe = recipe(settings);
-    return InParts.read(new Settings(settings))
-        .<Trainer>map(
-            parts -> new PartTrainer(parts, recipe.optimizer, recipe.corpus, recipe.plan, seed))
+    return ModelParallelConfig.read(new Settings(settings))
+        .<Trainer>map(parts ->
+            new ModelParallelTrainer(parts, recipe.optimizer, recipe.corpus, recipe.plan, seed))
         .orElseGet(() -> recipe.trainer(seed));
   }
 
@@ -130,13 +130,13 @@ public final class ReferenceTrainers {
               + " over the installation, or take model=mlp");
     }
     GptConfig config = GptConfig.from(settings);
-    var parts = InParts.read(settings);
+    var parts = ModelParallelConfig.read(settings);
     AdamW.Config optimizer =
         AdamW.Config.from(
             settings, GptConfig.LEARNING_RATE, GptConfig.WARMUP_STEPS, GptConfig.DECAY_STEPS);
     return complete(
         settings,
-        config.describe() + parts.map(InParts::describe).orElse(""),
+        config.describe() + parts.map(ModelParallelConfig::describe).orElse(""),
         config.layout(),
         optimizer,
         GptConfig.BATCH,
@@ -147,9 +147,9 @@ public final class ReferenceTrainers {
   private static Recipe mlp(Settings settings) {
     MlpConfig config = MlpConfig.from(settings);
     long waitNs = settings.integer("wait-ms", 0, 0, 60_000) * 1_000_000L;
-    InParts.refuse(settings, "model=mlp", "take model=gpt");
-    InParts.refuseDeviceMemory(settings, "model=mlp");
-    int zero = InParts.zero(settings);
+    ModelParallelConfig.refuse(settings, "model=mlp", "take model=gpt");
+    ModelParallelConfig.refuseDeviceMemory(settings, "model=mlp");
+    int zero = ModelParallelConfig.zero(settings);
     if (zero > 1) {
       throw new InvalidSettingException(
           "the small model shares its moments at most: zero=%d; take zero=1 or model=gpt"
@@ -176,7 +176,7 @@ public final class ReferenceTrainers {
   /** Most windows that a rank computes at once; 0: its share of the batch. */
   private static int pass(Settings settings) {
     int pass = settings.integer("pass", 0, 0, 1 << 20);
-    if (pass > 0 && InParts.read(settings).isPresent()) {
+    if (pass > 0 && ModelParallelConfig.read(settings).isPresent()) {
       throw new InvalidSettingException(
           "a model in parts computes its whole share at once, or in micro-batches of its stages:"
               + " pass="
@@ -187,7 +187,7 @@ public final class ReferenceTrainers {
   }
 
   private static void requireFit(Settings settings, AdamW.Config optimizer) {
-    if (optimizer.penalties().rows() > 0 && InParts.cutsMatrices(settings)) {
+    if (optimizer.penalties().rows() > 0 && ModelParallelConfig.cutsMatrices(settings)) {
       throw new InvalidSettingException(
           "l21 weighs whole rows of matrices, which ranks share: l21="
               + optimizer.penalties().rows()
@@ -203,10 +203,10 @@ public final class ReferenceTrainers {
     if (after == 0) {
       return Optional.empty();
     }
-    InParts.refuse(settings, "compress=" + after, "leave it out");
-    InParts.refuseDeviceMemory(settings, "compress=" + after);
-    boolean plain = optimizer.rule() == Rule.ADAMW && optimizer.sharpness() == null;
-    if (InParts.zero(settings) > 0 || !plain) {
+    ModelParallelConfig.refuse(settings, "compress=" + after, "leave it out");
+    ModelParallelConfig.refuseDeviceMemory(settings, "compress=" + after);
+    boolean plain = optimizer.rule() == UpdateRule.ADAMW && optimizer.sharpness() == null;
+    if (ModelParallelConfig.zero(settings) > 0 || !plain) {
       throw new InvalidSettingException(
           "only AdamW with whole moments on each rank can be compressed: compress="
               + after
@@ -229,7 +229,7 @@ public final class ReferenceTrainers {
             settings.integer("batch", batch, 1, 1 << 20),
             settings.integer("evaluation-windows", 0, 0, Integer.MAX_VALUE),
             pass(settings));
-    boolean sharded = InParts.zero(settings) == 1; // a model in parts shares by itself
+    boolean sharded = ModelParallelConfig.zero(settings) == 1; // a model in parts shares by itself
     requireFit(settings, optimizer);
     var compression = compression(settings, optimizer);
     var file = settings.text(DATA);

@@ -4,7 +4,7 @@ import java.nio.file.Path;
 import java.util.Map;
 
 /**
- * Where a worker finds its agent and how it shows who it is; see docs/worker-protocol.md.
+ * Where a worker finds its agent and how it shows who it is; see docs/internals/worker-protocol.md.
  *
  * @param socket path of the agent's Unix socket
  * @param worker its id, {@code node/number}

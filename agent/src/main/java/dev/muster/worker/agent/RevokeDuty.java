@@ -28,7 +28,7 @@ final class RevokeDuty {
   private final CheckpointDuty checkpoints;
   private final FaultDuty faults;
   private final Leavers leavers;
-  private final LastStep lastStep;
+  private final FinalStepHalt lastStep;
   private Generation told = Generation.NONE; // newest that its members know of
   private Generation revokedUpTo = Generation.NONE;
   private Generation orderedUpTo = Generation.NONE; // newest revoke order not answered yet
@@ -54,7 +54,7 @@ final class RevokeDuty {
     this.checkpoints = checkpoints;
     this.faults = faults;
     this.leavers = new Leavers(crew);
-    this.lastStep = new LastStep(node, link, crew, checkpoints);
+    this.lastStep = new FinalStepHalt(node, link, crew, checkpoints);
   }
 
   // ---- the next group

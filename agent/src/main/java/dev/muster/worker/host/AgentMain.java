@@ -72,7 +72,7 @@ public final class AgentMain {
       List<String> domains,
       String host,
       InetSocketAddress reachedAt,
-      Shipped shipped,
+      InstalledDefaults shipped,
       List<String> masters,
       boolean showsOutput) {}
 
@@ -98,7 +98,7 @@ public final class AgentMain {
                 List.of(),
                 "",
                 BulkTransport.LOOPBACK,
-                Shipped.NOTHING,
+                InstalledDefaults.NOTHING,
                 List.of(),
                 true)));
   }
@@ -165,7 +165,7 @@ public final class AgentMain {
                       several ? LinkLimits.OF_SEVERAL : LinkLimits.of(identity),
                       several ? new SeveralMasters(options.masters()) : () -> master(options),
                       Backoff.quick(incarnation, 0),
-                      new OutputDesk(
+                      new WorkerOutputServer(
                           options.node(),
                           options.folder().logs(),
                           runtime::pid,
@@ -174,7 +174,8 @@ public final class AgentMain {
               return link.get();
             },
             AgentMain::halt);
-    Vitals.tell(options.node(), runtime::pids, figures -> link.get().send(PeerId.MASTER, figures));
+    HostHealthReporter.tell(
+        options.node(), runtime::pids, figures -> link.get().send(PeerId.MASTER, figures));
     Signals.onStop(signal -> agent.stop("signal " + signal));
     int code = agent.done().join();
     link.get().close("the agent has ended");

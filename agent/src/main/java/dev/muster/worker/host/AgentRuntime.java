@@ -56,7 +56,7 @@ public final class AgentRuntime implements AutoCloseable {
   private final CompletableFuture<Integer> done = new CompletableFuture<>();
   private volatile Consumer<AgentEvent> sink = e -> {};
   private volatile boolean exiting;
-  private Door door; // null: nobody can knock here
+  private ProbePort door; // null: nobody can knock here
   private boolean closed;
 
   /**
@@ -124,7 +124,7 @@ public final class AgentRuntime implements AutoCloseable {
    * @throws IOException this host does not have the address
    */
   String openDoor(InetAddress at) throws IOException {
-    door = Door.open(at);
+    door = ProbePort.open(at);
     return door.address();
   }
 
@@ -200,12 +200,13 @@ public final class AgentRuntime implements AutoCloseable {
       case AgentAction.Salvage a -> checkpoints.salvage(a, sink);
       case AgentAction.Push a -> checkpoints.push(a, sink);
       case AgentAction.FetchSnapshots a -> checkpoints.fetch(a.order(), sink);
-      case AgentAction.TryPeers a -> PeerTrial.begin(a, sink);
-      case AgentAction.TryNode a -> NodeTrial.begin(settings.node(), a, checkpoints::addUp, sink);
+      case AgentAction.TryPeers a -> ConnectivityProbe.begin(a, sink);
+      case AgentAction.TryNode a ->
+          NodeHealthCheck.begin(settings.node(), a, checkpoints::addUp, sink);
       case AgentAction.ListCheckpoints a -> checkpoints.list(a.job(), sink);
       case AgentAction.SweepCopies a -> checkpoints.sweepCopies(a.beforeGeneration());
       case AgentAction.SweepSnapshots a -> checkpoints.sweep(a.keep());
-      case AgentAction.Knock a -> Door.knock(a, sink);
+      case AgentAction.Knock a -> ProbePort.knock(a, sink);
       case AgentAction.Exit a -> exit(a);
     }
   }

@@ -23,10 +23,10 @@ public record HostSettings(
     Consumer<String> console,
     Groups groups,
     RankNetwork ranks,
-    Shipped shipped) {
+    InstalledDefaults shipped) {
   /** Whose workers meet nobody outside. */
   public HostSettings(
       NodeId node, RunFolder folder, Path shared, Consumer<String> console, Groups groups) {
-    this(node, folder, shared, console, groups, null, Shipped.NOTHING);
+    this(node, folder, shared, console, groups, null, InstalledDefaults.NOTHING);
   }
 }

@@ -16,7 +16,7 @@ import dev.muster.worker.checkpoint.storage.Catalog;
 import dev.muster.worker.checkpoint.storage.CheckpointStorage;
 import dev.muster.worker.checkpoint.storage.CheckpointWriter;
 import dev.muster.worker.checkpoint.storage.Retention;
-import dev.muster.worker.checkpoint.storage.Room;
+import dev.muster.worker.checkpoint.storage.SpaceReclaimer;
 import dev.muster.worker.checkpoint.storage.Verification;
 import java.io.IOException;
 import java.util.ArrayList;
@@ -139,7 +139,7 @@ final class Shards {
   private static void salvage(
       SnapshotPlaces places,
       CheckpointWriter writer,
-      Room room,
+      SpaceReclaimer room,
       ToAgent.Salvage order,
       ToAgent.Cut cut)
       throws IOException {
@@ -166,7 +166,7 @@ final class Shards {
       SnapshotPoint point,
       int shard,
       CheckpointWriter writer,
-      Room room)
+      SpaceReclaimer room)
       throws IOException {
     try (var reader = SnapshotReader.open(places, name).orElseThrow(() -> gone(point));
         var snapshot = reader.of(point).orElseThrow(() -> gone(point))) {
@@ -174,9 +174,9 @@ final class Shards {
     }
   }
 
-  private static Room room(Stores.Opened storage, long step, JobSpec.Checkpoint settings)
+  private static SpaceReclaimer room(Stores.Opened storage, long step, JobSpec.Checkpoint settings)
       throws IOException {
-    return new Room(storage.get(), step, settings.keepEvery());
+    return new SpaceReclaimer(storage.get(), step, settings.keepEvery());
   }
 
   private static IOException gone(SnapshotPoint point) {

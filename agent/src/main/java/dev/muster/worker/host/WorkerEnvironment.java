@@ -19,8 +19,8 @@ import java.util.Map;
 import java.util.Optional;
 
 /**
- * Environment variables of workers: docs/worker-protocol.md for managed ones, those of torchrun for
- * plain commands. What the job sets itself wins. One thread.
+ * Environment variables of workers: docs/internals/worker-protocol.md for managed ones, those of
+ * torchrun for plain commands. What the job sets itself wins. One thread.
  */
 final class WorkerEnvironment {
   private static final int FIRST_PORT = 20_000;

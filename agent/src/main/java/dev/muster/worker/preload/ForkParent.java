@@ -1,8 +1,8 @@
 package dev.muster.worker.preload;
 
 import dev.muster.protocol.Exit;
+import dev.muster.worker.process.AdoptedProcess;
 import dev.muster.worker.process.LaunchSpec;
-import dev.muster.worker.process.Newborn;
 import dev.muster.worker.process.ProcessLauncher;
 import dev.muster.worker.process.WorkerLauncher;
 import java.io.IOException;
@@ -42,8 +42,8 @@ final class ForkParent implements AutoCloseable {
     /** It has not obeyed an order: this file is not what it was when it was imported. */
     record Outdated(String file) implements News {}
 
-    /** The rank that was ordered under this mark waits for {@link Newborn#go}. */
-    record Born(String mark, Newborn rank, Frames link) implements News {}
+    /** The rank that was ordered under this mark waits for {@link AdoptedProcess#go}. */
+    record Born(String mark, AdoptedProcess rank, Frames link) implements News {}
 
     /** The rank that was ordered under this mark could not begin. */
     record Failed(String mark, String reason) implements News {}
@@ -58,7 +58,7 @@ final class ForkParent implements AutoCloseable {
    * @param own where Python looks first for what the script imports
    * @param calm whether others need the cores more
    */
-  record Task(String own, boolean calm, Learnt learnt) {}
+  record Task(String own, boolean calm, ImportProfile learnt) {}
 
   private final Task task;
   private final RankVariables variables;
@@ -146,7 +146,7 @@ final class ForkParent implements AutoCloseable {
 
   private void born(Frames caller, String mark, long child) {
     var rank =
-        new Newborn(
+        new AdoptedProcess(
             child,
             mark,
             () -> {
@@ -237,7 +237,7 @@ final class ForkParent implements AutoCloseable {
   }
 
   /** Whether a later start has changed variables or paths that it has not taken into account. */
-  boolean missesChangesOf(Learnt learnt) {
+  boolean missesChangesOf(ImportProfile learnt) {
     return !task.learnt().changes().containsAll(learnt.changes());
   }
 

@@ -1,13 +1,13 @@
 package dev.muster.worker.preload;
 
 import dev.muster.protocol.Exit;
-import dev.muster.protocol.job.RawWords;
+import dev.muster.protocol.job.NonUtf8Arguments;
 import dev.muster.protocol.run.ParentFile;
 import dev.muster.protocol.run.RunFiles;
 import dev.muster.protocol.run.RunFolder;
 import dev.muster.worker.process.LaunchSpec;
-import dev.muster.worker.process.Orphans;
 import dev.muster.worker.process.ProcessLauncher;
+import dev.muster.worker.process.Subreaper;
 import dev.muster.worker.process.WorkerLauncher;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -71,7 +71,7 @@ public final class PreloadingLauncher implements WorkerLauncher {
   private final Set<String> noted = new HashSet<>();
   private final List<Start> waiting = new ArrayList<>();
   private final Map<String, Start> ordered = new LinkedHashMap<>();
-  private final Knowledge known;
+  private final ImportTracker known;
   private ForkParent parent;
   private boolean ready;
   private Start newest;
@@ -95,7 +95,7 @@ public final class PreloadingLauncher implements WorkerLauncher {
       Consumer<String> notes) {
     this.processes = processes;
     this.places = places;
-    this.known = new Knowledge(LearntFiles.ofUser(environment), places.files);
+    this.known = new ImportTracker(ImportProfileCache.ofUser(environment), places.files);
     this.notes = notes;
   }
 
@@ -181,7 +181,7 @@ public final class PreloadingLauncher implements WorkerLauncher {
     if (!start.command.forkable()) {
       return start.command.problem();
     }
-    if (!processes.ownGroups() || !Orphans.adopt()) {
+    if (!processes.ownGroups() || !Subreaper.adopt()) {
       return "this system does not let an agent take over forked processes";
     }
     return "";
@@ -206,7 +206,7 @@ public final class PreloadingLauncher implements WorkerLauncher {
   }
 
   /** Again and again while somebody learns. */
-  private void look(Learner learner) {
+  private void look(ImportRecordingRank learner) {
     if (closing || !known.learnsFrom(learner)) {
       return;
     }
@@ -224,7 +224,8 @@ public final class PreloadingLauncher implements WorkerLauncher {
    */
   private void make(boolean calm) {
     dismiss();
-    var task = new ForkParent.Task(Knowledge.home(newest.command).toString(), calm, known.learnt());
+    var task =
+        new ForkParent.Task(ImportTracker.home(newest.command).toString(), calm, known.learnt());
     try {
       int number = ++parents;
       parent =
@@ -354,7 +355,7 @@ public final class PreloadingLauncher implements WorkerLauncher {
     waiting.clear();
     for (var start : all) {
       var mark = ProcessLauncher.newMark();
-      boolean raw = start.command.arguments().stream().anyMatch(RawWords::raw);
+      boolean raw = start.command.arguments().stream().anyMatch(NonUtf8Arguments::raw);
       if (raw || parent == null) {
         usual(start);
         continue;
@@ -468,9 +469,9 @@ public final class PreloadingLauncher implements WorkerLauncher {
   /** Of the rank that writes down its imports. */
   private final class Learning implements Listener {
     private final Listener listener;
-    private final Learner of;
+    private final ImportRecordingRank of;
 
-    Learning(Listener listener, Learner of) {
+    Learning(Listener listener, ImportRecordingRank of) {
       this.listener = listener;
       this.of = of;
     }

@@ -15,7 +15,7 @@ interface Child {
   /** That Java has started. */
   static Child of(Process process) {
     var exit = process.onExit().thenApply(Process::exitValue);
-    Orphans.leave(process);
+    Subreaper.leave(process);
     return new Child() {
       @Override
       public ProcessHandle handle() {

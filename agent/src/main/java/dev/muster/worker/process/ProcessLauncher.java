@@ -122,7 +122,7 @@ public final class ProcessLauncher implements WorkerLauncher {
    *
    * @param process bears its mark, writes to the files of {@link #logsOf}
    */
-  public void adopt(Newborn process, LaunchSpec spec, Listener listener) {
+  public void adopt(AdoptedProcess process, LaunchSpec spec, Listener listener) {
     starter.execute(() -> runs(process, process.mark(), spec, listener));
   }
 

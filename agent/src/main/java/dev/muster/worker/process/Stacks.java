@@ -77,7 +77,7 @@ public final class Stacks {
     if (!Files.isExecutable(jcmd)) {
       throw new IOException("this Java has no jcmd: home=" + System.getProperty("java.home"));
     }
-    return Tool.ask(List.of(jcmd.toString(), Long.toString(pid), "Thread.print"));
+    return ExternalCommand.ask(List.of(jcmd.toString(), Long.toString(pid), "Thread.print"));
   }
 
   // ---- Python

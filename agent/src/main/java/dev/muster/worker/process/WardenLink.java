@@ -78,7 +78,7 @@ public final class WardenLink implements AutoCloseable {
             .redirectOutput(ProcessBuilder.Redirect.appendTo(log.toFile()))
             .redirectError(ProcessBuilder.Redirect.appendTo(log.toFile()))
             .start();
-    Orphans.leave(process);
+    Subreaper.leave(process);
     warden = process;
     commands = process.getOutputStream();
     process.onExit().thenAccept(this::ended);

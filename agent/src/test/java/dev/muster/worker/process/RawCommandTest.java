@@ -2,7 +2,7 @@ package dev.muster.worker.process;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import dev.muster.protocol.job.RawWords;
+import dev.muster.protocol.job.NonUtf8Arguments;
 import java.io.ByteArrayOutputStream;
 import java.util.ArrayList;
 import java.util.List;
@@ -22,7 +22,7 @@ class RawCommandTest {
       }
       wanted.writeBytes(word);
       wanted.write('|');
-      command.add(RawWords.decode(word));
+      command.add(NonUtf8Arguments.decode(word));
     }
     wanted.writeBytes("größe 😀💀".getBytes("UTF-8"));
     wanted.writeBytes(new byte[] {(byte) 0xe9, '\n', '|', '-', 'n', '|'});

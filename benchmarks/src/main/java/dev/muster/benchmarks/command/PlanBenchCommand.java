@@ -5,8 +5,8 @@ import dev.muster.benchmarks.plan.PlannedRun;
 import dev.muster.cli.ExitCodes;
 import dev.muster.cli.HelpOption;
 import dev.muster.cli.UserError;
+import dev.muster.cli.plan.BuiltInModel;
 import dev.muster.cli.plan.Measurement;
-import dev.muster.cli.plan.ShippedModel;
 import dev.muster.planner.StepTime;
 import dev.muster.trainer.settings.InvalidSettingException;
 import java.io.IOException;
@@ -109,7 +109,7 @@ final class PlanBenchCommand implements Callable<Integer> {
   }
 
   /** By the settings that its runs get. */
-  private ShippedModel model() {
+  private BuiltInModel model() {
     var settings = new TreeMap<String, String>();
     keys.forEach((key, value) -> {
       if (key.startsWith(SETTING)) {
@@ -117,7 +117,7 @@ final class PlanBenchCommand implements Callable<Integer> {
       }
     });
     try {
-      return ShippedModel.of(settings);
+      return BuiltInModel.of(settings);
     } catch (InvalidSettingException e) {
       throw UserError.usage(e.getMessage());
     }

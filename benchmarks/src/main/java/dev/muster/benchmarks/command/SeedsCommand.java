@@ -13,7 +13,7 @@ import dev.muster.simulator.drill.BothWays;
 import dev.muster.simulator.drill.DrillReader;
 import dev.muster.simulator.drill.DrillRun;
 import dev.muster.simulator.drill.RandomCheckpoints;
-import dev.muster.simulator.drill.RandomDeclared;
+import dev.muster.simulator.drill.RandomDeclaredCheckpoints;
 import dev.muster.simulator.drill.RandomDrill;
 import dev.muster.simulator.drill.RandomLayouts;
 import dev.muster.simulator.drill.RandomMasters;
@@ -253,7 +253,7 @@ final class SeedsCommand implements Callable<Integer> {
       return MembershipHistory.drill(seed);
     }
     if (declared) {
-      return RandomDeclared.text(seed);
+      return RandomDeclaredCheckpoints.text(seed);
     }
     if (masters) {
       return RandomMasters.text(seed);

@@ -46,7 +46,7 @@ import javax.management.openmbean.TabularType;
  */
 final class MasterSurface {
   private static final Path RECORDED =
-      Path.of("../master/src/test/resources/dev/muster/master/console/five");
+      Path.of("../console/src/test/resources/dev/muster/master/console/five");
 
   /** A server cannot list its routes: add each new one here. */
   private static final List<String> PATHS =

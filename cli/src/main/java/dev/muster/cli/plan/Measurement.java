@@ -5,10 +5,10 @@ import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.ObjectMapper;
 import dev.muster.cli.UserError;
 import dev.muster.cli.torchrun.PythonClient;
-import dev.muster.planner.ClusterCard;
+import dev.muster.planner.ClusterSpec;
 import dev.muster.planner.MeasuredCluster;
-import dev.muster.planner.ModelCard;
-import dev.muster.planner.ScriptCard;
+import dev.muster.planner.ScriptProfile;
+import dev.muster.planner.TransformerSpec;
 import java.io.File;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -61,7 +61,7 @@ public final class Measurement {
    * @throws UserError they failed
    */
   public static MeasuredCluster shipped() throws IOException, InterruptedException {
-    return card(RanksHere.measure());
+    return card(LocalRankBenchmark.measure());
   }
 
   private static MeasuredCluster card(JsonNode found) {
@@ -69,7 +69,7 @@ public final class Measurement {
     double network = found.path("networkRate").asDouble();
     int ranks = found.path("perNode").asInt();
     var card =
-        new ClusterCard(
+        new ClusterSpec(
             found.path("device").asText(),
             found.path("operations").asDouble(),
             found.path("memory").asLong(),
@@ -94,10 +94,10 @@ public final class Measurement {
         : measured;
   }
 
-  private static ModelCard layer(JsonNode found) {
+  private static TransformerSpec layer(JsonNode found) {
     int hidden = found.path("layerHidden").asInt();
     int heads = found.path("layerHeads").asInt();
-    return ModelCard.gpt("a layer", 1, hidden, heads, 1, found.path("layerSequence").asInt());
+    return TransformerSpec.gpt("a layer", 1, hidden, heads, 1, found.path("layerSequence").asInt());
   }
 
   /**
@@ -106,7 +106,7 @@ public final class Measurement {
    * @param words the script and its arguments
    * @throws UserError it made no steps; says what it printed last
    */
-  public ScriptCard script(List<String> words, double seconds)
+  public ScriptProfile script(List<String> words, double seconds)
       throws IOException, InterruptedException {
     var name = words.getFirst();
     if (!Files.isReadable(Path.of(name))) {
@@ -123,7 +123,7 @@ public final class Measurement {
         throw UserError.failed(
             name + " ended before an optimizer of PyTorch had made 5 steps" + last(printed));
       }
-      return ScriptCard.read(Path.of(name).getFileName().toString(), found);
+      return ScriptProfile.read(Path.of(name).getFileName().toString(), found);
     } catch (IllegalArgumentException e) {
       throw UserError.failed(e.getMessage());
     } finally {

@@ -1,9 +1,9 @@
 package dev.muster.cli.plan;
 
 import dev.muster.planner.Efficiency;
+import dev.muster.planner.FailureForecast;
 import dev.muster.planner.MeasuredSteps;
 import dev.muster.planner.Memory;
-import dev.muster.planner.Outlook;
 import dev.muster.planner.Plan;
 import dev.muster.planner.StepTime;
 import dev.muster.planner.StepTime.Part;
@@ -123,7 +123,7 @@ public final class PlanTable {
 
   /** Of the fastest layout. */
   private static String losses(Plan plan, double perGpuDay) {
-    var outlook = Outlook.of(plan.cluster().kind(), plan.best().getFirst(), perGpuDay);
+    var outlook = FailureForecast.of(plan.cluster().kind(), plan.best().getFirst(), perGpuDay);
     return say(
         "A cluster of this size loses a GPU every %s. The first layout goes on after %s, saves"
             + " every %s and trains %s %% of the time; %s",

@@ -2,11 +2,11 @@ package dev.muster.cli.plan;
 
 import com.fasterxml.jackson.dataformat.csv.CsvMapper;
 import com.fasterxml.jackson.dataformat.csv.CsvSchema;
-import dev.muster.planner.Cut;
 import dev.muster.planner.Layout;
 import dev.muster.planner.Layout.Recompute;
 import dev.muster.planner.MeasuredSteps.Step;
-import dev.muster.planner.ModelCard;
+import dev.muster.planner.ParallelDegrees;
+import dev.muster.planner.TransformerSpec;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.EnumMap;
@@ -57,7 +57,7 @@ public final class StepTable {
     }
   }
 
-  private final Optional<ModelCard> model;
+  private final Optional<TransformerSpec> model;
   private final Recompute recompute;
   private final Map<Column, Integer> places = new EnumMap<>(Column.class);
   private char separator;
@@ -68,7 +68,7 @@ public final class StepTable {
    *
    * @param model of all lines, unless the table has the sizes of GPTs
    */
-  public StepTable(Optional<ModelCard> model, Recompute recompute) {
+  public StepTable(Optional<TransformerSpec> model, Recompute recompute) {
     this.model = model;
     this.recompute = recompute;
   }
@@ -133,7 +133,9 @@ public final class StepTable {
     if (cells.stream().skip(width).anyMatch(cell -> !cell.isBlank())) {
       throw new IllegalArgumentException("it has more cells than there are titles");
     }
-    var cut = new Cut(size(cells, Column.TP), 1, size(cells, Column.PP), size(cells, Column.DP));
+    var cut =
+        new ParallelDegrees(
+            size(cells, Column.TP), 1, size(cells, Column.PP), size(cells, Column.DP));
     int batch = size(cells, Column.BATCH);
     cut.requireFit(batch);
     int micro = size(cells, Column.MICRO_BATCH);
@@ -153,7 +155,7 @@ public final class StepTable {
     return new Step(card, layout, batch, number(cells, Column.MS) / 1e3);
   }
 
-  private ModelCard model(List<String> cells) {
+  private TransformerSpec model(List<String> cells) {
     if (model.isPresent() && !places.containsKey(Column.HIDDEN)) {
       if (places.containsKey(Column.LAYERS)) {
         throw new IllegalArgumentException("the table has a column layers, but none hidden");
@@ -163,7 +165,7 @@ public final class StepTable {
           : model.get();
     }
     int words = places.containsKey(Column.VOCABULARY) ? size(cells, Column.VOCABULARY) : VOCABULARY;
-    return ModelCard.gpt(
+    return TransformerSpec.gpt(
         "the model",
         size(cells, Column.LAYERS),
         size(cells, Column.HIDDEN),

@@ -2,8 +2,8 @@ package dev.muster.cli.plan;
 
 import dev.muster.cli.UserError;
 import dev.muster.master.job.state.JobConfig;
-import dev.muster.planner.run.AfterLoss;
-import dev.muster.planner.run.Pace;
+import dev.muster.planner.run.StepProfile;
+import dev.muster.planner.run.WorldSizeAfterFailure;
 import dev.muster.protocol.job.JobSpecException;
 import dev.muster.protocol.job.Settings;
 import dev.muster.protocol.run.Recovery;
@@ -32,7 +32,7 @@ public record WhatIf(String without, Integer ranks, double interconnect) {
     if (ranks != null) {
       JobConfig.of(folder.run(), job).sizes().require(ranks);
     }
-    var now = RunPace.read(folder, job);
+    var now = StepProfileReader.read(folder, job);
     var lines = new ArrayList<String>();
     lines.add(
         say(
@@ -45,7 +45,7 @@ public record WhatIf(String without, Integer ranks, double interconnect) {
     if (now.ranks().stream().allMatch(rank -> rank.fixedSeconds() == 0)) {
       lines.add("its ranks do not say what steps go on: all is taken for work that ranks share");
     }
-    lines.add(SeenFailures.of(List.of(folder)).words());
+    lines.add(ObservedFailureRate.of(List.of(folder)).words());
     lines.add("");
     lines.add("   step ms  steps/hour");
     lines.add(row(now, now, "as it is"));
@@ -68,7 +68,7 @@ public record WhatIf(String without, Integer ranks, double interconnect) {
     }
   }
 
-  private Pace changed(Pace now) {
+  private StepProfile changed(StepProfile now) {
     var changed = without == null ? now : now.without(without);
     if (ranks != null) {
       changed = changed.with(Math.max(ranks, changed.places())).on(ranks);
@@ -90,13 +90,14 @@ public record WhatIf(String without, Integer ranks, double interconnect) {
     return String.join(", ", words);
   }
 
-  private static String row(Pace pace, Pace now, String what) {
+  private static String row(StepProfile pace, StepProfile now, String what) {
     double more = 100 * (pace.stepsPerHour() / now.stepsPerHour() - 1);
     return say("%10.4g  %,10.0f  %s", 1e3 * pace.seconds(), pace.stepsPerHour(), what)
         + (pace == now ? "" : say(", %+.0f %%", more));
   }
 
-  private String afterLoss(RunFolder folder, Settings settings, Pace now) throws IOException {
+  private String afterLoss(RunFolder folder, Settings settings, StepProfile now)
+      throws IOException {
     var job = settings.job();
     var layouts = SmallerMeshes.of(job.worker().settings());
     long gone = now.ranks().stream().filter(rank -> rank.node().equals(without)).count();
@@ -104,7 +105,7 @@ public record WhatIf(String without, Integer ranks, double interconnect) {
     var recoveries =
         RunFiles.read(folder.result(), Result.class).map(Result::recoveries).orElse(List.of());
     var loss =
-        AfterLoss.of(
+        WorldSizeAfterFailure.of(
             now,
             without,
             job.spares(),
@@ -112,7 +113,7 @@ public record WhatIf(String without, Integer ranks, double interconnect) {
             recoveries.stream()
                     .mapToDouble(Recovery::totalMs)
                     .average()
-                    .orElse(1e3 * AfterLoss.REGROUP_SECONDS)
+                    .orElse(1e3 * WorldSizeAfterFailure.REGROUP_SECONDS)
                 / 1e3,
             job.waitForWorkersNs() / 1e9);
     return loss.words(layouts::words);

@@ -322,7 +322,7 @@ public final class RunProcesses {
     if (!livingAgents(folder).isEmpty()) {
       return OptionalLong.empty();
     }
-    var kept = killed ? KeptStates.keep(folder) : OptionalLong.empty();
+    var kept = killed ? LeftoverSnapshots.keep(folder) : OptionalLong.empty();
     boolean over =
         RunFiles.read(folder.result(), Result.class)
             .filter(result -> result.state() == RunState.SUCCEEDED)

@@ -1,7 +1,7 @@
 package dev.muster.cli.process;
 
 import dev.muster.cli.console.Screen;
-import dev.muster.cli.console.Voice;
+import dev.muster.cli.console.StreamLineBuffer;
 import dev.muster.cli.torchrun.RankOutput;
 import dev.muster.protocol.run.Event;
 import dev.muster.protocol.run.RunFolder;
@@ -39,12 +39,12 @@ public final class WorkerOutput {
   private record Streams(Stream out, Stream err) {
     static Streams of(Path logs) {
       return new Streams(
-          new Stream(new ByteTail(logs.resolve(OUT)), new Voice(), false),
-          new Stream(new ByteTail(logs.resolve(ERR)), new Voice(), true));
+          new Stream(new ByteTail(logs.resolve(OUT)), new StreamLineBuffer(), false),
+          new Stream(new ByteTail(logs.resolve(ERR)), new StreamLineBuffer(), true));
     }
   }
 
-  private record Stream(ByteTail tail, Voice voice, boolean err) {}
+  private record Stream(ByteTail tail, StreamLineBuffer voice, boolean err) {}
 
   /**
    * @param choice whose lines are shown

@@ -1,7 +1,7 @@
 package dev.muster.cli.torchrun;
 
 import dev.muster.cli.UserError;
-import dev.muster.protocol.job.RawWords;
+import dev.muster.protocol.job.NonUtf8Arguments;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
@@ -30,7 +30,8 @@ final class Script {
     if (!module && !script) {
       return words;
     }
-    boolean named = !module && !RawWords.raw(words.getFirst()); // else this JVM cannot look for it
+    boolean named =
+        !module && !NonUtf8Arguments.raw(words.getFirst()); // else this JVM cannot look for it
     if (named && !Files.isReadable(Path.of(words.getFirst()))) {
       throw UserError.usage("no such script: file=" + Path.of(words.getFirst()).toAbsolutePath());
     }

@@ -195,18 +195,18 @@ public final class TorchrunFlags {
    *
    * @throws UserError of usage: the flags say too little
    */
-  public Optional<Meeting> meeting() {
+  public Optional<RendezvousEndpoint> meeting() {
     if (standalone) {
       return Optional.empty();
     }
     var said =
         endpoint == null
-            ? new Meeting.Said(
+            ? new RendezvousEndpoint.Said(
                 nodes, nodeRank, masterAddress, masterPort == null ? PORT : masterPort)
-            : new Meeting.Said(nodes, nodeRank, endpoint, ENDPOINT_PORT);
+            : new RendezvousEndpoint.Said(nodes, nodeRank, endpoint, ENDPOINT_PORT);
     try {
-      return Meeting.of(said, token, OwnAddress::isOwn);
-    } catch (Meeting.Impossible e) {
+      return RendezvousEndpoint.of(said, token, OwnAddress::isOwn);
+    } catch (RendezvousEndpoint.Impossible e) {
       throw UserError.usage(e.getMessage());
     }
   }

@@ -4,10 +4,10 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.assertj.core.api.Assertions.catchThrowable;
 
-import dev.muster.planner.Cards;
 import dev.muster.planner.Layout;
 import dev.muster.planner.Layout.Recompute;
 import dev.muster.planner.MeasuredSteps.Step;
+import dev.muster.planner.SpecCatalog;
 import java.util.List;
 import java.util.Optional;
 import java.util.SplittableRandom;
@@ -18,7 +18,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 class StepTableTest {
   private static final String CLEAN = "batch,micro-batch,tp,pp,dp,ms\n64,2,1,4,8,1250.5\n";
   private static final Step STEP =
-      new Step(Cards.model("gpt2-xl"), Layout.of(1, 4, 8, 2, Recompute.ALL), 64, 1.2505);
+      new Step(SpecCatalog.model("gpt2-xl"), Layout.of(1, 4, 8, 2, Recompute.ALL), 64, 1.2505);
 
   private static List<Step> read(String text) {
     return new StepTable(Optional.of(STEP.model()), Recompute.ALL).read("t.csv", text);

@@ -3,7 +3,7 @@ package dev.muster.collectives.bulk;
 import static dev.muster.collectives.bulk.AeronSettings.Threads.DEDICATED;
 import static java.nio.charset.StandardCharsets.US_ASCII;
 
-import dev.muster.collectives.datagram.JoinedDatagrams;
+import dev.muster.collectives.datagram.UdpOffloadChannels;
 import io.aeron.Aeron;
 import io.aeron.driver.MediaDriver;
 import io.aeron.driver.ThreadingMode;
@@ -66,7 +66,7 @@ final class AeronMedia implements AutoCloseable {
    * @throws IOException no room in the directory, or the driver does not start
    */
   static AeronMedia start(AeronSettings settings) throws IOException {
-    return start(settings, JoinedDatagrams.supported(), context -> context);
+    return start(settings, UdpOffloadChannels.supported(), context -> context);
   }
 
   /**
@@ -82,7 +82,7 @@ final class AeronMedia implements AutoCloseable {
     try {
       var context = context(settings, folder);
       if (joined) {
-        JoinedDatagrams.use(context);
+        UdpOffloadChannels.use(context);
       }
       driver = MediaDriver.launchEmbedded(change.apply(context));
       return new AeronMedia(settings, joined, folder, driver, connect(driver));
@@ -160,7 +160,7 @@ final class AeronMedia implements AutoCloseable {
 
   /** What the driver sends at once, when datagrams have so many bytes. */
   int unitBytes(int datagramBytes) {
-    return joined ? JoinedDatagrams.unitBytes(datagramBytes) : datagramBytes;
+    return joined ? UdpOffloadChannels.unitBytes(datagramBytes) : datagramBytes;
   }
 
   Aeron client() {

@@ -68,7 +68,7 @@ public interface BulkTransport extends AutoCloseable {
         key,
         limits,
         tls,
-        tls == null ? plain : link -> new Sealed(plain.of(link), link.peer()),
+        tls == null ? plain : link -> new BlockCipher(plain.of(link), link.peer()),
         media::close);
   }
 

@@ -1,7 +1,7 @@
 package dev.muster.collectives.bulk;
 
 import dev.muster.collectives.bulk.TransferException.Kind;
-import dev.muster.collectives.line.Line;
+import dev.muster.collectives.line.PeerSocket;
 import java.io.IOException;
 import java.net.InetSocketAddress;
 import java.nio.channels.SocketChannel;
@@ -74,7 +74,7 @@ final class ConnectedTransport implements BulkTransport {
       channel
           .socket()
           .connect(address, (int) Math.min(Integer.MAX_VALUE, limits.silence().toMillis()));
-      return new Link(Line.client(channel, tls), limits.silence());
+      return new Link(PeerSocket.client(channel, tls), limits.silence());
     } catch (IOException e) {
       closeQuietly(channel);
       throw TransferException.of(Kind.LOST, "cannot connect: peer=" + address + " error=" + e, e);

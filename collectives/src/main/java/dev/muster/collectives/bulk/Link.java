@@ -1,7 +1,7 @@
 package dev.muster.collectives.bulk;
 
 import dev.muster.collectives.bulk.TransferException.Kind;
-import dev.muster.collectives.line.Line;
+import dev.muster.collectives.line.PeerSocket;
 import java.io.IOException;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
@@ -38,7 +38,7 @@ final class Link implements AutoCloseable {
   }
 
   private final SocketChannel channel;
-  private final Line line;
+  private final PeerSocket line;
   private final Selector selector;
   private final SelectionKey key;
   private final String peer;
@@ -48,7 +48,7 @@ final class Link implements AutoCloseable {
   private volatile boolean closed;
 
   /** Owns {@code line} from here on. */
-  Link(Line line, Duration silence) throws IOException {
+  Link(PeerSocket line, Duration silence) throws IOException {
     this.line = line;
     this.channel = line.socket();
     this.silenceMs = silence.toMillis();

@@ -1,6 +1,6 @@
 package dev.muster.collectives.bulk;
 
-import dev.muster.collectives.line.Line;
+import dev.muster.collectives.line.PeerSocket;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.net.InetSocketAddress;
@@ -103,7 +103,7 @@ final class Listener implements BulkServer {
 
   private Link link(SocketChannel accepted) {
     try {
-      return new Link(Line.server(accepted, tls), limits.silence());
+      return new Link(PeerSocket.server(accepted, tls), limits.silence());
     } catch (IOException e) {
       closeQuietly(accepted);
       throw new UncheckedIOException(e);

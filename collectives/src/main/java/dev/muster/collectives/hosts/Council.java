@@ -1,7 +1,7 @@
 package dev.muster.collectives.hosts;
 
 import dev.muster.collectives.hosts.Ballot.Outcome;
-import dev.muster.collectives.line.Line;
+import dev.muster.collectives.line.PeerSocket;
 import java.io.BufferedInputStream;
 import java.io.ByteArrayOutputStream;
 import java.io.DataInputStream;
@@ -46,10 +46,10 @@ final class Council implements AutoCloseable {
   /** The writing end of one connection, and when the other end was last heard. */
   private static final class Seat {
     private final int host;
-    private final Line line;
+    private final PeerSocket line;
     private volatile long heardNs = System.nanoTime();
 
-    Seat(int host, Line line) {
+    Seat(int host, PeerSocket line) {
       this.host = host;
       this.line = line;
     }
@@ -86,7 +86,12 @@ final class Council implements AutoCloseable {
    * @param lines by host, blocking; null for this one
    */
   Council(
-      Place place, Words words, Limits limits, HostFlights flights, Line[] lines, long startStep) {
+      Place place,
+      Words words,
+      Limits limits,
+      HostFlights flights,
+      PeerSocket[] lines,
+      long startStep) {
     this.place = place;
     this.words = words;
     this.limits = limits;

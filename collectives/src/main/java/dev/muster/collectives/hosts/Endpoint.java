@@ -1,6 +1,6 @@
 package dev.muster.collectives.hosts;
 
-import dev.muster.collectives.line.Line;
+import dev.muster.collectives.line.PeerSocket;
 import java.io.IOException;
 import java.net.InetSocketAddress;
 import java.net.StandardSocketOptions;
@@ -34,7 +34,7 @@ public final class Endpoint implements AutoCloseable {
   private final ServerSocketChannel server;
   private final InetSocketAddress address;
   private final SSLContext tls;
-  private final Map<Hello, Line> waiting = new ConcurrentHashMap<>();
+  private final Map<Hello, PeerSocket> waiting = new ConcurrentHashMap<>();
   private volatile boolean closed;
 
   /**
@@ -109,7 +109,7 @@ public final class Endpoint implements AutoCloseable {
   }
 
   private void greet(SocketChannel channel) {
-    var line = Line.server(channel, tls);
+    var line = PeerSocket.server(channel, tls);
     var peer = channel.socket().getRemoteSocketAddress();
     try {
       var hello = handshake.server(line);
@@ -126,17 +126,17 @@ public final class Endpoint implements AutoCloseable {
   }
 
   /** A connection that has come, blocking; empty: not yet. */
-  Optional<Line> take(Hello hello) {
+  Optional<PeerSocket> take(Hello hello) {
     return Optional.ofNullable(waiting.remove(hello));
   }
 
   /** Opens a connection, blocking; throws also when nobody listens yet. */
-  Line connect(InetSocketAddress to, Hello hello) throws IOException {
+  PeerSocket connect(InetSocketAddress to, Hello hello) throws IOException {
     var channel = SocketChannel.open();
     try {
       channel.socket().connect(to, HANDSHAKE_MS);
       channel.setOption(StandardSocketOptions.TCP_NODELAY, true);
-      var line = Line.client(channel, tls);
+      var line = PeerSocket.client(channel, tls);
       handshake.client(line, hello);
       return line;
     } catch (IOException | RuntimeException e) {

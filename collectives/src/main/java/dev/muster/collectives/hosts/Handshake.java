@@ -2,7 +2,7 @@ package dev.muster.collectives.hosts;
 
 import static java.nio.charset.StandardCharsets.US_ASCII;
 
-import dev.muster.collectives.line.Line;
+import dev.muster.collectives.line.PeerSocket;
 import java.io.DataInputStream;
 import java.io.IOException;
 import java.nio.ByteBuffer;
@@ -46,7 +46,7 @@ final class Handshake {
     this.limitMs = limitMs;
   }
 
-  void client(Line line, Hello hello) throws IOException {
+  void client(PeerSocket line, Hello hello) throws IOException {
     var in = input(line);
     byte[] said = hello.bytes();
     byte[] mine = nonce();
@@ -62,7 +62,7 @@ final class Handshake {
     line.limitReads(0);
   }
 
-  Hello server(Line line) throws IOException {
+  Hello server(PeerSocket line) throws IOException {
     var in = input(line);
     if (!MessageDigest.isEqual(MAGIC, in.readNBytes(MAGIC.length))) {
       throw new IOException(
@@ -80,25 +80,25 @@ final class Handshake {
   }
 
   /** Its reads end after the limit. Reads nothing ahead. */
-  private DataInputStream input(Line line) throws IOException {
+  private DataInputStream input(PeerSocket line) throws IOException {
     line.limitReads(limitMs);
     return new DataInputStream(Channels.newInputStream(line));
   }
 
-  private static void send(Line line, ByteBuffer bytes) throws IOException {
+  private static void send(PeerSocket line, ByteBuffer bytes) throws IOException {
     bytes.flip();
     while (bytes.hasRemaining()) {
       line.write(bytes);
     }
   }
 
-  private static void require(byte[] actual, byte[] expected, Line line) throws IOException {
+  private static void require(byte[] actual, byte[] expected, PeerSocket line) throws IOException {
     if (!MessageDigest.isEqual(expected, actual)) {
       throw untrusted(line);
     }
   }
 
-  private static IOException untrusted(Line line) throws IOException {
+  private static IOException untrusted(PeerSocket line) throws IOException {
     return new IOException(
         "the ends do not know the same key: peer="
             + line.socket().getRemoteAddress()

@@ -6,7 +6,7 @@ import dev.muster.collectives.GroupMonitor;
 import dev.muster.collectives.GroupRevokedException;
 import dev.muster.collectives.Groups;
 import dev.muster.collectives.LanedCommunicator;
-import dev.muster.collectives.line.Line;
+import dev.muster.collectives.line.PeerSocket;
 
 /**
  * Groups whose ranks live on several hosts. Inside a host they are a group of {@code local};
@@ -155,8 +155,8 @@ public final class HostGroups implements Groups {
       return new HostCommunicator(spec, place, handles, words, links, council, crossovers);
     }
 
-    private Line[] lines() {
-      var lines = new Line[place.hosts()];
+    private PeerSocket[] lines() {
+      var lines = new PeerSocket[place.hosts()];
       try {
         for (int other = 0; other < lines.length; other++) {
           if (other != place.host()) {

@@ -1,7 +1,7 @@
 package dev.muster.collectives.hosts;
 
 import dev.muster.collectives.Groups;
-import dev.muster.collectives.line.Line;
+import dev.muster.collectives.line.PeerSocket;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.lang.foreign.MemorySegment;
@@ -60,12 +60,12 @@ final class Links implements AutoCloseable {
   }
 
   private static final class Link {
-    private final Line line;
+    private final PeerSocket line;
     private final SelectionKey key;
     private final Deque<Transfer> sending = new ArrayDeque<>();
     private final Deque<Transfer> receiving = new ArrayDeque<>();
 
-    private Link(Line line, Selector selector) throws IOException {
+    private Link(PeerSocket line, Selector selector) throws IOException {
       this.line = line;
       var channel = line.socket();
       channel.configureBlocking(false);
@@ -257,11 +257,11 @@ final class Links implements AutoCloseable {
   }
 
   /** A blocking connection to a rank, as soon as it listens and until the group is over. */
-  Line open(int peer, Hello.Kind kind) {
+  PeerSocket open(int peer, Hello.Kind kind) {
     return place.rank() < peer ? connect(peer, kind) : accept(peer, kind);
   }
 
-  private Line connect(int peer, Hello.Kind kind) {
+  private PeerSocket connect(int peer, Hello.Kind kind) {
     var hello = hello(place.rank(), peer, kind);
     long sinceNs = System.nanoTime();
     for (; ; LockSupport.parkNanos(RETRY_NS)) {
@@ -288,7 +288,7 @@ final class Links implements AutoCloseable {
         cause);
   }
 
-  private Line accept(int peer, Hello.Kind kind) {
+  private PeerSocket accept(int peer, Hello.Kind kind) {
     var hello = hello(peer, place.rank(), kind);
     for (int tries = 0; ; tries++) {
       var line = endpoint.take(hello);

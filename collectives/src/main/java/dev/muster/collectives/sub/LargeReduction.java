@@ -15,14 +15,14 @@ import java.lang.foreign.MemorySegment;
 final class LargeReduction {
   private static final long PIECE_BYTES = 256 << 10;
 
-  private final Messages messages;
+  private final SubgroupMessages messages;
   private final Reduction reduction;
   private final Arena arena;
   private MemorySegment inputs; // of a piece, by place; the last one is a result; null until needed
   private Buffer input;
   private long number; // of the piece
 
-  LargeReduction(Messages messages, Reduction reduction, Arena arena) {
+  LargeReduction(SubgroupMessages messages, Reduction reduction, Arena arena) {
     this.messages = messages;
     this.reduction = reduction;
     this.arena = arena;

@@ -32,8 +32,8 @@ import java.util.stream.IntStream;
  */
 public final class SubCommunicator extends ForwardingCommunicator {
   private final List<Integer> ranks;
-  private final Messages messages;
-  private final Meeting meeting;
+  private final SubgroupMessages messages;
+  private final CallHeaderExchange meeting;
   private final Gathered small;
   private final LargeReduction large;
   private final MemorySegment counts;
@@ -48,8 +48,8 @@ public final class SubCommunicator extends ForwardingCommunicator {
     this.ranks = checked(all, ranks);
     var arena = Arena.ofAuto(); // a group may be asked for in each step
     var members = ranks.stream().mapToInt(rank -> rank).toArray();
-    this.messages = new Messages(all, members, ranks.indexOf(all.rank()));
-    this.meeting = new Meeting(all, group(), messages, arena);
+    this.messages = new SubgroupMessages(all, members, ranks.indexOf(all.rank()));
+    this.meeting = new CallHeaderExchange(all, group(), messages, arena);
     var reduction = new Reduction(arena);
     this.small = new Gathered(rank(), IntStream.range(0, worldSize()).toArray(), reduction);
     this.large = new LargeReduction(messages, reduction, arena);
@@ -120,7 +120,7 @@ public final class SubCommunicator extends ForwardingCommunicator {
       case Operation.Barrier _ -> {}
       case Operation.AllToAllUneven o -> move(uneven(o), operation);
       default -> {
-        if (largestInput(operation) <= Meeting.SMALL_BYTES) {
+        if (largestInput(operation) <= CallHeaderExchange.SMALL_BYTES) {
           small.finish(operation, told, meeting.each());
         } else {
           large(operation);

@@ -93,7 +93,7 @@ final class BulkProcess implements AutoCloseable {
     var folder = encrypted ? carrier.split(MEDIA)[1] : carrier;
     var media = AeronMedia.start(AeronSettings.in(Path.of(folder)));
     return encrypted
-        ? link -> new Sealed(new AeronCarrier(link, media), link.peer())
+        ? link -> new BlockCipher(new AeronCarrier(link, media), link.peer())
         : link -> new AeronCarrier(link, media);
   }
 }

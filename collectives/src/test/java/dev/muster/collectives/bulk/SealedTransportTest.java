@@ -43,12 +43,13 @@ class SealedTransportTest extends BulkTransportContract {
 
   @Override
   Carrier.Factory carriers() {
-    return link -> new Sealed(new AeronCarrier(link, media), link.peer());
+    return link -> new BlockCipher(new AeronCarrier(link, media), link.peer());
   }
 
   @Override
   Carrier.Factory damaging(long damagedAt) {
-    return link -> new Sealed(new Damaging(new AeronCarrier(link, media), damagedAt), link.peer());
+    return link ->
+        new BlockCipher(new Damaging(new AeronCarrier(link, media), damagedAt), link.peer());
   }
 
   @Override
@@ -91,7 +92,7 @@ class SealedTransportTest extends BulkTransportContract {
 
   private static Carrier overheard(Link link, ByteArrayOutputStream seen) {
     var carrier = new AeronCarrier(link, media);
-    return new Sealed(
+    return new BlockCipher(
         new Carrier() {
           @Override
           public byte[] ticket() throws TransferException {

@@ -34,7 +34,7 @@ public final class Unruly {
     return context.receiveChannelEndpointSupplier(Receiver::new);
   }
 
-  private final class Receiver extends JoinedReceiver {
+  private final class Receiver extends GroReceiver {
     private final ByteBuffer before = ByteBuffer.allocateDirect(1 << 16);
     private final UnsafeBuffer frames = new UnsafeBuffer(before);
 
@@ -66,7 +66,7 @@ public final class Unruly {
     private List<ByteBuffer> datagrams(int length) {
       var all = new ArrayList<ByteBuffer>();
       for (int at = 0; at < length; ) {
-        int bytes = Math.min(length - at, Runs.frameBytes(frames, at));
+        int bytes = Math.min(length - at, FrameBoundaries.frameBytes(frames, at));
         all.add(before.slice(at, bytes));
         at += bytes;
       }

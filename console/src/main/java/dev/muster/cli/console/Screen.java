@@ -12,7 +12,7 @@ public final class Screen {
   private final PrintStream out;
   private final int columns;
   private final Terminal terminal; // one of the two
-  private final Paper paper;
+  private final PlainOutput paper;
 
   /**
    * @param columns width of the terminal, 0 when {@code out} is not one
@@ -21,7 +21,7 @@ public final class Screen {
     this.out = out;
     this.columns = columns;
     this.terminal = columns > 0 ? new Terminal(out, columns) : null;
-    this.paper = columns > 0 ? null : new Paper(out);
+    this.paper = columns > 0 ? null : new PlainOutput(out);
   }
 
   /**
@@ -61,7 +61,7 @@ public final class Screen {
   }
 
   /** Whether this process is. */
-  public synchronized boolean midLine(Voice voice) {
+  public synchronized boolean midLine(StreamLineBuffer voice) {
     return !terminal() && paper.isOpen(voice);
   }
 
@@ -71,30 +71,31 @@ public final class Screen {
    *
    * @param prefix of each of its lines
    */
-  public synchronized void say(Voice voice, String prefix, byte[] bytes, int length, long nowNs) {
+  public synchronized void say(
+      StreamLineBuffer voice, String prefix, byte[] bytes, int length, long nowNs) {
     if (terminal()) {
       terminal.say(voice, prefix, bytes, length, nowNs);
     } else {
-      paper.say(voice, Paper.bytes(prefix), bytes, length, nowNs);
+      paper.say(voice, PlainOutput.bytes(prefix), bytes, length, nowNs);
     }
   }
 
   /** Shows a line that was begun a while ago. */
-  public synchronized void look(Voice voice, String prefix, long nowNs) {
+  public synchronized void look(StreamLineBuffer voice, String prefix, long nowNs) {
     if (terminal()) {
       terminal.look(voice, prefix, nowNs);
     } else {
-      paper.look(voice, Paper.bytes(prefix), nowNs);
+      paper.look(voice, PlainOutput.bytes(prefix), nowNs);
     }
     out.flush();
   }
 
   /** Nothing more comes from it: a last line without an end is shown as well. */
-  public synchronized void end(Voice voice, String prefix) {
+  public synchronized void end(StreamLineBuffer voice, String prefix) {
     if (terminal()) {
       terminal.end(voice, prefix);
     } else {
-      paper.end(voice, Paper.bytes(prefix));
+      paper.end(voice, PlainOutput.bytes(prefix));
     }
     out.flush();
   }

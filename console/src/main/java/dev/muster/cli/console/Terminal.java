@@ -20,7 +20,7 @@ final class Terminal {
 
   private final PrintStream out;
   private final int columns;
-  private final Map<Voice, String> begun = new LinkedHashMap<>();
+  private final Map<StreamLineBuffer, String> begun = new LinkedHashMap<>();
   private String state = "";
   private List<String> live = List.of();
 
@@ -65,7 +65,7 @@ final class Terminal {
     return ERASE_LINE + ERASE_LINE_ABOVE.repeat(Math.max(0, live.size() - 1));
   }
 
-  void say(Voice voice, String prefix, byte[] bytes, int length, long nowNs) {
+  void say(StreamLineBuffer voice, String prefix, byte[] bytes, int length, long nowNs) {
     var lines = new StringBuilder();
     int from = 0;
     for (int i = 0; i < length; i++) {
@@ -79,7 +79,7 @@ final class Terminal {
       voice.add(bytes, from, length, nowNs);
       voice.dropOverwritten();
     }
-    if (voice.length() > Voice.LINE_BYTES_MAX) {
+    if (voice.length() > StreamLineBuffer.LINE_BYTES_MAX) {
       lines.append(finished(voice, prefix));
     }
     if (!lines.isEmpty()) {
@@ -87,7 +87,7 @@ final class Terminal {
     }
   }
 
-  private String finished(Voice voice, String prefix) {
+  private String finished(StreamLineBuffer voice, String prefix) {
     var text = TerminalText.of(voice.text(), voice.style);
     voice.style = text.style();
     voice.returned = false;
@@ -97,7 +97,7 @@ final class Terminal {
   }
 
   /** Shows what it has begun, if that has waited long enough. */
-  void look(Voice voice, String prefix, long nowNs) {
+  void look(StreamLineBuffer voice, String prefix, long nowNs) {
     if (voice.length() > 0 && nowNs - voice.sinceNs >= WAITS_NS) {
       var text = TerminalText.of(voice.text(), voice.style).text();
       begun.put(voice, TerminalText.fit(prefix + text, columns));
@@ -105,7 +105,7 @@ final class Terminal {
     }
   }
 
-  void end(Voice voice, String prefix) {
+  void end(StreamLineBuffer voice, String prefix) {
     if (voice.length() > 0) {
       above(finished(voice, prefix));
     }

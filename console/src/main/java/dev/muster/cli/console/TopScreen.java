@@ -1,6 +1,6 @@
 package dev.muster.cli.console;
 
-import dev.muster.cli.console.Window.Size;
+import dev.muster.cli.console.AlternateScreen.Size;
 import dev.muster.master.console.RunView;
 import dev.muster.master.jmx.JobMXBean;
 import dev.muster.master.jmx.JobStatus;

@@ -4,7 +4,7 @@ import com.sun.net.httpserver.HttpExchange;
 import com.sun.net.httpserver.HttpServer;
 import dev.muster.master.jmx.Operator;
 import dev.muster.master.page.Html;
-import dev.muster.master.page.Sheet;
+import dev.muster.master.page.PageTemplate;
 import dev.muster.protocol.run.ConsoleFile;
 import dev.muster.protocol.run.RunFiles;
 import dev.muster.protocol.run.RunFolder;
@@ -43,7 +43,7 @@ public final class Console implements AutoCloseable {
   private final ExecutorService threads = Executors.newVirtualThreadPerTaskExecutor();
   private final String token;
   private final Published published;
-  private final Actions actions;
+  private final OperatorActions actions;
   private final OutputTail outputs;
   private final LiveStack stacks;
   private volatile Told told; // most readers of one state have the same parts of it already
@@ -53,7 +53,7 @@ public final class Console implements AutoCloseable {
     this.server = server;
     this.token = token;
     this.published = published;
-    this.actions = new Actions(published, operator);
+    this.actions = new OperatorActions(published, operator);
     this.stacks = new LiveStack(operator);
     this.outputs = outputs;
   }
@@ -165,7 +165,7 @@ public final class Console implements AutoCloseable {
 
   private Answer answer(HttpExchange exchange) throws IOException {
     var headers = exchange.getRequestHeaders();
-    if (!Callers.here(headers.getFirst("Host"), headers.getFirst("Origin"))) {
+    if (!HostHeaderCheck.here(headers.getFirst("Host"), headers.getFirst("Origin"))) {
       return Answer.plain(403, "this address belongs to 127.0.0.1 and localhost alone");
     }
     var path = exchange.getRequestURI().getPath();
@@ -178,7 +178,7 @@ public final class Console implements AutoCloseable {
         return new Answer(200, HTML, shell());
       }
       case "/console.js" -> {
-        return new Answer(200, "text/javascript; charset=utf-8", Sheet.text("console.js"));
+        return new Answer(200, "text/javascript; charset=utf-8", PageTemplate.text("console.js"));
       }
       case "/health/live" -> {
         return Answer.plain(200, "live");
@@ -266,9 +266,9 @@ public final class Console implements AutoCloseable {
 
   private Answer act(HttpExchange exchange) throws IOException {
     var body = exchange.getRequestBody().readNBytes(BODY_BYTES_MAX);
-    Actions.Order order;
+    OperatorActions.Order order;
     try {
-      order = RunJson.value(body, Actions.Order.class);
+      order = RunJson.value(body, OperatorActions.Order.class);
     } catch (IOException notOne) {
       return Answer.plain(400, "expected JSON: {\"act\": …, \"target\": …, \"generation\": …}");
     }
@@ -277,8 +277,8 @@ public final class Console implements AutoCloseable {
 
   private static String shell() {
     var page = new Html();
-    Sheet.open("Muster", page);
-    return page.raw(Sheet.text("console.html"))
+    PageTemplate.open("Muster", page);
+    return page.raw(PageTemplate.text("console.html"))
         .raw("</main><script src=\"console.js\"></script></body></html>\n")
         .toString();
   }

@@ -37,8 +37,8 @@ public final class ConsoleOutlet implements RunReport.Outlet, Console.Published 
   private final RunFolder folder;
   private final Supplier<MasterSnapshot> master;
   private final RunRecord record;
-  private final KeptParts kept = new KeptParts();
-  private final Sampler sampler;
+  private final PageFragmentCache kept = new PageFragmentCache();
+  private final HistorySampler sampler;
   private final SampleLog history;
   private final ExecutorService own =
       Executors.newSingleThreadExecutor(Thread.ofPlatform().daemon().name("console").factory());
@@ -78,7 +78,7 @@ public final class ConsoleOutlet implements RunReport.Outlet, Console.Published 
     this.record = new RunRecord(job);
     this.history = new SampleLog(folder.history());
     long nowEpochMillis = System.currentTimeMillis();
-    this.sampler = new Sampler(nowEpochMillis);
+    this.sampler = new HistorySampler(nowEpochMillis);
     own.execute(() -> safely(() -> record.read(folder, nowEpochMillis)));
   }
 

@@ -26,7 +26,7 @@ record Metric(
     String label,
     Function<RunView, Map<String, Double>> values) {
 
-  /** All there are; docs/metrics.md has a line for each. */
+  /** All there are; docs/reference/metrics.md has a line for each. */
   static final List<Metric> ALL =
       List.of(
           new Metric(

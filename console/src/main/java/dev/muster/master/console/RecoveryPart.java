@@ -11,7 +11,7 @@ final class RecoveryPart {
   private RecoveryPart() {}
 
   /** Empty when there was none. */
-  static String part(RunRecord record, RunView view, LastWords words) {
+  static String part(RunRecord record, RunView view, LostWorkerOutput words) {
     if (view.recoveries().isEmpty()) {
       return "";
     }

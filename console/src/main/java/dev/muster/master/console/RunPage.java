@@ -5,9 +5,9 @@ import dev.muster.master.jmx.HostRow;
 import dev.muster.master.jmx.JobMXBean;
 import dev.muster.master.jmx.JobStatus;
 import dev.muster.master.page.Html;
-import dev.muster.master.page.Scene;
-import dev.muster.master.page.Sheet;
+import dev.muster.master.page.PageTemplate;
 import dev.muster.master.page.Timeline;
+import dev.muster.master.page.TimelineData;
 import dev.muster.master.page.Waterfall;
 import dev.muster.master.page.Words;
 import dev.muster.protocol.job.ShellLine;
@@ -37,10 +37,15 @@ public final class RunPage {
   private final RunRecord record;
   private final RunView view;
   private final boolean acts;
-  private final KeptParts kept;
-  private final LastWords words;
+  private final PageFragmentCache kept;
+  private final LostWorkerOutput words;
 
-  private RunPage(RunRecord record, RunView view, boolean acts, KeptParts kept, LastWords words) {
+  private RunPage(
+      RunRecord record,
+      RunView view,
+      boolean acts,
+      PageFragmentCache kept,
+      LostWorkerOutput words) {
     this.record = record;
     this.view = view;
     this.acts = acts;
@@ -53,16 +58,16 @@ public final class RunPage {
    *
    * @param kept of the page before this one
    */
-  static RunPage living(RunRecord record, RunView view, KeptParts kept) {
-    return new RunPage(record, view, true, kept, LastWords.ASKED_FOR);
+  static RunPage living(RunRecord record, RunView view, PageFragmentCache kept) {
+    return new RunPage(record, view, true, kept, LostWorkerOutput.ASKED_FOR);
   }
 
   /** {@code report.html}: one file, no script, nothing fetched. */
   public static String report(RunRecord record, RunView view, RunFolder folder) {
     var page = new Html();
-    var words = LastWords.written(new OutputTail(folder));
-    var parts = new RunPage(record, view, false, new KeptParts(), words).parts();
-    Sheet.open(title(view), page);
+    var words = LostWorkerOutput.written(new OutputTail(folder));
+    var parts = new RunPage(record, view, false, new PageFragmentCache(), words).parts();
+    PageTemplate.open(title(view), page);
     parts.forEach((id, part) -> page.add("<section id=\"{}\">", id).raw(part).raw("</section>"));
     return page.raw("</main></body></html>\n").toString();
   }
@@ -77,7 +82,7 @@ public final class RunPage {
   Map<String, String> parts() {
     var parts = new LinkedHashMap<String, String>();
     var newest = view.events().isEmpty() ? "" : view.events().getLast();
-    var moment = List.of(KeptParts.moment(record.elapsedNs()), newest);
+    var moment = List.of(PageFragmentCache.moment(record.elapsedNs()), newest);
     parts.put("now", now());
     parts.put("time", kept.part("time", moment, this::time));
     parts.put("loss", kept.part("loss", view.curve(), this::loss));
@@ -86,8 +91,8 @@ public final class RunPage {
         "recoveries",
         kept.part("recoveries", view.recoveries(), () -> RecoveryPart.part(record, view, words)));
     parts.put("predicted", predicted());
-    parts.put("ranks", kept.part("ranks", Crew.of(view), this::ranks));
-    parts.put("nodes", kept.part("nodes", Crew.hosts(view), this::nodes));
+    parts.put("ranks", kept.part("ranks", ParticipantsView.of(view), this::ranks));
+    parts.put("nodes", kept.part("nodes", ParticipantsView.hosts(view), this::nodes));
     parts.put("checkpoints", checkpoints());
     parts.put("events", kept.part("events", newest, this::events));
     parts.values().removeIf(String::isEmpty);
@@ -248,9 +253,10 @@ public final class RunPage {
             + ".",
         page);
     var names = record.nodes();
-    var scene = new Scene("Timeline of the run", record.elapsedNs(), names.size(), 1, names::get);
+    var scene =
+        new TimelineData("Timeline of the run", record.elapsedNs(), names.size(), 1, names::get);
     page.raw("<div class=\"scroll\">").raw(Timeline.svg(scene, history)).raw("</div>");
-    Sheet.legend(history, page);
+    PageTemplate.legend(history, page);
     return page.toString();
   }
 
@@ -308,7 +314,7 @@ public final class RunPage {
           rank.rank(),
           rank.node(),
           rank.pid() > 0 ? "pid " + rank.pid() : "gone",
-          HostWords.worker(bytes.getOrDefault(rank.worker(), 0L)));
+          HostHealthText.worker(bytes.getOrDefault(rank.worker(), 0L)));
       page.raw(bars.svg(rank.rank()));
       if (acts && rank.pid() > 0) {
         page.raw(" ");
@@ -332,7 +338,7 @@ public final class RunPage {
     var trouble =
         view.hosts().stream()
             .flatMap(host ->
-                HostWords.trouble(host.gpus()).map(text -> host.node() + ": " + text).stream())
+                HostHealthText.trouble(host.gpus()).map(text -> host.node() + ": " + text).stream())
             .findFirst();
     heading(
         away.isEmpty() && trouble.isPresent()
@@ -360,10 +366,10 @@ public final class RunPage {
           node.slots(),
           node.workers(),
           lastWord(node.beatAgeSeconds()),
-          HostWords.lease(host),
-          HostWords.clock(host),
-          HostWords.memory(host),
-          HostWords.gpus(host.gpus()),
+          HostHealthText.lease(host),
+          HostHealthText.clock(host),
+          HostHealthText.memory(host),
+          HostHealthText.gpus(host.gpus()),
           (node.state().startsWith("U") ? "" : "away; ") + node.note());
       if (acts && node.state().startsWith("U")) {
         page.raw(" ");
@@ -379,7 +385,7 @@ public final class RunPage {
     if (!Double.isFinite(ageSeconds)) {
       return "–";
     }
-    return ageSeconds < Crew.JUST_NOW_SECONDS
+    return ageSeconds < ParticipantsView.JUST_NOW_SECONDS
         ? "just now"
         : Words.duration(1e9 * Math.rint(ageSeconds)) + " ago";
   }

@@ -40,7 +40,7 @@ public final class RunRecord {
   private final RunAccount account = new RunAccount();
   private final JobFigures figures;
   private final String checkpoints;
-  private final Curve curve = new Curve();
+  private final LossCurve curve = new LossCurve();
   private final ArrayDeque<Event> events = new ArrayDeque<>();
   private final ArrayDeque<Recovery> recoveries = new ArrayDeque<>();
   private final Map<Long, String> lost = new HashMap<>(); // worker, by the recovery's generation

@@ -29,7 +29,7 @@ public final class MusterBeans implements AutoCloseable {
   private final MBeanServer server;
   private final JobOperations operations;
   private final EventRing events = new EventRing();
-  private final Notices notices = new Notices();
+  private final JmxNotifier notices = new JmxNotifier();
   private final Set<ObjectName> registered = new HashSet<>();
   private final Map<String, PublishedJob> jobs = new TreeMap<>();
   private final Map<String, PublishedNode> nodes = new HashMap<>();

@@ -19,20 +19,20 @@ public final class Timeline {
   private static final int LANES_MAX = 64;
   private static final int LABELLED_ERAS_MAX = 60;
 
-  private final Scene scene;
+  private final TimelineData scene;
   private final History history;
   private final TimeAxis axis;
   private final Html page = new Html();
   private double y = TOP;
 
-  private Timeline(Scene scene, History history) {
+  private Timeline(TimelineData scene, History history) {
     this.scene = scene;
     this.history = history;
     this.axis = new TimeAxis(scene.horizonNs(), LEFT, WIDTH);
   }
 
   /** The picture, as markup. */
-  public static String svg(Scene scene, History history) {
+  public static String svg(TimelineData scene, History history) {
     return new Timeline(scene, history).draw();
   }
 

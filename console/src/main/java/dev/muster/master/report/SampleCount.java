@@ -3,10 +3,10 @@ package dev.muster.master.report;
 import dev.muster.protocol.run.Recovery;
 import dev.muster.protocol.run.Result;
 import dev.muster.protocol.run.RunFolder;
-import dev.muster.worker.data.Attendance;
 import dev.muster.worker.data.Audit;
 import dev.muster.worker.data.LastCommit;
 import dev.muster.worker.data.SampleAudit;
+import dev.muster.worker.data.SampleLogCoverage;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -34,7 +34,7 @@ public record SampleCount(RunFolder folder) implements UnaryOperator<Result> {
       if (logs.isEmpty() || Files.exists(folder.samplesIncomplete())) {
         return result;
       }
-      if (!Attendance.complete(logs)) {
+      if (!SampleLogCoverage.complete(logs)) {
         LOG.info("samples are not counted: ranks on other hosts keep their logs there");
         return result;
       }

@@ -16,14 +16,14 @@ class ScreenTest {
   private static final long LATER_NS = TimeUnit.SECONDS.toNanos(1);
 
   private final ByteArrayOutputStream out = new ByteArrayOutputStream();
-  private final Voice zero = new Voice();
-  private final Voice one = new Voice();
+  private final StreamLineBuffer zero = new StreamLineBuffer();
+  private final StreamLineBuffer one = new StreamLineBuffer();
 
   private Screen screen(int columns) {
     return new Screen(new PrintStream(out, true), columns);
   }
 
-  private static void say(Screen screen, Voice voice, String prefix, String text) {
+  private static void say(Screen screen, StreamLineBuffer voice, String prefix, String text) {
     var bytes = text.getBytes(StandardCharsets.ISO_8859_1);
     screen.say(voice, prefix, bytes, bytes.length, 0);
   }
@@ -92,7 +92,7 @@ class ScreenTest {
       out.reset();
       var random = new Random(seed);
       var screen = screen(0);
-      var voices = new Voice[] {new Voice(), new Voice()};
+      var voices = new StreamLineBuffer[] {new StreamLineBuffer(), new StreamLineBuffer()};
       var said = new StringBuilder[] {new StringBuilder(), new StringBuilder()};
       for (int i = 0; i < 60; i++) {
         int who = random.nextInt(2);

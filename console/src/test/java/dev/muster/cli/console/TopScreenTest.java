@@ -2,7 +2,7 @@ package dev.muster.cli.console;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import dev.muster.cli.console.Window.Size;
+import dev.muster.cli.console.AlternateScreen.Size;
 import dev.muster.master.console.RunView;
 import dev.muster.master.jmx.JobMXBean.RankRow;
 import dev.muster.master.jmx.JobStatus;

@@ -146,12 +146,12 @@ class MusterBeansTest {
     beans.event(new Event(7, "recovery.done", "recovered in 40 ms", Map.of()));
     beans.event(new Event(8, "checkpoint.committed", "step 7 is on storage", Map.of()));
     var first = told.poll(60, TimeUnit.SECONDS);
-    assertThat(first.getType()).isEqualTo(Notices.FAILURE);
+    assertThat(first.getType()).isEqualTo(JmxNotifier.FAILURE);
     assertThat(first.getMessage()).isEqualTo("rank 1 ended by SIGKILL");
     assertThat(first.getTimeStamp()).isEqualTo(6);
     assertThat(first.getUserData()).isEqualTo(Map.of("rank", "1"));
-    assertThat(told.poll(60, TimeUnit.SECONDS).getType()).isEqualTo(Notices.RECOVERY);
-    assertThat(told.poll(60, TimeUnit.SECONDS).getType()).isEqualTo(Notices.CHECKPOINT);
+    assertThat(told.poll(60, TimeUnit.SECONDS).getType()).isEqualTo(JmxNotifier.RECOVERY);
+    assertThat(told.poll(60, TimeUnit.SECONDS).getType()).isEqualTo(JmxNotifier.CHECKPOINT);
     assertThat(server.getMBeanInfo(events).getNotifications()).hasSize(1);
   }
 

@@ -55,7 +55,7 @@ final class Devices {
    * @param ns what the gang is expected to take
    * @return empty: no room
    */
-  List<Order.Part> take(int count, long ns) {
+  List<GangCommand.Part> take(int count, long ns) {
     int best = -1;
     int least = 0;
     long bestNs = Long.MAX_VALUE;
@@ -90,11 +90,11 @@ final class Devices {
   }
 
   /** A gang is over. */
-  void release(List<Order.Part> parts, long ns) {
+  void release(List<GangCommand.Part> parts, long ns) {
     parts.forEach(part -> add(part, -1, -ns));
   }
 
-  private void add(Order.Part part, int count, long ns) {
+  private void add(GangCommand.Part part, int count, long ns) {
     int first = part.host() * perHost + part.first();
     for (int device = first; device < first + part.count(); device++) {
       gangs[device] += count;
@@ -107,12 +107,12 @@ final class Devices {
     return hosts.get(number / perHost) * perHost + number % perHost;
   }
 
-  private List<Order.Part> parts(int from, int count) {
-    var parts = new ArrayList<Order.Part>();
+  private List<GangCommand.Part> parts(int from, int count) {
+    var parts = new ArrayList<GangCommand.Part>();
     for (int i = from; i < from + count; ) {
       int first = i % perHost;
       int its = Math.min(perHost - first, from + count - i);
-      parts.add(new Order.Part(hosts.get(i / perHost), first, its, i - from));
+      parts.add(new GangCommand.Part(hosts.get(i / perHost), first, its, i - from));
       i += its;
     }
     return parts;

@@ -13,7 +13,7 @@ public sealed interface GangAction extends Effects.Action {
    * Gets memory, code and inputs for a gang, beside whatever the devices do; {@link
    * GangMessage.Ready} when they are there.
    */
-  record Prepare(Order order) implements GangAction {}
+  record Prepare(GangCommand order) implements GangAction {}
 
   /**
    * Puts a gang's part behind all that the device has to do already; {@link GangMessage.Ended} when
@@ -21,10 +21,10 @@ public sealed interface GangAction extends Effects.Action {
    *
    * @param device of this host
    */
-  record Start(Order order, int device) implements GangAction {}
+  record Start(GangCommand order, int device) implements GangAction {}
 
   /** Forgets a gang, or wakes its devices when they compute it. */
-  record Cancel(Order order) implements GangAction {}
+  record Cancel(GangCommand order) implements GangAction {}
 
   /**
    * Tells the user that a program is over.

@@ -23,12 +23,12 @@ public final class GangHost implements Core<ToHost> {
 
   /** A gang of which this host has a part. */
   private static final class Gang {
-    private final Order order;
+    private final GangCommand order;
     private boolean ready;
     private int left;
     private long ns;
 
-    private Gang(Order order) {
+    private Gang(GangCommand order) {
       this.order = order;
       this.left = order.part().count();
     }
@@ -65,7 +65,7 @@ public final class GangHost implements Core<ToHost> {
   }
 
   /** Two hosts that took two gangs in different orders would wait for each other for ever. */
-  private void take(Order order, Effects<ToHost> fx) {
+  private void take(GangCommand order, Effects<ToHost> fx) {
     if (order.number() <= newest) {
       throw new IllegalStateException(
           "a gang came after a later one: host=%d order=%d newest=%d"

@@ -41,7 +41,7 @@ public sealed interface GangMessage {
   record Abandon(ProgramId program) implements ToIsland {}
 
   /** Gangs that come next, in the order of the island. */
-  record Orders(List<Order> orders) implements ToHost {}
+  record Orders(List<GangCommand> orders) implements ToHost {}
 
   /** Nothing of these programs is computed any more. */
   record Drop(List<ProgramId> programs) implements ToHost {}

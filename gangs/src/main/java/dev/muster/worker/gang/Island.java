@@ -26,23 +26,23 @@ public final class Island implements Core<ToIsland> {
   private final String name;
   private final List<PeerId> hosts = new ArrayList<>();
   private final Devices devices;
-  private final TreeMap<PeerId, Share> shares = new TreeMap<>();
-  private final Map<ProgramId, Running> programs = new HashMap<>();
+  private final TreeMap<PeerId, ClientQueue> shares = new TreeMap<>();
+  private final Map<ProgramId, RunningProgram> programs = new HashMap<>();
   private final TreeMap<Long, Gang> gangs = new TreeMap<>(); // that have their place
   private long newest;
   private double usedNs; // by the share that got the last place
 
   /** A stage that has its place. */
   private static final class Gang {
-    private final Running program;
+    private final RunningProgram program;
     private final SubGraph.Node node;
-    private final Share share;
-    private final List<Order.Part> parts;
+    private final ClientQueue share;
+    private final List<GangCommand.Part> parts;
     private final long expectedNs;
     private int left; // hosts that compute
     private long ns;
 
-    private Gang(Share.Waiting what, Share share, List<Order.Part> parts) {
+    private Gang(ClientQueue.Waiting what, ClientQueue share, List<GangCommand.Part> parts) {
       this.program = what.program();
       this.node = what.node();
       this.share = share;
@@ -83,9 +83,9 @@ public final class Island implements Core<ToIsland> {
 
   private void submit(GangMessage.Submit submit, Effects<ToIsland> fx) {
     var id = submit.part().id();
-    var program = programs.computeIfAbsent(id, Running::new);
+    var program = programs.computeIfAbsent(id, RunningProgram::new);
     program.submitted(submit.part());
-    var share = shares.computeIfAbsent(id.client(), Share::new);
+    var share = shares.computeIfAbsent(id.client(), ClientQueue::new);
     share.add(program, submit.share(), usedNs);
     if (program.abandoned()) {
       end(List.of(program), fx);
@@ -95,7 +95,7 @@ public final class Island implements Core<ToIsland> {
     place(fx);
   }
 
-  private boolean tooLarge(Running program) {
+  private boolean tooLarge(RunningProgram program) {
     return program.graph().nodes().stream().anyMatch(node -> node.devices() > devices.left());
   }
 
@@ -118,18 +118,20 @@ public final class Island implements Core<ToIsland> {
   }
 
   /** Null for one that is over; one that its client has not submitted here yet is made. */
-  private Running known(ProgramId id) {
-    var share = shares.computeIfAbsent(id.client(), Share::new);
-    return share.knows(id.number()) ? programs.get(id) : programs.computeIfAbsent(id, Running::new);
+  private RunningProgram known(ProgramId id) {
+    var share = shares.computeIfAbsent(id.client(), ClientQueue::new);
+    return share.knows(id.number())
+        ? programs.get(id)
+        : programs.computeIfAbsent(id, RunningProgram::new);
   }
 
   private void place(Effects<ToIsland> fx) {
-    var orders = new TreeMap<Integer, List<Order>>();
+    var orders = new TreeMap<Integer, List<GangCommand>>();
     while (placeOne(orders, fx)) {}
     orders.forEach((host, its) -> tell(hosts.get(host), new GangMessage.Orders(its), fx));
   }
 
-  private boolean placeOne(Map<Integer, List<Order>> orders, Effects<ToIsland> fx) {
+  private boolean placeOne(Map<Integer, List<GangCommand>> orders, Effects<ToIsland> fx) {
     devices.unreserve();
     for (var share : shares.values().stream().sorted().toList()) {
       var head = share.head();
@@ -145,10 +147,10 @@ public final class Island implements Core<ToIsland> {
   }
 
   private void put(
-      Share.Waiting what,
-      Share share,
-      List<Order.Part> parts,
-      Map<Integer, List<Order>> orders,
+      ClientQueue.Waiting what,
+      ClientQueue share,
+      List<GangCommand.Part> parts,
+      Map<Integer, List<GangCommand>> orders,
       Effects<ToIsland> fx) {
     final var id = what.program().id();
     var node = what.node();
@@ -160,7 +162,7 @@ public final class Island implements Core<ToIsland> {
       orders
           .computeIfAbsent(part.host(), host -> new ArrayList<>())
           .add(
-              new Order(
+              new GangCommand(
                   number, id, node.stage(), node.name(), node.inputs(), node.devices(), part));
     }
     for (var island : node.receivers()) {
@@ -205,11 +207,11 @@ public final class Island implements Core<ToIsland> {
       return;
     }
     devices.lose(host);
-    var ended = new LinkedHashSet<Running>();
+    var ended = new LinkedHashSet<RunningProgram>();
     gangs.values().stream().filter(gang -> gang.isOn(host)).forEach(g -> ended.add(g.program));
     for (var share : shares.values()) {
       share.waiting().stream()
-          .map(Share.Waiting::program)
+          .map(ClientQueue.Waiting::program)
           .filter(this::tooLarge)
           .forEach(ended::add);
     }
@@ -221,7 +223,7 @@ public final class Island implements Core<ToIsland> {
   }
 
   /** Ends programs here and elsewhere; each client hears of all of its own in one message. */
-  private void lose(Collection<Running> ended, String why, Effects<ToIsland> fx) {
+  private void lose(Collection<RunningProgram> ended, String why, Effects<ToIsland> fx) {
     end(ended, fx);
     var clients = new TreeMap<PeerId, List<ProgramId>>();
     for (var program : ended) {
@@ -235,7 +237,7 @@ public final class Island implements Core<ToIsland> {
   }
 
   /** What of these programs has its place would wait for ever for what will not come. */
-  private void end(Collection<Running> ended, Effects<ToIsland> fx) {
+  private void end(Collection<RunningProgram> ended, Effects<ToIsland> fx) {
     var drops = new TreeMap<Integer, Set<ProgramId>>();
     for (var gang : List.copyOf(gangs.entrySet())) {
       var its = gang.getValue();

@@ -142,7 +142,7 @@ public final class LinkClient implements Transport {
     var bytes =
         Flow.<ByteString>create().via(connection).idleTimeout(limits.silence()).map(events::heard);
     var tls = identity.tls();
-    (tls == null ? bytes : Encrypted.over(link, bytes, () -> Tls.client(tls), _ -> {}))
+    (tls == null ? bytes : TlsLinkLayer.over(link, bytes, () -> Tls.client(tls), _ -> {}))
         .join(link.flow())
         .run(system);
   }

@@ -130,7 +130,7 @@ public final class LinkServer implements NodeLinks {
       var link = new Link(system, gate, limits, owner);
       registry.admit(link, peer.getAddress());
       var engine = (Supplier<SSLEngine>) () -> Tls.serverOfStrangers(identity.tls());
-      Encrypted.over(
+      TlsLinkLayer.over(
               link,
               heard(connection, link),
               engine,

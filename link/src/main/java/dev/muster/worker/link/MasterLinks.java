@@ -144,7 +144,7 @@ public final class MasterLinks {
               })
               .mapError(Throwable.class, this::seen)
               .idleTimeout(SILENCE);
-      Encrypted.over(next, bytes, () -> Tls.client(identity.tls()), _ -> {})
+      TlsLinkLayer.over(next, bytes, () -> Tls.client(identity.tls()), _ -> {})
           .join(next.flow())
           .run(system);
     }

@@ -96,10 +96,10 @@ class EncryptedLinkTest {
   }
 
   private LinkFixture.Agent join(String name) throws Exception {
-    var joining = Joining.with(admissions.tokens().getLast(), master());
+    var joining = HostEnrollment.with(admissions.tokens().getLast(), master());
     assertThat(joining.admission().run()).isEqualTo(LinkFixture.RUN);
     assertThat(joining.local().isLoopbackAddress()).isTrue();
-    var again = Joining.again(joining.own(), master());
+    var again = HostEnrollment.again(joining.own(), master());
     assertThat(again.own().chain().getFirst()).isNotEqualTo(joining.own().chain().getFirst());
     return agent(name, Tls.towardsMaster(again::own), joining.admission().secret());
   }
@@ -116,21 +116,21 @@ class EncryptedLinkTest {
   void givenTokens_whenTheyAreWrongOrWithdrawn_thenNobodyJoinsByThem() throws Exception {
     var first = admissions.tokens().getLast();
     var wrong = new Token(first.authority(), new byte[Token.BYTES]);
-    assertThatThrownBy(() -> Joining.with(wrong, master()))
-        .isInstanceOf(Joining.RefusedException.class)
+    assertThatThrownBy(() -> HostEnrollment.with(wrong, master()))
+        .isInstanceOf(HostEnrollment.RefusedException.class)
         .hasMessageContaining("it does not take this token");
 
     var second = admissions.rotate();
-    assertThatThrownBy(() -> Joining.with(first, master()))
-        .isInstanceOf(Joining.RefusedException.class);
-    assertThat(Joining.with(second, master()).admission().secret()).isEqualTo(links.secret);
+    assertThatThrownBy(() -> HostEnrollment.with(first, master()))
+        .isInstanceOf(HostEnrollment.RefusedException.class);
+    assertThat(HostEnrollment.with(second, master()).admission().secret()).isEqualTo(links.secret);
     admissions.withdraw();
-    assertThatThrownBy(() -> Joining.with(second, master()))
-        .isInstanceOf(Joining.RefusedException.class);
+    assertThatThrownBy(() -> HostEnrollment.with(second, master()))
+        .isInstanceOf(HostEnrollment.RefusedException.class);
 
     var elsewhere = Token.of(Authority.of(Secret.random()));
-    assertThatThrownBy(() -> Joining.with(elsewhere, master()))
-        .isInstanceOf(Joining.RefusedException.class)
+    assertThatThrownBy(() -> HostEnrollment.with(elsewhere, master()))
+        .isInstanceOf(HostEnrollment.RefusedException.class)
         .hasMessageContaining("this master has another authority than the token says");
   }
 
@@ -139,15 +139,15 @@ class EncryptedLinkTest {
   void givenAMasterThatDoesNotKnowTheTokens_thenHostsThatJoinAskAgainAndMembersAreServed()
       throws Exception {
     var token = admissions.tokens().getLast();
-    var joined = Joining.with(token, master());
+    var joined = HostEnrollment.with(token, master());
     open = false;
-    assertThatThrownBy(() -> Joining.with(token, master()))
+    assertThatThrownBy(() -> HostEnrollment.with(token, master()))
         .isInstanceOf(IOException.class)
-        .isNotInstanceOf(Joining.RefusedException.class)
+        .isNotInstanceOf(HostEnrollment.RefusedException.class)
         .hasMessageContaining("it waits for the other masters");
-    Joining.again(joined.own(), master());
+    HostEnrollment.again(joined.own(), master());
     open = true;
-    Joining.with(token, master());
+    HostEnrollment.with(token, master());
   }
 
   @Test
@@ -196,7 +196,7 @@ class EncryptedLinkTest {
     try (var between = new ServerSocket(0, 1, InetAddress.getLoopbackAddress())) {
       var relay = Thread.ofVirtual().start(() -> relay(between, recorded));
       var at = new InetSocketAddress(between.getInetAddress(), between.getLocalPort());
-      Joining.with(admissions.tokens().getLast(), at);
+      HostEnrollment.with(admissions.tokens().getLast(), at);
       relay.join();
     }
     assertThat(recorded.size()).isGreaterThan(300);
@@ -279,7 +279,7 @@ class EncryptedLinkTest {
         LinkServer.bind(links.system, address, identity, LinkFixture.LIMITS, new Nobody())
             .toCompletableFuture()
             .get(30, TimeUnit.SECONDS);
-    var joining = Joining.with(admissions.tokens().getLast(), server.address());
+    var joining = HostEnrollment.with(admissions.tokens().getLast(), server.address());
     assertThat(joining.local()).isInstanceOf(Inet6Address.class);
     server.close("done").toCompletableFuture().get(30, TimeUnit.SECONDS);
   }

@@ -100,7 +100,7 @@ public record RestartBudget(
   }
 
   private static boolean cannotBegin(Failure failure) {
-    return failure.kind() == FailureKind.USER_ERROR && BrokenStart.is(failure);
+    return failure.kind() == FailureKind.USER_ERROR && StartupError.is(failure);
   }
 
   private Verdict judged(Failure failure) {

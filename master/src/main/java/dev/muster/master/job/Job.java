@@ -1,7 +1,7 @@
 package dev.muster.master.job;
 
 import dev.muster.master.health.LastHeard;
-import dev.muster.master.job.end.Ending;
+import dev.muster.master.job.end.JobEndDecision;
 import dev.muster.master.job.group.GroupLife;
 import dev.muster.master.job.journal.Entries;
 import dev.muster.master.job.journal.JournalEntry;
@@ -47,14 +47,14 @@ import java.util.Optional;
  * GATHERING; REVOKING means ending all its ranks. {@code JobState.enter} asserts that there is no
  * other way.
  *
- * <p>This class keeps the journal and replays it. {@link Switchboard} takes each event to the part
- * of the job that it concerns: {@link NodeLife} and {@link WorkerLife}, {@link GroupLife} for the
- * group, {@link Ending} for the end.
+ * <p>This class keeps the journal and replays it. {@link JobEventRouter} takes each event to the
+ * part of the job that it concerns: {@link NodeLiveness} and {@link WorkerLifecycle}, {@link
+ * GroupLife} for the group, {@link JobEndDecision} for the end.
  */
 public final class Job implements Core<JobEvent> {
   private static final long LATE_NS = 100_000_000L;
 
-  private final Switchboard parts;
+  private final JobEventRouter parts;
   private final Entries entries;
 
   public Job(JobConfig config) {
@@ -65,7 +65,7 @@ public final class Job implements Core<JobEvent> {
    * @param lastHeard recorded in production; a world that leaves out regular beats computes it
    */
   public Job(JobConfig config, LastHeard lastHeard) {
-    parts = new Switchboard(config, lastHeard);
+    parts = new JobEventRouter(config, lastHeard);
     entries = new Entries(parts.state()::takeAwaitedGeneration, parts.heartbeats());
   }
 

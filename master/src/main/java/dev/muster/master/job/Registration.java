@@ -1,17 +1,17 @@
 package dev.muster.master.job;
 
 import dev.muster.master.checkpoint.CheckpointLedger;
-import dev.muster.master.job.end.Ending;
+import dev.muster.master.job.end.JobEndDecision;
+import dev.muster.master.job.fleet.AgentCommands;
 import dev.muster.master.job.fleet.Fleet;
 import dev.muster.master.job.fleet.LostHolders;
 import dev.muster.master.job.fleet.Node;
-import dev.muster.master.job.fleet.Orders;
 import dev.muster.master.job.group.GroupLife;
 import dev.muster.master.job.state.Heartbeats;
 import dev.muster.master.job.state.JobAction;
 import dev.muster.master.job.state.JobEvent;
 import dev.muster.master.job.state.JobState;
-import dev.muster.master.job.state.Steps;
+import dev.muster.master.job.state.StepProgress;
 import dev.muster.protocol.core.Buggify;
 import dev.muster.protocol.core.Effects;
 import dev.muster.protocol.core.Observation;
@@ -22,15 +22,15 @@ import java.util.Map;
 /** Welcomes nodes: new ones, and those that come back after their link or their master was lost. */
 final class Registration {
   private final JobState state;
-  private final Steps steps;
+  private final StepProgress steps;
   private final Fleet fleet;
-  private final Orders orders;
+  private final AgentCommands orders;
   private final Heartbeats heartbeats;
   private final LostHolders lostHolders;
   private final CheckpointLedger ledger;
-  private final Adoption adoption;
+  private final WorkerReconciler adoption;
   private final GroupLife groupLife;
-  private final Ending ending;
+  private final JobEndDecision ending;
 
   /**
    * Of the nodes of one job.
@@ -41,15 +41,15 @@ final class Registration {
    */
   Registration(
       JobState state,
-      Steps steps,
+      StepProgress steps,
       Fleet fleet,
-      Orders orders,
+      AgentCommands orders,
       Heartbeats heartbeats,
       LostHolders lostHolders,
       CheckpointLedger ledger,
-      Adoption adoption,
+      WorkerReconciler adoption,
       GroupLife groupLife,
-      Ending ending) {
+      JobEndDecision ending) {
     this.state = state;
     this.steps = steps;
     this.fleet = fleet;

@@ -58,7 +58,7 @@ final class GraphReader {
 
   private final Map<Class<?>, ?> given;
   private final List<Class<?>> classes = new ArrayList<>();
-  private final Layout.Known layouts = new Layout.Known();
+  private final SerializedFields.Known layouts = new SerializedFields.Known();
   private final List<Node> nodes = new ArrayList<>();
   private final ObjenesisStd maker = new ObjenesisStd();
   private final Set<Object> taken = Collections.newSetFromMap(new IdentityHashMap<>());
@@ -254,7 +254,7 @@ final class GraphReader {
 
   private static Object constantOf(Class<?> owner, String name) throws IOException {
     try {
-      return Layout.constant(owner.getDeclaredField(name));
+      return SerializedFields.constant(owner.getDeclaredField(name));
     } catch (ReflectiveOperationException gone) {
       throw new ObjectGraph.ChangedException("there is no %s.%s".formatted(owner.getName(), name));
     }

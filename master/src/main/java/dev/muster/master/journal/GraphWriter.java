@@ -25,7 +25,7 @@ final class GraphWriter {
   private final Map<Object, Integer> numbers = new IdentityHashMap<>();
   private final List<Object> objects = new ArrayList<>();
   private final Map<Class<?>, Integer> classes = new HashMap<>();
-  private final Layout.Known layouts = new Layout.Known();
+  private final SerializedFields.Known layouts = new SerializedFields.Known();
   private final ByteArrayOutputStream bytes = new ByteArrayOutputStream();
   private final DataOutputStream out = new DataOutputStream(new DeflaterOutputStream(bytes));
 
@@ -80,7 +80,7 @@ final class GraphWriter {
       array(object, type.getComponentType());
     } else if (type.isHidden() || type.isSynthetic()) {
       constant(object);
-    } else if (type.getName().startsWith(Layout.OURS)) {
+    } else if (type.getName().startsWith(SerializedFields.OURS)) {
       kind(type.isRecord() ? GraphKind.RECORD : GraphKind.OBJECT);
       fields(object);
     } else {
@@ -146,10 +146,10 @@ final class GraphWriter {
   private void constant(Object function) throws IOException {
     var field =
         classes.keySet().stream()
-            .filter(type -> type.getName().startsWith(Layout.OURS))
+            .filter(type -> type.getName().startsWith(SerializedFields.OURS))
             .flatMap(type -> Arrays.stream(type.getDeclaredFields()))
             .filter(each -> Modifier.isStatic(each.getModifiers()))
-            .filter(each -> Layout.constant(each) == function)
+            .filter(each -> SerializedFields.constant(each) == function)
             .findFirst()
             .orElseThrow(() ->
                 new IllegalStateException(

@@ -92,7 +92,7 @@ final class ClusterWiring<E> {
    * @param reading makes the hosted core's shell and first events of the journal
    * @param fatal told of what the master cannot survive; end the process
    */
-  void host(EntryCodec codec, Reading<E> reading, Consumer<Throwable> fatal) {
+  void host(EntryCodec codec, JournalReader<E> reading, Consumer<Throwable> fatal) {
     boolean clustered = system.address().hasGlobalScope();
     if (clustered) {
       var cluster = Cluster.get(system);

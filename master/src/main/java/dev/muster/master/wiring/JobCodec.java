@@ -1,11 +1,11 @@
 package dev.muster.master.wiring;
 
-import dev.muster.master.job.journal.Balance;
 import dev.muster.master.job.journal.JobJournal;
 import dev.muster.master.job.journal.JournalEntry;
+import dev.muster.master.job.journal.JournalSnapshot;
 import dev.muster.master.journal.EntryCodec;
 import dev.muster.protocol.frame.MalformedFrameException;
-import dev.muster.protocol.wire.Shapes;
+import dev.muster.protocol.wire.RecordSchemas;
 import dev.muster.protocol.wire.WireCodec;
 import java.io.IOException;
 import java.io.UncheckedIOException;
@@ -29,12 +29,13 @@ final class JobCodec implements EntryCodec {
   static final byte SHAPES_AND_ENTRY = 13;
 
   /**
-   * As before, but the entry has its length before it, and the state of a {@link Balance} behind.
+   * As before, but the entry has its length before it, and the state of a {@link JournalSnapshot}
+   * behind.
    */
   static final byte BALANCE = 14;
 
   private static final int BEFORE_SHAPES = 1 + Integer.BYTES;
-  private static final String SHAPES = Shapes.current(JobJournal.registrations()).text();
+  private static final String SHAPES = RecordSchemas.current(JobJournal.registrations()).text();
 
   private final WireCodec codec = new WireCodec(JobJournal.registrations());
   private WireCodec reads; // entries of the shapes that were read last; null before the first
@@ -42,7 +43,7 @@ final class JobCodec implements EntryCodec {
 
   @Override
   public synchronized byte[] encode(Object entry) {
-    if (entry instanceof Balance balance) {
+    if (entry instanceof JournalSnapshot balance) {
       return encode(balance);
     }
     var encoded = codec.encode(entry);
@@ -57,7 +58,7 @@ final class JobCodec implements EntryCodec {
   }
 
   /** Always with shapes: the entry that has them before it may be gone. */
-  private byte[] encode(Balance balance) {
+  private byte[] encode(JournalSnapshot balance) {
     var shapes = SHAPES.getBytes(StandardCharsets.UTF_8);
     var carried = codec.encode(balance.carried());
     int bytes = BEFORE_SHAPES + shapes.length + Integer.BYTES + carried.length;
@@ -74,7 +75,7 @@ final class JobCodec implements EntryCodec {
 
   @Override
   public boolean begins(Object entry) {
-    return entry instanceof Balance;
+    return entry instanceof JournalSnapshot;
   }
 
   @Override
@@ -93,12 +94,13 @@ final class JobCodec implements EntryCodec {
     }
   }
 
-  private static Balance balance(WireCodec reader, ByteBuffer in) throws MalformedFrameException {
+  private static JournalSnapshot balance(WireCodec reader, ByteBuffer in)
+      throws MalformedFrameException {
     var carried = new byte[in.getInt()];
     in.get(carried);
     var state = new byte[in.remaining()];
     in.get(state);
-    return new Balance((JournalEntry) reader.decode(carried), state);
+    return new JournalSnapshot((JournalEntry) reader.decode(carried), state);
   }
 
   private WireCodec reads(byte[] bytes) throws IOException {
@@ -132,7 +134,7 @@ final class JobCodec implements EntryCodec {
   }
 
   private static WireCodec reader(String shapes) {
-    return new WireCodec(JobJournal.registrations(), Shapes.parse(shapes));
+    return new WireCodec(JobJournal.registrations(), RecordSchemas.parse(shapes));
   }
 
   /** Made when such a journal is read. */

@@ -51,9 +51,9 @@ record JobHost(
    * @param count told how many entries it has
    * @param ifLost how far an earlier master of this run came, for a journal that turns out empty
    */
-  Reading<JobEvent> reading(JournalCount count, Optional<JobEvent.Carried> ifLost) {
-    var read = new JobReading(config);
-    return new Reading<>() {
+  JournalReader<JobEvent> reading(JournalCount count, Optional<JobEvent.Carried> ifLost) {
+    var read = new JobJournalReplay(config);
+    return new JournalReader<>() {
       @Override
       public void read(Object entry) {
         read.read(entry);
@@ -81,7 +81,7 @@ record JobHost(
     var ports =
         new Ports(
             clock, transport, journal, this::perform, report::observe, config.job().seed(), fatal);
-    var balanced = new BalancedJob(job, config, entries, BalancedJob.ENTRIES);
+    var balanced = new CompactingJob(job, config, entries, CompactingJob.ENTRIES);
     return new Hosted<>(CoreShell.of(balanced, ports), first(job, entries > 0));
   }
 

@@ -22,7 +22,11 @@ import org.slf4j.LoggerFactory;
 
 /** What operators want of the only master of a run. Any thread. */
 record LocalOperator(
-    RunFolder folder, Consumer<JobEvent> core, Transport agents, Answers answers, Outputs outputs)
+    RunFolder folder,
+    Consumer<JobEvent> core,
+    Transport agents,
+    Answers answers,
+    WorkerOutputRequests outputs)
     implements Operator {
   private static final Logger LOG = LoggerFactory.getLogger(LocalOperator.class);
 

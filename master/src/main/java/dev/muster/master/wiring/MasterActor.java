@@ -22,7 +22,7 @@ final class MasterActor {
 
   static <E> Behavior<Opened> of(
       EntryCodec codec,
-      Reading<E> reading,
+      JournalReader<E> reading,
       Inbox<E> inbox,
       LongConsumer needless,
       Consumer<Throwable> fatal) {

@@ -87,7 +87,7 @@ public final class MasterProcess implements RunningMaster {
             ? ClusterWiring.start(folder.journal())
             : ClusterWiring.startLocal(folder.journal());
     try {
-      var outputs = new Outputs(JobHost.handler(wiring::tell));
+      var outputs = new WorkerOutputRequests(JobHost.handler(wiring::tell));
       var nodes = new Nodes(outputs, config.leaseNs());
       var server = bind(wiring, listen, former, identity, nodes);
       long incarnation = former.map(MasterFile::incarnation).orElse(0L) + 1;

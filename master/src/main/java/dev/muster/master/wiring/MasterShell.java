@@ -28,7 +28,7 @@ public final class MasterShell<E> {
       E first, BiFunction<Journal, List<Object>, Behavior<E>> shell, Consumer<Throwable> fatal) {
     return MasterActor.of(
         new JobCodec(),
-        Reading.all(
+        JournalReader.all(
             (journal, kept) -> new JobHost.Hosted<>(shell.apply(journal, kept), List.of(first))),
         inbox,
         number -> {},

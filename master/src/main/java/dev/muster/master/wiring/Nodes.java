@@ -26,7 +26,7 @@ final class Nodes implements LinkHandler {
     long beats;
     long lastBeatNs;
     String note = "";
-    final HostNews news = new HostNews();
+    final HostHealthReport news = new HostHealthReport();
   }
 
   /**

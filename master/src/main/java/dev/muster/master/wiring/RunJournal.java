@@ -1,8 +1,8 @@
 package dev.muster.master.wiring;
 
 import dev.muster.master.job.Job;
-import dev.muster.master.job.journal.Balance;
 import dev.muster.master.job.journal.JournalEntry;
+import dev.muster.master.job.journal.JournalSnapshot;
 import dev.muster.master.job.state.JobConfig;
 import dev.muster.master.journal.JournalFile;
 import dev.muster.protocol.run.RunFolder;
@@ -22,14 +22,14 @@ public final class RunJournal {
    * @param balance the state with which it begins; null: it is whole
    * @param entries after that, oldest first
    */
-  public record Kept(Balance balance, List<JournalEntry> entries) {
+  public record Kept(JournalSnapshot balance, List<JournalEntry> entries) {
     /**
      * @param all as they were read; a balance, if there is one, is the first
      */
     static Kept of(List<Object> all) {
-      boolean whole = all.isEmpty() || !(all.getFirst() instanceof Balance);
+      boolean whole = all.isEmpty() || !(all.getFirst() instanceof JournalSnapshot);
       return new Kept(
-          whole ? null : (Balance) all.getFirst(),
+          whole ? null : (JournalSnapshot) all.getFirst(),
           all.stream().skip(whole ? 0 : 1).map(JournalEntry.class::cast).toList());
     }
 
@@ -40,7 +40,7 @@ public final class RunJournal {
      * @throws IOException another version wrote it, or it is damaged
      */
     public Job begin(JobConfig config) throws IOException {
-      return balance == null ? new Job(config) : Balances.job(balance, config);
+      return balance == null ? new Job(config) : JournalSnapshots.job(balance, config);
     }
   }
 

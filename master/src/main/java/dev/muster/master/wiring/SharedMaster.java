@@ -39,8 +39,8 @@ import org.apache.pekko.actor.typed.ActorSystem;
 
 /**
  * One of several masters: the journal is a log that they keep together, and whoever leads there has
- * the job's core ({@link WhoLeads}). The others pass on what operators want, and have its reports
- * in their run folders ({@link AmongMasters}).
+ * the job's core ({@link LeaderTracker}). The others pass on what operators want, and have its
+ * reports in their run folders ({@link MasterRelay}).
  */
 public final class SharedMaster implements RunningMaster {
   /** An agent that waits here takes a second of silence for a loss. */
@@ -57,8 +57,8 @@ public final class SharedMaster implements RunningMaster {
       Executors.newSingleThreadExecutor(Thread.ofPlatform().daemon().name("lead").factory());
   private final ExecutorService rehearsals =
       Executors.newSingleThreadExecutor(Thread.ofPlatform().daemon().name("rehearsal").factory());
-  private final WhoLeads who;
-  private final Outputs outputs;
+  private final LeaderTracker who;
+  private final WorkerOutputRequests outputs;
   private final Nodes nodes;
   private final Answers answers;
   private final SharedTokens tokens;
@@ -67,8 +67,8 @@ public final class SharedMaster implements RunningMaster {
   private final CompletableFuture<Result> result = new CompletableFuture<>();
   private LinkServer server;
   private MasterLinks links;
-  private AmongMasters others;
-  private LogHost logHost;
+  private MasterRelay others;
+  private LogThread logHost;
   private volatile SharedLog log;
   private RunReport report;
 
@@ -87,9 +87,10 @@ public final class SharedMaster implements RunningMaster {
     this.file = file;
     this.fatal = fatal;
     this.system = LocalActors.start("muster", ConfigFactory.parseResources("muster-agent.conf"));
-    this.who = new WhoLeads(group.own(), changes, this::lead, result::completeExceptionally, fatal);
+    this.who =
+        new LeaderTracker(group.own(), changes, this::lead, result::completeExceptionally, fatal);
     this.mismatch = new MasterMismatch(group.all().size());
-    this.outputs = new Outputs(who);
+    this.outputs = new WorkerOutputRequests(who);
     this.nodes = new Nodes(outputs, config.leaseNs());
     this.answers = new Answers(who::tellCore);
     this.tokens = new SharedTokens(admissions, () -> !who.leader().isEmpty());
@@ -141,7 +142,7 @@ public final class SharedMaster implements RunningMaster {
   private void open(LinkIdentity identity, InetSocketAddress listen) throws IOException {
     Files.writeString(folder.masters(), String.join(",", group.all()));
     links = MasterLinks.start(system, identity, group.others());
-    others = new AmongMasters(group.own(), links, who, answers, outputs, tokens);
+    others = new MasterRelay(group.own(), links, who, answers, outputs, tokens);
     var beans = ManagementFactory.getPlatformMBeanServer();
     report =
         new RunReport(
@@ -168,7 +169,7 @@ public final class SharedMaster implements RunningMaster {
     }
     who.serves(server);
     who.notes(tokens::noted);
-    logHost = new LogHost(links);
+    logHost = new LogThread(links);
     var maker =
         ServiceLoader.load(SharedLog.Maker.class)
             .findFirst()
@@ -178,11 +179,11 @@ public final class SharedMaster implements RunningMaster {
             folder.journalOfMasters(),
             group.own(),
             group.all(),
-            MasterTerms.of(group.all(), Files.readString(folder.job())),
+            SharedMasterSettings.of(group.all(), Files.readString(folder.job())),
             file.startedEpochMillis() ^ file.pid() << Integer.SIZE,
             logHost,
             who);
-    look(new Solitude(), new Leaderless(), new Understudy(config));
+    look(new IsolationTimeout(), new LeaderlessTimeout(), new StandbyWarmUp(config));
   }
 
   private void said(Subject subject, byte[] whole) {
@@ -195,7 +196,8 @@ public final class SharedMaster implements RunningMaster {
   }
 
   /** Again and again, whether there is anybody left to wait for; agents hear who leads. */
-  private void look(Solitude solitude, Leaderless leaderless, Understudy understudy) {
+  private void look(
+      IsolationTimeout solitude, LeaderlessTimeout leaderless, StandbyWarmUp understudy) {
     if (result.isDone()) {
       return;
     }
@@ -214,7 +216,7 @@ public final class SharedMaster implements RunningMaster {
     solitude
         .look(nowNs, led, links.nobodyListens())
         .ifPresentOrElse(
-            why -> result.completeExceptionally(new LeftAloneException(why)),
+            why -> result.completeExceptionally(new QuorumLostException(why)),
             () ->
                 system
                     .scheduler()
@@ -224,7 +226,7 @@ public final class SharedMaster implements RunningMaster {
                         system.executionContext()));
   }
 
-  private Leading.Place lead(SharedLog.Term term) throws IOException {
+  private LeaderInbox.Place lead(SharedLog.Term term) throws IOException {
     if (term.entries().isEmpty()) {
       requireEmptyStorage();
     }
@@ -237,7 +239,7 @@ public final class SharedMaster implements RunningMaster {
             new SampleCount(folder).lastCommittedStep(),
             false,
             report,
-            new WhileAlone(term, server),
+            new LeaderFence(term, server),
             node -> server.disconnect(node, "given up by the master"),
             answers::told,
             fatal);

@@ -10,7 +10,7 @@ import org.apache.pekko.actor.typed.Props;
 import org.apache.pekko.actor.typed.javadsl.Adapter;
 
 /** The shell of the job's core for a term in which this master leads. */
-record TermShell(ActorRef<JobEvent> core) implements Leading.Place {
+record TermShell(ActorRef<JobEvent> core) implements LeaderInbox.Place {
   /** Brings the core to where the log ends. */
   static TermShell start(
       ActorSystem<?> system, SharedLog.Term term, JobHost host, JournalCount count) {

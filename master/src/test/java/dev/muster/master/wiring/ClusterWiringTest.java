@@ -114,7 +114,7 @@ class ClusterWiringTest {
     wiring = started;
     wiring.host(
         new Utf8(),
-        Reading.all((journal, entries) -> {
+        JournalReader.all((journal, entries) -> {
           seen.add("replayed " + entries);
           return new JobHost.Hosted<>(
               CoreShell.of(

@@ -2,11 +2,11 @@ package dev.muster.master.wiring;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import dev.muster.master.job.journal.Balance;
 import dev.muster.master.job.journal.JobJournal;
 import dev.muster.master.job.journal.JournalEntry;
+import dev.muster.master.job.journal.JournalSnapshot;
 import dev.muster.master.job.state.JobEvent;
-import dev.muster.protocol.wire.Shapes;
+import dev.muster.protocol.wire.RecordSchemas;
 import java.nio.charset.StandardCharsets;
 import java.util.Arrays;
 import java.util.List;
@@ -40,7 +40,7 @@ class JobCodecTest {
     try (var in = JobCodec.class.getResourceAsStream("journal-11.shapes")) {
       then = new String(in.readAllBytes(), StandardCharsets.UTF_8);
     }
-    var now = table(Shapes.current(JobJournal.registrations()).text());
+    var now = table(RecordSchemas.current(JobJournal.registrations()).text());
     assertThat(then).hasLineCount(100);
     table(then)
         .forEach((type, words) ->
@@ -65,11 +65,11 @@ class JobCodecTest {
   void givenABalance_whenItIsTheFirstThatIsLeft_thenItAndAllAfterItAreRead() {
     var writer = new JobCodec();
     writer.encode(ENTRY);
-    var balance = writer.encode(new Balance(ENTRY, new byte[] {1, 2, 3}));
+    var balance = writer.encode(new JournalSnapshot(ENTRY, new byte[] {1, 2, 3}));
     var after = writer.encode(ENTRY);
     assertThat(balance).startsWith(JobCodec.BALANCE);
     var reader = new JobCodec();
-    var read = (Balance) reader.decode(balance);
+    var read = (JournalSnapshot) reader.decode(balance);
     assertThat(reader.begins(read)).isTrue();
     assertThat(read.carried()).isEqualTo(ENTRY);
     assertThat(read.state()).containsExactly(1, 2, 3);

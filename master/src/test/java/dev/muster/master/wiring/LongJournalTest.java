@@ -4,8 +4,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.muster.master.job.DrivenJob;
 import dev.muster.master.job.Job;
-import dev.muster.master.job.journal.Balance;
 import dev.muster.master.job.journal.JournalEntry;
+import dev.muster.master.job.journal.JournalSnapshot;
 import dev.muster.master.job.journal.Replay;
 import dev.muster.master.job.state.JobConfig;
 import dev.muster.master.job.state.JobEvent;
@@ -41,7 +41,7 @@ class LongJournalTest {
       DrivenJob.config(2, 2, 1, new JobSpec.Checkpoint(8, 1, 0, 2 * SECOND, 3, 0, ""));
   private final List<Object> journal = new ArrayList<>();
   private final ArrayDeque<Message> orders = new ArrayDeque<>();
-  private BalancedJob core;
+  private CompactingJob core;
   private long atNs;
 
   @BeforeEach
@@ -54,7 +54,7 @@ class LongJournalTest {
     atNs = driven.journal().getLast().atNs();
     var job = new Job(config);
     job.replay(driven.journal());
-    core = new BalancedJob(job, config, journal.size(), MOST);
+    core = new CompactingJob(job, config, journal.size(), MOST);
   }
 
   /** Each is ordered, written by all nodes, and committed. */
@@ -94,7 +94,7 @@ class LongJournalTest {
 
           @Override
           public void persist(Object entry, JobEvent done) {
-            if (entry instanceof Balance) {
+            if (entry instanceof JournalSnapshot) {
               journal.clear();
             }
             journal.add(entry);
@@ -103,7 +103,7 @@ class LongJournalTest {
   }
 
   private JobEvent.Carried read() {
-    var reading = new JobReading(config);
+    var reading = new JobJournalReplay(config);
     journal.forEach(reading::read);
     var fx = new Replay(atNs, Buggified.NEVER);
     return (JobEvent.Carried) reading.job().carryForward(fx).orElseThrow().event();
@@ -127,8 +127,8 @@ class LongJournalTest {
   void givenABalanceOfAnotherVersion_whenRead_thenStepsGenerationAndCheckpointsAreKnown()
       throws Exception {
     checkpoints(120);
-    var balance = (Balance) journal.getFirst();
-    journal.set(0, new Balance(balance.carried(), withAnotherField(balance.state())));
+    var balance = (JournalSnapshot) journal.getFirst();
+    journal.set(0, new JournalSnapshot(balance.carried(), withAnotherField(balance.state())));
     journal.add(new JournalEntry(atNs, new JobEvent.Durable(new Generation(2)), List.of()));
     var carried = read();
     assertThat(carried.generation()).isEqualTo(new Generation(2));

@@ -41,11 +41,11 @@ class MasterMismatchTest {
 
   @Test
   void givenTermsOfTwoMasters_whenCompared_thenOnlyMembersAndSettingsCount() {
-    var terms = MasterTerms.of(List.of("a:1", "b:1"), "x.y = 1\nx.z = [secret]");
+    var terms = SharedMasterSettings.of(List.of("a:1", "b:1"), "x.y = 1\nx.z = [secret]");
     assertThat(terms)
-        .isEqualTo(MasterTerms.of(List.of("b:1", "a:1"), "x { z = [secret], y = 1 }"))
-        .isNotEqualTo(MasterTerms.of(List.of("a:1", "c:1"), "x.y = 1\nx.z = [secret]"))
-        .isNotEqualTo(MasterTerms.of(List.of("a:1", "b:1"), "x.y = 2\nx.z = [secret]"))
+        .isEqualTo(SharedMasterSettings.of(List.of("b:1", "a:1"), "x { z = [secret], y = 1 }"))
+        .isNotEqualTo(SharedMasterSettings.of(List.of("a:1", "c:1"), "x.y = 1\nx.z = [secret]"))
+        .isNotEqualTo(SharedMasterSettings.of(List.of("a:1", "b:1"), "x.y = 2\nx.z = [secret]"))
         .doesNotContain("secret");
   }
 }

@@ -5,7 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import dev.muster.master.journal.SharedLog;
 import dev.muster.protocol.run.RunFolder;
 import dev.muster.protocol.tls.Admissions;
-import dev.muster.protocol.tls.Applicant;
+import dev.muster.protocol.tls.CertificateApplicant;
 import dev.muster.protocol.tls.Token;
 import dev.muster.protocol.wire.Secret;
 import java.io.IOException;
@@ -18,7 +18,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 class SharedTokensTest {
-  private static final byte[] KEY = new Applicant().publicKey();
+  private static final byte[] KEY = new CertificateApplicant().publicKey();
 
   /** What the masters' log has, and who hears of it. */
   private final class Term implements SharedLog.Term {

@@ -28,7 +28,7 @@ public final class Autopilot {
   private final Limits limits;
   private final Set<Integer> refusedSizes = new HashSet<>(); // they did not pay
   private final Set<String> refusedNodes = new HashSet<>(); // it did not pay to leave them out
-  private final Rests rests = new Rests();
+  private final CordonBackoff rests = new CordonBackoff();
   private Seen begin; // of the window; null: none has begun
   private Trial trial; // null: no change is being judged
   private boolean sparesGiven;
@@ -73,7 +73,7 @@ public final class Autopilot {
       int spares,
       int places,
       int recoveries,
-      Pace pace) {
+      StepProfile pace) {
     int workers() {
       return pace.ranks().size();
     }
@@ -89,7 +89,7 @@ public final class Autopilot {
    * @param before how the run stood
    * @param stepsPerHour that it made then
    */
-  private record Trial(Change change, Seen before, double stepsPerHour) {}
+  private record Trial(AutopilotChange change, Seen before, double stepsPerHour) {}
 
   /** What was decided last cannot be done. */
   public void refused() {
@@ -99,17 +99,17 @@ public final class Autopilot {
     }
   }
 
-  private void neverAgain(Change change) {
-    if (change instanceof Change.Resize size) {
+  private void neverAgain(AutopilotChange change) {
+    if (change instanceof AutopilotChange.Resize size) {
       refusedSizes.add(size.workers());
-    } else if (change instanceof Change.LeaveOut slow) {
+    } else if (change instanceof AutopilotChange.LeaveOut slow) {
       refusedNodes.addAll(slow.nodes());
       rests.end(slow.nodes());
     }
   }
 
   /** Looks at the run; asked every few seconds. */
-  public Optional<Change> see(Seen now) {
+  public Optional<AutopilotChange> see(Seen now) {
     if (begin == null || begin.generation() != now.generation()) {
       begin = now;
       return Optional.empty();
@@ -136,44 +136,44 @@ public final class Autopilot {
     return tried.or(() -> spare(now)).or(() -> rested(now));
   }
 
-  private static Change takeBack(Trial judged, double stepsPerHour, Seen now) {
+  private static AutopilotChange takeBack(Trial judged, double stepsPerHour, Seen now) {
     var found =
         say("%,.0f steps an hour since then, %,.0f before", stepsPerHour, judged.stepsPerHour());
     int workers = judged.before().workers();
-    return judged.change() instanceof Change.LeaveOut(var nodes, _)
-        ? new Change.TakeBack(nodes, say("%s again: %s", String.join(", ", nodes), found))
-        : new Change.Resize(
+    return judged.change() instanceof AutopilotChange.LeaveOut(var nodes, _)
+        ? new AutopilotChange.TakeBack(nodes, say("%s again: %s", String.join(", ", nodes), found))
+        : new AutopilotChange.Resize(
             workers,
             judged.before().spares(),
             say("%d workers again instead of %d: %s", workers, now.workers(), found));
   }
 
-  private Optional<Change> rested(Seen now) {
+  private Optional<AutopilotChange> rested(Seen now) {
     var nodes = rests.over(now.seconds());
     return nodes.isEmpty()
         ? Optional.empty()
         : Optional.of(
-            new Change.TakeBack(
+            new AutopilotChange.TakeBack(
                 nodes, "what slowed " + String.join(", ", nodes) + " down may have passed"));
   }
 
   /** Once something was lost, more will be. */
-  private Optional<Change> spare(Seen now) {
+  private Optional<AutopilotChange> spare(Seen now) {
     if (sparesGiven || now.spares() > 0 || now.recoveries() == 0 || !now.roomForSpare()) {
       return Optional.empty();
     }
     sparesGiven = true;
     var reason = "1 warm spare instead of none: %d recoveries so far waited for a new process";
-    return Optional.of(new Change.Resize(now.wanted(), 1, say(reason, now.recoveries())));
+    return Optional.of(new AutopilotChange.Resize(now.wanted(), 1, say(reason, now.recoveries())));
   }
 
   /** Everybody waits for the slowest nodes: without them the others may be faster. */
-  private Optional<Change> slowNodes(Seen now, double stepsPerHour) {
+  private Optional<AutopilotChange> slowNodes(Seen now, double stepsPerHour) {
     var nodes = now.pace().nodes();
     int most = limits.nodes() ? Math.min(SLOW_MAX, nodes.size() - 1) : 0;
     var others = now.pace();
     var chosen = others;
-    Change.LeaveOut best = null;
+    AutopilotChange.LeaveOut best = null;
     double needed = PROMISE;
     for (int count = 1; count <= most && !refusedNodes.contains(nodes.get(count - 1)); count++) {
       others = others.without(nodes.get(count - 1));
@@ -188,7 +188,7 @@ public final class Autopilot {
                 ? "spares take over"
                 : say("%d workers instead of %d", after, now.workers());
         best =
-            new Change.LeaveOut(
+            new AutopilotChange.LeaveOut(
                 slow,
                 say(
                     "without %s, for which all others wait: %s; %s",
@@ -202,11 +202,11 @@ public final class Autopilot {
   }
 
   /** Fewer ranks may be faster on equal nodes, too; that is a matter of the size. */
-  private static boolean faster(Pace some, Pace others, int workers) {
+  private static boolean faster(StepProfile some, StepProfile others, int workers) {
     return others.on(workers).seconds() >= PROMISE * some.on(workers).seconds();
   }
 
-  private Optional<Change> size(Seen now, double stepsPerHour) {
+  private Optional<AutopilotChange> size(Seen now, double stepsPerHour) {
     if (now.workers() != now.wanted()) {
       return Optional.empty();
     }
@@ -227,7 +227,7 @@ public final class Autopilot {
     int workers = best.get();
 
     return Optional.of(
-        new Change.Resize(
+        new AutopilotChange.Resize(
             workers,
             now.spares(),
             say(

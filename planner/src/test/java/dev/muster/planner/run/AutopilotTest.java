@@ -15,9 +15,9 @@ import org.junit.jupiter.api.Test;
 class AutopilotTest {
   /** A run that does what it is told, and whose steps take what somebody says. */
   private static final class Run {
-    final List<Change> changes = new ArrayList<>();
+    final List<AutopilotChange> changes = new ArrayList<>();
     final Autopilot pilot;
-    Pace pace;
+    StepProfile pace;
     double seconds;
     double step;
     long generation = 1;
@@ -27,7 +27,7 @@ class AutopilotTest {
     int recoveries;
     double promised = 1; // times as fast as the pace says
 
-    Run(Pace pace, Limits limits) {
+    Run(StepProfile pace, Limits limits) {
       this.pace = pace;
       this.wanted = pace.ranks().size();
       this.pilot = new Autopilot(limits);
@@ -44,17 +44,18 @@ class AutopilotTest {
       }
     }
 
-    private void obey(Change change) {
+    private void obey(AutopilotChange change) {
       changes.add(change);
       generation++;
       switch (change) {
-        case Change.Resize size -> {
+        case AutopilotChange.Resize size -> {
           pace = pace.on(size.workers());
           wanted = size.workers();
           spares = size.spares();
         }
-        case Change.LeaveOut left -> left.nodes().forEach(node -> pace = pace.without(node));
-        case Change.TakeBack back -> pace = PaceTest.of(4);
+        case AutopilotChange.LeaveOut left ->
+            left.nodes().forEach(node -> pace = pace.without(node));
+        case AutopilotChange.TakeBack back -> pace = StepProfileTest.of(4);
       }
     }
   }
@@ -63,16 +64,17 @@ class AutopilotTest {
     return new Limits(1, most, _ -> true, true);
   }
 
-  private static Pace onTwoCores(int ranks, double exchange) {
-    var all = IntStream.range(0, ranks).mapToObj(_ -> new Pace.Rank("n0", 0.1, 0.05)).toList();
-    return new Pace(all, exchange, 2);
+  private static StepProfile onTwoCores(int ranks, double exchange) {
+    var all =
+        IntStream.range(0, ranks).mapToObj(_ -> new StepProfile.Rank("n0", 0.1, 0.05)).toList();
+    return new StepProfile(all, exchange, 2);
   }
 
   @Test
   void givenMoreWorkersThanCores_whenTheyStep_thenThereAreAsManyAsCores() {
     var run = new Run(onTwoCores(4, 0.02), all(8));
     run.play(300);
-    assertThat(run.changes).singleElement().isInstanceOf(Change.Resize.class);
+    assertThat(run.changes).singleElement().isInstanceOf(AutopilotChange.Resize.class);
     assertThat(run.pace.ranks()).hasSize(2);
     assertThat(run.changes.getFirst().reason())
         .startsWith("2 workers instead of 4: ")
@@ -87,18 +89,18 @@ class AutopilotTest {
     run.promised = 0.5; // another program began
     run.play(600);
     assertThat(run.changes.get(1).reason()).startsWith("4 workers again instead of 2: ");
-    var tried = run.changes.stream().map(c -> ((Change.Resize) c).workers()).toList();
+    var tried = run.changes.stream().map(c -> ((AutopilotChange.Resize) c).workers()).toList();
     assertThat(tried).containsOnlyOnce(2);
   }
 
   @Test
   void givenASlowNode_whenTheOthersWaitForIt_thenItIsLeftOut() {
-    var ranks = new ArrayList<>(PaceTest.of(4).ranks());
-    ranks.set(7, new Pace.Rank("n3", 3, 0.1));
-    var run = new Run(Pace.of(ranks, 3.3, 8), new Limits(6, 8, _ -> true, true));
+    var ranks = new ArrayList<>(StepProfileTest.of(4).ranks());
+    ranks.set(7, new StepProfile.Rank("n3", 3, 0.1));
+    var run = new Run(StepProfile.of(ranks, 3.3, 8), new Limits(6, 8, _ -> true, true));
     run.play(600);
-    assertThat(run.changes).singleElement().isInstanceOf(Change.LeaveOut.class);
-    var strict = new Run(Pace.of(ranks, 3.3, 8), new Limits(8, 8, _ -> true, true));
+    assertThat(run.changes).singleElement().isInstanceOf(AutopilotChange.LeaveOut.class);
+    var strict = new Run(StepProfile.of(ranks, 3.3, 8), new Limits(8, 8, _ -> true, true));
     strict.spares = 0;
     strict.play(600);
     assertThat(strict.changes).isEmpty(); // its user wants eight
@@ -106,7 +108,7 @@ class AutopilotTest {
 
   @Test
   void givenALoss_whenThereIsNoSpare_thenOneIsKeptFromThenOn() {
-    var run = new Run(PaceTest.of(4), new Limits(8, 8, _ -> true, false));
+    var run = new Run(StepProfileTest.of(4), new Limits(8, 8, _ -> true, false));
     run.spares = 0;
     run.play(100);
     assertThat(run.changes).isEmpty();
@@ -119,7 +121,7 @@ class AutopilotTest {
     assertThat(run.changes)
         .singleElement()
         .isEqualTo(
-            new Change.Resize(
+            new AutopilotChange.Resize(
                 8,
                 1,
                 "1 warm spare instead of none: 1 recoveries so far waited for a new process"));
@@ -142,15 +144,16 @@ class AutopilotTest {
     run.play(1200);
     assertThat(run.changes.size() - changes).isLessThan(4);
     assertThat(run.changes)
-        .allSatisfy(change -> assertThat(((Change.Resize) change).workers() % unit).isZero());
+        .allSatisfy(
+            change -> assertThat(((AutopilotChange.Resize) change).workers() % unit).isZero());
   }
 
   private static Run withSlow(int... slowRanks) {
-    var ranks = new ArrayList<>(PaceTest.of(4).ranks());
+    var ranks = new ArrayList<>(StepProfileTest.of(4).ranks());
     for (int rank : slowRanks) {
-      ranks.set(rank, new Pace.Rank(ranks.get(rank).node(), 5, 0.1));
+      ranks.set(rank, new StepProfile.Rank(ranks.get(rank).node(), 5, 0.1));
     }
-    return new Run(Pace.of(ranks, 5.3, 8), new Limits(4, 8, n -> n % 4 == 0, true));
+    return new Run(StepProfile.of(ranks, 5.3, 8), new Limits(4, 8, n -> n % 4 == 0, true));
   }
 
   /** Without either one alone nothing is won, and six ranks are no whole copies. */
@@ -159,10 +162,12 @@ class AutopilotTest {
     var run = withSlow(5, 7);
     run.play(600);
     assertThat(run.changes).hasSize(1);
-    assertThat(((Change.LeaveOut) run.changes.getFirst()).nodes()).containsExactly("n2", "n3");
+    assertThat(((AutopilotChange.LeaveOut) run.changes.getFirst()).nodes())
+        .containsExactly("n2", "n3");
     run.play(600);
     assertThat(run.changes).hasSize(2);
-    assertThat(((Change.TakeBack) run.changes.getLast()).nodes()).containsExactly("n2", "n3");
+    assertThat(((AutopilotChange.TakeBack) run.changes.getLast()).nodes())
+        .containsExactly("n2", "n3");
   }
 
   /** Two ranks are faster than three there, whichever they are: that is no fault of a node. */
@@ -170,14 +175,14 @@ class AutopilotTest {
   void givenMoreRanksThanCores_whenOneNodeIsSlow_thenNoOtherIsBlamed() {
     var ranks =
         List.of(
-            new Pace.Rank("n0", 0.11, 0.11),
-            new Pace.Rank("n1", 0.115, 0.115),
-            new Pace.Rank("n2", 0.1, 0.1),
-            new Pace.Rank("n3", 0.4, 0.4));
-    var run = new Run(Pace.of(ranks, 0.85, 2), all(4));
+            new StepProfile.Rank("n0", 0.11, 0.11),
+            new StepProfile.Rank("n1", 0.115, 0.115),
+            new StepProfile.Rank("n2", 0.1, 0.1),
+            new StepProfile.Rank("n3", 0.4, 0.4));
+    var run = new Run(StepProfile.of(ranks, 0.85, 2), all(4));
     run.spares = 0;
     run.play(30);
-    assertThat(((Change.LeaveOut) run.changes.getFirst()).nodes()).containsExactly("n3");
+    assertThat(((AutopilotChange.LeaveOut) run.changes.getFirst()).nodes()).containsExactly("n3");
   }
 
   @Test
@@ -189,7 +194,9 @@ class AutopilotTest {
       run.promised = 0.1;
       run.recoveries = failures;
       run.play(500);
-      assertThat(run.changes).filteredOn(Change.TakeBack.class::isInstance).hasSize(1 - failures);
+      assertThat(run.changes)
+          .filteredOn(AutopilotChange.TakeBack.class::isInstance)
+          .hasSize(1 - failures);
     }
   }
 }

@@ -7,7 +7,7 @@ import com.typesafe.config.ConfigValue;
 import dev.muster.protocol.topology.ElasticBatch;
 import dev.muster.protocol.topology.GroupSizes;
 import dev.muster.protocol.topology.Mesh;
-import dev.muster.protocol.topology.ModelCuts;
+import dev.muster.protocol.topology.ModelDimensions;
 import dev.muster.protocol.topology.SmallerMeshes;
 import java.util.Collections;
 import java.util.IdentityHashMap;
@@ -229,7 +229,8 @@ final class Checks {
     try {
       var mesh = Mesh.parse(settings.get(Mesh.SETTING));
       var layout = mesh.of(workers);
-      new ModelCuts(count(settings, "heads"), count(settings, "layers"), count(settings, "experts"))
+      new ModelDimensions(
+              count(settings, "heads"), count(settings, "layers"), count(settings, "experts"))
           .requireFit(layout);
       fewest(mesh);
     } catch (IllegalArgumentException e) {

@@ -31,7 +31,7 @@ final class JobSpecWriter {
     writer.line(Keys.ELSEWHERE, settings.elsewhere());
     writer.line(Keys.APART, settings.apart());
     writer.line(Keys.RANKS_PER_AGENT, settings.ranksPerAgent());
-    return RawWords.escaped(writer.text.toString());
+    return NonUtf8Arguments.escaped(writer.text.toString());
   }
 
   private void job(JobSpec job) {

@@ -101,7 +101,7 @@ public final class Parsers {
             + " to "
             + Units.bytes(max),
         v ->
-            respelled(v, Spelling::size)
+            respelled(v, ConfigValueSyntax::size)
                 .flatMap(c -> attempt(() -> c.getMemorySize("v").toBytes()))
                 .filter(n -> n >= min && n <= max));
   }
@@ -217,7 +217,7 @@ public final class Parsers {
   }
 
   private static Optional<Long> durationNs(ConfigValue value) {
-    return respelled(value, Spelling::duration)
+    return respelled(value, ConfigValueSyntax::duration)
         .flatMap(c -> attempt(() -> c.getDuration("v").toNanos()));
   }
 

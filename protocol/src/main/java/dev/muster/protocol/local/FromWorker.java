@@ -3,7 +3,10 @@ package dev.muster.protocol.local;
 import dev.muster.protocol.Nullable;
 import java.util.List;
 
-/** What a worker process tells its agent over the Unix socket; see docs/worker-protocol.md. */
+/**
+ * What a worker process tells its agent over the Unix socket; see
+ * docs/internals/worker-protocol.md.
+ */
 public sealed interface FromWorker extends LocalMessage {
 
   /**
@@ -128,7 +131,7 @@ public sealed interface FromWorker extends LocalMessage {
    * @param step that the worker computes; 0 from a consumer
    * @param request 0-based within the generation, of a consumer within its connection; may be asked
    *     again when no answer comes
-   * @param verb what it asks for, see docs/worker-protocol.md
+   * @param verb what it asks for, see docs/internals/worker-protocol.md
    * @param text what goes with the verb
    */
   record DatasetRequest(

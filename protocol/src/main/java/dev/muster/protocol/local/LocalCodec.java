@@ -20,9 +20,9 @@ import java.util.Map;
 import java.util.TreeMap;
 
 /**
- * The worker protocol's messages to JSON and back, as docs/worker-protocol.md says: {@code type} is
- * the record's name with a small first letter, the other keys are its components. Strict where it
- * is read: UTF-8, no conversion between types, every component there (only a {@link
+ * The worker protocol's messages to JSON and back, as docs/internals/worker-protocol.md says:
+ * {@code type} is the record's name with a small first letter, the other keys are its components.
+ * Strict where it is read: UTF-8, no conversion between types, every component there (only a {@link
  * dev.muster.protocol.Nullable} one may be null or absent), nothing after the object. Keys it does
  * not know are skipped unread. Any thread may call.
  */

@@ -4,7 +4,9 @@ import dev.muster.protocol.Nullable;
 import java.util.List;
 import java.util.Map;
 
-/** What an agent tells a worker process over the Unix socket; see docs/worker-protocol.md. */
+/**
+ * What an agent tells a worker process over the Unix socket; see docs/internals/worker-protocol.md.
+ */
 public sealed interface ToWorker extends LocalMessage {
 
   /**

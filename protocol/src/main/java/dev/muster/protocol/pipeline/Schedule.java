@@ -1,6 +1,6 @@
 package dev.muster.protocol.pipeline;
 
-import dev.muster.protocol.pipeline.EventClock.Played;
+import dev.muster.protocol.pipeline.ScheduleSimulation.Played;
 import dev.muster.protocol.pipeline.Task.Backward;
 import dev.muster.protocol.pipeline.Task.Forward;
 import dev.muster.protocol.pipeline.Task.Give;
@@ -65,7 +65,7 @@ public enum Schedule {
   /** What each stage computes, in order. */
   public List<List<Task>> computations(Pipeline pipeline) {
     return folded(pipeline)
-        ? FoldedOrder.of(pipeline)
+        ? FoldedScheduleOrder.of(pipeline)
         : IntStream.range(0, pipeline.stages())
             .mapToObj(stage -> computations(pipeline, stage))
             .toList();
@@ -148,7 +148,7 @@ public enum Schedule {
     Arrays.fill(forward, 1);
     Arrays.fill(backward, 2);
     var events = new ArrayList<Event>();
-    for (var played : EventClock.play(this, pipeline, forward, backward).played()) {
+    for (var played : ScheduleSimulation.play(this, pipeline, forward, backward).played()) {
       events.add(new Event(played.from(), false, List.of(played.stage()), List.of(played.task())));
       exchange(pipeline, played, events);
     }

@@ -16,7 +16,7 @@ import java.util.List;
 import java.util.Set;
 
 /**
- * Names of the files of one run; the layout is docs/run-folder.md.
+ * Names of the files of one run; the layout is docs/reference/run-folder.md.
  *
  * @param root absolute; its last element is the run id
  */

@@ -38,8 +38,8 @@ public final class ColossalLayout {
    * @throws IllegalArgumentException {@code dp} does not divide by {@code ep}
    */
   public static Topology experts(int dp, int pp, int ep, int tp, int sp, Outside outside) {
-    Division.positive("ep", ep);
-    var data = new Axis("moe_dp", Division.of(dp, ep, "ep " + ep));
+    Divisibility.positive("ep", ep);
+    var data = new Axis("moe_dp", Divisibility.of(dp, ep, "ep " + ep));
     var pipeline = new Axis("pp", pp);
     return Topology.slowestFirst(
         outside == Outside.DATA ? data : pipeline,

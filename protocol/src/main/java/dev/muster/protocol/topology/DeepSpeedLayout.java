@@ -102,8 +102,8 @@ public record DeepSpeedLayout(Topology topology) {
   }
 
   private List<List<Integer>> dataGroups(int ep) {
-    Division.positive("ep", ep);
-    Division.of(topology.size("data"), ep, "ep " + ep);
+    Divisibility.positive("ep", ep);
+    Divisibility.of(topology.size("data"), ep, "ep " + ep);
     return groups("data");
   }
 

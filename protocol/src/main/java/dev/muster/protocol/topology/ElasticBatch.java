@@ -103,7 +103,7 @@ public record ElasticBatch(int batch, List<Integer> replicas, List<Integer> micr
    * @param wish its limits are numbers of nodes
    */
   public static ElasticBatch ofNodes(Wish wish, int replicasPerNode) {
-    Division.positive("replicasPerNode", replicasPerNode);
+    Divisibility.positive("replicasPerNode", replicasPerNode);
     var perReplica =
         new Wish(
             wish.largest / replicasPerNode,

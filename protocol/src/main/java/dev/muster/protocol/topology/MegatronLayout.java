@@ -29,11 +29,11 @@ public record MegatronLayout(Topology dense, Topology experts) {
   public record Degrees(int tp, int cp, int pp, int ep, int expertTp) {
     /** Checks them. */
     public Degrees {
-      Division.positive("tp", tp);
-      Division.positive("cp", cp);
-      Division.positive("pp", pp);
-      Division.positive("ep", ep);
-      Division.positive("expertTp", expertTp);
+      Divisibility.positive("tp", tp);
+      Divisibility.positive("cp", cp);
+      Divisibility.positive("pp", pp);
+      Divisibility.positive("ep", ep);
+      Divisibility.positive("expertTp", expertTp);
     }
 
     /** Without experts. */
@@ -55,12 +55,12 @@ public record MegatronLayout(Topology dense, Topology experts) {
    */
   public static MegatronLayout of(int ranks, Degrees degrees, String order) {
     int dp =
-        Division.of(
+        Divisibility.of(
             ranks,
             (long) degrees.tp * degrees.cp * degrees.pp,
             "tp %d × cp %d × pp %d".formatted(degrees.tp, degrees.cp, degrees.pp));
     int expertDp =
-        Division.of(
+        Divisibility.of(
             ranks,
             (long) degrees.expertTp * degrees.ep * degrees.pp,
             "expert tp %d × ep %d × pp %d".formatted(degrees.expertTp, degrees.ep, degrees.pp));

@@ -131,7 +131,7 @@ public final class Mesh {
           "the layout %s has %d ranks, not %d; an axis without a size takes what there is: %s"
               .formatted(this, unit, ranks, open()));
     }
-    int rest = Division.of(ranks, unit, toString());
+    int rest = Divisibility.of(ranks, unit, toString());
     return Topology.slowestFirst(
         sides.stream()
             .map(side -> new Axis(side.name, side.size == OPEN ? rest : side.size))

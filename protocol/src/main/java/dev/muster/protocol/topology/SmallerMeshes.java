@@ -27,10 +27,10 @@ public final class SmallerMeshes {
   /** Neighbours talk most, and stages wait for each other: these are given up later than others. */
   private static final List<Predicate<String>> KEPT =
       List.of(
-          ModelCuts::cutsMatrices,
-          ModelCuts::cutsExperts,
-          ModelCuts::cutsLayers,
-          ModelCuts::cutsWindows);
+          ModelDimensions::cutsMatrices,
+          ModelDimensions::cutsExperts,
+          ModelDimensions::cutsLayers,
+          ModelDimensions::cutsWindows);
 
   private static final Comparator<Mesh> NEAREST =
       Comparator.comparingInt(SmallerMeshes::parts)
@@ -102,7 +102,7 @@ public final class SmallerMeshes {
     return side.size() == Mesh.OPEN
         ? IntStream.of(Mesh.OPEN)
         : IntStream.rangeClosed(1, side.size())
-            .filter(size -> ModelCuts.copies(side.name()) || side.size() % size == 0);
+            .filter(size -> ModelDimensions.copies(side.name()) || side.size() % size == 0);
   }
 
   private static List<Mesh.Side> longer(List<Mesh.Side> sides, Mesh.Side last) {
@@ -114,7 +114,8 @@ public final class SmallerMeshes {
   /** Into how many a layout cuts a model; ranks that share windows hold the same. */
   public static int parts(Mesh mesh) {
     return mesh.sides().stream()
-        .filter(side -> !ModelCuts.copies(side.name()) && !ModelCuts.cutsWindows(side.name()))
+        .filter(side ->
+            !ModelDimensions.copies(side.name()) && !ModelDimensions.cutsWindows(side.name()))
         .mapToInt(side -> Math.max(1, side.size()))
         .reduce(1, Math::multiplyExact);
   }

@@ -13,7 +13,7 @@ public final class Stages {
 
   /** As many layers in each; what is left over goes one each to the first. */
   public static List<Integer> uniform(int layers, int parts) {
-    Division.positive("parts", parts);
+    Divisibility.positive("parts", parts);
     return IntStream.rangeClosed(0, parts)
         .map(part -> part * (layers / parts) + Math.min(part, layers % parts))
         .boxed()
@@ -27,7 +27,7 @@ public final class Stages {
    * @param weights of the layers, not negative
    */
   public static List<Integer> balanced(List<? extends Number> weights, int parts) {
-    Division.positive("parts", parts);
+    Divisibility.positive("parts", parts);
     double[] until = new double[weights.size() + 1];
     for (int i = 0; i < weights.size(); i++) {
       until[i + 1] = until[i] + weights.get(i).doubleValue();

@@ -18,17 +18,17 @@ public record TorchtitanLayout(Topology mesh, int ep) {
    */
   public static TorchtitanLayout of(
       int ranks, int dpReplicate, int dpShard, int cp, int tp, int pp, int ep) {
-    Division.positive("dp_replicate", dpReplicate);
-    Division.positive("cp", cp);
-    Division.positive("tp", tp);
-    Division.positive("pp", pp);
-    Division.positive("ep", ep);
+    Divisibility.positive("dp_replicate", dpReplicate);
+    Divisibility.positive("cp", cp);
+    Divisibility.positive("tp", tp);
+    Divisibility.positive("pp", pp);
+    Divisibility.positive("ep", ep);
     if (dpShard != FILL) {
-      Division.positive("dp_shard", dpShard);
+      Divisibility.positive("dp_shard", dpShard);
     }
     long others = (long) dpReplicate * cp * tp * pp;
     int left =
-        Division.of(
+        Divisibility.of(
             ranks,
             others,
             "dp_replicate %d × cp %d × tp %d × pp %d".formatted(dpReplicate, cp, tp, pp));

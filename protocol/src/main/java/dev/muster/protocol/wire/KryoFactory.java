@@ -26,7 +26,7 @@ final class KryoFactory {
   /**
    * @param written what types held when the bytes were written; null: what they hold now
    */
-  static Kryo create(List<WireCodec.Registration> more, Shapes written) {
+  static Kryo create(List<WireCodec.Registration> more, RecordSchemas written) {
     var kryo = new Kryo(new Resolver(), null);
     kryo.setRegistrationRequired(true);
     kryo.setReferences(false);
@@ -45,8 +45,8 @@ final class KryoFactory {
     return kryo;
   }
 
-  private static void readAs(Shapes written, List<WireCodec.Registration> more, Kryo kryo) {
-    var current = Shapes.current(more);
+  private static void readAs(RecordSchemas written, List<WireCodec.Registration> more, Kryo kryo) {
+    var current = RecordSchemas.current(more);
     var all = Stream.concat(WireTypes.LINK.stream(), more.stream()).toList();
     var types = new HashMap<Integer, Class<?>>();
     all.forEach(each -> types.put(each.id(), each.type()));

@@ -62,7 +62,7 @@ public final class WireCodec {
    *
    * @param written what its types held
    */
-  public WireCodec(List<Registration> more, Shapes written) {
+  public WireCodec(List<Registration> more, RecordSchemas written) {
     var registrations = List.copyOf(more);
     for (var each : registrations) {
       if (each.id() < FIRST_FREE_ID) {

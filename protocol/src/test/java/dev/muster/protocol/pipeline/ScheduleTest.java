@@ -21,12 +21,12 @@ import org.junit.jupiter.params.provider.EnumSource;
 class ScheduleTest {
   private static final Schedule USUAL = Schedule.ONE_FORWARD_ONE_BACKWARD;
 
-  private static EventClock.Step play(Schedule schedule, Pipeline pipeline) {
+  private static ScheduleSimulation.Step play(Schedule schedule, Pipeline pipeline) {
     double[] forward = new double[pipeline.stages()];
     double[] backward = new double[pipeline.stages()];
     Arrays.fill(forward, 1);
     Arrays.fill(backward, 2);
-    return EventClock.play(schedule, pipeline, forward, backward);
+    return ScheduleSimulation.play(schedule, pipeline, forward, backward);
   }
 
   @ParameterizedTest
@@ -62,7 +62,9 @@ class ScheduleTest {
 
   @Test
   void givenOneSlowStage_whenPlayed_thenAllWaitForIt() {
-    var step = EventClock.play(USUAL, Pipeline.of(2, 10), new double[] {1, 3}, new double[] {2, 6});
+    var step =
+        ScheduleSimulation.play(
+            USUAL, Pipeline.of(2, 10), new double[] {1, 3}, new double[] {2, 6});
     assertThat(step.time()).isEqualTo(1 + 10 * 9 + 2);
   }
 
@@ -214,7 +216,7 @@ class ScheduleTest {
     Arrays.fill(forward, 20);
     Arrays.fill(backward, 40);
     var pipeline = new Pipeline(stages, 2, microBatches);
-    var step = EventClock.play(Schedule.ZERO_BUBBLE, pipeline, forward, backward);
+    var step = ScheduleSimulation.play(Schedule.ZERO_BUBBLE, pipeline, forward, backward);
     var last = step.played().stream().filter(played -> played.stage() == stages - 1).toList();
     assertThat(last.getLast().to() - last.getFirst().from()).isEqualTo(work);
     assertThat(step.time()).isEqualTo(expected);

@@ -73,7 +73,7 @@ class SmallerMeshesTest {
   void givenAModelThatIsCut_whenAnyRanksAreLeft_thenItsPartsAreEqualAgain(RepetitionInfo seed) {
     var random = new Random(seed.getCurrentRepetition());
     int[] size = random.ints(4, 1, 7).toArray();
-    var model = new ModelCuts(size[0] * 2, size[1] + random.nextInt(9), size[2] * 4);
+    var model = new ModelDimensions(size[0] * 2, size[1] + random.nextInt(9), size[2] * 4);
     var mesh = Mesh.parse("dp,pp=%d,ep=%d,tp=%d".formatted(size[1], size[2], size[0]));
     var smaller = of(mesh.toString(), 1, "");
     for (int left = 1; left < 3 * mesh.unit(); left++) {

@@ -26,10 +26,10 @@ import java.util.function.IntToLongFunction;
  */
 final class Answers {
   private final World world;
-  private final ComputedTime time;
+  private final FastForwardTime time;
   private final List<Batch> batches = new ArrayList<>();
 
-  Answers(World world, ComputedTime time) {
+  Answers(World world, FastForwardTime time) {
     this.world = world;
     this.time = time;
   }

@@ -20,8 +20,8 @@ import java.util.function.LongUnaryOperator;
  * leases and looks for hangs are not played; before it matters what they would have left behind,
  * the newest of them are played in retrospect, by the same production code.
  *
- * <p>Calm is a node that is up, welcomed, reachable and not paused: see {@link CalmNode}. Played in
- * full or not, the decisions are the same; a test compares them.
+ * <p>Calm is a node that is up, welcomed, reachable and not paused: see {@link QuiescentNode}.
+ * Played in full or not, the decisions are the same; a test compares them.
  */
 final class CalmAgent implements Core<AgentEvent> {
   private static final String BEAT = Timer.BEAT.name();
@@ -29,7 +29,7 @@ final class CalmAgent implements Core<AgentEvent> {
   private static final String HANG = Timer.HANG.name();
 
   private final Core<AgentEvent> agent;
-  private final CalmNode node;
+  private final QuiescentNode node;
   private final Parking parking = new Parking();
   private Beats beats; // null while they are played
   private final Durations durations = new Durations();
@@ -37,7 +37,7 @@ final class CalmAgent implements Core<AgentEvent> {
   private long leaseDueNs = -1; // -1 while it is armed
   private final Following following;
 
-  CalmAgent(Core<AgentEvent> agent, CalmNode node, Regrouping regrouping) {
+  CalmAgent(Core<AgentEvent> agent, QuiescentNode node, Regrouping regrouping) {
     this.agent = agent;
     this.node = node;
     this.following = new Following(node, this, regrouping);

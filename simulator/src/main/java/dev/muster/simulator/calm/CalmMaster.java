@@ -17,11 +17,11 @@ final class CalmMaster implements Core<JobEvent> {
   private static final String HEALTH = "health";
 
   private final Core<JobEvent> master;
-  private final ComputedTime time;
+  private final FastForwardTime time;
   private final Parking parking = new Parking();
   private Beats checks; // null while they are played
 
-  CalmMaster(Core<JobEvent> master, ComputedTime time) {
+  CalmMaster(Core<JobEvent> master, FastForwardTime time) {
     this.master = master;
     this.time = time;
   }

@@ -27,14 +27,14 @@ final class Following {
   private static final int KEPT_GROUPS = 8;
   private static final int MOST_LESSONS = 8;
 
-  private final CalmNode node;
+  private final QuiescentNode node;
   private final CalmAgent agent; // that it spares
   private final Regrouping regrouping;
   private Turn done; // over, or interrupted by the next; null: the agent knows all
   private Turn turn; // null: none is under way
   private final List<Turn> lessons = new ArrayList<>(0); // to be replayed to learn from them
 
-  Following(CalmNode node, CalmAgent agent, Regrouping regrouping) {
+  Following(QuiescentNode node, CalmAgent agent, Regrouping regrouping) {
     this.node = node;
     this.agent = agent;
     this.regrouping = regrouping;

@@ -112,7 +112,7 @@ final class Regrouping {
   }
 
   /** Whether a member on this node does not hold the state. */
-  boolean needState(ToAgent.Form order, CalmNode on) {
+  boolean needState(ToAgent.Form order, QuiescentNode on) {
     if (needFor != order) {
       needFor = order;
       need = needState(order.group(), order.needState());
@@ -131,7 +131,7 @@ final class Regrouping {
   }
 
   /** The nodes of a group are told in the order of their places. */
-  List<Member> members(ToAgent.Form order, CalmNode on) {
+  List<Member> members(ToAgent.Form order, QuiescentNode on) {
     place = order.group().positionOf(on.id(), place + 1);
     return place < 0 ? List.of() : order.group().at(place);
   }
@@ -145,7 +145,7 @@ final class Regrouping {
   }
 
   /** Whether something is on its way to this node or from it. */
-  boolean busy(CalmNode node) {
+  boolean busy(QuiescentNode node) {
     return uplinks.busy(node.index(), world.nowNs());
   }
 

@@ -15,7 +15,7 @@ import java.util.List;
 
 /** One node's way from the end of a group to the first step of the next, computed. */
 final class Turn {
-  private final CalmNode node;
+  private final QuiescentNode node;
   private final SimulatedNode host;
   private final ToAgent.Revoke revoke;
   private final long revokedNs;
@@ -31,7 +31,7 @@ final class Turn {
   private boolean knows; // all that it can remember is of these steps then
 
   Turn(
-      CalmNode node,
+      QuiescentNode node,
       ToAgent.Revoke revoke,
       long revokedNs,
       SimulatedGroup former,
@@ -44,7 +44,7 @@ final class Turn {
     this.members = members;
   }
 
-  CalmNode node() {
+  QuiescentNode node() {
     return node;
   }
 

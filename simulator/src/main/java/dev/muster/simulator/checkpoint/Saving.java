@@ -5,7 +5,7 @@ import dev.muster.protocol.local.FromWorker;
 import dev.muster.protocol.message.ToAgent.Medium;
 import dev.muster.protocol.topology.Axis;
 import dev.muster.protocol.topology.Mesh;
-import dev.muster.protocol.topology.ModelCuts;
+import dev.muster.protocol.topology.ModelDimensions;
 import dev.muster.protocol.topology.SmallerMeshes;
 import dev.muster.protocol.topology.Topology;
 import java.util.List;
@@ -68,7 +68,8 @@ public record Saving(
 
   private static List<Integer> parts(Topology layout) {
     int ranks = layout.ranks();
-    var cut = layout.axes().stream().map(Axis::name).filter(a -> !ModelCuts.copies(a)).toList();
+    var cut =
+        layout.axes().stream().map(Axis::name).filter(a -> !ModelDimensions.copies(a)).toList();
     var parts = new Integer[ranks];
     for (var copy : layout.groups(cut)) {
       for (int part = 0; part < copy.size(); part++) {

@@ -31,7 +31,7 @@ public final class Cluster {
   private final ClusterListener listener;
   private final int size;
   private final Masters master;
-  private final CalmTime calm;
+  private final TimeSkipping calm;
   private final Groups groups;
   private final List<SimulatedNode> nodes;
   private final List<NodeId> ids; // theirs
@@ -61,7 +61,7 @@ public final class Cluster {
       int slots,
       ClusterListener listener,
       Masters.Way masters,
-      CalmTime.Way calm,
+      TimeSkipping.Way calm,
       Consumer<String> violations) {
     this.world = world;
     this.hosts = hosts;
@@ -132,7 +132,7 @@ public final class Cluster {
     return storage;
   }
 
-  CalmTime calm() {
+  TimeSkipping calm() {
     return calm;
   }
 

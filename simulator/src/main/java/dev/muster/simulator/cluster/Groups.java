@@ -33,7 +33,7 @@ public final class Groups {
   private final SharedStorage storage;
   private final Saves saves;
   private final JobSpec job;
-  private final CalmTime calm;
+  private final TimeSkipping calm;
   private final ClusterListener listener;
   private final TreeMap<Long, SimulatedGroup> groups = new TreeMap<>();
   private final Set<Long> opened = new HashSet<>(); // ever; orders may be read late
@@ -47,7 +47,7 @@ public final class Groups {
       Saving saving,
       SharedStorage storage,
       JobSpec job,
-      CalmTime calm,
+      TimeSkipping calm,
       ClusterListener listener) {
     this.world = world;
     this.costs = costs;

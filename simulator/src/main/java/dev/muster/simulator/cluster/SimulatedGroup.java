@@ -36,7 +36,7 @@ public final class SimulatedGroup {
   private final Consumer<SimulatedGroup> atEnd;
   private final GroupMembers members = new GroupMembers();
   private final GroupSteps steps;
-  private final Doubts doubts = new Doubts();
+  private final InDoubtNodes doubts = new InDoubtNodes();
   private final long[] passedNs = new long[Milestone.values().length];
   private ToAgent.Form form; // null once it is forgotten
   private long firstStep;
@@ -121,7 +121,7 @@ public final class SimulatedGroup {
   }
 
   /** Who does not know of its last step. */
-  Doubts doubts() {
+  InDoubtNodes doubts() {
     return doubts;
   }
 

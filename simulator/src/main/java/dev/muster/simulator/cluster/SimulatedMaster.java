@@ -178,7 +178,7 @@ public final class SimulatedMaster implements Masters {
   private void resume(List<Object> journal) {
     var ways = world.buggifier();
     var resumed =
-        Resumption.of(
+        ResumedMaster.of(
             journal.stream().map(e -> (JournalEntry) e).toList(),
             this::job,
             cluster.config(),

@@ -21,7 +21,7 @@ import java.util.function.Consumer;
 
 /**
  * One host: the production agent core, and processes that cost time and can die. What it does by
- * itself while nothing happens to it may be skipped ({@link CalmTime}).
+ * itself while nothing happens to it may be skipped ({@link TimeSkipping}).
  */
 public final class SimulatedNode {
   /** Until a look at the workers of a host is answered. */
@@ -44,7 +44,7 @@ public final class SimulatedNode {
   private final Arrivals arrivals;
   private final Errands errands;
   private final Lease lease;
-  private final CalmTime.OfNode calm;
+  private final TimeSkipping.OfNode calm;
   private Host<AgentEvent> agent; // null while the host is down
   private long incarnation;
   private double clockRate = 1;
@@ -97,7 +97,7 @@ public final class SimulatedNode {
   }
 
   /** What it does by itself, and whether that can be skipped. */
-  CalmTime.OfNode calm() {
+  TimeSkipping.OfNode calm() {
     return calm;
   }
 
@@ -370,7 +370,7 @@ public final class SimulatedNode {
       case AgentAction.TryPeers trial ->
           cluster.groups().network().tried(this, trial, cluster::node);
       case AgentAction.TryNode trial ->
-          NodeTrial.play(this, cluster.node(trial.partner().node()), trial.trial());
+          SimulatedHealthCheck.play(this, cluster.node(trial.partner().node()), trial.trial());
       case AgentAction.Persist _,
           AgentAction.Salvage _,
           AgentAction.CommitCheckpoint _,

@@ -14,7 +14,7 @@ import dev.muster.simulator.fault.Topology;
 import dev.muster.simulator.fault.Window;
 import dev.muster.simulator.hardware.Failures;
 import dev.muster.simulator.hardware.Profile;
-import dev.muster.simulator.masters.Places;
+import dev.muster.simulator.masters.MasterPlacement;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -42,7 +42,7 @@ public record Drill(
     long horizonNs,
     Topology fleet,
     int slots,
-    Places masters,
+    MasterPlacement masters,
     int gpusPerNode,
     int workers,
     Costs costs,

@@ -20,7 +20,7 @@ import dev.muster.simulator.hardware.Profile;
 import dev.muster.simulator.hardware.Profiles;
 import dev.muster.simulator.hocon.Checked;
 import dev.muster.simulator.hocon.DrillException;
-import dev.muster.simulator.masters.Places;
+import dev.muster.simulator.masters.MasterPlacement;
 import java.io.File;
 import java.util.ArrayList;
 import java.util.List;
@@ -64,7 +64,8 @@ public final class DrillReader {
   /** All has a default, but a file that says nothing is hardly meant as a drill. */
   private static Config said(Config own, File file) {
     if (own.isEmpty()) {
-      throw new DrillException("the drill is empty: file=" + file + "; docs/drills.md has one");
+      throw new DrillException(
+          "the drill is empty: file=" + file + "; docs/reference/drill-files.md has one");
     }
     return own;
   }
@@ -84,7 +85,9 @@ public final class DrillReader {
       return new DrillReader(source.get()).drill();
     } catch (ConfigException e) {
       throw new DrillException(
-          "not HOCON, the form of drill files: " + e.getMessage() + "; docs/drills.md has one");
+          "not HOCON, the form of drill files: "
+              + e.getMessage()
+              + "; docs/reference/drill-files.md has one");
     }
   }
 
@@ -145,7 +148,7 @@ public final class DrillReader {
             horizonNs,
             fleet,
             slots(),
-            new Places(from.get(DrillKeys.MASTERS), from.get(DrillKeys.MASTERS_ON_NODES)),
+            new MasterPlacement(from.get(DrillKeys.MASTERS), from.get(DrillKeys.MASTERS_ON_NODES)),
             from.get(DrillKeys.GPUS),
             from.get(DrillKeys.WORKERS),
             costs(),

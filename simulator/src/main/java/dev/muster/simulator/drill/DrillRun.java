@@ -8,15 +8,15 @@ import dev.muster.protocol.job.JobSpec;
 import dev.muster.simulator.Hosts;
 import dev.muster.simulator.World;
 import dev.muster.simulator.account.DrillLedger;
-import dev.muster.simulator.calm.ComputedTime;
-import dev.muster.simulator.calm.PlayedTime;
+import dev.muster.simulator.calm.EventByEventTime;
+import dev.muster.simulator.calm.FastForwardTime;
 import dev.muster.simulator.check.Checks;
-import dev.muster.simulator.cluster.CalmTime;
 import dev.muster.simulator.cluster.Cluster;
 import dev.muster.simulator.cluster.ClusterListener;
 import dev.muster.simulator.cluster.Listeners;
 import dev.muster.simulator.cluster.Masters;
-import dev.muster.simulator.cluster.Pilot;
+import dev.muster.simulator.cluster.SimulatedAutopilot;
+import dev.muster.simulator.cluster.TimeSkipping;
 import dev.muster.simulator.fault.Fault;
 import dev.muster.simulator.fault.Injector;
 import dev.muster.simulator.fault.Plan;
@@ -115,10 +115,10 @@ public final class DrillRun {
   }
 
   /** Nodes with several masters or checkpoints of the job do more than what can be computed. */
-  private CalmTime.Way way(boolean elides) {
+  private TimeSkipping.Way way(boolean elides) {
     return elides && !drill.saving().on() && drill.masters().masters() == 0
-        ? ComputedTime::new
-        : (_, _) -> new PlayedTime();
+        ? FastForwardTime::new
+        : (_, _) -> new EventByEventTime();
   }
 
   private List<String> domains(int node) {
@@ -226,7 +226,7 @@ public final class DrillRun {
   private Outcome play() {
     cluster.start();
     if (drill.policy().autopilot()) {
-      new Pilot(world, cluster).begin();
+      new SimulatedAutopilot(world, cluster).begin();
     }
     if (drill.phases().livenessNs() > 0) {
       long halfwayNs = drill.horizonNs() - drill.phases().livenessNs() / 2;

@@ -1,7 +1,7 @@
 package dev.muster.simulator.gang;
 
 import dev.muster.simulator.World;
-import dev.muster.worker.gang.Order;
+import dev.muster.worker.gang.GangCommand;
 import dev.muster.worker.gang.ProgramId;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
@@ -21,18 +21,18 @@ final class Accelerators {
   private final List<Device> devices = new ArrayList<>();
   private final Map<Long, Gang> gangs = new HashMap<>(); // by their order
   private final Results results;
-  private final ToLongFunction<Order> computeNs;
+  private final ToLongFunction<GangCommand> computeNs;
   private final Listener listener;
 
   /** Told of what the devices do. */
   interface Listener {
     /** All devices of a gang have it before them. */
-    void dispatched(Order order);
+    void dispatched(GangCommand order);
 
     /** A device is done with a gang, which took so much of its time. */
-    void ended(int host, Order order, long ns);
+    void ended(int host, GangCommand order, long ns);
 
-    void computed(Order order, long ns);
+    void computed(GangCommand order, long ns);
 
     void violated(String what);
   }
@@ -43,7 +43,7 @@ final class Accelerators {
 
     private final World world;
     private final long transferNs;
-    private final Map<Stage, List<Order.Part>> computed = new HashMap<>();
+    private final Map<Stage, List<GangCommand.Part>> computed = new HashMap<>();
     private final Map<Stage, List<Runnable>> waiting = new HashMap<>();
 
     Results(World world, long transferNs) {
@@ -51,7 +51,7 @@ final class Accelerators {
       this.transferNs = transferNs;
     }
 
-    void add(Order order, List<Order.Part> parts) {
+    void add(GangCommand order, List<GangCommand.Part> parts) {
       var stage = new Stage(order.program(), order.stage());
       computed.put(stage, parts);
       var those = waiting.remove(stage);
@@ -61,7 +61,7 @@ final class Accelerators {
     }
 
     /** Calls back once every input is computed and on these devices. */
-    void await(Order order, List<Order.Part> parts, Runnable then) {
+    void await(GangCommand order, List<GangCommand.Part> parts, Runnable then) {
       long delayNs = 0;
       for (int input : order.inputs()) {
         var stage = new Stage(order.program(), input);
@@ -97,13 +97,13 @@ final class Accelerators {
   }
 
   private static final class Gang {
-    private final List<Order.Part> parts = new ArrayList<>(); // as they come
-    private final Order order; // any of its parts
+    private final List<GangCommand.Part> parts = new ArrayList<>(); // as they come
+    private final GangCommand order; // any of its parts
     private int given;
     private int arrived;
     private boolean over;
 
-    private Gang(Order order) {
+    private Gang(GangCommand order) {
       this.order = order;
     }
   }
@@ -112,7 +112,7 @@ final class Accelerators {
       World world,
       GangDrill.Size size,
       Results results,
-      ToLongFunction<Order> computeNs,
+      ToLongFunction<GangCommand> computeNs,
       Listener listener) {
     this.world = world;
     this.perHost = size.devices();
@@ -125,7 +125,7 @@ final class Accelerators {
   }
 
   /** Behind all that the device has before it. */
-  void start(Order order, int host, int device) {
+  void start(GangCommand order, int host, int device) {
     var gang = gangs.computeIfAbsent(order.number(), number -> new Gang(order));
     if (device == order.part().first()) {
       gang.parts.add(order.part());
@@ -181,7 +181,7 @@ final class Accelerators {
   }
 
   /** A host takes its part of a gang back. */
-  void cancel(Order order) {
+  void cancel(GangCommand order) {
     var gang = gangs.get(order.number());
     if (gang == null) {
       return;

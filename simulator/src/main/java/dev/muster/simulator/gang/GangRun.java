@@ -5,13 +5,13 @@ import dev.muster.protocol.core.Core;
 import dev.muster.simulator.World;
 import dev.muster.worker.gang.GangAction;
 import dev.muster.worker.gang.GangClient;
+import dev.muster.worker.gang.GangCommand;
 import dev.muster.worker.gang.GangHost;
 import dev.muster.worker.gang.GangMessage;
 import dev.muster.worker.gang.GangMessage.ToClient;
 import dev.muster.worker.gang.GangMessage.ToHost;
 import dev.muster.worker.gang.GangMessage.ToIsland;
 import dev.muster.worker.gang.Island;
-import dev.muster.worker.gang.Order;
 import dev.muster.worker.gang.ProgramId;
 import java.util.HashMap;
 import java.util.Map;
@@ -146,24 +146,24 @@ public final class GangRun {
                 .receive(new GangMessage.HostLost(fault.host())));
   }
 
-  private long computeNs(Order order) {
+  private long computeNs(GangCommand order) {
     return users.get(order.program().client()).client.computeNs().get(order.stage());
   }
 
   private Accelerators.Listener listener(String island) {
     return new Accelerators.Listener() {
       @Override
-      public void dispatched(Order order) {
+      public void dispatched(GangCommand order) {
         tally.dispatched(island, order);
       }
 
       @Override
-      public void ended(int host, Order order, long ns) {
+      public void ended(int host, GangCommand order, long ns) {
         hosts.get(GangMessage.host(island, host)).local(new GangMessage.Ended(order.number(), ns));
       }
 
       @Override
-      public void computed(Order order, long ns) {
+      public void computed(GangCommand order, long ns) {
         tally.computed(order, ns);
       }
 

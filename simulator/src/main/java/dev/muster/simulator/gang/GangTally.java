@@ -3,8 +3,8 @@ package dev.muster.simulator.gang;
 import dev.muster.protocol.PeerId;
 import dev.muster.protocol.core.CounterRandom;
 import dev.muster.simulator.World;
+import dev.muster.worker.gang.GangCommand;
 import dev.muster.worker.gang.GangMessage;
-import dev.muster.worker.gang.Order;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
@@ -54,14 +54,14 @@ final class GangTally {
     }
   }
 
-  void dispatched(String island, Order each) {
+  void dispatched(String island, GangCommand each) {
     Long atNs = placedNs.remove(new Place(GangMessage.island(island), each.number()));
     if (counting && atNs != null) {
       dispatchNs.add(world.nowNs() - atNs);
     }
   }
 
-  void computed(Order each, long ns) {
+  void computed(GangCommand each, long ns) {
     if (counting) {
       deviceNs.merge(name(each.program().client()), (double) ns * each.size(), Double::sum);
     }

@@ -5,7 +5,7 @@ import dev.muster.protocol.core.Observation;
 import dev.muster.protocol.run.Recovery;
 import dev.muster.simulator.Hosts;
 import dev.muster.simulator.World;
-import dev.muster.simulator.calm.PlayedTime;
+import dev.muster.simulator.calm.EventByEventTime;
 import dev.muster.simulator.checkpoint.Saving;
 import dev.muster.simulator.cluster.CheckpointModel;
 import dev.muster.simulator.cluster.Cluster;
@@ -49,7 +49,7 @@ public final class Prediction {
             slots,
             training,
             Masters.ONE,
-            (_, _) -> new PlayedTime(), // a minute of a small job
+            (_, _) -> new EventByEventTime(), // a minute of a small job
             broken -> {
               throw new IllegalStateException("the prediction broke an invariant: " + broken);
             });

@@ -106,8 +106,10 @@ final class AgentLink {
         new Connection(
             this,
             process,
-            new Line(world, () -> masters.network().passes(node.peer(), place), this::said),
-            new Line(world, () -> masters.network().passes(place, node.peer()), this::heard));
+            new SimulatedStream(
+                world, () -> masters.network().passes(node.peer(), place), this::said),
+            new SimulatedStream(
+                world, () -> masters.network().passes(place, node.peer()), this::heard));
     address.reached();
     failures = 0;
     heardNs = world.nowNs();

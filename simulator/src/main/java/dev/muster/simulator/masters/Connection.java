@@ -5,7 +5,8 @@ import dev.muster.protocol.NodeId;
 /**
  * Of an agent to one process of a master. Either end may take it for open when the other does not.
  */
-record Connection(AgentLink client, MasterProcess server, Line up, Line down) {
+record Connection(
+    AgentLink client, MasterProcess server, SimulatedStream up, SimulatedStream down) {
   NodeId node() {
     return client.node().id();
   }

@@ -1,8 +1,8 @@
 package dev.muster.simulator.masters;
 
 import dev.muster.master.journal.SharedLog;
-import dev.muster.master.wiring.Leaderless;
-import dev.muster.master.wiring.WhoLeads;
+import dev.muster.master.wiring.LeaderTracker;
+import dev.muster.master.wiring.LeaderlessTimeout;
 import dev.muster.protocol.NodeId;
 import dev.muster.protocol.PeerId;
 import dev.muster.protocol.core.CounterRandom;
@@ -21,8 +21,8 @@ import java.util.Queue;
 import java.util.Random;
 
 /**
- * One life of a master: the production log on MicroRaft, and what follows it ({@link WhoLeads}).
- * Its threads, clock, disk and links are the world's.
+ * One life of a master: the production log on MicroRaft, and what follows it ({@link
+ * LeaderTracker}). Its threads, clock, disk and links are the world's.
  */
 final class MasterProcess implements SharedLog.Host, SharedLog.Listener, NodeLinks {
   private static final long CLOSED_NS = 1_000_000; // until the other end of a closed link knows
@@ -38,13 +38,13 @@ final class MasterProcess implements SharedLog.Host, SharedLog.Listener, NodeLin
   private final long draws;
   private final double rate; // of its clock
   private final long bootedNs;
-  private final Lane logs;
-  private final Lane changes;
-  private final Lane sends;
+  private final SimulatedThread logs;
+  private final SimulatedThread changes;
+  private final SimulatedThread sends;
   private final Queue<Runnable> missed = new ArrayDeque<>();
   private final Map<NodeId, Connection> links = new HashMap<>(); // by what registered on them
-  private final WhoLeads who;
-  private final LedJob job;
+  private final LeaderTracker who;
+  private final LeaderJob job;
   private SharedLog log;
   private boolean alive = true;
   private boolean paused;
@@ -59,17 +59,17 @@ final class MasterProcess implements SharedLog.Host, SharedLog.Listener, NodeLin
     this.draws = CounterRandom.mix(world.seed(), "master", machine.index(), machine.lives());
     this.rate = 1 + DRIFT * (2 * CounterRandom.unit(CounterRandom.at(draws, 0)) - 1);
     this.bootedNs = world.nowNs();
-    this.logs = new Lane(world, this);
-    this.changes = new Lane(world, this);
-    this.sends = new Lane(world, this);
-    this.job = new LedJob(world, masters, this);
+    this.logs = new SimulatedThread(world, this);
+    this.changes = new SimulatedThread(world, this);
+    this.sends = new SimulatedThread(world, this);
+    this.job = new LeaderJob(world, masters, this);
     this.who =
-        new WhoLeads(machine.address(), changes, job::start, masters::broken, masters::broken);
+        new LeaderTracker(machine.address(), changes, job::start, masters::broken, masters::broken);
   }
 
   void start() {
     who.serves(this);
-    look(new Leaderless());
+    look(new LeaderlessTimeout());
     var records = new MemoryRecords(machine.disk(), this::flushes);
     int snapshots = COMMITS_PER_SNAPSHOT[(int) CounterRandom.below(3, CounterRandom.at(draws, 1))];
     var random = new Random(CounterRandom.at(draws, 2));
@@ -85,7 +85,7 @@ final class MasterProcess implements SharedLog.Host, SharedLog.Listener, NodeLin
   }
 
   /** Again and again, as {@code SharedMaster} does. */
-  private void look(Leaderless leaderless) {
+  private void look(LeaderlessTimeout leaderless) {
     if (leaderless.isTooLong(nowNs(), !who.leader().isEmpty())) {
       who.sendAway();
     }
@@ -268,7 +268,7 @@ final class MasterProcess implements SharedLog.Host, SharedLog.Listener, NodeLin
 
   // ---- the job
 
-  LedJob job() {
+  LeaderJob job() {
     return job;
   }
 }

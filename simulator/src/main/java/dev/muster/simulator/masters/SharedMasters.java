@@ -30,17 +30,18 @@ public final class SharedMasters implements Masters {
 
   private final World world;
   private final Cluster cluster;
-  private final Places places;
+  private final MasterPlacement places;
   private final Consumer<String> violations;
   private final Network network;
   private final List<String> addresses;
   private final List<MasterMachine> machines;
   private final TreeMap<PeerId, AgentLink> links = new TreeMap<>();
-  private LedJob leading; // the newest that does; null: nobody
+  private LeaderJob leading; // the newest that does; null: nobody
   private Result result; // null while the job goes on
 
   /** Made by {@link Masters.Way}. */
-  public SharedMasters(World world, Cluster cluster, Places places, Consumer<String> violations) {
+  public SharedMasters(
+      World world, Cluster cluster, MasterPlacement places, Consumer<String> violations) {
     this.world = world;
     this.cluster = cluster;
     this.places = places;
@@ -184,7 +185,7 @@ public final class SharedMasters implements Masters {
     violations.accept("a master cannot go on: " + cause);
   }
 
-  void started(LedJob job) {
+  void started(LeaderJob job) {
     if (leading != null) {
       cluster.listener().master(world.nowNs(), false);
     }
@@ -192,7 +193,7 @@ public final class SharedMasters implements Masters {
     cluster.listener().master(world.nowNs(), true);
   }
 
-  void ended(LedJob job) {
+  void ended(LeaderJob job) {
     if (leading == job) {
       leading = null;
       cluster.listener().master(world.nowNs(), false);

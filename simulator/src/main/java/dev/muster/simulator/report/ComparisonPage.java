@@ -1,7 +1,7 @@
 package dev.muster.simulator.report;
 
 import dev.muster.master.page.Html;
-import dev.muster.master.page.Sheet;
+import dev.muster.master.page.PageTemplate;
 import dev.muster.master.page.Words;
 import dev.muster.simulator.local.PredictedMeasured;
 import dev.muster.simulator.local.PredictedMeasured.Phase;
@@ -23,7 +23,7 @@ public final class ComparisonPage {
   }
 
   private String build() {
-    Sheet.open("Drill " + compared.drill() + " on this machine", page);
+    PageTemplate.open("Drill " + compared.drill() + " on this machine", page);
     header();
     totals();
     phases();
@@ -182,6 +182,6 @@ public final class ComparisonPage {
   }
 
   private void section(String title, String lead) {
-    Sheet.section(title, lead, page);
+    PageTemplate.section(title, lead, page);
   }
 }

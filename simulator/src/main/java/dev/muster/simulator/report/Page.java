@@ -1,8 +1,8 @@
 package dev.muster.simulator.report;
 
 import dev.muster.master.page.Html;
+import dev.muster.master.page.PageTemplate;
 import dev.muster.master.page.Percentiles;
-import dev.muster.master.page.Sheet;
 import dev.muster.master.page.Timeline;
 import dev.muster.master.page.Waterfall;
 import dev.muster.master.page.Words;
@@ -28,7 +28,7 @@ final class Page {
   }
 
   private String build() {
-    Sheet.open("Drill " + setting.drill(), page);
+    PageTemplate.open("Drill " + setting.drill(), page);
     header();
     expectations();
     timeline();
@@ -75,7 +75,7 @@ final class Page {
   }
 
   private void section(String title, String lead) {
-    Sheet.section(title, lead, page);
+    PageTemplate.section(title, lead, page);
   }
 
   private void expectations() {
@@ -106,7 +106,7 @@ final class Page {
     page.raw("<div class=\"scroll\">")
         .raw(Timeline.svg(setting.scene(), report.history()))
         .raw("</div>");
-    Sheet.legend(report.history(), page);
+    PageTemplate.legend(report.history(), page);
     page.raw("</section>");
   }
 

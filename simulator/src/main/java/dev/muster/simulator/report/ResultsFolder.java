@@ -10,7 +10,7 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 
-/** Writes what a drill leaves behind; see docs/drill-report.md for each file. */
+/** Writes what a drill leaves behind; see docs/reference/drill-files.md for each file. */
 public record ResultsFolder(Path path) {
 
   /** Replaces files of the same names. */

@@ -1,6 +1,6 @@
 package dev.muster.simulator.report;
 
-import dev.muster.master.page.Scene;
+import dev.muster.master.page.TimelineData;
 import java.util.List;
 
 /**
@@ -45,8 +45,9 @@ public record Setting(
   }
 
   /** For the picture of one seed. */
-  Scene scene() {
-    return new Scene("Timeline of the worst seed", horizonNs, nodes, nodesPerRack, n -> "n" + n);
+  TimelineData scene() {
+    return new TimelineData(
+        "Timeline of the worst seed", horizonNs, nodes, nodesPerRack, n -> "n" + n);
   }
 
   public long slots() {

@@ -9,7 +9,7 @@ import java.io.IOException;
 import java.io.Writer;
 import java.util.List;
 
-/** {@code verdict.json}; its fields are described in docs/drill-report.md. */
+/** {@code verdict.json}; its fields are described in docs/reference/drill-files.md. */
 final class VerdictJson {
   /** Grows when a field changes its meaning or goes; new fields do not count. */
   private static final int SCHEMA = 1;

@@ -6,7 +6,7 @@ import java.util.List;
 final class Mutations {
   private static final String JOB = "master/src/main/java/dev/muster/master/job/";
   private static final String HEALTH = "master/src/main/java/dev/muster/master/health/";
-  private static final String AGENT = "worker/src/main/java/dev/muster/worker/agent/";
+  private static final String AGENT = "agent/src/main/java/dev/muster/worker/agent/";
 
   private static final String MEMORY = "master/src/main/java/dev/muster/master/checkpoint/";
 
@@ -36,7 +36,7 @@ final class Mutations {
       List.of(
           new Mutation(
               "a group ends with its first acknowledgement",
-              JOB + "group/Revoking.java",
+              JOB + "group/GroupRevocation.java",
               "return revocation.answered() && (",
               "return ("),
           new Mutation(
@@ -56,17 +56,17 @@ final class Mutations {
               "List.of()"),
           new Mutation(
               "a lost node that holds the newest step is not waited for",
-              JOB + "group/LastHolders.java",
+              JOB + "group/AbsentStateHolders.java",
               "node -> heartbeats.leaseLeftNs(node, nowNs) > 0);",
               "node -> false);"),
           new Mutation(
               "generations do not grow",
-              JOB + "group/Formation.java",
+              JOB + "group/GroupFormation.java",
               "former.followedBy(state.highest().next(), members)",
               "former.followedBy(state.highest(), members)"),
           new Mutation(
               "committed steps of survivors are forgotten",
-              JOB + "group/Revoking.java",
+              JOB + "group/GroupRevocation.java",
               "fleet.holds(survivor.worker(), survivor.appliedStep());",
               "fleet.holds(survivor.worker(), 0);"),
           new Mutation(
@@ -86,12 +86,12 @@ final class Mutations {
               "return view.first() ? Math.max(0, wanted - view.alive()) : 0;"),
           new Mutation(
               "workers that an agent no longer has are kept",
-              JOB + "Adoption.java",
+              JOB + "WorkerReconciler.java",
               "if (!has(register, worker.id)) {",
               "if (false) {"),
           new Mutation(
               "a worker that never gets ready is waited for without end",
-              JOB + "WorkerLife.java",
+              JOB + "WorkerLifecycle.java",
               ".filter(w -> !w.ready())",
               ".filter(w -> false)"),
           new Mutation(
@@ -131,7 +131,7 @@ final class Mutations {
               "    if (false) {"),
           new Mutation(
               "only the first node hears of a group",
-              JOB + "group/Joining.java",
+              JOB + "group/GroupStartup.java",
               "    for (var node : state.group().nodes()) {\n      tell(node, fx);\n    }",
               "    tell(state.group().nodes().getFirst(), fx);"),
           new Mutation(
@@ -141,7 +141,7 @@ final class Mutations {
               ""),
           new Mutation(
               "what a lost node holds is forgotten",
-              JOB + "NodeLife.java",
+              JOB + "NodeLiveness.java",
               ".forEach(w -> steps.lost(w, job.phase()))",
               ".forEach(w -> {})"),
           new Mutation(
@@ -171,7 +171,7 @@ final class Mutations {
               "return members + ready;"),
           new Mutation(
               "a hang verdict kills nobody",
-              JOB + "group/Casualties.java",
+              JOB + "group/WorkerFailures.java",
               "orders.send(told.worker().node(), new ToAgent.Kill(told.worker(), 0, \"hangs\"),"
                   + " fx);",
               ""),
@@ -205,12 +205,12 @@ final class Mutations {
               "    return false;"),
           new Mutation(
               "silent nodes are left out though nobody acknowledged",
-              JOB + "group/Revoking.java",
+              JOB + "group/GroupRevocation.java",
               "if (fenced || revocation.holds(steps.committed())) {",
               "if (true) {"),
           new Mutation(
               "the end of a lease is not waited for",
-              JOB + "group/Revoking.java",
+              JOB + "group/GroupRevocation.java",
               ".mapToLong(node -> heartbeats.leaseLeftNs(node, nowNs))",
               ".mapToLong(node -> 0L)"),
           new Mutation(
@@ -250,14 +250,14 @@ final class Mutations {
               "&& false) {"),
           new Mutation(
               "what a lost node holds is forgotten when the next group begins",
-              JOB + "state/Steps.java",
+              JOB + "state/StepProgress.java",
               "    lastTold = false;\n    someRestored = false;",
               "    lastTold = false;\n"
                   + "    lostHolders.forget(node -> true);\n"
                   + "    someRestored = false;"),
           new Mutation(
               "a spare that alone holds steps is overlooked",
-              JOB + "group/Selection.java",
+              JOB + "group/MemberSelection.java",
               "if (newest > 0 && chosen",
               "if (false && chosen"),
           new Mutation(

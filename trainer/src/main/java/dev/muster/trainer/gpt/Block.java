@@ -47,7 +47,7 @@ final class Block {
 
   /** Each byte goes through those that the gate says. */
   private Tensor experts(Tensor x) {
-    var gate = new Gate(config, layers.processor(), x, layers.get(prefix + "gate.weight"));
+    var gate = new ExpertGate(config, layers.processor(), x, layers.get(prefix + "gate.weight"));
     crowding.accept(gate.crowding);
     Tensor out = torch.zeros_like(x);
     for (int expert = 0; expert < config.experts().count(); expert++) {

@@ -1,11 +1,11 @@
 package dev.muster.trainer.gpt;
 
-import dev.muster.trainer.device.Moved;
-import dev.muster.trainer.device.Places;
-import dev.muster.trainer.device.Places.Use;
-import dev.muster.trainer.device.Room;
+import dev.muster.trainer.device.BlockResidency;
+import dev.muster.trainer.device.BlockResidency.Use;
+import dev.muster.trainer.device.DeviceMemoryNeed;
+import dev.muster.trainer.device.TransferredBytes;
 import dev.muster.trainer.optimizer.Layout;
-import dev.muster.trainer.optimizer.PartLayout.Unit;
+import dev.muster.trainer.optimizer.ModelShardLayout.Unit;
 import dev.muster.trainer.optimizer.Weights;
 import java.lang.foreign.MemorySegment;
 import java.util.ArrayList;
@@ -18,7 +18,7 @@ import org.bytedeco.pytorch.Tensor;
 
 /**
  * On a device a model computes with copies, for which there may be less room than they need: {@link
- * Places} says which blocks stay. The host keeps parameters, gradients and moments.
+ * BlockResidency} says which blocks stay. The host keeps parameters, gradients and moments.
  *
  * <p>PyTorch's graph remembers parameters from the way forward to the way back, and a block may lie
  * elsewhere by then. So its tensors are views of one storage, which is told where the block lies.
@@ -27,12 +27,12 @@ final class DeviceOperands implements Operands {
   private static final int ALIGNED_FLOATS = 16;
 
   private final Weights weights;
-  private final Processor processor;
-  private final Room room;
+  private final ComputeDevice processor;
+  private final DeviceMemoryNeed room;
   private final Tensor memory; // of the ends, of their gradients, then the places
-  private final Places places;
+  private final BlockResidency places;
   private final Map<Integer, Block> blocks = new HashMap<>();
-  private final Leaves leaves;
+  private final LeafParameters leaves;
   private boolean endsAreThere;
   private long there;
   private long back;
@@ -117,17 +117,18 @@ final class DeviceOperands implements Operands {
   /**
    * With copies of these.
    *
-   * @param bytes of the device that they may take, as many as {@link Room#least} or more
+   * @param bytes of the device that they may take, as many as {@link DeviceMemoryNeed#least} or
+   *     more
    */
-  DeviceOperands(Weights weights, Processor processor, long bytes) {
+  DeviceOperands(Weights weights, ComputeDevice processor, long bytes) {
     this.weights = weights;
     this.processor = processor;
     this.room = room(weights.slots());
     int count = room.places(bytes);
-    this.places = new Places(count);
+    this.places = new BlockResidency(count);
     this.memory = memory(processor, 2 * room.ends() + count * room.block());
     for (int slot = 0; slot < weights.slots().size(); slot++) {
-      int block = GptPart.block(weights.slots().get(slot).name());
+      int block = GptShard.block(weights.slots().get(slot).name());
       blocks.computeIfAbsent(block, _ -> new Block()).add(slot);
     }
     var made = new HashMap<String, Tensor>();
@@ -137,10 +138,10 @@ final class DeviceOperands implements Operands {
           block.leaves(made);
           block.given = block.stretches(weights.values());
         });
-    this.leaves = new Leaves(made);
+    this.leaves = new LeafParameters(made);
   }
 
-  private static Tensor memory(Processor processor, long bytes) {
+  private static Tensor memory(ComputeDevice processor, long bytes) {
     try {
       return processor.empty(bytes / Float.BYTES);
     } catch (RuntimeException e) {
@@ -153,14 +154,14 @@ final class DeviceOperands implements Operands {
   }
 
   /** What these need of a device. */
-  static Room room(List<Layout.Slot> slots) {
+  static DeviceMemoryNeed room(List<Layout.Slot> slots) {
     var bytes = new TreeMap<Integer, Long>();
     for (var slot : slots) {
-      bytes.merge(GptPart.block(slot.name()), aligned(slot) * Float.BYTES, Long::sum);
+      bytes.merge(GptShard.block(slot.name()), aligned(slot) * Float.BYTES, Long::sum);
     }
     Long ends = bytes.remove(Unit.ENDS);
     long largest = bytes.values().stream().mapToLong(Long::longValue).max().orElseThrow();
-    return new Room(ends == null ? 0 : ends, largest, bytes.size());
+    return new DeviceMemoryNeed(ends == null ? 0 : ends, largest, bytes.size());
   }
 
   private static long aligned(Layout.Slot slot) {
@@ -168,7 +169,7 @@ final class DeviceOperands implements Operands {
   }
 
   @Override
-  public Leaves leaves() {
+  public LeafParameters leaves() {
     return leaves;
   }
 
@@ -214,7 +215,7 @@ final class DeviceOperands implements Operands {
       if (seat.comes()) {
         own.arrive(place(seat.parameters(), own));
       }
-      if (seat.gradients() != Places.NONE) {
+      if (seat.gradients() != BlockResidency.NONE) {
         own.clear(place(seat.gradients(), own));
       }
     }
@@ -240,8 +241,8 @@ final class DeviceOperands implements Operands {
   }
 
   @Override
-  public Moved moved() {
-    return new Moved(there, back);
+  public TransferredBytes moved() {
+    return new TransferredBytes(there, back);
   }
 
   @Override

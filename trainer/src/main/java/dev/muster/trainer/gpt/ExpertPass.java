@@ -22,11 +22,11 @@ import org.bytedeco.pytorch.global.torch;
  */
 final class ExpertPass {
   private final Layers layers;
-  private final Processor processor;
+  private final ComputeDevice processor;
   private final String prefix;
   private final Communicator ranks;
   private final UnaryOperator<Tensor> summed;
-  private final Gate gate;
+  private final ExpertGate gate;
   private final Tensor asking; // the bytes, as the gate sees them
   private final Tensor entered; // likewise, as the experts do
   private final Tensor weights;
@@ -60,7 +60,7 @@ final class ExpertPass {
     this.asking = StagePass.leaf(x);
     this.entered = StagePass.leaf(x);
     this.processor = layers.processor();
-    this.gate = new Gate(config, processor, asking, layers.get(prefix + "gate.weight"));
+    this.gate = new ExpertGate(config, processor, asking, layers.get(prefix + "gate.weight"));
     this.weights = StagePass.leaf(gate.weights);
     this.arrived = arrivals(gate.counts());
     this.given = new long[ranks.worldSize()];
@@ -138,7 +138,7 @@ final class ExpertPass {
         start += Arrays.stream(ofRank).sum();
       }
       if (done > from) {
-        Tensor own = Gate.index(processor, Arrays.copyOfRange(origins, from, done));
+        Tensor own = ExpertGate.index(processor, Arrays.copyOfRange(origins, from, done));
         parts.push_back(layers.expert(processor.rows(received, own), prefix, expert));
       }
     }
@@ -146,7 +146,7 @@ final class ExpertPass {
     for (int i = 0; i < done; i++) {
       places[(int) origins[i]] = i;
     }
-    return processor.rows(torch.cat(parts, 0), Gate.index(processor, places));
+    return processor.rows(torch.cat(parts, 0), ExpertGate.index(processor, places));
   }
 
   private Tensor moved(Tensor rows, long[] gives, long[] takes) {

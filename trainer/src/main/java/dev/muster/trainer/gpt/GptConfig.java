@@ -25,7 +25,7 @@ public record GptConfig(
     int context,
     String device,
     Experts experts,
-    Style style,
+    ArchitectureOptions style,
     Sparsity sparsity) {
   public static final int BATCH = 32;
   public static final double LEARNING_RATE = 3e-3;
@@ -36,7 +36,15 @@ public record GptConfig(
 
   /** With one layer for all bytes, as GPT-2. */
   public GptConfig(int layers, int heads, int width, int context, String device) {
-    this(layers, heads, width, context, device, Experts.NONE, Style.GPT2, Sparsity.NONE);
+    this(
+        layers,
+        heads,
+        width,
+        context,
+        device,
+        Experts.NONE,
+        ArchitectureOptions.GPT2,
+        Sparsity.NONE);
   }
 
   public static GptConfig from(Settings settings) {
@@ -48,7 +56,7 @@ public record GptConfig(
             settings.integer("context", 64, 1, 1 << 16),
             settings.oneOf("device", "auto", "auto", "cpu", "cuda"),
             Experts.from(settings),
-            Style.from(settings),
+            ArchitectureOptions.from(settings),
             Sparsity.from(settings));
     if (config.width % config.heads != 0) {
       throw new InvalidSettingException(

@@ -22,8 +22,8 @@ import org.bytedeco.pytorch.TensorOptional;
 import org.bytedeco.pytorch.global.torch;
 
 /**
- * A byte-level GPT in the shape of GPT-2 (Radford et al. 2019), or another {@link Style}, made of
- * PyTorch operations. One thread.
+ * A byte-level GPT in the shape of GPT-2 (Radford et al. 2019), or another {@link
+ * ArchitectureOptions}, made of PyTorch operations. One thread.
  *
  * <p>Every pass runs in a {@link PointerScope}: without it the native tensors wait for the garbage
  * collector, which sees only their tiny Java side, and a process grows by tens of megabytes a step.
@@ -38,7 +38,7 @@ public final class GptModel implements Model {
 
   private final GptConfig config;
   private final ModelState state;
-  private final Processor processor;
+  private final ComputeDevice processor;
   private final TorchParameters parameters;
   private final Layers layers;
   private final Block[] blocks;
@@ -51,7 +51,7 @@ public final class GptModel implements Model {
     NativeLibraries.unpack();
     this.config = config;
     this.state = state;
-    this.processor = Processor.of(config.device());
+    this.processor = ComputeDevice.of(config.device());
     this.parameters = new TorchParameters(state, processor);
     this.layers = new Layers(parameters.leaves(), config, processor);
     this.blocks =

@@ -4,8 +4,8 @@ import java.util.ArrayList;
 import java.util.List;
 
 /**
- * Undoes the reshaping of fused matrices by model parallelism. {@link GptPart} stores queries, keys
- * and values as {@code [3, w, w]}, for example, so that the shard of each rank is one box.
+ * Undoes the reshaping of fused matrices by model parallelism. {@link GptShard} stores queries,
+ * keys and values as {@code [3, w, w]}, for example, so that the shard of each rank is one box.
  */
 public final class GptShapes {
   private GptShapes() {}

@@ -7,12 +7,12 @@ import dev.muster.collectives.Stream;
 import dev.muster.protocol.pipeline.Pipeline;
 import dev.muster.protocol.pipeline.Schedule;
 import dev.muster.protocol.pipeline.Task;
-import dev.muster.trainer.PartGroups;
-import dev.muster.trainer.Seat;
-import dev.muster.trainer.device.Moved;
-import dev.muster.trainer.device.Places.Use;
-import dev.muster.trainer.device.Room;
-import dev.muster.trainer.optimizer.PartLayout;
+import dev.muster.trainer.ParallelGroups;
+import dev.muster.trainer.RankCoordinates;
+import dev.muster.trainer.device.BlockResidency.Use;
+import dev.muster.trainer.device.DeviceMemoryNeed;
+import dev.muster.trainer.device.TransferredBytes;
+import dev.muster.trainer.optimizer.ModelShardLayout;
 import dev.muster.trainer.optimizer.Weights;
 import dev.muster.trainer.text.Windows;
 import java.lang.foreign.Arena;
@@ -37,22 +37,22 @@ public final class GptStage implements AutoCloseable {
   public static final long ALL = Long.MAX_VALUE;
 
   private final GptConfig config;
-  private final Seat seat;
+  private final RankCoordinates seat;
   private final Weights weights;
   private final int microBatches;
   private final int time; // bytes of each window whose vectors go from stage to stage
-  private final Processor processor;
+  private final ComputeDevice processor;
   private final Operands operands;
   private final Layers layers;
-  private final Sequence sequence;
+  private final SequenceParallelism sequence;
   private final Arena arena = Arena.ofShared();
   private final Batch[] batches;
   private final boolean[] counts; // whether a micro-batch has samples
-  private final Visit[][] visits; // by chunk and micro-batch
+  private final ChunkPass[][] visits; // by chunk and micro-batch
   private final Deque<MemorySegment> rooms = new ArrayDeque<>(); // free ones, for what others give
   private final Map<Integer, Order> orders = new HashMap<>(); // by number of micro-batches
   private MemorySegment twin = MemorySegment.NULL;
-  private PartGroups groups;
+  private ParallelGroups groups;
 
   /**
    * What is done for a number of micro-batches.
@@ -66,7 +66,7 @@ public final class GptStage implements AutoCloseable {
    *
    * @param microBatches that a batch is cut into, at most
    */
-  public GptStage(GptConfig config, Seat seat, Weights weights, int microBatches) {
+  public GptStage(GptConfig config, RankCoordinates seat, Weights weights, int microBatches) {
     this(config, seat, weights, microBatches, ALL);
   }
 
@@ -77,17 +77,17 @@ public final class GptStage implements AutoCloseable {
    *     they like. On a CPU they are copied within the host's memory, as to a device
    */
   public GptStage(
-      GptConfig config, Seat seat, Weights weights, int microBatches, long deviceBytes) {
+      GptConfig config, RankCoordinates seat, Weights weights, int microBatches, long deviceBytes) {
     this(config, seat, weights, microBatches, deviceBytes, processor(config));
   }
 
   GptStage(
       GptConfig config,
-      Seat seat,
+      RankCoordinates seat,
       Weights weights,
       int microBatches,
       long deviceBytes,
-      Processor processor) {
+      ComputeDevice processor) {
     this.config = config;
     this.seat = seat;
     this.weights = weights;
@@ -100,38 +100,38 @@ public final class GptStage implements AutoCloseable {
             ? new HostOperands(weights)
             : new DeviceOperands(weights, processor, deviceBytes);
     this.layers = new Layers(operands.leaves(), config, processor);
-    this.sequence = new Sequence(seat.sequence(), processor);
+    this.sequence = new SequenceParallelism(seat.sequence(), processor);
     this.batches = new Batch[microBatches];
     Arrays.setAll(batches, _ -> new Batch(arena, seat.window().own() * computed, computed));
     this.counts = new boolean[microBatches];
-    this.visits = new Visit[seat.chunks()][microBatches];
+    this.visits = new ChunkPass[seat.chunks()][microBatches];
     for (var chunk : visits) {
-      Arrays.setAll(chunk, _ -> new Visit());
+      Arrays.setAll(chunk, _ -> new ChunkPass());
     }
   }
 
   /** What a rank with this seat holds. */
-  public static PartLayout part(GptConfig config, Seat seat) {
-    return GptPart.of(config, seat);
+  public static ModelShardLayout part(GptConfig config, RankCoordinates seat) {
+    return GptShard.of(config, seat);
   }
 
-  private static Processor processor(GptConfig config) {
+  private static ComputeDevice processor(GptConfig config) {
     NativeLibraries.unpack();
-    return Processor.of(config.device());
+    return ComputeDevice.of(config.device());
   }
 
   /** What parameters and gradients of a rank with this seat need of a device. */
-  public static Room room(GptConfig config, Seat seat) {
+  public static DeviceMemoryNeed room(GptConfig config, RankCoordinates seat) {
     return DeviceOperands.room(part(config, seat).layout().slots());
   }
 
   /** Between the host's memory and the device's, so far. */
-  public Moved moved() {
+  public TransferredBytes moved() {
     return operands.moved();
   }
 
   /** A new group. */
-  public void joined(PartGroups ranks) {
+  public void joined(ParallelGroups ranks) {
     groups = ranks;
     operands.joined();
   }
@@ -180,7 +180,7 @@ public final class GptStage implements AutoCloseable {
   }
 
   private List<Use> uses(int chunk, boolean back) {
-    int[] blocks = GptPart.blocks(config, seat, chunk);
+    int[] blocks = GptShard.blocks(config, seat, chunk);
     return IntStream.range(blocks[0], blocks[1]).mapToObj(block -> new Use(block, back)).toList();
   }
 
@@ -267,13 +267,13 @@ public final class GptStage implements AutoCloseable {
     return seat.last() && chunk == seat.chunks() - 1;
   }
 
-  private double forward(Visit visit, int chunk, int batch, double scale) {
+  private double forward(ChunkPass visit, int chunk, int batch, double scale) {
     double each = counts[batch] ? scale / config.context() : 0;
     var pass =
         new StagePass(config, layers, sequence, operands, seat, groups, batches[batch], each);
     visit.pass = pass;
     Tensor x = first(chunk) ? pass.embedded() : view(visit.activation, batch);
-    int[] blocks = GptPart.blocks(config, seat, chunk);
+    int[] blocks = GptShard.blocks(config, seat, chunk);
     for (int block = blocks[0]; block < blocks[1]; block++) {
       x = pass.block(x, block);
     }
@@ -284,7 +284,7 @@ public final class GptStage implements AutoCloseable {
     return 0;
   }
 
-  private void backward(Visit visit, int chunk, int batch) {
+  private void backward(ChunkPass visit, int chunk, int batch) {
     Tensor input = visit.pass.backward(last(chunk) ? null : view(visit.gradient, batch));
     if (first(chunk)) {
       release(visit);
@@ -299,7 +299,7 @@ public final class GptStage implements AutoCloseable {
     }
   }
 
-  private void release(Visit visit) {
+  private void release(ChunkPass visit) {
     if (visit.pass != null) {
       visit.pass.close();
     }

@@ -1,7 +1,7 @@
 package dev.muster.trainer.gpt;
 
-import dev.muster.trainer.device.Moved;
-import dev.muster.trainer.device.Places.Use;
+import dev.muster.trainer.device.BlockResidency.Use;
+import dev.muster.trainer.device.TransferredBytes;
 import dev.muster.trainer.optimizer.Weights;
 import java.util.List;
 
@@ -12,11 +12,11 @@ final class HostOperands implements Operands {
 
   HostOperands(Weights weights) {
     this.weights = weights;
-    this.parameters = new TorchParameters(weights.slots(), weights.values(), Processor.CPU);
+    this.parameters = new TorchParameters(weights.slots(), weights.values(), ComputeDevice.CPU);
   }
 
   @Override
-  public Leaves leaves() {
+  public LeafParameters leaves() {
     return parameters.leaves();
   }
 
@@ -45,8 +45,8 @@ final class HostOperands implements Operands {
   public void end() {}
 
   @Override
-  public Moved moved() {
-    return Moved.NONE;
+  public TransferredBytes moved() {
+    return TransferredBytes.NONE;
   }
 
   @Override

@@ -13,20 +13,20 @@ import org.bytedeco.pytorch.global.torch.ScalarType;
  * apart.
  */
 final class Layers implements AutoCloseable {
-  private final Leaves parameters;
-  private final Processor processor;
+  private final LeafParameters parameters;
+  private final ComputeDevice processor;
   private final GptConfig config;
   private final int each; // width of a head
-  private final Rotation rotation; // null: positions have vectors
+  private final RotaryEmbedding rotation; // null: positions have vectors
   private final SparseAttention sparse; // null: each byte looks at all that are not later
 
-  Layers(Leaves parameters, GptConfig config, Processor processor) {
+  Layers(LeafParameters parameters, GptConfig config, ComputeDevice processor) {
     this.parameters = parameters;
     this.processor = processor;
     this.config = config;
     this.each = config.width() / config.heads();
     this.rotation =
-        config.style().rotary() ? new Rotation(config.context(), each, processor) : null;
+        config.style().rotary() ? new RotaryEmbedding(config.context(), each, processor) : null;
     this.sparse =
         config.sparsity().any() ? new SparseAttention(config.sparsity(), processor) : null;
   }
@@ -43,7 +43,7 @@ final class Layers implements AutoCloseable {
   }
 
   /** What they compute on. */
-  Processor processor() {
+  ComputeDevice processor() {
     return processor;
   }
 

@@ -1,13 +1,13 @@
 package dev.muster.trainer.gpt;
 
-import dev.muster.trainer.device.Moved;
-import dev.muster.trainer.device.Places.Use;
+import dev.muster.trainer.device.BlockResidency.Use;
+import dev.muster.trainer.device.TransferredBytes;
 import java.util.List;
 
 /** Parameters and gradients where a part of a model computes. Step thread only. */
 interface Operands extends AutoCloseable {
   /** The same ones for life; those of a block are there between {@link #take} and the next one. */
-  Leaves leaves();
+  LeafParameters leaves();
 
   /** A new group. */
   void joined();
@@ -28,7 +28,7 @@ interface Operands extends AutoCloseable {
   void end();
 
   /** So far. */
-  Moved moved();
+  TransferredBytes moved();
 
   @Override
   void close();

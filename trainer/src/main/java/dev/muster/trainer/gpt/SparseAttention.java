@@ -24,13 +24,13 @@ import org.bytedeco.pytorch.global.torch;
  */
 final class SparseAttention extends TensorTensorHook {
   private final Sparsity sparsity;
-  private final Processor processor;
+  private final ComputeDevice processor;
   private Deque<Seen> pass;
   private PointerScope scope; // of the pass
   private Tensor told; // gradient of what came out of the last one; null: not there yet
   private Tensor given; // to PyTorch, which has it by now
 
-  SparseAttention(Sparsity sparsity, Processor processor) {
+  SparseAttention(Sparsity sparsity, ComputeDevice processor) {
     this.processor = processor;
     this.sparsity = sparsity;
   }

@@ -3,8 +3,8 @@ package dev.muster.trainer.gpt;
 import dev.muster.collectives.Buffer;
 import dev.muster.collectives.ReduceOp;
 import dev.muster.collectives.Stream;
-import dev.muster.trainer.PartGroups;
-import dev.muster.trainer.Seat;
+import dev.muster.trainer.ParallelGroups;
+import dev.muster.trainer.RankCoordinates;
 import java.util.ArrayDeque;
 import java.util.Deque;
 import java.util.LinkedHashMap;
@@ -32,11 +32,11 @@ import org.bytedeco.pytorch.global.torch.ScalarType;
 final class StagePass implements AutoCloseable {
   private final GptConfig config;
   private final Layers layers;
-  private final Sequence sequence;
+  private final SequenceParallelism sequence;
   private final Operands operands;
-  private final Processor processor;
-  private final Seat seat;
-  private final PartGroups groups;
+  private final ComputeDevice processor;
+  private final RankCoordinates seat;
+  private final ParallelGroups groups;
   private final Batch batch;
   private final int time; // bytes that it computes of each window
   private final double scale;
@@ -54,10 +54,10 @@ final class StagePass implements AutoCloseable {
   StagePass(
       GptConfig config,
       Layers layers,
-      Sequence sequence,
+      SequenceParallelism sequence,
       Operands operands,
-      Seat seat,
-      PartGroups groups,
+      RankCoordinates seat,
+      ParallelGroups groups,
       Batch batch,
       double scale) {
     this.config = config;

@@ -16,11 +16,11 @@ import org.bytedeco.pytorch.Tensor;
 final class TorchParameters {
   private final List<Layout.Slot> slots;
   private final List<MemorySegment> values;
-  private final Processor processor;
-  private final Leaves leaves;
+  private final ComputeDevice processor;
+  private final LeafParameters leaves;
   private final long[] boundAddresses;
 
-  TorchParameters(ModelState state, Processor processor) {
+  TorchParameters(ModelState state, ComputeDevice processor) {
     this(state.layout().slots(), state.bySlot(), processor);
   }
 
@@ -29,7 +29,7 @@ final class TorchParameters {
    *
    * @param values by slot
    */
-  TorchParameters(List<Layout.Slot> slots, List<MemorySegment> values, Processor processor) {
+  TorchParameters(List<Layout.Slot> slots, List<MemorySegment> values, ComputeDevice processor) {
     this.slots = slots;
     this.values = values;
     this.processor = processor;
@@ -40,10 +40,10 @@ final class TorchParameters {
       leaf.requires_grad_(true);
       made.put(slots.get(s).name(), leaf);
     }
-    this.leaves = new Leaves(made);
+    this.leaves = new LeafParameters(made);
   }
 
-  Leaves leaves() {
+  LeafParameters leaves() {
     return leaves;
   }
 

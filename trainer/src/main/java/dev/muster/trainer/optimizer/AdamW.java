@@ -8,8 +8,8 @@ import java.util.List;
 import java.util.stream.Stream;
 
 /**
- * AdamW (Loshchilov and Hutter 2019, algorithm 2), or another {@link Rule} with two moments, over
- * flat buffers, with clipping by the global norm.
+ * AdamW (Loshchilov and Hutter 2019, algorithm 2), or another {@link UpdateRule} with two moments,
+ * over flat buffers, with clipping by the global norm.
  *
  * <p>Plain Java in a fixed order of float32 operations: the same bits in the interpreter, in every
  * compiler and on every machine. It works in strips that are copied to the heap, because the
@@ -33,11 +33,11 @@ public final class AdamW {
    * @param weightDecay per step, times the learning rate; matrices only
    * @param epsilon what a parameter's step is divided by, at least, or beside its own
    * @param clip largest global norm of the gradients; larger ones are scaled down to it
-   * @param penalties of {@link Rule#ADAML}
+   * @param penalties of {@link UpdateRule#ADAML}
    * @param sharpness of {@link SharpnessAware}; null: without
    */
   public record Config(
-      Rule rule,
+      UpdateRule rule,
       LearningRate rate,
       double beta1,
       double beta2,
@@ -47,7 +47,7 @@ public final class AdamW {
       Penalties penalties,
       SharpnessAware.Config sharpness) {
     Config(
-        Rule rule,
+        UpdateRule rule,
         LearningRate rate,
         double beta1,
         double beta2,
@@ -64,7 +64,7 @@ public final class AdamW {
         double epsilon,
         double weightDecay,
         double clip) {
-      this(Rule.ADAMW, rate, beta1, beta2, epsilon, weightDecay, clip);
+      this(UpdateRule.ADAMW, rate, beta1, beta2, epsilon, weightDecay, clip);
     }
 
     /** Whether the user wants {@link SharpnessAware}. */
@@ -78,9 +78,9 @@ public final class AdamW {
      * @param rate good for AdamW
      */
     public static Config from(Settings settings, double rate, int warmupSteps, int decaySteps) {
-      var word = settings.oneOf("optimizer", Rule.ADAMW.word(), words());
+      var word = settings.oneOf("optimizer", UpdateRule.ADAMW.word(), words());
       boolean sharp = word.equals(SharpnessAware.WORD);
-      var rule = sharp ? Rule.ADAMW : Rule.of(word);
+      var rule = sharp ? UpdateRule.ADAMW : UpdateRule.of(word);
       LearningRate schedule =
           new LearningRate(
               settings.number("learning-rate", rate * rule.rate(), 1e-7, 10),
@@ -94,14 +94,14 @@ public final class AdamW {
           rule.epsilon(),
           settings.number("weight-decay", 0.1, 0, 1),
           settings.number("clip", 1.0, 1e-6, 1e6),
-          rule == Rule.ADAML
+          rule == UpdateRule.ADAML
               ? new Penalties(settings.number("l1", 0, 0, 1e6), settings.number("l21", 0, 0, 1e6))
               : Penalties.NONE,
           sharp ? SharpnessAware.Config.from(settings) : null);
     }
 
     private static String[] words() {
-      return Stream.concat(Stream.of(Rule.words()), Stream.of(SharpnessAware.WORD))
+      return Stream.concat(Stream.of(UpdateRule.words()), Stream.of(SharpnessAware.WORD))
           .toArray(String[]::new);
     }
   }
@@ -157,7 +157,8 @@ public final class AdamW {
       double norm,
       long step,
       Target target) {
-    Factors factors = Factors.of(clipScale(norm), config.rate.at(step), config, step);
+    StepCoefficients factors =
+        StepCoefficients.of(clipScale(norm), config.rate.at(step), config, step);
     List<MemorySegment> parameters = state.bySlot();
     for (int s = 0; s < moments.shards().size(); s++) {
       Shard shard = moments.shards().get(s);
@@ -185,7 +186,8 @@ public final class AdamW {
       List<MemorySegment> gradients,
       double norm,
       long step) {
-    Factors factors = Factors.of(clipScale(norm), config.rate.at(step), config, step);
+    StepCoefficients factors =
+        StepCoefficients.of(clipScale(norm), config.rate.at(step), config, step);
     for (int s = 0; s < values.size(); s++) {
       var part = new Part(values.get(s), moments.first().get(s), moments.second().get(s));
       update(part, gradients.get(s), part, factors, moments.shards().get(s).slot(), step);
@@ -218,7 +220,7 @@ public final class AdamW {
     double factor = config.rate.at(step) * config.sharpness.factor();
     float back = (float) (factor * clipScale(normHere));
     float on = (float) (-factor * clipScale(normThere));
-    Elements.sum(values, back, here, on, there, values);
+    FloatSums.sum(values, back, here, on, there, values);
   }
 
   private float clipScale(double norm) {
@@ -232,7 +234,12 @@ public final class AdamW {
 
   /** A strip is read before it is written, so the target may be where it comes from. */
   private void update(
-      Part from, MemorySegment gradient, Part to, Factors factors, Layout.Slot slot, long step) {
+      Part from,
+      MemorySegment gradient,
+      Part to,
+      StepCoefficients factors,
+      Layout.Slot slot,
+      long step) {
     final float decay = decay(slot, step);
     long bytes = gradient.byteSize();
     int row = config.penalties.rows() > 0 && slot.decayed() ? row(slot) : 0; // of matrices
@@ -244,7 +251,7 @@ public final class AdamW {
       MemorySegment.copy(from.m, JAVA_FLOAT, at, m, 0, count);
       MemorySegment.copy(from.v, JAVA_FLOAT, at, v, 0, count);
       MemorySegment.copy(gradient, JAVA_FLOAT, at, g, 0, count);
-      config.rule.update(new Strip(w, m, v, g, count, row), factors, decay);
+      config.rule.update(new ParameterSlice(w, m, v, g, count, row), factors, decay);
       MemorySegment.copy(w, 0, to.w, JAVA_FLOAT, at, count);
       MemorySegment.copy(m, 0, to.m, JAVA_FLOAT, at, count);
       MemorySegment.copy(v, 0, to.v, JAVA_FLOAT, at, count);

@@ -166,7 +166,7 @@ public final class CompressedOptimizer implements Optimizer {
 
   /** The same in each step, and on each rank, as the second moment is. */
   private void divide() {
-    var factors = Factors.of(1, 0, config, compression.after);
+    var factors = StepCoefficients.of(1, 0, config, compression.after);
     for (var second : exact.held().second()) {
       float[] divisor = second.toArray(JAVA_FLOAT);
       double sum = 0;
@@ -241,7 +241,7 @@ public final class CompressedOptimizer implements Optimizer {
       exact.apply(step);
       return;
     }
-    var factors = Factors.of(1, config.rate().at(step), config, step);
+    var factors = StepCoefficients.of(1, config.rate().at(step), config, step);
     long at = 0;
     for (int slot = 0; slot < divisors.size(); slot++) {
       update(slot, at, factors, step);
@@ -261,7 +261,7 @@ public final class CompressedOptimizer implements Optimizer {
   }
 
   /** One tensor and its first moment. */
-  private void update(int slot, long at, Factors factors, long step) {
+  private void update(int slot, long at, StepCoefficients factors, long step) {
     final float[] divisor = divisors.get(slot);
     final var its = state.layout().slots().get(slot);
     double rate = its.decayed() ? config.rate().at(step) * config.weightDecay() : 0;

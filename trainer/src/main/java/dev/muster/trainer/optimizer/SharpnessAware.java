@@ -69,7 +69,7 @@ public final class SharpnessAware implements Optimizer {
     float way = adamW.way(norm);
     for (int slot = 0; slot < here.size(); slot++) {
       here.get(slot).copyFrom(gradients.get(slot));
-      Elements.sum(state.bySlot().get(slot), way, here.get(slot), elsewhere.bySlot().get(slot));
+      FloatSums.sum(state.bySlot().get(slot), way, here.get(slot), elsewhere.bySlot().get(slot));
     }
     return base.cleared();
   }

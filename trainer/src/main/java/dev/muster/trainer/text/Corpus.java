@@ -69,9 +69,9 @@ public record Corpus(String name, Text training, Text heldOut, AutoCloseable fil
     }
   }
 
-  private static TextMark parsed(String mark) {
+  private static TextFingerprint parsed(String mark) {
     try {
-      return TextMark.parse(mark);
+      return TextFingerprint.parse(mark);
     } catch (IllegalArgumentException e) {
       throw new InvalidSettingException(
           "setting of the trainer is not usable: key=data-mark value="
@@ -111,7 +111,7 @@ public record Corpus(String name, Text training, Text heldOut, AutoCloseable fil
         throw new InvalidSettingException("the data is empty: file=" + path);
       }
       var quoted = "'" + file.replace("'", "'\\''") + "'";
-      Unreadable.reason(in.readNBytes(Unreadable.HEAD_BYTES), quoted)
+      UnsuitableText.reason(in.readNBytes(UnsuitableText.HEAD_BYTES), quoted)
           .ifPresent(reason -> {
             throw unusable(path, reason);
           });

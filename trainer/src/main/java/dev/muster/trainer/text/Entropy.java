@@ -16,10 +16,10 @@ import java.util.stream.LongStream;
  */
 public record Entropy(double unigram, double bigram, double heldOutBigram, boolean whole) {
   public static Entropy of(Corpus corpus) {
-    return of(Counted.of(corpus.training()), Counted.of(corpus.heldOut()));
+    return of(ByteCounts.of(corpus.training()), ByteCounts.of(corpus.heldOut()));
   }
 
-  static Entropy of(Counted training, Counted heldOut) {
+  static Entropy of(ByteCounts training, ByteCounts heldOut) {
     return new Entropy(
         unigram(training, heldOut),
         bigram(training.pairs(), heldOut.pairs(), 1),
@@ -27,10 +27,11 @@ public record Entropy(double unigram, double bigram, double heldOutBigram, boole
         training.whole() && heldOut.whole());
   }
 
-  static double unigram(Counted training, Counted heldOut) {
+  static double unigram(ByteCounts training, ByteCounts heldOut) {
     double nats = 0;
-    for (int value = 0; value < Counted.VALUES; value++) {
-      double share = (training.bytes()[value] + 1.0) / (training.countedBytes() + Counted.VALUES);
+    for (int value = 0; value < ByteCounts.VALUES; value++) {
+      double share =
+          (training.bytes()[value] + 1.0) / (training.countedBytes() + ByteCounts.VALUES);
       nats -= heldOut.bytes()[value] * StrictMath.log(share);
     }
     return nats / heldOut.countedBytes();
@@ -44,9 +45,9 @@ public record Entropy(double unigram, double bigram, double heldOutBigram, boole
   static double bigram(long[][] model, long[][] judged, int added) {
     double nats = 0;
     long total = 0;
-    for (int previous = 0; previous < Counted.VALUES; previous++) {
-      double row = LongStream.of(model[previous]).sum() + (double) added * Counted.VALUES;
-      for (int next = 0; next < Counted.VALUES; next++) {
+    for (int previous = 0; previous < ByteCounts.VALUES; previous++) {
+      double row = LongStream.of(model[previous]).sum() + (double) added * ByteCounts.VALUES;
+      for (int next = 0; next < ByteCounts.VALUES; next++) {
         if (judged[previous][next] > 0) {
           nats -= judged[previous][next] * StrictMath.log((model[previous][next] + added) / row);
           total += judged[previous][next];

@@ -25,20 +25,22 @@ final class TextFile implements Text, AutoCloseable {
 
   private final Path path;
   private final RandomAccessFile file;
-  private final TextMark mark;
+  private final TextFingerprint mark;
   private Optional<Seen> seen;
   private long lookedNs = System.nanoTime();
 
   /** Another one: somebody has written to the file, or replaced it. */
   private record Seen(long sizeBytes, FileTime modified) {}
 
-  private TextFile(Path path, RandomAccessFile file, Optional<TextMark> known) throws IOException {
+  private TextFile(Path path, RandomAccessFile file, Optional<TextFingerprint> known)
+      throws IOException {
     this.path = path;
     this.file = file;
     this.seen = seen();
     long bytes = file.length();
     this.mark =
-        TextMark.of(this, known.map(TextMark::bytes).filter(was -> was <= bytes).orElse(bytes));
+        TextFingerprint.of(
+            this, known.map(TextFingerprint::bytes).filter(was -> was <= bytes).orElse(bytes));
   }
 
   /**
@@ -47,7 +49,7 @@ final class TextFile implements Text, AutoCloseable {
    * @param known of the text that the run began with
    * @throws ChangedTextException the file holds another one
    */
-  static TextFile open(Path path, Optional<TextMark> known) throws IOException {
+  static TextFile open(Path path, Optional<TextFingerprint> known) throws IOException {
     var file = new RandomAccessFile(path.toFile(), "r");
     try {
       var text = new TextFile(path, file, known);
@@ -73,7 +75,7 @@ final class TextFile implements Text, AutoCloseable {
     }
   }
 
-  TextMark mark() {
+  TextFingerprint mark() {
     return mark;
   }
 
@@ -107,7 +109,7 @@ final class TextFile implements Text, AutoCloseable {
     lookedNs = System.nanoTime();
     var now = seen();
     if (!now.equals(seen)) {
-      var actual = file.length() < mark.bytes() ? null : TextMark.of(this, mark.bytes());
+      var actual = file.length() < mark.bytes() ? null : TextFingerprint.of(this, mark.bytes());
       if (!mark.equals(actual)) {
         throw new ChangedTextException(
             "the data file was written to while it was trained on: file=%s expected=%s actual=%s"

@@ -7,13 +7,13 @@ import static org.assertj.core.api.Assertions.catchThrowable;
 import dev.muster.collectives.Communicator;
 import dev.muster.collectives.Groups;
 import dev.muster.collectives.local.LocalGroups;
-import dev.muster.trainer.PartGroups;
-import dev.muster.trainer.Seat;
-import dev.muster.trainer.Share;
-import dev.muster.trainer.device.Moved;
+import dev.muster.trainer.ParallelGroups;
+import dev.muster.trainer.RankCoordinates;
+import dev.muster.trainer.ShardIndex;
+import dev.muster.trainer.device.TransferredBytes;
 import dev.muster.trainer.optimizer.AdamW;
-import dev.muster.trainer.optimizer.Copies;
-import dev.muster.trainer.optimizer.PartOptimizer;
+import dev.muster.trainer.optimizer.ReplicaIndex;
+import dev.muster.trainer.optimizer.ZeroOptimizer;
 import dev.muster.trainer.settings.Settings;
 import dev.muster.trainer.text.Windows;
 import java.nio.file.Path;
@@ -43,20 +43,21 @@ class DeviceOperandsTest {
   }
 
   /** What one rank moves in a pass and an evaluation. */
-  private static Moved pass(Settings settings, String cut, Communicator all, Processor processor) {
+  private static TransferredBytes pass(
+      Settings settings, String cut, Communicator all, ComputeDevice processor) {
     var config = GptConfig.from(settings);
-    var own = new Share(all.rank(), all.worldSize());
+    var own = new ShardIndex(all.rank(), all.worldSize());
     var seat =
-        new Seat(
-            cut.startsWith("tp") ? own : Share.ALL,
-            cut.equals("pp") ? own : Share.ALL,
-            cut.equals("cp") ? own : Share.ALL,
-            cut.equals("ep") ? own : Share.ALL,
+        new RankCoordinates(
+            cut.startsWith("tp") ? own : ShardIndex.ALL,
+            cut.equals("pp") ? own : ShardIndex.ALL,
+            cut.equals("cp") ? own : ShardIndex.ALL,
+            cut.equals("ep") ? own : ShardIndex.ALL,
             1,
             cut.equals("tp-sp"));
     var alone = all.sub(List.of(all.rank()));
     var groups =
-        new PartGroups(
+        new ParallelGroups(
             all,
             cut.startsWith("tp") ? all : alone,
             cut.equals("pp") ? all : alone,
@@ -66,7 +67,8 @@ class DeviceOperandsTest {
             alone,
             alone);
     var adamW = new AdamW(AdamW.Config.from(settings, 1e-3, 1, 10));
-    try (var optimizer = new PartOptimizer(adamW, 0, GptStage.part(config, seat), Copies.ONE, 1);
+    try (var optimizer =
+            new ZeroOptimizer(adamW, 0, GptStage.part(config, seat), ReplicaIndex.ONE, 1);
         var stage =
             new GptStage(
                 config, seat, optimizer, 2, GptStage.room(config, seat).least(), processor)) {
@@ -82,12 +84,12 @@ class DeviceOperandsTest {
     }
   }
 
-  private static List<Moved> pass(String more, String cut, int ranks, Processor processor)
-      throws Exception {
+  private static List<TransferredBytes> pass(
+      String more, String cut, int ranks, ComputeDevice processor) throws Exception {
     var groups = new LocalGroups();
     var spec = new Groups.Spec(Path.of("memory"), "dp", 1, ranks, 0, 1 << 20);
     try (var threads = Executors.newFixedThreadPool(ranks)) {
-      var all = new ArrayList<Callable<Moved>>();
+      var all = new ArrayList<Callable<TransferredBytes>>();
       for (int rank = 0; rank < ranks; rank++) {
         int own = rank;
         all.add(() -> {
@@ -101,7 +103,7 @@ class DeviceOperandsTest {
           }
         });
       }
-      var moved = new ArrayList<Moved>();
+      var moved = new ArrayList<TransferredBytes>();
       for (var rank : threads.invokeAll(all)) {
         moved.add(rank.get());
       }
@@ -144,7 +146,7 @@ class DeviceOperandsTest {
           boolean there = !slot.name().equals("blocks.0." + left);
           leaves.put(slot.name(), (there ? meta.here(leaf) : leaf).requires_grad_(true));
         }
-        var layers = new Layers(new Leaves(leaves), config, meta);
+        var layers = new Layers(new LeafParameters(leaves), config, meta);
         Tensor x = meta.empty(1, CONTEXT, config.width()).requires_grad_(true);
         var refusal =
             catchThrowable(() -> {
@@ -161,8 +163,11 @@ class DeviceOperandsTest {
       throws Exception {
     var config = GptConfig.from(settings("biases=yes"));
     var room =
-        GptStage.room(config, new Seat(Share.ALL, Share.ALL, Share.ALL, Share.ALL, 1, false));
-    var moved = pass("biases=yes", "tp", 1, Processor.CPU).getFirst();
+        GptStage.room(
+            config,
+            new RankCoordinates(
+                ShardIndex.ALL, ShardIndex.ALL, ShardIndex.ALL, ShardIndex.ALL, 1, false));
+    var moved = pass("biases=yes", "tp", 1, ComputeDevice.CPU).getFirst();
     // Forward 0 1 2, back 2 1 0, and once more: whoever is used twice in a row need not come again.
     assertThat(moved.there()).isEqualTo(room.ends() + (5 + 4) * room.block());
     assertThat(moved.back()).isEqualTo(room.ends() + (3 + 3) * room.block());

@@ -11,7 +11,7 @@ import org.bytedeco.pytorch.global.torch.ScalarType;
  * so that it shows which ones were left on the CPU. What comes from it is zeros. Where it has no
  * kernel, others take its place that ask for the same shapes on the same device.
  */
-final class OnMeta extends Processor {
+final class OnMeta extends ComputeDevice {
   OnMeta() {
     super("meta");
   }

@@ -79,7 +79,7 @@ class SparseAttentionTest {
     var sparsity = new Sparsity(near, block, first);
     torch.manual_seed(7);
     try (var _ = new PointerScope();
-        var sparse = new SparseAttention(sparsity, Processor.CPU)) {
+        var sparse = new SparseAttention(sparsity, ComputeDevice.CPU)) {
       Tensor queries = random(3, HEADS, time, WIDTH);
       Tensor keys = random(3, answering, WINDOW, WIDTH);
       Tensor values = random(3, answering, WINDOW, WIDTH);
@@ -112,7 +112,7 @@ class SparseAttentionTest {
   @Test
   void givenABlockOfNoNumbers_whenOthersDoNotLookAtIt_thenTheyNeverTouchIt() {
     try (var _ = new PointerScope();
-        var sparse = new SparseAttention(new Sparsity(2, 4, 1), Processor.CPU)) {
+        var sparse = new SparseAttention(new Sparsity(2, 4, 1), ComputeDevice.CPU)) {
       sparse.turnTo(new ArrayDeque<>());
       Tensor keys = torch.randn(1, 1, WINDOW, WIDTH);
       keys.narrow(2, 8, 4).fill_(new Scalar(Float.NaN)); // the third block

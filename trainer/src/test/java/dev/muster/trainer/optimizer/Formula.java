@@ -75,17 +75,19 @@ record Formula(AdamW.Config config, double rate, List<Layout.Slot> slots) {
 
   private void update(Layout.Slot slot, double[] w, double[] m, double[] v, double[] g, int step) {
     double decay = slot.decayed() ? rate * config.weightDecay() : 0;
-    boolean proximal = config.rule() == Rule.ADAML;
+    boolean proximal = config.rule() == UpdateRule.ADAML;
     var divisors = new double[w.length];
     for (int i = 0; i < w.length; i++) {
       double former = step == 1 ? 0 : m[i] / (1 - Math.pow(config.beta1(), step - 1));
       m[i] = config.beta1() * m[i] + (1 - config.beta1()) * g[i];
       double mean = m[i] / (1 - Math.pow(config.beta1(), step));
-      double measured = config.rule() == Rule.AGD ? mean - former : g[i];
+      double measured = config.rule() == UpdateRule.AGD ? mean - former : g[i];
       v[i] = config.beta2() * v[i] + (1 - config.beta2()) * measured * measured;
       double root = Math.sqrt(v[i] / (1 - Math.pow(config.beta2(), step)));
       divisors[i] =
-          config.rule() == Rule.AGD ? Math.max(root, config.epsilon()) : root + config.epsilon();
+          config.rule() == UpdateRule.AGD
+              ? Math.max(root, config.epsilon())
+              : root + config.epsilon();
       w[i] = (proximal ? 1 : 1 - decay) * w[i] - rate * mean / divisors[i];
     }
     if (proximal) {

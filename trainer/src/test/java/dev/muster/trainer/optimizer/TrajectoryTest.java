@@ -7,9 +7,9 @@ import static org.assertj.core.api.Assertions.within;
 import dev.muster.collectives.Communicator;
 import dev.muster.collectives.Groups;
 import dev.muster.collectives.local.LocalGroups;
-import dev.muster.trainer.Share;
-import dev.muster.trainer.optimizer.PartLayout.Slice;
-import dev.muster.trainer.optimizer.PartLayout.Unit;
+import dev.muster.trainer.ShardIndex;
+import dev.muster.trainer.optimizer.ModelShardLayout.Slice;
+import dev.muster.trainer.optimizer.ModelShardLayout.Unit;
 import dev.muster.worker.NamedTensor;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
@@ -42,17 +42,17 @@ class TrajectoryTest {
           .build();
 
   private enum Kind {
-    ADAMW(Rule.ADAMW, 1e-8, Penalties.NONE, null),
-    AGD(Rule.AGD, 1e-14, Penalties.NONE, null),
-    AGD_AS_SGD(Rule.AGD, 0.05, Penalties.NONE, null), // where gradients change less
-    ADAML(Rule.ADAML, 1e-8, Penalties.NONE, null),
-    ADAML_ELEMENTS(Rule.ADAML, 1e-3, new Penalties(0.02, 0), null),
-    ADAML_ROWS(Rule.ADAML, 1e-3, new Penalties(0.01, 0.2), null),
-    WSAM(Rule.ADAMW, 1e-8, Penalties.NONE, new SharpnessAware.Config(0.1, 0.8));
+    ADAMW(UpdateRule.ADAMW, 1e-8, Penalties.NONE, null),
+    AGD(UpdateRule.AGD, 1e-14, Penalties.NONE, null),
+    AGD_AS_SGD(UpdateRule.AGD, 0.05, Penalties.NONE, null), // where gradients change less
+    ADAML(UpdateRule.ADAML, 1e-8, Penalties.NONE, null),
+    ADAML_ELEMENTS(UpdateRule.ADAML, 1e-3, new Penalties(0.02, 0), null),
+    ADAML_ROWS(UpdateRule.ADAML, 1e-3, new Penalties(0.01, 0.2), null),
+    WSAM(UpdateRule.ADAMW, 1e-8, Penalties.NONE, new SharpnessAware.Config(0.1, 0.8));
 
     private final AdamW.Config config;
 
-    Kind(Rule rule, double epsilon, Penalties penalties, SharpnessAware.Config sharpness) {
+    Kind(UpdateRule rule, double epsilon, Penalties penalties, SharpnessAware.Config sharpness) {
       var constant = new LearningRate(RATE / 0.1, 0, 1);
       config = new AdamW.Config(rule, constant, 0.9, 0.99, epsilon, 0.1, 4, penalties, sharpness);
     }
@@ -80,7 +80,7 @@ class TrajectoryTest {
 
   /** Makes that of a rank. */
   private interface Way {
-    Rank rank(AdamW.Config config, Share share);
+    Rank rank(AdamW.Config config, ShardIndex share);
   }
 
   private static double[][] exact(List<MemorySegment> slots) {
@@ -94,7 +94,7 @@ class TrajectoryTest {
 
   /** The gradient of a rank's samples: the later ranks have more of them. */
   private static void fill(
-      int slot, MemorySegment gradient, MemorySegment values, int step, Share share) {
+      int slot, MemorySegment gradient, MemorySegment values, int step, ShardIndex share) {
     double part = 2.0 * (share.own() + 1) / (share.of() * (share.of() + 1));
     for (int i = 0; i < LAYOUT.slots().get(slot).count(); i++) {
       double value = values.getAtIndex(JAVA_FLOAT, i);
@@ -107,9 +107,9 @@ class TrajectoryTest {
     private final Arena arena = Arena.ofShared();
     private final ModelState state = ModelState.initial(LAYOUT, SEED, arena);
     private final Optimizer optimizer;
-    private final Share share;
+    private final ShardIndex share;
 
-    Whole(AdamW.Config config, Share share, boolean sharded) {
+    Whole(AdamW.Config config, ShardIndex share, boolean sharded) {
       this.share = share;
       var adamW = new AdamW(config);
       optimizer =
@@ -159,14 +159,14 @@ class TrajectoryTest {
 
   /** As a model in parts has them. */
   private static final class InParts implements Rank {
-    private final PartOptimizer optimizer;
-    private final Share share;
+    private final ZeroOptimizer optimizer;
+    private final ShardIndex share;
 
-    InParts(AdamW.Config config, Share share, int zero) {
+    InParts(AdamW.Config config, ShardIndex share, int zero) {
       this.share = share;
-      var copies = zero == 0 ? Copies.ONE : new Copies(share, share);
-      var layout = PartLayout.of(LAYOUT.slots().stream().map(InParts::slice).toList());
-      optimizer = new PartOptimizer(new AdamW(config), zero, layout, copies, SEED);
+      var copies = zero == 0 ? ReplicaIndex.ONE : new ReplicaIndex(share, share);
+      var layout = ModelShardLayout.of(LAYOUT.slots().stream().map(InParts::slice).toList());
+      optimizer = new ZeroOptimizer(new AdamW(config), zero, layout, copies, SEED);
     }
 
     private static Slice slice(Layout.Slot slot) {
@@ -239,7 +239,7 @@ class TrajectoryTest {
     try (var threads = Executors.newVirtualThreadPerTaskExecutor()) {
       var all = new ArrayList<Callable<Void>>();
       for (int own = 0; own < ranks; own++) {
-        var share = new Share(own, ranks);
+        var share = new ShardIndex(own, ranks);
         all.add(() -> {
           try (var communicator = groups.join(spec, share.own());
               var rank = way.rank(config, share)) {

@@ -10,8 +10,8 @@ import org.junit.jupiter.api.Test;
 class EntropyTest {
   private static final double EXACT = 1e-12;
 
-  private static Counted counted(String text) {
-    return Counted.of(Text.of(text.getBytes(StandardCharsets.US_ASCII)));
+  private static ByteCounts counted(String text) {
+    return ByteCounts.of(Text.of(text.getBytes(StandardCharsets.US_ASCII)));
   }
 
   @Test
@@ -48,8 +48,8 @@ class EntropyTest {
   @Test
   void givenALongText_whenCounted_thenPiecesOfItStandForAll() {
     var text = "abcd".repeat(10 << 20).getBytes(StandardCharsets.US_ASCII);
-    Counted whole = Counted.of(Text.of(text));
-    Counted pieces = Counted.of(Text.of(text), text.length - 1);
+    ByteCounts whole = ByteCounts.of(Text.of(text));
+    ByteCounts pieces = ByteCounts.of(Text.of(text), text.length - 1);
     assertThat(whole.whole()).isTrue();
     assertThat(whole.countedBytes()).isEqualTo(text.length);
     assertThat(pieces.whole()).isFalse();

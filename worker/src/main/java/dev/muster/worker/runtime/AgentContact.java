@@ -13,12 +13,13 @@ import java.io.StringWriter;
  *
  * @param moves of states, which take long and are no hangs
  */
-record AgentContact(AgentSink sink, ControlPage page, Mailbox mailbox, StateMoves moves) {
+record AgentContact(
+    AgentSink sink, ControlPage page, Mailbox mailbox, StateTransferProgress moves) {
   /** Well below the frame limit, also when every character needs three bytes and an escape. */
   private static final int ERROR_CHARS_MAX = 64 << 10;
 
   AgentContact(AgentSink sink, ControlPage page, Mailbox mailbox) {
-    this(sink, page, mailbox, new StateMoves());
+    this(sink, page, mailbox, new StateTransferProgress());
   }
 
   void send(FromWorker message) {

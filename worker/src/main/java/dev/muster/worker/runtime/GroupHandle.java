@@ -52,7 +52,7 @@ final class GroupHandle implements AutoCloseable {
    */
   static GroupHandle dataParallel(
       Groups groups, Gpus gpus, Endpoint endpoint, ToWorker.Welcome welcome) {
-    var layout = Layout.of(welcome.settings(), (mesh, all, _) -> new LaidOut(all, mesh));
+    var layout = Layout.of(welcome.settings(), (mesh, all, _) -> new MeshCommunicator(all, mesh));
     return new GroupHandle(groups, gpus, DATA_PARALLEL, endpoint, layout, welcome);
   }
 
@@ -60,7 +60,7 @@ final class GroupHandle implements AutoCloseable {
   static GroupHandle rehearsal(Groups groups, String worker, ToWorker.Welcome welcome) {
     var layout =
         Layout.of(
-            welcome.settings(), (mesh, all, spec) -> new RehearsedLayout(all, mesh, groups, spec));
+            welcome.settings(), (mesh, all, spec) -> new WarmUpLayout(all, mesh, groups, spec));
     var name = "rehearsal-" + worker.replace('/', '-');
     return new GroupHandle(new Ensembles(groups), Gpus.none(), name, null, layout, welcome);
   }

@@ -16,7 +16,8 @@ import java.util.function.Supplier;
  * The communicator as trainers see it: says in the control page when the rank waits for others, and
  * counts every collective as progress, which is how a hang is told from a long step.
  */
-sealed class PhasedCommunicator extends ForwardingCommunicator permits PhasedDevice, PhasedSub {
+sealed class PhasedCommunicator extends ForwardingCommunicator
+    permits PhasedDevice, PhasedSubgroup {
   private final ControlPage page;
 
   PhasedCommunicator(Communicator inner, ControlPage page) {
@@ -31,12 +32,12 @@ sealed class PhasedCommunicator extends ForwardingCommunicator permits PhasedDev
 
   @Override
   public Communicator sub(String... axes) {
-    return new PhasedSub(inner.sub(axes), page);
+    return new PhasedSubgroup(inner.sub(axes), page);
   }
 
   @Override
   public Communicator sub(List<Integer> ranks) {
-    return new PhasedSub(inner.sub(ranks), page);
+    return new PhasedSubgroup(inner.sub(ranks), page);
   }
 
   private <T> T waiting(Supplier<T> collective) {

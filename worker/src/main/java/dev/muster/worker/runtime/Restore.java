@@ -26,7 +26,7 @@ final class Restore {
   private final Communicator communicator;
   private final Replica replica;
   private final SavedStates saved;
-  private final StateMoves moves;
+  private final StateTransferProgress moves;
   private final boolean needed;
 
   Restore(
@@ -34,7 +34,7 @@ final class Restore {
       Communicator communicator,
       Replica replica,
       SavedStates saved,
-      StateMoves moves) {
+      StateTransferProgress moves) {
     this.form = form;
     this.communicator = communicator;
     this.replica = replica;
@@ -69,7 +69,7 @@ final class Restore {
   private void fromEachOther() throws UnreadableStateException {
     boolean holds = replica.appliedStep() == form.startStep();
     try (var _ = moves.begin(System.nanoTime())) {
-      SameParts.of(communicator, replica.trainer().state(), holds)
+      ShardReplicas.of(communicator, replica.trainer().state(), holds)
           .complete(form.startStep(), replica::holds);
     }
   }

@@ -181,7 +181,7 @@ final class WorkerLoop {
     if (!sharded) {
       return;
     }
-    var parts = SameParts.of(communicator, state(), true);
+    var parts = ShardReplicas.of(communicator, state(), true);
     if (form.rank() == 0 && parts.anyTwice()) {
       agent.send(new FromWorker.Parts(form.generation(), parts.numbers()));
     }

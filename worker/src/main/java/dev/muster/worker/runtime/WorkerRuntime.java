@@ -25,7 +25,7 @@ import javax.net.ssl.SSLContext;
 
 /**
  * What runs inside a worker: connects to the agent, builds the trainer, starts the watch, then
- * hands the calling thread to the {@link WorkerLoop}. See docs/worker-protocol.md for the
+ * hands the calling thread to the {@link WorkerLoop}. See docs/internals/worker-protocol.md for the
  * conversation.
  */
 public final class WorkerRuntime {

@@ -39,7 +39,7 @@ class LayoutTest {
   @Test
   void givenALayout_whenAskedForAxes_thenEachRankHasItsNeighboursAlongThem() throws Exception {
     var groups = new LocalGroups();
-    var layout = Layout.of(SETTINGS, (mesh, all, _) -> new LaidOut(all, mesh));
+    var layout = Layout.of(SETTINGS, (mesh, all, _) -> new MeshCommunicator(all, mesh));
     try (var threads = Executors.newCachedThreadPool()) {
       var ranks =
           IntStream.range(0, 8)
@@ -68,7 +68,7 @@ class LayoutTest {
   void givenARehearsal_whenATrainerAsksForAxes_thenTheirGroupsHaveTheTrueSize() {
     var groups = new SharedMemoryGroups();
     var layout =
-        Layout.of(SETTINGS, (mesh, all, spec) -> new RehearsedLayout(all, mesh, groups, spec));
+        Layout.of(SETTINGS, (mesh, all, spec) -> new WarmUpLayout(all, mesh, groups, spec));
     var spec = spec(Ensemble.WORLD_SIZE);
     try (var all = layout.over(Ensemble.join(groups, spec, 0), spec, null)) {
       var tp = all.sub("tp");

@@ -68,7 +68,7 @@ public final class Values {
    * @throws IOException it cannot travel, or is too large; the message says why
    */
   public byte[] write(Object value, Path file, int bytesMax) throws IOException {
-    try (var bytes = new Spill(file, bytesMax)) {
+    try (var bytes = new SpillingOutput(file, bytesMax)) {
       try (var out = new Writer(bytes)) {
         out.writeObject(value);
       }

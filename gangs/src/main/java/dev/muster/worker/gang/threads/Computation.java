@@ -1,7 +1,7 @@
 package dev.muster.worker.gang.threads;
 
 import dev.muster.collectives.Groups;
-import dev.muster.worker.gang.Order;
+import dev.muster.worker.gang.GangCommand;
 import dev.muster.worker.gang.Program;
 import java.nio.file.Path;
 import java.util.HashMap;
@@ -17,7 +17,7 @@ final class Computation {
   private final Groups groups;
   private final Groups.Spec[] specs; // of the groups of stages
   private final StageData data;
-  private final Uses uses; // of the folder
+  private final ReferenceCount uses; // of the folder
 
   /**
    * One program.
@@ -26,7 +26,12 @@ final class Computation {
    * @param uses of the folder: each device that computes, beside the program itself
    */
   Computation(
-      Program program, StageWork work, Groups groups, Path folder, StageData data, Uses uses) {
+      Program program,
+      StageWork work,
+      Groups groups,
+      Path folder,
+      StageData data,
+      ReferenceCount uses) {
     this.program = program;
     this.work = work;
     this.groups = groups;
@@ -47,7 +52,7 @@ final class Computation {
   }
 
   /** One device's part, from beginning to end. */
-  void compute(Order order, int rank) throws Exception {
+  void compute(GangCommand order, int rank) throws Exception {
     if (!uses.enter()) {
       throw new ProgramLostException("the program has ended");
     }
@@ -58,7 +63,7 @@ final class Computation {
     }
   }
 
-  private void computePart(Order order, int rank) throws Exception {
+  private void computePart(GangCommand order, int rank) throws Exception {
     var its = new HashMap<String, List<Object>>();
     for (int input : order.inputs()) {
       its.put(program.stages().get(input).name(), data.await(input));

@@ -7,8 +7,8 @@ import dev.muster.worker.gang.GangHost;
 import dev.muster.worker.gang.GangMessage;
 import dev.muster.worker.gang.GangMessage.ToHost;
 import dev.muster.worker.gang.ProgramId;
-import dev.muster.worker.gang.line.Line;
-import dev.muster.worker.gang.line.LineMessage;
+import dev.muster.worker.gang.line.HostConnection;
+import dev.muster.worker.gang.line.HostConnectionMessage;
 import dev.muster.worker.gang.line.SharedFolder;
 import dev.muster.worker.gang.line.Values;
 import java.io.IOException;
@@ -32,7 +32,7 @@ public final class HostMain {
           + "AOTCache)).*";
 
   private final Path folder;
-  private final Line line;
+  private final HostConnection line;
   private final Values values = new Values(StageWork.class);
   private final Map<ProgramId, Hosted> programs = new ConcurrentHashMap<>();
   private final HostThreads threads;
@@ -40,7 +40,7 @@ public final class HostMain {
 
   private record Hosted(Computation computation, RemoteData data) {}
 
-  private HostMain(Path folder, Line line, String island, int number, int devices) {
+  private HostMain(Path folder, HostConnection line, String island, int number, int devices) {
     this.folder = folder;
     this.line = line;
     this.threads = new HostThreads(island + "/" + number, devices, this::computation, this::toCore);
@@ -53,7 +53,8 @@ public final class HostMain {
    *
    * @param number of the host among all of this door
    */
-  static Process start(Path door, Secret secret, int number, Home.Place place) throws IOException {
+  static Process start(Path door, Secret secret, int number, HostPool.Place place)
+      throws IOException {
     var command = new ArrayList<String>();
     command.add(Path.of(System.getProperty("java.home"), "bin", "java").toString());
     command.addAll(options(ManagementFactory.getRuntimeMXBean().getInputArguments()));
@@ -83,11 +84,11 @@ public final class HostMain {
     Thread.setDefaultUncaughtExceptionHandler((thread, e) -> uncaught(e));
     try {
       var secret = Secret.of(System.in.readNBytes(Secret.BYTES));
-      var line = Line.connect(door, secret);
+      var line = HostConnection.connect(door, secret);
       int number = Integer.parseInt(arguments[3]);
       int devices = Integer.parseInt(arguments[4]);
       var host = new HostMain(door.getParent(), line, arguments[2], number, devices);
-      line.send(new LineMessage.Hello(Integer.parseInt(arguments[1])));
+      line.send(new HostConnectionMessage.Hello(Integer.parseInt(arguments[1])));
       host.serve();
     } catch (Throwable e) {
       if (!SharedFolder.isLeft(door)) {
@@ -112,21 +113,21 @@ public final class HostMain {
   private void serve() throws IOException {
     for (var next = line.receive(); next.isPresent(); next = line.receive()) {
       switch (next.get()) {
-        case LineMessage.Begin begin -> begin(begin);
-        case LineMessage.Inputs(var id, int stage, var all) -> came(id, stage, all);
-        case LineMessage.Over(var id) -> over(id);
+        case HostConnectionMessage.Begin begin -> begin(begin);
+        case HostConnectionMessage.Inputs(var id, int stage, var all) -> came(id, stage, all);
+        case HostConnectionMessage.Over(var id) -> over(id);
         case ToHost message -> loop.on(message);
         default -> throw new IllegalStateException("not for a host: " + next.get());
       }
     }
   }
 
-  private void begin(LineMessage.Begin begin) {
+  private void begin(HostConnectionMessage.Begin begin) {
     var id = begin.program();
     var its = folder.resolve(begin.folder());
     var data = new RemoteData(id, begin.stages(), its, values, line);
     var groups = new SharedMemoryGroups().unrecorded();
-    var uses = new Uses(() -> line.send(new LineMessage.Left(id)));
+    var uses = new ReferenceCount(() -> line.send(new HostConnectionMessage.Left(id)));
     var work = work(begin.work(), RemoteProgram.work(its));
     programs.put(
         id, new Hosted(new Computation(begin.stages(), work, groups, its, data, uses), data));

@@ -1,11 +1,11 @@
 package dev.muster.worker.gang.threads;
 
+import dev.muster.worker.gang.GangCommand;
 import dev.muster.worker.gang.GangMessage;
 import dev.muster.worker.gang.GangMessage.ToHost;
-import dev.muster.worker.gang.Order;
 import dev.muster.worker.gang.ProgramId;
-import dev.muster.worker.gang.line.Line;
-import dev.muster.worker.gang.line.LineMessage;
+import dev.muster.worker.gang.line.HostConnection;
+import dev.muster.worker.gang.line.HostConnectionMessage;
 import java.io.IOException;
 import java.util.HashMap;
 import java.util.HashSet;
@@ -21,20 +21,20 @@ import org.slf4j.LoggerFactory;
  * A host that is a process, seen from its island. What it needs for a gang, programs and what their
  * stages gave, goes before its orders. It is lost when its connection ends. Any thread.
  */
-final class HostProcess implements Home.Host {
+final class HostProcess implements HostPool.Host {
   private static final Logger LOG = LoggerFactory.getLogger(HostProcess.class);
 
-  private final Home.Place place;
+  private final HostPool.Place place;
   private final Process process;
   private final Function<ProgramId, RemoteProgram> programs; // that run; null for others
   private final Map<ProgramId, Known> known = new HashMap<>();
-  private final CompletableFuture<Line> line = new CompletableFuture<>();
+  private final CompletableFuture<HostConnection> line = new CompletableFuture<>();
   private volatile boolean stopped;
 
   /** A program whose folder it may use, and stages of which it was or will be given all. */
   private record Known(RemoteProgram program, Set<Integer> inputs) {}
 
-  HostProcess(Home.Place place, Process process, Function<ProgramId, RemoteProgram> programs) {
+  HostProcess(HostPool.Place place, Process process, Function<ProgramId, RemoteProgram> programs) {
     this.place = place;
     this.process = process;
     this.programs = programs;
@@ -50,12 +50,12 @@ final class HostProcess implements Home.Host {
   }
 
   /** Ends when it can compute, or cannot. */
-  CompletableFuture<Line> connected() {
+  CompletableFuture<HostConnection> connected() {
     return line;
   }
 
   /** Reads until the process is gone. */
-  void serve(Line its) {
+  void serve(HostConnection its) {
     var reason = "its connection ended";
     line.complete(its);
     try (its) {
@@ -75,13 +75,13 @@ final class HostProcess implements Home.Host {
 
   private void heard(Object message) {
     switch (message) {
-      case LineMessage.Output(var id, int stage, int rank, var value) -> {
+      case HostConnectionMessage.Output(var id, int stage, int rank, var value) -> {
         var program = programs.apply(id);
         if (program != null) {
           program.results().put(stage, rank, value);
         }
       }
-      case LineMessage.Left(var id) -> left(id);
+      case HostConnectionMessage.Left(var id) -> left(id);
       case GangMessage.ToIsland its -> place.island().accept(its);
       default -> throw new IllegalStateException("not for an island: " + message);
     }
@@ -95,7 +95,7 @@ final class HostProcess implements Home.Host {
     line.join().send(message);
   }
 
-  private void prepare(Order order) {
+  private void prepare(GangCommand order) {
     var its = known.computeIfAbsent(order.program(), this::begin);
     if (its == null) {
       return; // it is over, and the host will be told
@@ -118,13 +118,13 @@ final class HostProcess implements Home.Host {
 
   private void give(ProgramId id, int stage, List<Object> all) {
     var values = all.stream().map(value -> (byte[]) value).toList();
-    line.join().send(new LineMessage.Inputs(id, stage, values));
+    line.join().send(new HostConnectionMessage.Inputs(id, stage, values));
   }
 
   /** A program does not run any more. */
   synchronized void over(ProgramId id) {
     if (known.containsKey(id)) {
-      line.join().send(new LineMessage.Over(id));
+      line.join().send(new HostConnectionMessage.Over(id));
     }
   }
 

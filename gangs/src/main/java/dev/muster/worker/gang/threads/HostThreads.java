@@ -1,9 +1,9 @@
 package dev.muster.worker.gang.threads;
 
 import dev.muster.worker.gang.GangAction;
+import dev.muster.worker.gang.GangCommand;
 import dev.muster.worker.gang.GangMessage;
 import dev.muster.worker.gang.GangMessage.ToHost;
-import dev.muster.worker.gang.Order;
 import dev.muster.worker.gang.ProgramId;
 import java.util.ArrayList;
 import java.util.List;
@@ -48,7 +48,7 @@ final class HostThreads implements AutoCloseable {
     }
   }
 
-  private void compute(Order order, int device) {
+  private void compute(GangCommand order, int device) {
     long startNs = System.nanoTime();
     var computation = computations.apply(order.program());
     if (computation == null) {
@@ -62,7 +62,7 @@ final class HostThreads implements AutoCloseable {
     }
   }
 
-  private void cancel(Order order) {
+  private void cancel(GangCommand order) {
     var computation = computations.apply(order.program());
     if (computation != null) {
       computation.cancel("the program has ended");

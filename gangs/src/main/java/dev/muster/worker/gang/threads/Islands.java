@@ -29,8 +29,8 @@ import org.apache.pekko.actor.typed.ActorRef;
 public final class Islands implements AutoCloseable {
   private final Map<String, Size> sizes;
   private final Actors actors = new Actors();
-  private final Home home;
-  private final Map<PeerId, Home.Host> hosts = new ConcurrentHashMap<>();
+  private final HostPool home;
+  private final Map<PeerId, HostPool.Host> hosts = new ConcurrentHashMap<>();
   private final Map<ProgramId, CompletableFuture<Map<String, List<Object>>>> running =
       new ConcurrentHashMap<>();
   private volatile boolean closed;
@@ -67,7 +67,7 @@ public final class Islands implements AutoCloseable {
    */
   public Islands(Map<String, Size> sizes, Hosts hosts) {
     this.sizes = Map.copyOf(sizes);
-    this.home = hosts == Hosts.THREADS ? new ThreadHome(actors) : new ProcessHome();
+    this.home = hosts == Hosts.THREADS ? new ThreadHostPool(actors) : new ProcessHostPool();
     try {
       sizes.forEach(this::startIsland);
       home.ready();
@@ -84,7 +84,7 @@ public final class Islands implements AutoCloseable {
         GangMessage.island(name), message -> island.tell((GangMessage.ToIsland) message));
     for (int number = 0; number < size.hosts(); number++) {
       var id = GangMessage.host(name, number);
-      var host = home.start(new Home.Place(name, number, size.devices(), island::tell));
+      var host = home.start(new HostPool.Place(name, number, size.devices(), island::tell));
       hosts.put(id, host);
       actors.connect(id, message -> host.tell((GangMessage.ToHost) message));
     }

@@ -2,8 +2,8 @@ package dev.muster.worker.gang.threads;
 
 import dev.muster.worker.gang.Program;
 import dev.muster.worker.gang.ProgramId;
-import dev.muster.worker.gang.line.Line;
-import dev.muster.worker.gang.line.LineMessage;
+import dev.muster.worker.gang.line.HostConnection;
+import dev.muster.worker.gang.line.HostConnectionMessage;
 import dev.muster.worker.gang.line.Values;
 import java.io.IOException;
 import java.io.UncheckedIOException;
@@ -18,11 +18,11 @@ final class RemoteData implements StageData {
   private final Program program;
   private final Path folder;
   private final Values values;
-  private final Line line;
+  private final HostConnection line;
   private final Results written; // as it came
   private final Map<Integer, List<Object>> read = new ConcurrentHashMap<>();
 
-  RemoteData(ProgramId id, Program program, Path folder, Values values, Line line) {
+  RemoteData(ProgramId id, Program program, Path folder, Values values, HostConnection line) {
     this.id = id;
     this.program = program;
     this.folder = folder;
@@ -55,7 +55,7 @@ final class RemoteData implements StageData {
   public void put(int stage, int rank, Object output) throws IOException {
     int small = RemoteProgram.smallBytes(program.stages().get(stage).devices());
     var value = values.write(output, RemoteProgram.output(folder, stage, rank), small);
-    line.send(new LineMessage.Output(id, stage, rank, value));
+    line.send(new HostConnectionMessage.Output(id, stage, rank, value));
   }
 
   @Override

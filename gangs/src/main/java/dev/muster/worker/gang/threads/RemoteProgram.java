@@ -2,8 +2,8 @@ package dev.muster.worker.gang.threads;
 
 import dev.muster.worker.gang.Program;
 import dev.muster.worker.gang.ProgramId;
-import dev.muster.worker.gang.line.Line;
-import dev.muster.worker.gang.line.LineMessage;
+import dev.muster.worker.gang.line.HostConnection;
+import dev.muster.worker.gang.line.HostConnectionMessage;
 import dev.muster.worker.gang.line.SharedFolder;
 import dev.muster.worker.gang.line.Values;
 import java.io.IOException;
@@ -26,7 +26,7 @@ final class RemoteProgram {
   private final Path folder;
   private final byte[] begin;
   private final Results results;
-  private final Uses uses;
+  private final ReferenceCount uses;
 
   /**
    * Makes its folder.
@@ -39,11 +39,11 @@ final class RemoteProgram {
     this.program = program;
     this.folder = Files.createDirectory(folder);
     this.results = new Results(program);
-    this.uses = new Uses(() -> SharedFolder.delete(folder));
+    this.uses = new ReferenceCount(() -> SharedFolder.delete(folder));
     try {
       var bytes = values.write(work, work(folder), SMALL_BYTES);
       var name = folder.getFileName().toString();
-      this.begin = Line.encode(new LineMessage.Begin(id, name, program, bytes));
+      this.begin = HostConnection.encode(new HostConnectionMessage.Begin(id, name, program, bytes));
     } catch (IOException | RuntimeException e) {
       uses.leave();
       throw e;
@@ -75,7 +75,7 @@ final class RemoteProgram {
   }
 
   /** Hosts and the client: the folder is there as long as any of them. */
-  Uses uses() {
+  ReferenceCount uses() {
     return uses;
   }
 

@@ -3,7 +3,7 @@ package dev.muster.master.job.data;
 import dev.muster.master.data.Consumer;
 import dev.muster.master.data.NamedRanges;
 import dev.muster.master.data.NamedRanges.Lent;
-import dev.muster.master.job.fleet.Orders;
+import dev.muster.master.job.fleet.AgentCommands;
 import dev.muster.master.job.state.JobEvent;
 import dev.muster.master.job.state.JobView;
 import dev.muster.protocol.Generation;
@@ -34,7 +34,7 @@ public final class Datasets {
   private static final Lent NOTHING = new Lent("-", 0, 0);
 
   private final JobView job;
-  private final Orders orders;
+  private final AgentCommands orders;
   private final transient BooleanSupplier mayStep;
   private final Map<String, NamedRanges> open = new TreeMap<>(); // of the newest generation
   private final Map<WorkerId, ToAgent.DatasetReply> answered = new TreeMap<>(); // likewise
@@ -44,7 +44,7 @@ public final class Datasets {
   /**
    * @param mayStep whether members of the group may make a step
    */
-  public Datasets(JobView job, Orders orders, BooleanSupplier mayStep) {
+  public Datasets(JobView job, AgentCommands orders, BooleanSupplier mayStep) {
     this.job = job;
     this.orders = orders;
     this.mayStep = mayStep;

@@ -2,7 +2,7 @@ package dev.muster.master.job.data;
 
 import dev.muster.master.data.Consumer;
 import dev.muster.master.data.StepRanges;
-import dev.muster.master.job.fleet.Orders;
+import dev.muster.master.job.fleet.AgentCommands;
 import dev.muster.master.job.state.JobEvent;
 import dev.muster.master.job.state.JobView;
 import dev.muster.protocol.core.Effects;
@@ -17,14 +17,14 @@ import java.util.function.BooleanSupplier;
  */
 public final class Lending {
   private final JobView job;
-  private final Orders orders;
+  private final AgentCommands orders;
   private final transient BooleanSupplier mayStep;
   private StepRanges ranges; // of the newest group; null before its first request
 
   /**
    * @param mayStep whether members of the group may make a step
    */
-  public Lending(JobView job, Orders orders, BooleanSupplier mayStep) {
+  public Lending(JobView job, AgentCommands orders, BooleanSupplier mayStep) {
     this.job = job;
     this.orders = orders;
     this.mayStep = mayStep;

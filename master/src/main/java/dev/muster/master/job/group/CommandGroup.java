@@ -4,22 +4,22 @@ import dev.muster.master.budget.Failure;
 import dev.muster.master.budget.FailureKind;
 import dev.muster.master.budget.Kill;
 import dev.muster.master.budget.PeerLoss;
-import dev.muster.master.job.end.Ending;
+import dev.muster.master.job.end.JobEndDecision;
 import dev.muster.master.job.end.Restarts;
+import dev.muster.master.job.fleet.AgentCommands;
 import dev.muster.master.job.fleet.Fleet;
-import dev.muster.master.job.fleet.Orders;
 import dev.muster.master.job.fleet.Seating;
 import dev.muster.master.job.fleet.Worker;
 import dev.muster.master.job.saving.Checkpointing;
 import dev.muster.master.job.state.JobEvent;
 import dev.muster.master.job.state.JobState;
-import dev.muster.master.job.state.LossJudge;
+import dev.muster.master.job.state.NonFiniteLossPolicy;
 import dev.muster.master.job.state.Phase;
 import dev.muster.master.job.state.Regroup;
-import dev.muster.master.job.state.Shares;
 import dev.muster.master.job.state.StatusLine;
-import dev.muster.master.job.state.Steps;
+import dev.muster.master.job.state.StepProgress;
 import dev.muster.master.job.state.WorkerNote;
+import dev.muster.master.job.state.WorkersPerNode;
 import dev.muster.master.rendezvous.Rendezvous;
 import dev.muster.protocol.Exit;
 import dev.muster.protocol.Generation;
@@ -48,16 +48,16 @@ public final class CommandGroup implements GroupLife {
   private static final long LEFT_ALONE_NS = 5_000_000_000L;
 
   private final JobState state;
-  private final Steps steps;
+  private final StepProgress steps;
   private final Fleet fleet;
-  private final Orders orders;
-  private final Shares shares;
+  private final AgentCommands orders;
+  private final WorkersPerNode shares;
   private final StatusLine status;
-  private final LossJudge losses;
-  private final Ending ending;
+  private final NonFiniteLossPolicy losses;
+  private final JobEndDecision ending;
   private final Restarts backoff;
-  private final Reach reach;
-  private final Fitness fitness;
+  private final ConnectivityChecks reach;
+  private final HealthCheckScheduler fitness;
   private final CommandStore store;
   private final ScriptStates states = new ScriptStates();
   private int restarts = -1;
@@ -77,16 +77,16 @@ public final class CommandGroup implements GroupLife {
    */
   public CommandGroup(
       JobState state,
-      Steps steps,
+      StepProgress steps,
       Fleet fleet,
-      Orders orders,
-      Shares shares,
+      AgentCommands orders,
+      WorkersPerNode shares,
       StatusLine status,
-      LossJudge losses,
-      Ending ending,
+      NonFiniteLossPolicy losses,
+      JobEndDecision ending,
       Restarts backoff,
-      Reach reach,
-      Fitness fitness) {
+      ConnectivityChecks reach,
+      HealthCheckScheduler fitness) {
     this.state = state;
     this.steps = steps;
     this.fleet = fleet;
@@ -114,7 +114,7 @@ public final class CommandGroup implements GroupLife {
     }
     losses.told(told).ifPresent(text -> fx.note("loss.not-finite", text));
     var decision = losses.decide(state.config().lossRule(), step -> OptionalLong.empty());
-    if (decision instanceof LossJudge.Decision.Stop(var reason)) {
+    if (decision instanceof NonFiniteLossPolicy.Decision.Stop(var reason)) {
       ending.diverged(reason, fx);
     }
   }

@@ -1,7 +1,7 @@
 package dev.muster.master.job.group;
 
+import dev.muster.master.job.fleet.AgentCommands;
 import dev.muster.master.job.fleet.Fleet;
-import dev.muster.master.job.fleet.Orders;
 import dev.muster.master.job.state.JobEvent;
 import dev.muster.master.job.state.JobView;
 import dev.muster.master.job.state.Phase;
@@ -31,12 +31,12 @@ final class CommandStore {
 
   private final JobView job;
   private final Fleet fleet;
-  private final Orders orders;
+  private final AgentCommands orders;
   private final StatusLine status;
   private int failures; // since one was open
   private long nextNs;
 
-  CommandStore(JobView job, Fleet fleet, Orders orders, StatusLine status) {
+  CommandStore(JobView job, Fleet fleet, AgentCommands orders, StatusLine status) {
     this.job = job;
     this.fleet = fleet;
     this.orders = orders;

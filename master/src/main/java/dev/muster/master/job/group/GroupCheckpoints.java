@@ -1,10 +1,10 @@
 package dev.muster.master.job.group;
 
 import dev.muster.master.checkpoint.Exposure;
-import dev.muster.master.job.end.Ending;
+import dev.muster.master.job.end.JobEndDecision;
+import dev.muster.master.job.saving.CheckpointCommit;
 import dev.muster.master.job.saving.Checkpointing;
 import dev.muster.master.job.saving.Copying;
-import dev.muster.master.job.saving.Persisting;
 import dev.muster.master.job.state.Drain;
 import dev.muster.master.job.state.JobEvent;
 import dev.muster.master.job.state.JobView;
@@ -20,9 +20,9 @@ public final class GroupCheckpoints implements Checkpointing {
   private final JobView job;
   private final Exposure exposure;
   private final Drain drain;
-  private final Ending ending;
+  private final JobEndDecision ending;
   private final SavePacing saves;
-  private final Persisting persisting;
+  private final CheckpointCommit persisting;
   private final Copying copying;
 
   /**
@@ -34,9 +34,9 @@ public final class GroupCheckpoints implements Checkpointing {
       Exposure exposure,
       Drain drain,
       SavePacing saves,
-      Persisting persisting,
+      CheckpointCommit persisting,
       Copying copying,
-      Ending ending) {
+      JobEndDecision ending) {
     this.job = job;
     this.exposure = exposure;
     this.drain = drain;

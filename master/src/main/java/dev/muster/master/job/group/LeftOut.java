@@ -1,12 +1,12 @@
 package dev.muster.master.job.group;
 
+import dev.muster.master.job.fleet.AgentCommands;
 import dev.muster.master.job.fleet.Fleet;
 import dev.muster.master.job.fleet.LostHolders;
-import dev.muster.master.job.fleet.Orders;
 import dev.muster.master.job.fleet.RollCall;
 import dev.muster.master.job.fleet.Worker;
 import dev.muster.master.job.state.JobView;
-import dev.muster.master.job.state.Steps;
+import dev.muster.master.job.state.StepProgress;
 import dev.muster.protocol.core.Effects;
 import dev.muster.protocol.message.ToAgent;
 import dev.muster.protocol.message.ToMaster;
@@ -18,13 +18,14 @@ import dev.muster.protocol.message.ToMaster;
  */
 public final class LeftOut {
   private final JobView job;
-  private final Steps steps;
+  private final StepProgress steps;
   private final Fleet fleet;
-  private final Orders orders;
+  private final AgentCommands orders;
   private final LostHolders lostHolders;
 
   /** Of the groups of one job. */
-  public LeftOut(JobView job, Steps steps, Fleet fleet, Orders orders, LostHolders lostHolders) {
+  public LeftOut(
+      JobView job, StepProgress steps, Fleet fleet, AgentCommands orders, LostHolders lostHolders) {
     this.job = job;
     this.steps = steps;
     this.fleet = fleet;

@@ -1,6 +1,6 @@
 package dev.muster.master.job.group;
 
-import dev.muster.master.health.NodeTrials.Slowness;
+import dev.muster.master.health.NodeHealthChecks.Slowness;
 import dev.muster.master.job.fleet.Node;
 import dev.muster.protocol.WorkerId;
 import java.util.ArrayList;

@@ -5,7 +5,7 @@ import dev.muster.master.checkpoint.CheckpointLedger.Choice;
 import dev.muster.master.job.fleet.Fleet;
 import dev.muster.master.job.fleet.HostParts;
 import dev.muster.master.job.saving.FetchPlan;
-import dev.muster.master.job.state.HeldParts;
+import dev.muster.master.job.state.HeldShards;
 import dev.muster.master.job.state.JobView;
 import dev.muster.protocol.Group;
 import dev.muster.protocol.NodeId;
@@ -49,13 +49,13 @@ final class StartChoice {
   private final JobView job;
   private final Fleet fleet;
   private final CheckpointLedger ledger;
-  private final HeldParts parts;
+  private final HeldShards parts;
   private final Group group;
 
   /**
    * @param job whose newest group is to begin
    */
-  StartChoice(JobView job, Fleet fleet, CheckpointLedger ledger, HeldParts parts) {
+  StartChoice(JobView job, Fleet fleet, CheckpointLedger ledger, HeldShards parts) {
     this.job = job;
     this.fleet = fleet;
     this.ledger = ledger;

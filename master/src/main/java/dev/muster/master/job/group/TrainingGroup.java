@@ -2,11 +2,11 @@ package dev.muster.master.job.group;
 
 import dev.muster.master.job.data.Datasets;
 import dev.muster.master.job.data.Lending;
-import dev.muster.master.job.end.Ending;
+import dev.muster.master.job.end.JobEndDecision;
 import dev.muster.master.job.fleet.Worker;
-import dev.muster.master.job.group.Casualties.Casualty;
+import dev.muster.master.job.group.WorkerFailures.Casualty;
 import dev.muster.master.job.saving.Checkpointing;
-import dev.muster.master.job.state.Cause;
+import dev.muster.master.job.state.GroupEndCause;
 import dev.muster.master.job.state.JobEvent;
 import dev.muster.master.job.state.JobState;
 import dev.muster.master.job.state.Phase;
@@ -25,24 +25,25 @@ import java.util.Optional;
  * (ULFM: revoke, agree, shrink). The agreement itself is made in the data plane; here the nodes
  * only report which step it ended with.
  *
- * <p>Each stage is a class: {@link Gathering}, {@link Formation}, {@link Joining}, {@link
- * GroupCheckpoints} while it trains, {@link Revoking}. This one leads from one to the next.
+ * <p>Each stage is a class: {@link QuorumWait}, {@link GroupFormation}, {@link GroupStartup},
+ * {@link GroupCheckpoints} while it trains, {@link GroupRevocation}. This one leads from one to the
+ * next.
  */
 public final class TrainingGroup implements GroupLife {
   /** Timer of what a group waits for while it joins or ends, one thing at a time. */
   static final String OVERDUE = "overdue";
 
   private final JobState state;
-  private final Ending ending;
-  private final Reach reach;
-  private final Fitness fitness;
-  private final Gathering gathering;
-  private final Handover handover;
-  private final Rest rest;
-  private final Joining joining;
-  private final Revoking revoking;
-  private final Casualties casualties;
-  private final Divergence divergence;
+  private final JobEndDecision ending;
+  private final ConnectivityChecks reach;
+  private final HealthCheckScheduler fitness;
+  private final QuorumWait gathering;
+  private final LayoutHandover handover;
+  private final CordonedNodes rest;
+  private final GroupStartup joining;
+  private final GroupRevocation revoking;
+  private final WorkerFailures casualties;
+  private final NonFiniteLossHandler divergence;
   private final GroupCheckpoints checkpoints;
   private final Lending lending;
   private final Datasets datasets;
@@ -50,16 +51,16 @@ public final class TrainingGroup implements GroupLife {
   /** Of one job, which goes from one group to the next. */
   public TrainingGroup(
       JobState state,
-      Ending ending,
-      Reach reach,
-      Fitness fitness,
-      Gathering gathering,
-      Handover handover,
-      Rest rest,
-      Joining joining,
-      Revoking revoking,
-      Casualties casualties,
-      Divergence divergence,
+      JobEndDecision ending,
+      ConnectivityChecks reach,
+      HealthCheckScheduler fitness,
+      QuorumWait gathering,
+      LayoutHandover handover,
+      CordonedNodes rest,
+      GroupStartup joining,
+      GroupRevocation revoking,
+      WorkerFailures casualties,
+      NonFiniteLossHandler divergence,
       GroupCheckpoints checkpoints,
       Lending lending,
       Datasets datasets) {
@@ -175,7 +176,7 @@ public final class TrainingGroup implements GroupLife {
             considerRevoked(fx);
           });
     } else if (state.phase() == Phase.TRAINING
-        && RareWays.taken(Buggify.REGROUP_NEEDLESS, state.group(), fx)) {
+        && GroupBuggify.taken(Buggify.REGROUP_NEEDLESS, state.group(), fx)) {
       end("for no reason", fx);
     }
   }
@@ -367,10 +368,10 @@ public final class TrainingGroup implements GroupLife {
 
   @Override
   public void end(String cause, Effects<JobEvent> fx) {
-    end(Cause.of(cause), fx);
+    end(GroupEndCause.of(cause), fx);
   }
 
-  private void end(Cause cause, Effects<JobEvent> fx) {
+  private void end(GroupEndCause cause, Effects<JobEvent> fx) {
     stop(fx);
     revoking.begin(cause, fx);
     gathering.launch(fx);
@@ -409,7 +410,7 @@ public final class TrainingGroup implements GroupLife {
     } else if (state.isNewest(told.generation()) && !state.ended(told.generation())) {
       if (state.grouped()
           || state.phase() == Phase.ORDERED) { // what it told before went with its link
-        end(Cause.sign("node %s left it".formatted(told.node())), fx);
+        end(GroupEndCause.sign("node %s left it".formatted(told.node())), fx);
       }
       revoking.acknowledged(told);
       if (state.phase() == Phase.REVOKING) {

@@ -4,11 +4,11 @@ import dev.muster.master.checkpoint.Interval.Tier;
 import dev.muster.master.checkpoint.Placement;
 import dev.muster.master.checkpoint.Site;
 import dev.muster.master.checkpoint.Survival;
+import dev.muster.master.job.fleet.AgentCommands;
 import dev.muster.master.job.fleet.Fleet;
-import dev.muster.master.job.fleet.Orders;
+import dev.muster.master.job.state.FailureRisk;
 import dev.muster.master.job.state.JobEvent;
 import dev.muster.master.job.state.JobView;
-import dev.muster.master.job.state.Risk;
 import dev.muster.master.job.state.SavePacing;
 import dev.muster.protocol.Generation;
 import dev.muster.protocol.NodeId;
@@ -30,14 +30,15 @@ import java.util.stream.IntStream;
 public final class Copying implements Rounds.Port {
   private final JobView job;
   private final Fleet fleet;
-  private final Orders orders;
+  private final AgentCommands orders;
   private final Rounds rounds;
   private Placement placement; // null before the first group that has peers
   private Map<NodeId, List<NodeId>> holders = Map.of();
   private int completed; // rounds of this generation
 
   /** Of the groups of one job. */
-  public Copying(JobView job, Fleet fleet, Orders orders, SavePacing saves, Risk risk) {
+  public Copying(
+      JobView job, Fleet fleet, AgentCommands orders, SavePacing saves, FailureRisk risk) {
     this.job = job;
     this.fleet = fleet;
     this.orders = orders;

@@ -2,8 +2,8 @@ package dev.muster.master.job.saving;
 
 import dev.muster.master.checkpoint.CheckpointLedger;
 import dev.muster.master.checkpoint.CheckpointLedger.Point;
+import dev.muster.master.job.fleet.AgentCommands;
 import dev.muster.master.job.fleet.Fleet;
-import dev.muster.master.job.fleet.Orders;
 import dev.muster.master.job.state.JobEvent;
 import dev.muster.master.job.state.JobView;
 import dev.muster.protocol.NodeId;
@@ -21,7 +21,7 @@ public final class Inventory {
 
   private final JobView job;
   private final Fleet fleet;
-  private final Orders orders;
+  private final AgentCommands orders;
   private final CheckpointLedger ledger;
   private boolean wanted;
   private NodeId asked; // null: nobody yet
@@ -30,7 +30,7 @@ public final class Inventory {
   /**
    * @param ledger told what the journal lacks
    */
-  public Inventory(JobView job, Fleet fleet, Orders orders, CheckpointLedger ledger) {
+  public Inventory(JobView job, Fleet fleet, AgentCommands orders, CheckpointLedger ledger) {
     this.job = job;
     this.fleet = fleet;
     this.orders = orders;

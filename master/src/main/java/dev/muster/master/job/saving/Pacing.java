@@ -3,9 +3,9 @@ package dev.muster.master.job.saving;
 import dev.muster.master.checkpoint.Cadence;
 import dev.muster.master.checkpoint.Interval.Tier;
 import dev.muster.master.checkpoint.RoundCosts;
+import dev.muster.master.job.state.FailureRisk;
 import dev.muster.master.job.state.JobEvent;
 import dev.muster.master.job.state.JobView;
-import dev.muster.master.job.state.Risk;
 import dev.muster.protocol.core.Effects;
 
 /**
@@ -14,7 +14,7 @@ import dev.muster.protocol.core.Effects;
  */
 final class Pacing {
   private final JobView job;
-  private final Risk risk;
+  private final FailureRisk risk;
   private final String name;
   private final Tier tier;
   private RoundCosts costs = RoundCosts.NONE;
@@ -24,7 +24,7 @@ final class Pacing {
   private long sinceNs;
   private long sinceStep;
 
-  Pacing(JobView job, Risk risk, String name, Tier tier) {
+  Pacing(JobView job, FailureRisk risk, String name, Tier tier) {
     this.job = job;
     this.risk = risk;
     this.name = name;

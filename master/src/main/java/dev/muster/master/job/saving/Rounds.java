@@ -2,10 +2,10 @@ package dev.muster.master.job.saving;
 
 import dev.muster.master.checkpoint.Interval.Tier;
 import dev.muster.master.job.fleet.RollCall;
+import dev.muster.master.job.state.FailureRisk;
 import dev.muster.master.job.state.JobEvent;
 import dev.muster.master.job.state.JobView;
 import dev.muster.master.job.state.Phase;
-import dev.muster.master.job.state.Risk;
 import dev.muster.master.job.state.SavePacing;
 import dev.muster.protocol.Generation;
 import dev.muster.protocol.NodeId;
@@ -81,7 +81,7 @@ public final class Rounds {
   /**
    * @param saves how often there is a snapshot to send
    */
-  Rounds(JobView job, SavePacing saves, Risk risk, Port port) {
+  Rounds(JobView job, SavePacing saves, FailureRisk risk, Port port) {
     this.job = job;
     this.saves = saves;
     this.port = port;

@@ -3,9 +3,9 @@ package dev.muster.master.job.saving;
 import dev.muster.master.checkpoint.CheckpointLedger;
 import dev.muster.master.checkpoint.CheckpointLedger.Point;
 import dev.muster.master.checkpoint.Division;
+import dev.muster.master.job.fleet.AgentCommands;
 import dev.muster.master.job.fleet.Fleet;
 import dev.muster.master.job.fleet.Node;
-import dev.muster.master.job.fleet.Orders;
 import dev.muster.master.job.fleet.Revocation;
 import dev.muster.master.job.state.JobEvent;
 import dev.muster.master.job.state.JobView;
@@ -64,11 +64,11 @@ public final class Salvage {
 
   private final JobView job;
   private final Fleet fleet;
-  private final Orders orders;
+  private final AgentCommands orders;
   private final CheckpointLedger ledger;
   private final transient BiConsumer<NodeId, String> problems;
   private final transient Consumer<Effects<JobEvent>> over;
-  private final Standstill standstill;
+  private final StepBoundaryHalt standstill;
   private final TreeSet<Point> tried = new TreeSet<>();
   private final SortedMap<Point, TreeSet<NodeId>> failed = new TreeMap<>(); // since the last pause
   private int pauses;
@@ -90,7 +90,7 @@ public final class Salvage {
   public Salvage(
       JobView job,
       Fleet fleet,
-      Orders orders,
+      AgentCommands orders,
       CheckpointLedger ledger,
       BiConsumer<NodeId, String> problems,
       Consumer<Effects<JobEvent>> over) {
@@ -100,7 +100,7 @@ public final class Salvage {
     this.ledger = ledger;
     this.problems = problems;
     this.over = over;
-    this.standstill = new Standstill(job, fleet, orders, this::census);
+    this.standstill = new StepBoundaryHalt(job, fleet, orders, this::census);
   }
 
   /** Whether there may be something to save. */

@@ -14,7 +14,7 @@ import java.util.List;
  */
 public final class JobState implements JobView {
   private final Fleet fleet;
-  private final Steps steps;
+  private final StepProgress steps;
   private JobConfig config;
   private long incarnation;
   private Phase phase = Phase.GATHERING;
@@ -38,7 +38,7 @@ public final class JobState implements JobView {
    *
    * @param fleet knows who of it is in the group
    */
-  public JobState(JobConfig config, Fleet fleet, Steps steps) {
+  public JobState(JobConfig config, Fleet fleet, StepProgress steps) {
     this.config = config;
     this.fleet = fleet;
     this.steps = steps;

@@ -78,14 +78,14 @@ public final class Recoveries {
   }
 
   /** A group has to end. While another recovery is under way this belongs to it. */
-  public void begin(Cause cause, Generation revoked, long nowNs) {
+  public void begin(GroupEndCause cause, Generation revoked, long nowNs) {
     if (clock == null || clock.grows) {
       clock = new RecoveryClock(cause, revoked, nowNs);
     }
   }
 
   /** Something fails while a group ends already. */
-  public void another(Cause cause, Generation revoked, long nowNs) {
+  public void another(GroupEndCause cause, Generation revoked, long nowNs) {
     if (clock.grows) {
       clock = new RecoveryClock(cause, revoked, nowNs);
     } else {
@@ -94,20 +94,20 @@ public final class Recoveries {
   }
 
   /** A worker of the group that is over had failed: maybe that is why it ended. */
-  public void explained(Cause cause, long nowNs) {
+  public void explained(GroupEndCause cause, long nowNs) {
     if (clock != null) {
       clock.explained(cause, nowNs);
     }
   }
 
   /** A group ends to take in more workers: nothing failed. */
-  public void grow(Cause cause, Generation revoked, long nowNs) {
+  public void grow(GroupEndCause cause, Generation revoked, long nowNs) {
     clock = RecoveryClock.ofGrowth(cause, revoked, nowNs);
     wished = false;
   }
 
   /** A group ends since an operator wants another one: nothing failed. */
-  public void wish(Cause cause, Generation revoked, long nowNs) {
+  public void wish(GroupEndCause cause, Generation revoked, long nowNs) {
     grow(cause, revoked, nowNs);
     wished = true;
   }
@@ -192,7 +192,7 @@ public final class Recoveries {
     };
   }
 
-  private static Map<String, Object> fields(Recovery r, Cause cause) {
+  private static Map<String, Object> fields(Recovery r, GroupEndCause cause) {
     var fields = new LinkedHashMap<String, Object>();
     fields.put("generation", r.generation());
     fields.put("kind", r.kind().name());

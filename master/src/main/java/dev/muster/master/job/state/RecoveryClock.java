@@ -15,7 +15,7 @@ public final class RecoveryClock {
   private static final long NOT_MEASURED = -1;
 
   private final long heardNs;
-  private Cause cause;
+  private GroupEndCause cause;
   private long detectNs;
   private long decidedNs;
   private long decisionTookNs = NOT_MEASURED;
@@ -27,16 +27,16 @@ public final class RecoveryClock {
   private long stepsLost;
   private int incidents = 1;
 
-  public RecoveryClock(Cause cause, Generation revoked, long nowNs) {
+  public RecoveryClock(GroupEndCause cause, Generation revoked, long nowNs) {
     this(cause, revoked, false, nowNs);
   }
 
   /** Nothing failed. */
-  public static RecoveryClock ofGrowth(Cause cause, Generation revoked, long nowNs) {
+  public static RecoveryClock ofGrowth(GroupEndCause cause, Generation revoked, long nowNs) {
     return new RecoveryClock(cause, revoked, true, nowNs);
   }
 
-  private RecoveryClock(Cause cause, Generation revoked, boolean grows, long nowNs) {
+  private RecoveryClock(GroupEndCause cause, Generation revoked, boolean grows, long nowNs) {
     this.cause = cause;
     this.grows = grows;
     this.revoked = revoked;
@@ -46,7 +46,7 @@ public final class RecoveryClock {
   }
 
   /** Why the group ended, as far as is known. */
-  public Cause cause() {
+  public GroupEndCause cause() {
     return cause;
   }
 
@@ -67,14 +67,14 @@ public final class RecoveryClock {
   }
 
   /** Another failure. */
-  public void another(Cause failure, long nowNs) {
+  public void another(GroupEndCause failure, long nowNs) {
     if (!explained(failure, nowNs)) {
       incidents++;
     }
   }
 
   /** Whether this is the failure of which only a sign was seen. */
-  public boolean explained(Cause failure, long nowNs) {
+  public boolean explained(GroupEndCause failure, long nowNs) {
     if (!cause.sign()) {
       return false;
     }

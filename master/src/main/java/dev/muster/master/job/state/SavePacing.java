@@ -3,7 +3,7 @@ package dev.muster.master.job.state;
 import dev.muster.master.checkpoint.Interval.Cost;
 import dev.muster.master.checkpoint.Interval.Tier;
 import dev.muster.master.checkpoint.SaveInterval;
-import dev.muster.master.job.fleet.Orders;
+import dev.muster.master.job.fleet.AgentCommands;
 import dev.muster.master.job.fleet.RollCall;
 import dev.muster.protocol.NodeId;
 import dev.muster.protocol.core.Effects;
@@ -17,8 +17,8 @@ import dev.muster.protocol.message.ToMaster;
  */
 public final class SavePacing {
   private final JobView job;
-  private final Orders orders;
-  private final Risk risk;
+  private final AgentCommands orders;
+  private final FailureRisk risk;
   private int every;
   private int longest; // of this generation
   private int ordered; // since the group was formed, which began with another number; 0: none
@@ -26,7 +26,7 @@ public final class SavePacing {
   private long blockedNs;
   private long stepNs;
 
-  public SavePacing(JobView job, Orders orders, Risk risk) {
+  public SavePacing(JobView job, AgentCommands orders, FailureRisk risk) {
     this.job = job;
     this.orders = orders;
     this.risk = risk;

@@ -15,7 +15,7 @@ class PhaseTest {
       new JobState(
           DrivenJob.config(2, 1, 1, JobSpec.Checkpoint.OFF),
           new Fleet(),
-          new Steps(new LostHolders()));
+          new StepProgress(new LostHolders()));
 
   @Test
   void givenTheLifeOfAJob_whenItsPhasesFollowTheTable_thenEachIsEntered() {

@@ -153,7 +153,7 @@ public final class PeerStore implements AutoCloseable {
    * @throws IOException they do not come, or the sum is wrong
    */
   public long addUp(InetSocketAddress peer) throws IOException {
-    return calls.run(peer, Summands::addUp);
+    return calls.run(peer, HealthCheckPayload::addUp);
   }
 
   private Arrival wanted(byte[] header, long sizeBytes, SnapshotPoint point)
@@ -210,8 +210,8 @@ public final class PeerStore implements AutoCloseable {
   private final class Door implements BulkHandler {
     @Override
     public Offer fetch(byte[] request) throws TransferException {
-      if (Summands.asked(request)) {
-        return Summands.offer();
+      if (HealthCheckPayload.asked(request)) {
+        return HealthCheckPayload.offer();
       }
       var wanted = PeerJson.decode(request, Request.class);
       requireRun(wanted.run(), wanted.node());

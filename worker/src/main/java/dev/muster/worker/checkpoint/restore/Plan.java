@@ -37,7 +37,7 @@ record Plan(List<Copy> copies) {
     var copies = new ArrayList<Copy>();
     for (var target : targets) {
       var same = byName.getOrDefault(target.name(), List.of());
-      for (var part : Planes.of(target, same)) {
+      for (var part : MergedLeadingAxes.of(target, same)) {
         add(part, same, copies);
       }
     }

@@ -1,0 +1,201 @@
+package dev.muster.worker.agent;
+
+import dev.muster.protocol.Generation;
+import dev.muster.protocol.NodeId;
+import dev.muster.protocol.WorkerId;
+import dev.muster.protocol.core.Effects;
+import dev.muster.protocol.local.FromWorker;
+import dev.muster.protocol.local.ToWorker;
+import dev.muster.protocol.message.ToMaster;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.TreeMap;
+import java.util.TreeSet;
+
+/**
+ * How local members of a group end when their job does: all come to stand after the same step, and
+ * what they hold then is saved in this node's memory.
+ *
+ * <pre>
+ *   trains    halt                     halting   members begin no step; how far they go is told
+ *   any       save, the group ended    saving    members save what they hold
+ *   saving    all have, or are gone    counting  this node's snapshots are counted
+ *   counting  counted                  saved     the master is told
+ * </pre>
+ *
+ * <p>Members that do not know these orders are stopped where they are: what they saved before
+ * counts.
+ */
+final class FinalStepHalt {
+  private enum Stage {
+    TRAINS,
+    HALTING,
+    SAVING,
+    COUNTING,
+    SAVED
+  }
+
+  private final NodeId node;
+  private final MasterLink link;
+  private final Crew crew;
+  private final CheckpointDuty checkpoints;
+  private final Set<WorkerId> able = new TreeSet<>(); // to obey
+  private final Map<WorkerId, FromWorker.Halted> halted = new TreeMap<>();
+  private final Set<WorkerId> unsaved = new TreeSet<>();
+  private ToMaster.Halted told; // newest; null: nothing yet
+  private Generation wanted = Generation.NONE; // the end with which what members hold is saved
+  private Stage stage = Stage.TRAINS;
+
+  FinalStepHalt(NodeId node, MasterLink link, Crew crew, CheckpointDuty checkpoints) {
+    this.node = node;
+    this.link = link;
+    this.crew = crew;
+    this.checkpoints = checkpoints;
+  }
+
+  /** Whether the job is about to end. */
+  boolean begun() {
+    return stage != Stage.TRAINS || !wanted.equals(Generation.NONE);
+  }
+
+  void ready(WorkerId worker, FromWorker.Ready ready) {
+    if (ready.savesAtEnd()) {
+      able.add(worker);
+    }
+  }
+
+  /** Another group begins, and may end otherwise. */
+  void forget() {
+    halted.clear();
+    unsaved.clear();
+    told = null;
+    wanted = Generation.NONE;
+    stage = Stage.TRAINS;
+  }
+
+  /**
+   * Asks members to begin no further step.
+   *
+   * @return false: some member does not know how, so none is asked
+   */
+  boolean halts(LocalGroup group, Effects<AgentEvent> fx) {
+    var members = usable(group);
+    if (!able.containsAll(members)) {
+      return false;
+    }
+    stage = Stage.HALTING;
+    told = null; // a master that asks again may not have heard it
+    members.forEach(worker ->
+        fx.perform(new AgentAction.Tell(worker, new ToWorker.Halt(group.generation().number()))));
+    return true;
+  }
+
+  void halted(LocalGroup group, WorkerId worker, FromWorker.Halted answer, Effects<AgentEvent> fx) {
+    halted.put(worker, answer);
+    var members = usable(group);
+    if (stage != Stage.HALTING || !halted.keySet().containsAll(members)) {
+      return;
+    }
+    long begun = members.stream().mapToLong(w -> halted.get(w).begunStep()).min().orElse(0);
+    long applied = members.stream().mapToLong(w -> halted.get(w).appliedStep()).min().orElse(0);
+    var now = new ToMaster.Halted(node, group.generation(), begun, applied);
+    if (!now.equals(told)) {
+      told = now;
+      link.tell(now, fx);
+    }
+  }
+
+  /** Another master may not know that members stand. */
+  void resynchronise(Effects<AgentEvent> fx) {
+    if (stage == Stage.HALTING && told != null) {
+      link.tell(told, fx);
+    }
+  }
+
+  /** What members hold is to be saved once their group has ended; told again when it is. */
+  void want(Generation end) {
+    wanted = end;
+    stage = stage == Stage.SAVED ? Stage.SAVING : stage;
+  }
+
+  /** Whose snapshots are being counted, so that the master is told of all; else none. */
+  Generation counting() {
+    return stage == Stage.COUNTING ? wanted : Generation.NONE;
+  }
+
+  /**
+   * Of a group that has ended: has its members save what they hold, once.
+   *
+   * @param count looks which snapshots this node has; {@link #counted} follows
+   */
+  void save(LocalGroup group, Runnable count, Effects<AgentEvent> fx) {
+    if (!wanted.equals(Generation.NONE) && stage.compareTo(Stage.SAVING) < 0) {
+      stage = Stage.SAVING;
+      begin(group, fx);
+    }
+    if (stage == Stage.SAVING && unsaved.stream().noneMatch(this::usable)) {
+      stage = Stage.COUNTING;
+      count.run();
+    }
+  }
+
+  /** The master has been told of all that was complete when the last save was. */
+  void counted(Effects<AgentEvent> fx) {
+    if (stage == Stage.COUNTING) {
+      stage = Stage.SAVED;
+      link.tell(new ToMaster.LastSaved(node, wanted), fx);
+    }
+  }
+
+  private void begin(LocalGroup group, Effects<AgentEvent> fx) {
+    if (!link.terms().job().checkpoint().saves()) {
+      return;
+    }
+    var place = checkpoints.place(group);
+    for (var worker : holders(group)) {
+      unsaved.add(worker);
+      var order = new ToWorker.SaveLast(group.generation().number(), place.shard(), place.shards());
+      fx.perform(new AgentAction.Tell(worker, order));
+    }
+  }
+
+  /**
+   * Each that holds a part, or one of those that hold the newest whole state; unless it is saved.
+   */
+  private List<WorkerId> holders(LocalGroup group) {
+    var holders =
+        usable(group).stream().filter(able::contains).filter(worker -> held(worker) > 0).toList();
+    if (checkpoints.sharded()) {
+      return holders.stream().filter(worker -> !checkpoints.saved(worker, held(worker))).toList();
+    }
+    long newest = holders.stream().mapToLong(this::held).max().orElse(0);
+    boolean saved = usable(group).stream().anyMatch(worker -> checkpoints.saved(worker, newest));
+    return saved
+        ? List.of()
+        : holders.stream().filter(worker -> held(worker) == newest).limit(1).toList();
+  }
+
+  private long held(WorkerId worker) {
+    return crew.find(worker).map(LocalWorker::heldStep).orElse(-1L);
+  }
+
+  void saved(WorkerId worker, FromWorker.LastSaved answer, Effects<AgentEvent> fx) {
+    if (unsaved.remove(worker)) {
+      fx.note(
+          "snapshot.last",
+          answer.problem() == null
+              ? "worker=%s step=%d".formatted(worker, answer.step())
+              : "worker=%s cannot save step %d: %s"
+                  .formatted(worker, answer.step(), answer.problem()));
+    }
+  }
+
+  private List<WorkerId> usable(LocalGroup group) {
+    return group.members().stream().map(m -> m.worker()).filter(this::usable).toList();
+  }
+
+  private boolean usable(WorkerId worker) {
+    return crew.find(worker).filter(LocalWorker::usable).isPresent();
+  }
+}

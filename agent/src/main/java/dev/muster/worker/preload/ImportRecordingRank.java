@@ -1,0 +1,70 @@
+package dev.muster.worker.preload;
+
+import java.io.IOException;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
+import java.nio.file.Path;
+
+/** A rank that writes down what it imports, and how far that was read. One thread. */
+final class ImportRecordingRank {
+  private static final int CALM_LOOKS = 2; // a large library loads for seconds without a word
+
+  private final Path file;
+  private long size;
+  private int calmLooks;
+  private long read;
+  private boolean ended;
+
+  /**
+   * Makes the file; a rank writes only into one that is there.
+   *
+   * @throws IOException it cannot be made
+   */
+  ImportRecordingRank(Path file) throws IOException {
+    this.file = file.toAbsolutePath();
+    Files.deleteIfExists(file);
+    Files.createFile(file);
+  }
+
+  Path file() {
+    return file;
+  }
+
+  /** Its process is gone. */
+  void end() {
+    ended = true;
+  }
+
+  boolean ended() {
+    return ended;
+  }
+
+  /** Whether there is something new, and nothing was added since the last calls. */
+  boolean calm() {
+    long before = size;
+    size = file.toFile().length();
+    calmLooks = size == before ? calmLooks + 1 : 0;
+    return calmLooks >= CALM_LOOKS && size > read;
+  }
+
+  /** Whether there is something that was not read. */
+  boolean more() {
+    return file.toFile().length() > read;
+  }
+
+  /** All that it has written so far. */
+  ImportNotes read() throws IOException {
+    var bytes = Files.readAllBytes(file);
+    read = bytes.length;
+    return ImportNotes.of(new String(bytes, StandardCharsets.UTF_8));
+  }
+
+  /** No more is written then, though the rank lives on. */
+  void close() {
+    try {
+      Files.deleteIfExists(file);
+    } catch (IOException e) {
+      // it stays in the run folder
+    }
+  }
+}

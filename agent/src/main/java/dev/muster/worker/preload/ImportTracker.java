@@ -1,0 +1,210 @@
+package dev.muster.worker.preload;
+
+import dev.muster.worker.process.LaunchSpec;
+import dev.muster.worker.process.ProcessLauncher;
+import java.io.IOException;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * What is known of the imports of the command whose ranks are started: from the cache, and from the
+ * rank that writes them down. One thread.
+ */
+final class ImportTracker {
+  private static final Logger LOG = LoggerFactory.getLogger(ImportTracker.class);
+  private static final long OWN_BYTES_MAX = 4 << 20;
+  private static final String EDITED = "edited since"; // in the place of its import lines
+
+  private final ImportProfileCache cache;
+  private final Path files;
+  private String key = "";
+  private ImportProfile learnt = ImportProfile.NOTHING;
+  private List<Path> homes = List.of();
+  private ImportRecordingRank learner;
+  private int learners;
+
+  /**
+   * Nothing, before the first command.
+   *
+   * @param files beginning of the names of files in which ranks write
+   */
+  ImportTracker(ImportProfileCache cache, Path files) {
+    this.cache = cache;
+    this.files = files;
+  }
+
+  ImportProfile learnt() {
+    return learnt;
+  }
+
+  /**
+   * A rank of this command is about to be started.
+   *
+   * @return whether a parent that was made by what was known before may hold what this script does
+   *     not import: it is another one, or the user's own files import something else by now
+   */
+  boolean outdatedBy(LaunchSpec spec, PythonCommand command) {
+    var now = key(spec, command);
+    homes = List.of(home(command), real(Path.of("").toAbsolutePath()));
+    if (learner != null && (learner.ended() || !now.equals(key))) {
+      digest();
+    }
+    if (!now.equals(key)) {
+      learner = null;
+      learnt = cache.read(now);
+      boolean first = key.isEmpty();
+      key = now;
+      return forgetEdited() || !first;
+    }
+    return forgetEdited();
+  }
+
+  /** Where Python looks first for what the script imports. */
+  static Path home(PythonCommand command) {
+    var here = real(Path.of("").toAbsolutePath());
+    if (command.module()) {
+      return here;
+    }
+    var program = real(here.resolve(command.program()));
+    return Files.isDirectory(program) ? program : program.getParent();
+  }
+
+  private static Path real(Path path) {
+    try {
+      return path.toRealPath();
+    } catch (IOException gone) {
+      return path;
+    }
+  }
+
+  private static String key(LaunchSpec spec, PythonCommand command) {
+    return String.join(
+        "\0",
+        "" + ProcessLauncher.findOnPath(spec.command().getFirst()),
+        spec.environment().getOrDefault("PYTHONPATH", ""),
+        Path.of("").toAbsolutePath().toString(),
+        command.kind());
+  }
+
+  private boolean forgetEdited() {
+    var edited =
+        learnt.own().entrySet().stream()
+            .filter(file -> !file.getValue().equals(importLines(file.getKey())))
+            .findFirst();
+    edited.ifPresent(file -> {
+      LOG.info("imports are learnt anew, a file has others: file={}", file.getKey());
+      learnt = ImportProfile.NOTHING;
+    });
+    boolean installed =
+        learnt.libraries().entrySet().stream()
+            .anyMatch(folder -> !folder.getValue().equals(changedMs(folder.getKey())));
+    if (learnt.complete() && installed) {
+      learnt = learnt.completed(false); // new versions may import more
+    }
+    return edited.isPresent();
+  }
+
+  private static String importLines(String file) {
+    var path = Path.of(file);
+    try {
+      return Files.size(path) > OWN_BYTES_MAX
+          ? ""
+          : ImportLines.of(Files.readString(path, StandardCharsets.ISO_8859_1));
+    } catch (IOException gone) {
+      return "";
+    }
+  }
+
+  private static Long changedMs(String file) {
+    return Path.of(file).toFile().lastModified();
+  }
+
+  /**
+   * Whether the rank that is started now is to write down its imports.
+   *
+   * @return null: nothing more is to be learnt, or another one does
+   */
+  ImportRecordingRank newLearner() {
+    if (learner != null || learnt.complete()) {
+      return null;
+    }
+    try {
+      learner = new ImportRecordingRank(Path.of(files + ".imports" + ++learners));
+    } catch (IOException e) {
+      LOG.info("imports are not learnt: cause={}", "" + e);
+    }
+    return learner;
+  }
+
+  boolean learnsFrom(ImportRecordingRank rank) {
+    return learner == rank;
+  }
+
+  /** Takes over what the learner has written; returns whether there was anything new. */
+  boolean digest() {
+    var from = learner;
+    if (from.ended()) {
+      learner = null;
+    }
+    try {
+      var notes = from.more() ? from.read() : ImportNotes.of("");
+      var libraries = new HashMap<String, Long>();
+      notes.libraries().forEach(folder -> libraries.put(folder, changedMs(folder)));
+      var more = learnt.with(notes, own(notes.own()), libraries);
+      boolean anything = more.exceeds(learnt);
+      if (!notes.own().isEmpty()) { // the script has begun
+        learnt = more.completed(!anything && from.ended());
+        cache.write(key, learnt);
+      }
+      return anything;
+    } catch (IOException e) {
+      LOG.info("imports are not learnt: cause={}", "" + e);
+      return false;
+    } finally {
+      if (from.ended()) {
+        from.close();
+      }
+    }
+  }
+
+  /**
+   * Files where people work; others may be generated, and be gone tomorrow. What was known was
+   * looked at when this rank was started, and may have been edited since.
+   */
+  private Map<String, String> own(Map<String, String> executed) {
+    var own = new HashMap<String, String>();
+    executed.forEach((file, changed) -> {
+      boolean same = changed.equals(changedMs(file).toString());
+      if (homes.stream().anyMatch(real(Path.of(file))::startsWith)) {
+        own.put(file, learnt.own().getOrDefault(file, same ? importLines(file) : EDITED));
+      }
+    });
+    return own;
+  }
+
+  /** These cannot be shared. */
+  void unsafe(Map<String, String> reasons) {
+    learnt = learnt.withUnsafe(reasons);
+    cache.write(key, learnt);
+  }
+
+  /** A parent has imported all that can be shared in this time. */
+  void took(double seconds) {
+    learnt = learnt.took(seconds);
+    cache.write(key, learnt);
+  }
+
+  /** Nothing is learnt any more. */
+  void close() {
+    if (learner != null) {
+      learner.end();
+      digest();
+    }
+  }
+}

@@ -1,0 +1,74 @@
+package dev.muster.worker.process;
+
+import dev.muster.worker.os.Posix;
+import dev.muster.worker.os.ProcessStat;
+import java.util.HashSet;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.TimeUnit;
+import java.util.stream.Collectors;
+
+/**
+ * Processes whose parents have ended below this one. The kernel gives them to this process once it
+ * has asked for them, as ranks that are forked need; then it also has to take notice of the ends of
+ * all others, which would stay in the table of processes otherwise. Whoever starts a process here
+ * claims it: its end is Java's to take notice of.
+ */
+public final class Subreaper {
+  private static final long LOOK_MS = TimeUnit.SECONDS.toMillis(2);
+
+  private static final Set<Long> CLAIMED = ConcurrentHashMap.newKeySet();
+  private static boolean adopting;
+
+  private Subreaper() {}
+
+  /**
+   * From now on they come to this process; again it does nothing.
+   *
+   * @return whether the system allows it
+   */
+  public static synchronized boolean adopt() {
+    if (!adopting && Posix.becomeSubreaper()) {
+      adopting = true;
+      Thread.ofPlatform().daemon().name("orphans").start(Subreaper::takeNotice);
+    }
+    return adopting;
+  }
+
+  /** Java waits for its end, however late it has a core for that. */
+  static void leave(Process process) {
+    claim(process.pid());
+    process.onExit().thenAccept(ended -> release(ended.pid()));
+  }
+
+  /** Somebody waits for its end. */
+  static void claim(long pid) {
+    CLAIMED.add(pid);
+  }
+
+  static void release(long pid) {
+    CLAIMED.remove(pid);
+  }
+
+  private static void takeNotice() {
+    long self = ProcessHandle.current().pid();
+    Set<Long> ended = new HashSet<>();
+    while (true) {
+      try {
+        Thread.sleep(LOOK_MS);
+      } catch (InterruptedException e) {
+        return;
+      }
+      var before = ended;
+      ended =
+          Posix.anyEnded()
+              ? ProcessStat.childrenOf(self).stream()
+                  .filter(ProcessStat::zombie)
+                  .map(ProcessStat::pid)
+                  .filter(pid -> !CLAIMED.contains(pid))
+                  .collect(Collectors.toSet())
+              : Set.of();
+      ended.stream().filter(before::contains).forEach(Posix::waitFor);
+    }
+  }
+}

@@ -1,0 +1,98 @@
+package dev.muster.cli;
+
+import dev.muster.protocol.run.RunFolder;
+import dev.muster.protocol.tls.Identity;
+import dev.muster.protocol.tls.Token;
+import dev.muster.protocol.wire.Secret;
+import dev.muster.worker.host.Credentials;
+import dev.muster.worker.link.HostEnrollment;
+import java.io.IOException;
+import java.net.InetSocketAddress;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.nio.file.attribute.PosixFilePermissions;
+import java.util.List;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.locks.LockSupport;
+import java.util.function.Consumer;
+
+/** A host on its way into a run: waits for the master, shows its token, makes its folder. */
+final class JoiningHost {
+  private static final long PATIENCE_NS = TimeUnit.MINUTES.toNanos(10);
+  private static final long PAUSE_NS = TimeUnit.MILLISECONDS.toNanos(500);
+
+  private JoiningHost() {}
+
+  /**
+   * Asks until the master is there, or one of several.
+   *
+   * @param say gets a line when it has to wait
+   * @throws UserError the master refuses, or does not come for ten minutes
+   */
+  static HostEnrollment join(List<HostPort> masters, Token token, Consumer<String> say) {
+    long sinceNs = System.nanoTime();
+    String told = "";
+    for (int next = 0; ; next++) {
+      var master = masters.get(next % masters.size());
+      try {
+        return HostEnrollment.with(token, new InetSocketAddress(master.host(), master.port()));
+      } catch (HostEnrollment.RefusedException refused) {
+        throw UserError.failed(
+            "cannot join: master=" + master.text() + " reason=" + refused.getMessage());
+      } catch (IOException notYet) {
+        var reason = String.valueOf(notYet.getMessage());
+        if (!reason.equals(told)) {
+          told = reason;
+          say.accept("waiting for the master: address=" + master.text() + " reason=" + reason);
+        }
+        if (System.nanoTime() - sinceNs > PATIENCE_NS) {
+          throw UserError.failed(
+              ("no master after %d min: address=%s reason=%s; is it started, and does a firewall"
+                      + " let this port through?")
+                  .formatted(TimeUnit.NANOSECONDS.toMinutes(PATIENCE_NS), master.text(), reason));
+        }
+        LockSupport.parkNanos(PAUSE_NS);
+      }
+    }
+  }
+
+  /**
+   * The folder of the run on this host, with the secret that the run's own protocols need.
+   *
+   * @param root null: below {@code runs/}, by the name of the run
+   */
+  static RunFolder folder(Path root, HostEnrollment joining) throws IOException {
+    var folder =
+        new RunFolder(root == null ? Path.of("runs", joining.admission().run().name()) : root);
+    Files.createDirectories(
+        folder.root(),
+        PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rwx------")));
+    if (!Files.exists(folder.secret())) {
+      joining.admission().secret().write(folder.secret());
+    } else if (!Secret.read(folder.secret()).equals(joining.admission().secret())) {
+      throw UserError.usage(
+          "the folder is of another run: folder="
+              + folder.root()
+              + "; name a new one with --run-dir");
+    }
+    return folder;
+  }
+
+  /** Of a host that has joined. */
+  static Credentials credentials(HostEnrollment joining, List<HostPort> masters) {
+    return new Credentials(joining.own(), former -> again(former, masters));
+  }
+
+  private static Identity again(Identity former, List<HostPort> masters) throws IOException {
+    var unreached = new IOException("no master gives a certificate");
+    for (var master : masters) {
+      try {
+        return HostEnrollment.again(former, new InetSocketAddress(master.host(), master.port()))
+            .own();
+      } catch (IOException e) {
+        unreached.addSuppressed(e);
+      }
+    }
+    throw unreached;
+  }
+}

@@ -1,0 +1,99 @@
+package dev.muster.cli.process;
+
+import dev.muster.protocol.run.RunFolder;
+import dev.muster.worker.checkpoint.snapshot.SnapshotCensus;
+import dev.muster.worker.checkpoint.snapshot.SnapshotPlaces;
+import java.io.IOException;
+import java.io.UncheckedIOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.OptionalLong;
+import java.util.Set;
+
+/**
+ * What the memory of this machine still holds of a run whose agents are gone: they take their
+ * snapshots along unless storage lacks what is in them, or they were killed. It goes to the run's
+ * folder, where a resumed run finds it, and memory is free again; what is too large for that, or
+ * finds no room, stays where it is.
+ */
+final class LeftoverSnapshots {
+  private static final String OF_NODE = "snapshots-";
+
+  /** Takes a second or two; whoever kills a run does not want to wait for more. */
+  private static final long SOON_BYTES = 2L << 30;
+
+  private LeftoverSnapshots() {}
+
+  /** The newest step that is whole; empty: nothing is left. */
+  static OptionalLong keep(RunFolder folder) throws IOException {
+    Map<List<Long>, Set<Integer>> found =
+        new HashMap<>(); // shards by step, generation, their number
+    for (var shared : folder.sharedOfAllHosts()) {
+      for (var memory : ofNodes(shared)) {
+        var node = memory.getFileName().toString().substring(OF_NODE.length());
+        var disk = folder.root().resolve("snapshots").resolve(node);
+        for (var each : census(memory, disk).complete()) {
+          var point = each.point();
+          var key = List.of(point.step(), point.generation(), (long) point.worldSize());
+          found.computeIfAbsent(key, k -> new HashSet<>()).add(point.rank());
+        }
+        move(memory, disk);
+      }
+    }
+    return found.entrySet().stream()
+        .filter(state -> state.getValue().size() == state.getKey().getLast())
+        .mapToLong(state -> state.getKey().getFirst())
+        .max();
+  }
+
+  private static List<Path> ofNodes(Path shared) throws IOException {
+    var all = new ArrayList<Path>();
+    if (Files.isDirectory(shared)) {
+      try (var folders = Files.newDirectoryStream(shared, OF_NODE + "*")) {
+        for (var folder : folders) {
+          if (!isEmpty(folder)) {
+            all.add(folder);
+          }
+        }
+      }
+    }
+    return all;
+  }
+
+  private static boolean isEmpty(Path folder) throws IOException {
+    try (var files = Files.list(folder)) {
+      return files.findAny().isEmpty();
+    }
+  }
+
+  private static SnapshotCensus census(Path memory, Path disk) {
+    try {
+      return SnapshotCensus.of(new SnapshotPlaces(memory, disk, note -> {}));
+    } catch (UncheckedIOException unreadable) {
+      return new SnapshotCensus(List.of(), List.of());
+    }
+  }
+
+  /** By the program that leaves holes out: most of such a file is not there. */
+  private static void move(Path memory, Path disk) throws IOException {
+    long bytes = census(memory, disk).complete().stream().mapToLong(s -> s.bytes()).sum();
+    if (bytes > SOON_BYTES) {
+      return;
+    }
+    Files.createDirectories(disk);
+    try (var files = Files.newDirectoryStream(memory)) {
+      for (var file : files) {
+        var target = disk.resolve(file.getFileName());
+        if (Programs.output(List.of("mv", "--", file.toString(), target.toString())).isEmpty()) {
+          Files.deleteIfExists(target); // half of it
+          return;
+        }
+      }
+    }
+  }
+}

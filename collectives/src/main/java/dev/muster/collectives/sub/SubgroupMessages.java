@@ -1,0 +1,74 @@
+package dev.muster.collectives.sub;
+
+import dev.muster.collectives.Buffer;
+import dev.muster.collectives.Communicator;
+import dev.muster.collectives.DType;
+import dev.muster.collectives.Operation;
+import dev.muster.collectives.Stream;
+import java.lang.foreign.MemorySegment;
+import java.util.function.IntFunction;
+
+/** Bytes between members of a group of some ranks, who are numbered by their places in it. */
+final class SubgroupMessages {
+  private final Communicator all;
+  private final int[] ranks;
+  private final int own;
+
+  /**
+   * Among some ranks.
+   *
+   * @param ranks by place, of {@code all}
+   */
+  SubgroupMessages(Communicator all, int[] ranks, int own) {
+    this.all = all;
+    this.ranks = ranks;
+    this.own = own;
+  }
+
+  int own() {
+    return own;
+  }
+
+  int size() {
+    return ranks.length;
+  }
+
+  /**
+   * Every member to every other one: each gives to the next but n and takes from the last but n, so
+   * nobody waits in a circle. What has no bytes is not sent; both sides know.
+   *
+   * @param gives by taker
+   * @param takes by giver
+   */
+  void swap(IntFunction<MemorySegment> gives, IntFunction<MemorySegment> takes) {
+    for (int distance = 1; distance < ranks.length; distance++) {
+      int to = (own + distance) % ranks.length;
+      int from = (own + ranks.length - distance) % ranks.length;
+      swap(bytes(gives.apply(to)), to, bytes(takes.apply(from)), from);
+    }
+  }
+
+  private void swap(Buffer given, int to, Buffer taken, int from) {
+    if (given.elements() > 0 && taken.elements() > 0) {
+      run(new Operation.SendReceive(given, ranks[to], taken, ranks[from]));
+    } else if (given.elements() > 0) {
+      run(new Operation.Send(given, ranks[to]));
+    } else if (taken.elements() > 0) {
+      run(new Operation.Receive(taken, ranks[from]));
+    }
+  }
+
+  /** What a member itself asks for; returns when it is done. */
+  void run(Operation message) {
+    all.run(message, Stream.NONE).await();
+  }
+
+  /** Of all ranks, not of the members alone. */
+  int rank(int place) {
+    return ranks[place];
+  }
+
+  private static Buffer bytes(MemorySegment memory) {
+    return new Buffer(memory, DType.UINT8);
+  }
+}

@@ -1,0 +1,67 @@
+package dev.muster.master.console;
+
+import dev.muster.protocol.run.Progress;
+import dev.muster.protocol.run.RunState;
+import dev.muster.protocol.run.Sample;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Optional;
+import java.util.Set;
+
+/**
+ * Which progress is written to {@code history.jsonl}: what changes more than figures, and a
+ * thousandth of the run's age after the last one, at least a second and at most a minute. One
+ * thread.
+ */
+final class HistorySampler {
+  private static final long MILLIS_MIN = 1000;
+  private static final long MILLIS_MAX = 60_000;
+  private static final long AGE_PARTS = 1000;
+
+  private final long beganEpochMillis;
+  private final Set<String> ready = new HashSet<>();
+  private long lastEpochMillis;
+  private RunState state;
+  private long generation = -1;
+
+  HistorySampler(long beganEpochMillis) {
+    this.beganEpochMillis = beganEpochMillis;
+  }
+
+  /**
+   * The line to write of it, if any.
+   *
+   * @param steppedEpochMillis when its step was heard of
+   */
+  Optional<Sample> progress(Progress now, long steppedEpochMillis) {
+    var workers = now.spareWorkers().stream().map(Progress.Rank::worker).toList();
+    var fresh = workers.stream().filter(worker -> !ready.contains(worker)).toList();
+    ready.retainAll(Set.copyOf(workers));
+    ready.addAll(fresh);
+    boolean changed = !fresh.isEmpty() || now.state() != state || now.generation() != generation;
+    if (!changed && now.updatedEpochMillis() - lastEpochMillis < everyMillis(now)) {
+      return Optional.empty();
+    }
+    state = now.state();
+    generation = now.generation();
+    lastEpochMillis = now.updatedEpochMillis();
+    return Optional.of(sample(now, steppedEpochMillis, fresh));
+  }
+
+  private long everyMillis(Progress now) {
+    return Math.clamp(
+        (now.updatedEpochMillis() - beganEpochMillis) / AGE_PARTS, MILLIS_MIN, MILLIS_MAX);
+  }
+
+  private static Sample sample(Progress now, long steppedEpochMillis, List<String> fresh) {
+    return new Sample(
+        now.updatedEpochMillis(),
+        now.state(),
+        now.generation(),
+        now.step(),
+        steppedEpochMillis,
+        now.loss(),
+        now.unitsPerSecond(),
+        fresh);
+  }
+}

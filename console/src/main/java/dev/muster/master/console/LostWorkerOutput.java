@@ -1,0 +1,39 @@
+package dev.muster.master.console;
+
+import dev.muster.master.page.Html;
+
+/** What a lost worker had printed, on a page: at a click, or in it. */
+interface LostWorkerOutput {
+  /** The page can ask for it. */
+  LostWorkerOutput ASKED_FOR =
+      (worker, page) ->
+          page.add(
+              " <button data-act=\"output\" data-target=\"{}\">Its last output</button>", worker);
+
+  /**
+   * Adds them.
+   *
+   * @param worker {@code node/number}; empty or null: nobody knows whose they would be
+   */
+  void add(String worker, Html page);
+
+  /** Likewise, for any worker. */
+  default void of(String worker, Html page) {
+    if (worker != null && !worker.isEmpty()) {
+      add(worker, page);
+    }
+  }
+
+  /** The page holds them, as far as they are on this host. */
+  static LostWorkerOutput written(OutputTail outputs) {
+    return (worker, page) -> {
+      var text = outputs.lastOf(worker);
+      if (!text.isEmpty()) {
+        page.add(
+            "<details><summary>What worker {} printed last</summary><pre>{}</pre></details>",
+            worker,
+            text);
+      }
+    };
+  }
+}

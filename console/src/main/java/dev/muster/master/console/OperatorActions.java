@@ -1,0 +1,87 @@
+package dev.muster.master.console;
+
+import dev.muster.master.jmx.Operator;
+import dev.muster.protocol.NodeId;
+import dev.muster.protocol.WorkerId;
+import java.util.concurrent.CompletionException;
+import java.util.concurrent.CompletionStage;
+import java.util.concurrent.TimeUnit;
+
+/** What an operator can do to a run over its page. */
+final class OperatorActions {
+  private static final int ANSWER_SECONDS = 10;
+  private static final String REASON = "asked for on the run's page";
+
+  private final Console.Published published;
+  private final Operator operator;
+
+  OperatorActions(Console.Published published, Operator operator) {
+    this.published = published;
+    this.operator = operator;
+  }
+
+  /**
+   * An order.
+   *
+   * @param act {@code stop}, {@code checkpoint}, {@code pause}, {@code resume}, {@code replace} or
+   *     {@code drain}
+   * @param target worker or node, where one is needed
+   * @param generation that the operator looks at; what needs no target does not depend on it
+   */
+  record Order(String act, String target, long generation) {}
+
+  /** Whether it is being done, and in words. */
+  record Answer(boolean accepted, String message) {}
+
+  Answer act(Order order) {
+    var job = published.newest().view().job();
+    if (job == null) {
+      return new Answer(false, "the run has no job yet");
+    }
+    var target = order.target() == null ? "" : order.target();
+    return switch (order.act() == null ? "" : order.act()) {
+      case "stop" -> {
+        operator.stop("", job.generation(), REASON);
+        yield new Answer(true, "The run stops at its next step.");
+      }
+      case "checkpoint" -> asked(operator.checkpoint(REASON));
+      case "pause" -> asked(operator.pause(true, REASON));
+      case "resume" -> asked(operator.pause(false, REASON));
+      case "replace" -> replace(target, order.generation(), job.generation());
+      case "drain" -> drain(target);
+      default -> new Answer(false, "unknown: act=" + order.act());
+    };
+  }
+
+  private static Answer asked(CompletionStage<Operator.Answer> master) {
+    try {
+      var answer = master.toCompletableFuture().orTimeout(ANSWER_SECONDS, TimeUnit.SECONDS).join();
+      return new Answer(answer.accepted(), answer.text());
+    } catch (CompletionException e) {
+      return new Answer(
+          false,
+          "no answer from the master within %d s; it may be done or not".formatted(ANSWER_SECONDS));
+    }
+  }
+
+  private Answer replace(String worker, long seen, long generation) {
+    var job = published.newest().view().job();
+    if (job.ranks().stream().noneMatch(rank -> rank.worker().equals(worker))) {
+      return new Answer(false, "no rank runs as worker " + worker + " now; look again");
+    }
+    if (seen != generation) {
+      return new Answer(
+          false, "you saw generation %d, it is %d now; look again".formatted(seen, generation));
+    }
+    operator.replace(WorkerId.parse(worker), REASON);
+    return new Answer(true, "Worker " + worker + " is killed; another one takes its rank.");
+  }
+
+  private Answer drain(String node) {
+    if (published.newest().view().nodes().stream().noneMatch(row -> row.node().equals(node))) {
+      return new Answer(false, "no such node: " + node);
+    }
+    operator.drain(new NodeId(node), REASON);
+    return new Answer(true, "Node " + node + " leaves once what it holds is saved.");
+  }
+}

@@ -1,0 +1,72 @@
+package dev.muster.master.jmx;
+
+import java.util.Map;
+import java.util.TreeMap;
+import java.util.concurrent.Executor;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
+import javax.management.MBeanNotificationInfo;
+import javax.management.Notification;
+import javax.management.NotificationBroadcasterSupport;
+import javax.management.ObjectName;
+
+/**
+ * Tells subscribers of failures, recoveries and checkpoints as they come. On a thread of its own:
+ * one that is slow holds up nobody else.
+ */
+final class JmxNotifier extends NotificationBroadcasterSupport implements AutoCloseable {
+  static final String FAILURE = "dev.muster.failure";
+  static final String RECOVERY = "dev.muster.recovery";
+  static final String CHECKPOINT = "dev.muster.checkpoint";
+
+  private static final Map<String, String> TYPES =
+      Map.of(
+          "worker.exited",
+          FAILURE,
+          "worker.hung",
+          FAILURE,
+          "worker.late",
+          FAILURE,
+          "node.lost",
+          FAILURE,
+          "recovery.done",
+          RECOVERY,
+          "checkpoint.committed",
+          CHECKPOINT);
+
+  private final ExecutorService teller;
+
+  JmxNotifier() {
+    this(
+        Executors.newSingleThreadExecutor(
+            Thread.ofPlatform().daemon().name("jmx-notices").factory()));
+  }
+
+  private JmxNotifier(ExecutorService teller) {
+    super((Executor) teller, INFO);
+    this.teller = teller;
+  }
+
+  private static final MBeanNotificationInfo INFO =
+      new MBeanNotificationInfo(
+          new String[] {FAILURE, RECOVERY, CHECKPOINT},
+          Notification.class.getName(),
+          "A worker or a node was lost, training goes on, a checkpoint is on storage; the user data"
+              + " are the fields of the event, as text");
+
+  /** To those who have subscribed, if it is of a kind that is told. */
+  void tell(ObjectName source, EventsMXBean.EventRow event) {
+    var type = TYPES.get(event.topic());
+    if (type != null) {
+      var notice =
+          new Notification(type, source, event.sequence(), event.atEpochMillis(), event.text());
+      notice.setUserData(new TreeMap<>(event.fields()));
+      sendNotification(notice);
+    }
+  }
+
+  @Override
+  public void close() {
+    teller.shutdown();
+  }
+}

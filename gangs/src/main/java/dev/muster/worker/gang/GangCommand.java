@@ -1,0 +1,29 @@
+package dev.muster.worker.gang;
+
+import java.util.List;
+
+/**
+ * Tells a host its part of a gang.
+ *
+ * @param number the gang's place in the one order of its island
+ * @param name of the stage
+ * @param inputs numbers of the stages that it gets something from
+ * @param size devices of the whole gang
+ */
+public record GangCommand(
+    long number,
+    ProgramId program,
+    int stage,
+    String name,
+    List<Integer> inputs,
+    int size,
+    Part part) {
+  /**
+   * Devices of one host.
+   *
+   * @param first the lowest of them, from 0 on each host
+   * @param count how many, one after the other
+   * @param rank of the first within the gang
+   */
+  public record Part(int host, int first, int count, int rank) {}
+}

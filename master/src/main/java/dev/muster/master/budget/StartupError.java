@@ -1,0 +1,54 @@
+package dev.muster.master.budget;
+
+import java.util.Locale;
+import java.util.Set;
+import java.util.regex.Pattern;
+
+/**
+ * Failures by which a program says that it cannot begin: its text is wrong, a module or a file is
+ * not there, its arguments are refused. The next start would read the same text with the same
+ * arguments. What the machine or the network refuses (a port, a device, a disk, a peer) may pass,
+ * and is tried again. Pure.
+ */
+final class StartupError {
+  private static final int USAGE = 2;
+  private static final int NOT_EXECUTABLE = 126;
+  private static final int NOT_FOUND = 127;
+
+  /** Python's, by their class; of a user's own classes nobody knows. */
+  private static final Set<String> ERRORS =
+      Set.of(
+          "SyntaxError",
+          "IndentationError",
+          "TabError",
+          "ImportError",
+          "ModuleNotFoundError",
+          "NameError",
+          "FileNotFoundError",
+          "NotADirectoryError",
+          "IsADirectoryError");
+
+  /** Of argparse, click and getopt; of Python about a script, of a shell about its text. */
+  private static final Pattern REFUSED =
+      Pattern.compile("\\busage:|: can't open file |syntax error", Pattern.CASE_INSENSITIVE);
+
+  /** {@code python -m} says it without a trace. */
+  private static final Pattern NO_MODULE = Pattern.compile("^\\S*: No module named ");
+
+  private StartupError() {}
+
+  static boolean is(Failure failure) {
+    int code = failure.exit().code();
+    String line = Failure.headline(failure.error());
+    return ERRORS.contains(Failure.errorClass(line))
+        || NO_MODULE.matcher(line).find()
+        || code == USAGE && REFUSED.matcher(failure.error()).find()
+        || (code == NOT_FOUND || code == NOT_EXECUTABLE) && ofShell(failure.error());
+  }
+
+  /** A process that the agent could not start is another matter: there may be room later. */
+  private static boolean ofShell(String error) {
+    var words = error.toLowerCase(Locale.ROOT);
+    return words.contains("not found") || words.contains("permission denied");
+  }
+}

@@ -1,0 +1,461 @@
+package dev.muster.master.job;
+
+import dev.muster.master.checkpoint.CheckpointLedger;
+import dev.muster.master.checkpoint.CheckpointLedger.Point;
+import dev.muster.master.checkpoint.Exposure;
+import dev.muster.master.health.DeadHostDetector;
+import dev.muster.master.health.LastHeard;
+import dev.muster.master.job.data.Datasets;
+import dev.muster.master.job.data.Lending;
+import dev.muster.master.job.end.FailureAccounting;
+import dev.muster.master.job.end.FinalStepResults;
+import dev.muster.master.job.end.JobEndDecision;
+import dev.muster.master.job.end.JobShutdown;
+import dev.muster.master.job.end.Restarts;
+import dev.muster.master.job.fleet.AgentCommands;
+import dev.muster.master.job.fleet.Fleet;
+import dev.muster.master.job.fleet.LostHolders;
+import dev.muster.master.job.fleet.Node;
+import dev.muster.master.job.group.AbsentStateHolders;
+import dev.muster.master.job.group.CommandGroup;
+import dev.muster.master.job.group.ConnectivityChecks;
+import dev.muster.master.job.group.CordonedNodes;
+import dev.muster.master.job.group.GroupCheckpoints;
+import dev.muster.master.job.group.GroupFormation;
+import dev.muster.master.job.group.GroupLife;
+import dev.muster.master.job.group.GroupRevocation;
+import dev.muster.master.job.group.GroupStartup;
+import dev.muster.master.job.group.HealthCheckScheduler;
+import dev.muster.master.job.group.LayoutChoice;
+import dev.muster.master.job.group.LayoutHandover;
+import dev.muster.master.job.group.LeftOut;
+import dev.muster.master.job.group.NonFiniteLossHandler;
+import dev.muster.master.job.group.QuorumWait;
+import dev.muster.master.job.group.TrainingGroup;
+import dev.muster.master.job.group.WorkerFailures;
+import dev.muster.master.job.saving.CheckpointCommit;
+import dev.muster.master.job.saving.Copying;
+import dev.muster.master.job.saving.Inventory;
+import dev.muster.master.job.saving.Salvage;
+import dev.muster.master.job.state.Drain;
+import dev.muster.master.job.state.Evidence;
+import dev.muster.master.job.state.FailureRisk;
+import dev.muster.master.job.state.Heartbeats;
+import dev.muster.master.job.state.HeldShards;
+import dev.muster.master.job.state.JobConfig;
+import dev.muster.master.job.state.JobEvent;
+import dev.muster.master.job.state.JobState;
+import dev.muster.master.job.state.NonFiniteLossPolicy;
+import dev.muster.master.job.state.Phase;
+import dev.muster.master.job.state.ProgressPublisher;
+import dev.muster.master.job.state.Recoveries;
+import dev.muster.master.job.state.SavePacing;
+import dev.muster.master.job.state.StatusLine;
+import dev.muster.master.job.state.StepProgress;
+import dev.muster.master.job.state.Stragglers;
+import dev.muster.master.job.state.TrainingFigures;
+import dev.muster.master.job.state.WorkersPerNode;
+import dev.muster.protocol.NodeId;
+import dev.muster.protocol.SkippedBatches;
+import dev.muster.protocol.WorkerId;
+import dev.muster.protocol.core.Effects;
+import dev.muster.protocol.message.ToMaster;
+import java.util.List;
+import java.util.Set;
+import java.util.TreeSet;
+
+/**
+ * Makes the parts of a job, each with what it reads and what it changes, and takes every event and
+ * every message of an agent to the part that it concerns. Decides nothing.
+ */
+final class JobEventRouter {
+  private final Fleet fleet = new Fleet();
+  private final LostHolders lostHolders = new LostHolders();
+  private final CheckpointLedger ledger = new CheckpointLedger(); // of states beside the workers'
+  private final Evidence evidence = new Evidence();
+  private final TrainingFigures figures = new TrainingFigures();
+  private final HeldShards parts = new HeldShards();
+  private final Stragglers stragglers = new Stragglers();
+
+  /**
+   * Workers with a hang verdict, until they are known to be gone: the order to kill one may be lost
+   * with its node, which comes back with it, and what the agent then tells of it looks healthy.
+   */
+  private final Set<WorkerId> hung = new TreeSet<>();
+
+  private final JobState state;
+  private final StepProgress steps;
+  private final Heartbeats heartbeats;
+  private final Recoveries recoveries;
+  private final SavePacing saves;
+  private final Drain drain;
+  private final ProgressPublisher publication;
+  private final Salvage salvage;
+  private final Restarts restarts;
+  private final JobEndDecision ending;
+  private final JobShutdown closing;
+  private final GroupLife groupLife;
+  private final WorkerLifecycle workers;
+  private final NodeLiveness nodes;
+  private final LeaseRenewal leasing;
+  private final HostProbes knocking;
+  private final LeavingNodes departures;
+  private final Registration registration;
+  private final OperatorChanges adjustments;
+
+  JobEventRouter(JobConfig config, LastHeard lastHeard) {
+    final var orders = new AgentCommands(fleet);
+    steps = new StepProgress(lostHolders);
+    state = new JobState(config, fleet, steps);
+    heartbeats = new Heartbeats(config.health(), lastHeard, fleet);
+    recoveries = new Recoveries(evidence);
+    drain = new Drain(config.job().graceNs());
+    var exposure = new Exposure();
+    var risk = new FailureRisk(exposure, recoveries);
+    saves = new SavePacing(state, orders, risk);
+    var status = new StatusLine(fleet);
+    publication = new ProgressPublisher(state, fleet, figures, status, recoveries, stragglers);
+    final var losses = new NonFiniteLossPolicy();
+
+    var persisting = new CheckpointCommit(state, orders, ledger, status, saves, risk);
+    salvage = new Salvage(state, fleet, orders, ledger, persisting::failed, this::saved);
+    restarts = new Restarts(state);
+    var blame = new FailureAccounting(state, exposure, evidence, restarts);
+    var finish = new FinalStepResults(state, steps, fleet, status);
+    closing =
+        new JobShutdown(state, fleet, orders, persisting, blame, finish, recoveries, publication);
+    ending =
+        new JobEndDecision(
+            state, heartbeats, status, losses, persisting, salvage, blame, finish, closing);
+
+    var shares = new WorkersPerNode(state, fleet);
+    if (config.job().worker().managed()) {
+      var copying = new Copying(state, fleet, orders, saves, risk);
+      var checkpoints =
+          new GroupCheckpoints(state, exposure, drain, saves, persisting, copying, ending);
+      groupLife = training(orders, shares, status, losses, checkpoints);
+    } else {
+      var reach = new ConnectivityChecks(state, fleet, orders);
+      var fitness = new HealthCheckScheduler(state, fleet, orders, reach);
+      groupLife =
+          new CommandGroup(
+              state, steps, fleet, orders, shares, status, losses, ending, restarts, reach,
+              fitness);
+    }
+
+    workers = new WorkerLifecycle(state, fleet, orders, hung, figures, groupLife, ending, closing);
+    var witnesses = new DeadHostDetector(HostProbes.silenceNs(config.beatNs()));
+    nodes =
+        new NodeLiveness(
+            state, steps, fleet, heartbeats, witnesses, ledger, exposure, workers, ending, closing);
+    knocking = new HostProbes(state, fleet, orders, heartbeats, witnesses, nodes);
+    leasing = new LeaseRenewal(state, steps, orders, heartbeats, figures);
+    departures = new LeavingNodes(state, fleet, orders, drain, nodes, groupLife, ending);
+    adjustments = new OperatorChanges(state, fleet, orders, groupLife, ending);
+    var adoption = new WorkerReconciler(state, fleet, orders, hung, workers, blame);
+    registration =
+        new Registration(
+            state,
+            steps,
+            fleet,
+            orders,
+            heartbeats,
+            lostHolders,
+            ledger,
+            adoption,
+            groupLife,
+            ending);
+  }
+
+  private GroupLife training(
+      AgentCommands orders,
+      WorkersPerNode shares,
+      StatusLine status,
+      NonFiniteLossPolicy losses,
+      GroupCheckpoints checkpoints) {
+    var holders = new AbsentStateHolders(fleet, lostHolders, heartbeats);
+    var inventory = new Inventory(state, fleet, orders, ledger);
+    var layouts = new LayoutChoice(state);
+    var formation =
+        new GroupFormation(state, steps, fleet, ledger, parts, saves, losses, recoveries, layouts);
+    var leftOut = new LeftOut(state, steps, fleet, orders, lostHolders);
+    var reach = new ConnectivityChecks(state, fleet, orders);
+    var fitness = new HealthCheckScheduler(state, fleet, orders, reach);
+    var handover = new LayoutHandover(state, fleet, orders, ledger, parts, layouts, status);
+    return new TrainingGroup(
+        state,
+        ending,
+        reach,
+        fitness,
+        new QuorumWait(
+            state,
+            fleet,
+            orders,
+            shares,
+            parts,
+            status,
+            holders,
+            inventory,
+            fitness,
+            recoveries,
+            layouts,
+            restarts),
+        handover,
+        new CordonedNodes(state, fleet, layouts, handover),
+        new GroupStartup(
+            state, steps, fleet, orders, formation, recoveries, status, reach, fitness, layouts),
+        new GroupRevocation(
+            state, steps, fleet, orders, heartbeats, recoveries, status, leftOut, holders),
+        new WorkerFailures(state, steps, fleet, orders, lostHolders, hung),
+        new NonFiniteLossHandler(state, steps, ledger, losses, ending),
+        checkpoints,
+        new Lending(state, orders, this::mayStep),
+        new Datasets(state, orders, this::mayStep));
+  }
+
+  /** Whether members of the group may make a step: one that halts still ends the one it is at. */
+  private boolean mayStep() {
+    return state.grouped() || salvage.halts();
+  }
+
+  private void saved(Effects<JobEvent> fx) {
+    ending.saved(fx);
+  }
+
+  JobState state() {
+    return state;
+  }
+
+  Heartbeats heartbeats() {
+    return heartbeats;
+  }
+
+  Recoveries recoveries() {
+    return recoveries;
+  }
+
+  JobEndDecision ending() {
+    return ending;
+  }
+
+  void handle(JobEvent event, Effects<JobEvent> fx) {
+    switch (event) {
+      case JobEvent.Started started -> started(started, fx);
+      case JobEvent.Reopened reopened -> reopened(reopened, fx);
+      case JobEvent.Resized resized -> state.resize(resized, fx);
+      case JobEvent.Carried carried -> goOnFrom(carried);
+      case JobEvent.FromAgent(var node, var message) -> heard(node, message, fx);
+      case JobEvent.Answered(var answers) -> answered(answers, fx);
+      case JobEvent.Beats beats -> leasing.replayed(beats);
+      case JobEvent.LinkLost(var node, var reason) -> nodes.linkLost(node, reason, fx);
+      case JobEvent.HealthCheck() -> {
+        nodes.checkHealth(fx);
+        if (state.phase() != Phase.OVER) {
+          publication.publish(fx);
+        }
+      }
+      case JobEvent.KnockDue() -> knocking.due(fx);
+      case JobEvent.NodeSilent silent -> nodes.silent(silent, fx);
+      case JobEvent.StartOverdue(var worker) -> workers.startOverdue(worker, fx);
+      case JobEvent.Durable(var generation) -> groupLife.durable(generation, fx);
+      case JobEvent.EndUntold(var worker) -> workers.endUntold(worker, fx);
+      case JobEvent.RangesUnknown(var generation) -> groupLife.rangesUnknown(generation, fx);
+      case JobEvent.Recheck() -> groupLife.gather(fx);
+      case JobEvent.Overdue(var generation, var wait) -> groupLife.overdue(generation, wait, fx);
+      case JobEvent.StopRequested(var reason) -> ending.stop(reason, fx);
+      case JobEvent.Signalled(var signal, var reason) -> {
+        closing.passOn(signal);
+        ending.stop(reason, fx);
+      }
+      case JobEvent.StopDue() -> {}
+      case JobEvent.LeaveDue(var node) -> departures.due(node, fx);
+      case JobEvent.CheckpointRequested request -> groupLife.checkpoints().requested(request, fx);
+      case JobEvent.PauseRequested request -> adjustments.pause(request, fx);
+      case JobEvent.ResizeRequested request -> adjustments.resize(request, fx);
+      case JobEvent.RestRequested request -> adjustments.rest(request, fx);
+      case JobEvent.PersistDue() -> groupLife.checkpoints().persistDue(fx);
+      case JobEvent.CopyDue() -> groupLife.checkpoints().copyDue(fx);
+      case JobEvent.LastCheckpointOverdue() -> ending.withoutLastCheckpoint(fx);
+      case JobEvent.SalvageOverdue() -> salvage.overdue(fx);
+      case JobEvent.CensusOverdue() -> salvage.censusOverdue(fx);
+      case JobEvent.HaltOverdue() -> salvage.haltOverdue(fx);
+      case JobEvent.SalvageRetry() -> salvage.retry(fx);
+      case JobEvent.ShutdownOverdue() -> closing.overdue(fx);
+    }
+  }
+
+  /** What the job has come to, for {@link #goOnFrom}. */
+  JobEvent.Carried carried() {
+    return new JobEvent.Carried(
+        state.highest(),
+        steps.committed(),
+        ledger.stored().stream()
+            .map(point -> new ToMaster.Stored(point.generation(), point.step()))
+            .toList(),
+        steps.skipped().pairs(),
+        state.config().size());
+  }
+
+  /** All else was told by processes that are gone. */
+  private void goOnFrom(JobEvent.Carried carried) {
+    state.seen(carried.generation());
+    state.resized(carried.size());
+    steps.replayed(carried.committedStep());
+    steps.skip(new SkippedBatches(carried.skipped()));
+    carried.stored().forEach(at -> ledger.stored(new Point(at.step(), at.generation())));
+  }
+
+  private void started(JobEvent.Started started, Effects<JobEvent> fx) {
+    state.masterStarted(started.incarnation(), fx.nowNs());
+    steps.reached(started.lastStep());
+    nodes.masterStarted(fx);
+    if (state.ending()) {
+      ending.resume(fx);
+      return;
+    }
+    drain.release(fx);
+    if (started.resumed()) {
+      groupLife.masterReplaced(started.groupStays(), fx);
+    }
+    groupLife.gather(fx);
+  }
+
+  private void reopened(JobEvent.Reopened reopened, Effects<JobEvent> fx) {
+    ending.reopen(fx);
+    fx.note("job.reopened", "the job had ended without its last step, and goes on");
+    started(new JobEvent.Started(reopened.incarnation(), true, reopened.lastStep(), false), fx);
+  }
+
+  private void heard(NodeId from, ToMaster message, Effects<JobEvent> fx) {
+    var node = fleet.node(from);
+    if (message instanceof ToMaster.Register register) {
+      registration.register(node, register, fx);
+      nodes.registered(node, fx);
+      knocking.registered(register, fx);
+    } else if (node.usable()) {
+      heartbeats.health().heard(node.id, fx.nowNs());
+      accept(node, message, fx);
+    } else {
+      refuse(from, message, fx);
+    }
+  }
+
+  /**
+   * One after the other: each decides what it would have decided alone. Only whoever gathered them
+   * heard the nodes at the time, so as signs of life their beats count.
+   */
+  private void answered(List<ToMaster.Answer> answers, Effects<JobEvent> fx) {
+    for (var answer : answers) {
+      var node = fleet.node(answer.node());
+      if (node.usable()) {
+        accept(node, answer, fx);
+      } else {
+        refuse(node.id, answer, fx);
+      }
+    }
+  }
+
+  /** Given up with its node; only that a worker has ended is of use: nobody waits for it then. */
+  private void refuse(NodeId from, ToMaster message, Effects<JobEvent> fx) {
+    fx.note(
+        "message.refused",
+        "refused: node=" + from + " is given up; message=" + message.getClass().getSimpleName());
+    if (message instanceof ToMaster.WorkerExited exited) {
+      hung.remove(exited.worker());
+      if (lostHolders.ended(exited.worker())) {
+        groupLife.gather(fx);
+      }
+    }
+  }
+
+  /** Without {@code --auto} a worker changes only what it has to, such as what no memory is for. */
+  private String asked() {
+    return state.spec().worker().environment().containsKey("MUSTER_AUTO") ? "auto: " : "";
+  }
+
+  private void accept(Node node, ToMaster message, Effects<JobEvent> fx) {
+    switch (message) {
+      case ToMaster.Beat beat -> leasing.beat(node, beat, fx);
+      case ToMaster.WorkerReady ready -> workers.ready(ready, fx);
+      case ToMaster.WorkerExited exited -> workers.exited(exited, fx);
+      case ToMaster.WorkerHung told -> workers.hung(told, fx);
+      case ToMaster.Revoked revoked -> {
+        ledger.holds(revoked.node(), revoked.snapshots());
+        groupLife.revoked(revoked, fx);
+        salvage.revoked(revoked, fx);
+      }
+      case ToMaster.Halted halted -> {
+        salvage.halted(halted, fx);
+        groupLife.halted(halted, fx);
+      }
+      case ToMaster.LastSaved saved -> {
+        salvage.lastSaved(saved, fx);
+        groupLife.lastSaved(saved, fx);
+      }
+      case ToMaster.LossNotFinite told -> groupLife.lossNotFinite(told, fx);
+      case ToMaster.GroupDiagnosed(var _, var generation, var text) -> {
+        fx.note("group.diagnosed", "generation %s: %s".formatted(generation, text));
+        evidence.told(generation, text);
+      }
+      case ToMaster.Reached reached -> groupLife.reached(reached, fx);
+      case ToMaster.Fetching fetching -> groupLife.fetching(fetching, fx);
+      case ToMaster.RestoreFailed failed -> groupLife.restoreFailed(failed, fx);
+      case ToMaster.ShardsWritten written -> groupLife.checkpoints().shardsWritten(written, fx);
+      case ToMaster.SaveCost cost -> saves.told(cost, fx);
+      case ToMaster.WorkerTuned(var worker, var text) -> {
+        heartbeats.lives(node.id, fx.nowNs());
+        fx.note("worker.tuned", "%sworker %s: %s".formatted(asked(), worker, text));
+      }
+      case ToMaster.StepsPlanned planned -> {
+        heartbeats.lives(node.id, fx.nowNs());
+        figures.planned(planned.steps());
+      }
+      case ToMaster.PartsHeld told -> {
+        if (state.sharded() && state.isNewest(told.generation())) {
+          parts.told(state.group(), told.byRank());
+        }
+      }
+      case ToMaster.StepTimes times -> {
+        heartbeats.lives(node.id, fx.nowNs());
+        stragglers.told(times, state.group(), fx);
+      }
+      case ToMaster.CheckpointCommitted committed -> {
+        groupLife.checkpoints().committed(committed, fx);
+        salvage.committed(committed, fx);
+      }
+      case ToMaster.Knocked told -> {
+        heartbeats.lives(node.id, fx.nowNs());
+        knocking.knocked(told, fx);
+      }
+      case ToMaster.Salvaged salvaged -> salvage.salvaged(salvaged, fx);
+      case ToMaster.CheckpointsListed listed -> groupLife.checkpointsListed(listed, fx);
+      case ToMaster.StoreOpened opened -> groupLife.storeOpened(opened, fx);
+      case ToMaster.RanksMissing told -> groupLife.ranksMissing(told, fx);
+      case ToMaster.PeersTried told -> groupLife.peersTried(told, fx);
+      case ToMaster.NodeTried told -> groupLife.nodeTried(told, fx);
+      case ToMaster.TakeRange take -> {
+        heartbeats.lives(node.id, fx.nowNs());
+        groupLife.take(take, fx);
+      }
+      case ToMaster.DatasetRequest ask -> {
+        heartbeats.lives(node.id, fx.nowNs());
+        groupLife.asked(ask, fx);
+      }
+      case ToMaster.WorkerFinished finished -> ending.finished(finished, fx);
+      case ToMaster.Refused refused ->
+          fx.note(
+              "order.refused",
+              "node %s refused an order: %s (generation %s, newest seen %s)"
+                  .formatted(refused.node(), refused.what(), refused.generation(), refused.seen()));
+      case ToMaster.FilesLost lost -> {
+        fx.note("files.lost", "node %s: %s".formatted(lost.node(), lost.text()));
+        if (lost.checkpoints()) {
+          groupLife.checkpoints().deleted(fx);
+        }
+      }
+      case ToMaster.Leaving leaving -> departures.wanted(node, leaving.reason(), fx);
+      case ToMaster.OutputRead _, ToMaster.HostFigures _ -> {} // for people
+      case ToMaster.Register _ -> throw new IllegalStateException("handled above");
+    }
+  }
+}

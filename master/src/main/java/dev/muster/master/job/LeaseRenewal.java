@@ -1,0 +1,60 @@
+package dev.muster.master.job;
+
+import dev.muster.master.job.fleet.AgentCommands;
+import dev.muster.master.job.fleet.Node;
+import dev.muster.master.job.state.Heartbeats;
+import dev.muster.master.job.state.JobEvent;
+import dev.muster.master.job.state.JobView;
+import dev.muster.master.job.state.StepProgress;
+import dev.muster.master.job.state.TrainingFigures;
+import dev.muster.protocol.core.Effects;
+import dev.muster.protocol.message.ToAgent;
+import dev.muster.protocol.message.ToMaster;
+
+/** Answers beats: each renews the lease of its node, and tells how far the group is. */
+final class LeaseRenewal {
+  private final JobView job;
+  private final StepProgress steps;
+  private final AgentCommands orders;
+  private final Heartbeats heartbeats;
+  private final TrainingFigures figures;
+
+  LeaseRenewal(
+      JobView job,
+      StepProgress steps,
+      AgentCommands orders,
+      Heartbeats heartbeats,
+      TrainingFigures figures) {
+    this.job = job;
+    this.steps = steps;
+    this.orders = orders;
+    this.heartbeats = heartbeats;
+    this.figures = figures;
+  }
+
+  /**
+   * Renews what may be renewed.
+   *
+   * @param node that sent it, perhaps for others as well
+   */
+  void beat(Node node, ToMaster.Beat beat, Effects<JobEvent> fx) {
+    for (var digest : beat.nodes()) {
+      boolean renewed = heartbeats.renews(digest.node());
+      if (renewed) {
+        orders.send(node.id, new ToAgent.Lease(digest.sequence(), job.highest()), fx);
+        heartbeats.health().leased(digest.node(), fx.nowNs());
+      }
+      heartbeats.beat(digest.node(), renewed, fx.nowNs());
+      if (job.isNewest(digest.generation()) && digest.maxStep() >= 0) {
+        steps.reached(digest.maxStep());
+        figures.beat(digest);
+      }
+    }
+  }
+
+  /** In a replay: what the beats of that time have left behind. */
+  void replayed(JobEvent.Beats beats) {
+    heartbeats.replayed(beats.nodes());
+    steps.replayed(beats.committedStep());
+  }
+}

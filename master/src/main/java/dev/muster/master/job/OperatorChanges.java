@@ -1,0 +1,160 @@
+package dev.muster.master.job;
+
+import dev.muster.master.job.end.JobEndDecision;
+import dev.muster.master.job.fleet.AgentCommands;
+import dev.muster.master.job.fleet.Fleet;
+import dev.muster.master.job.group.GroupLife;
+import dev.muster.master.job.state.JobAction;
+import dev.muster.master.job.state.JobEvent;
+import dev.muster.master.job.state.JobState;
+import dev.muster.master.job.state.Phase;
+import dev.muster.protocol.core.Effects;
+import dev.muster.protocol.message.ToAgent;
+import java.util.Optional;
+
+/**
+ * What operators change of a job that goes on: whether it trains, with how many workers, on which
+ * nodes.
+ */
+final class OperatorChanges {
+  private final JobState state;
+  private final Fleet fleet;
+  private final AgentCommands orders;
+  private final GroupLife groupLife;
+  private final JobEndDecision ending;
+
+  /** Of one job. */
+  OperatorChanges(
+      JobState state,
+      Fleet fleet,
+      AgentCommands orders,
+      GroupLife groupLife,
+      JobEndDecision ending) {
+    this.state = state;
+    this.fleet = fleet;
+    this.orders = orders;
+    this.groupLife = groupLife;
+    this.ending = ending;
+  }
+
+  /** Workers keep their processes and their state; none makes a step until the job goes on. */
+  void pause(JobEvent.PauseRequested request, Effects<JobEvent> fx) {
+    boolean pauses = request.pause();
+    var refusal =
+        state.paused() == pauses
+            ? Optional.of(pauses ? "the job is paused already" : "the job is not paused")
+            : refusal();
+    if (refusal.isPresent()) {
+      answer(request.request(), false, refusal.get(), fx);
+      return;
+    }
+    state.pause(pauses);
+    fx.note(pauses ? "job.paused" : "job.unpaused", request.reason());
+    answer(
+        request.request(),
+        true,
+        pauses ? "the job pauses after the step that it is at" : "the job goes on",
+        fx);
+    if (pauses) {
+      regroup("paused: " + request.reason(), fx);
+    } else {
+      state.gathersSince(fx.nowNs());
+      groupLife.gather(fx);
+    }
+  }
+
+  /** Workers that are not needed any more become spares, spares that are not needed end. */
+  void resize(JobEvent.ResizeRequested request, Effects<JobEvent> fx) {
+    var refusal = refusal().or(() -> impossible(request));
+    if (refusal.isPresent()) {
+      answer(request.request(), false, refusal.get(), fx);
+      return;
+    }
+    var spec = state.spec();
+    boolean allNeeded = spec.minWorkers() == spec.workers();
+    fx.note("job.resizing", request.reason());
+    state.resize(
+        new JobEvent.Resized(
+            request.workers(),
+            allNeeded ? request.workers() : Math.min(spec.minWorkers(), request.workers()),
+            request.spares(),
+            state.config().agents()),
+        fx);
+    answer(
+        request.request(),
+        true,
+        "the job goes on with %d workers and %d spares"
+            .formatted(request.workers(), request.spares()),
+        fx);
+    boolean waits = state.phase() == Phase.GATHERING;
+    if (!waits && state.group().worldSize() > request.workers()) {
+      regroup("resized: " + request.reason(), fx);
+    } else {
+      endSurplus(request, fx);
+      groupLife.gather(fx);
+    }
+  }
+
+  /** The group of a node that is to rest ends; one that is too small grows by a node that wakes. */
+  void rest(JobEvent.RestRequested request, Effects<JobEvent> fx) {
+    var refusal = refusal().or(() -> groupLife.rest(request, fx));
+    var done = "node " + request.node() + (request.rest() ? " rests" : " takes part again");
+    answer(request.request(), refusal.isEmpty(), refusal.orElse(done), fx);
+    if (refusal.isPresent()) {
+      return;
+    }
+    if (request.rest() && state.phase() != Phase.GATHERING && state.group().spans(request.node())) {
+      regroup(done, fx);
+    } else {
+      groupLife.gather(fx);
+    }
+  }
+
+  private Optional<String> refusal() {
+    if (state.ending() || state.saving() || ending.finishing()) {
+      return Optional.of("the job ends");
+    }
+    return state.spec().worker().managed()
+        ? Optional.empty()
+        : Optional.of("a plain command would lose its state: stop the run, then resume it");
+  }
+
+  private Optional<String> impossible(JobEvent.ResizeRequested wanted) {
+    int places = fleet.places();
+    if (wanted.workers() < 1 || wanted.spares() < 0) {
+      return Optional.of(
+          "impossible size: workers=%d spares=%d".formatted(wanted.workers(), wanted.spares()));
+    }
+    try {
+      state.config().sizes().require(wanted.workers());
+    } catch (IllegalArgumentException e) {
+      return Optional.of(e.getMessage());
+    }
+    return wanted.workers() + wanted.spares() > places
+        ? Optional.of(
+            "the nodes have places for %d workers, spares included; wanted=%d; start an agent more"
+                .formatted(places, wanted.workers() + wanted.spares()))
+        : Optional.empty();
+  }
+
+  private void regroup(String cause, Effects<JobEvent> fx) {
+    if (state.grouped() || state.phase() == Phase.ORDERED) {
+      groupLife.regroup(cause, fx);
+    }
+  }
+
+  /** The newest go first; those that a growing group needs stay. */
+  private void endSurplus(JobEvent.ResizeRequested wanted, Effects<JobEvent> fx) {
+    var spares = fleet.spares();
+    int missing = wanted.workers() - fleet.count().survivors();
+    int kept = Math.clamp((long) wanted.spares() + missing, 0, spares.size());
+    for (var spare : spares.subList(kept, spares.size())) {
+      var kill = new ToAgent.Kill(spare.id, state.spec().graceNs(), "one spare less is wanted");
+      orders.send(spare.id.node(), kill, fx);
+    }
+  }
+
+  private static void answer(long request, boolean accepted, String text, Effects<JobEvent> fx) {
+    fx.perform(new JobAction.Answer(request, accepted, text));
+  }
+}

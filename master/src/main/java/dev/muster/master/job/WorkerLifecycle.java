@@ -1,0 +1,126 @@
+package dev.muster.master.job;
+
+import dev.muster.master.job.end.JobEndDecision;
+import dev.muster.master.job.end.JobShutdown;
+import dev.muster.master.job.fleet.AgentCommands;
+import dev.muster.master.job.fleet.Fleet;
+import dev.muster.master.job.group.GroupLife;
+import dev.muster.master.job.state.JobEvent;
+import dev.muster.master.job.state.JobState;
+import dev.muster.master.job.state.TrainingFigures;
+import dev.muster.master.job.state.WorkerNote;
+import dev.muster.protocol.Exit;
+import dev.muster.protocol.WorkerId;
+import dev.muster.protocol.core.Effects;
+import dev.muster.protocol.message.ToAgent;
+import dev.muster.protocol.message.ToMaster;
+import java.util.Set;
+
+/** Single workers: who is ready, who has ended, and who does not come. */
+final class WorkerLifecycle {
+  private final JobState state;
+  private final Fleet fleet;
+  private final AgentCommands orders;
+  private final Set<WorkerId> hung;
+  private final TrainingFigures figures;
+  private final GroupLife groupLife;
+  private final JobEndDecision ending;
+  private final JobShutdown closing;
+
+  /**
+   * Of one job.
+   *
+   * @param state told whether each worker holds a part
+   * @param hung workers with a hang verdict, until they are gone
+   */
+  WorkerLifecycle(
+      JobState state,
+      Fleet fleet,
+      AgentCommands orders,
+      Set<WorkerId> hung,
+      TrainingFigures figures,
+      GroupLife groupLife,
+      JobEndDecision ending,
+      JobShutdown closing) {
+    this.state = state;
+    this.fleet = fleet;
+    this.orders = orders;
+    this.hung = hung;
+    this.figures = figures;
+    this.groupLife = groupLife;
+    this.ending = ending;
+    this.closing = closing;
+  }
+
+  void ready(ToMaster.WorkerReady ready, Effects<JobEvent> fx) {
+    var worker = fleet.add(ready.worker(), fx.nowNs());
+    fleet.ready(worker, true, fx.nowNs());
+    worker.reached(ready.pid(), ready.endpoint());
+    figures.counts(ready.unit());
+    state.sharded(ready.sharded());
+    fx.cancel("start/" + ready.worker());
+    groupLife.workerReady(worker.id, fx);
+  }
+
+  void exited(ToMaster.WorkerExited exited, Effects<JobEvent> fx) {
+    var worker = fleet.remove(exited.worker());
+    hung.remove(exited.worker());
+    fx.cancel("start/" + exited.worker());
+    if (state.ending()) {
+      worker.ifPresentOrElse(
+          w -> closing.exited(w, exited.exit(), exited.error(), fx), () -> closing.workerGone(fx));
+    } else if (worker.isEmpty() && !ending.explained(exited, fx)) {
+      fx.note(
+          "message.refused",
+          "worker %s was given up before, its end (%s) is ignored"
+              .formatted(exited.worker(), exited.exit()));
+    } else if (worker.isPresent() && !worker.get().finished()) {
+      groupLife.exited(exited, worker.get(), fx);
+    }
+  }
+
+  void hung(ToMaster.WorkerHung told, Effects<JobEvent> fx) {
+    if (!state.ending()) { // then it is no failure any more
+      groupLife.hung(told, fx);
+    }
+  }
+
+  /** Its agent, which is there again, has had time to tell how it ended. */
+  void endUntold(WorkerId worker, Effects<JobEvent> fx) {
+    if (fleet.worker(worker).isPresent()) {
+      lost(worker, "worker " + worker + " ended while its link was down", 0, fx);
+    }
+  }
+
+  /**
+   * A worker is gone and nobody saw how.
+   *
+   * @param detectNs since its node was heard of last
+   */
+  void lost(WorkerId worker, String text, long detectNs, Effects<JobEvent> fx) {
+    var gone = fleet.remove(worker);
+    if (state.ending()) { // then it is no failure any more, unless it had work to do
+      gone.ifPresent(w -> closing.exited(w, Exit.signal(9), "", fx));
+    } else {
+      gone.ifPresent(w -> groupLife.lost(w, text, detectNs, fx));
+    }
+  }
+
+  /** From now on it may take so long until it is ready. */
+  void limitStart(WorkerId worker, Effects<JobEvent> fx) {
+    fx.timer("start/" + worker, state.spec().startTimeoutNs(), new JobEvent.StartOverdue(worker));
+  }
+
+  void startOverdue(WorkerId id, Effects<JobEvent> fx) {
+    var late = fleet.worker(id).filter(w -> !w.ready());
+    if (late.isPresent()) {
+      fleet.condemn(late.get());
+      String text =
+          "worker %s is not ready after %.0f s; killed, another one is started"
+              .formatted(id, state.spec().startTimeoutNs() / 1e9);
+      fx.note(WorkerNote.of("worker.late", text, state.group(), late.get(), -1));
+      orders.send(id.node(), new ToAgent.Kill(id, 0, "not ready in time"), fx);
+      groupLife.gather(fx);
+    }
+  }
+}

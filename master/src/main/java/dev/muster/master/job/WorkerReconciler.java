@@ -1,0 +1,112 @@
+package dev.muster.master.job;
+
+import dev.muster.master.job.end.FailureAccounting;
+import dev.muster.master.job.fleet.AgentCommands;
+import dev.muster.master.job.fleet.Fleet;
+import dev.muster.master.job.fleet.Node;
+import dev.muster.master.job.state.JobEvent;
+import dev.muster.master.job.state.JobView;
+import dev.muster.protocol.Generation;
+import dev.muster.protocol.WorkerId;
+import dev.muster.protocol.core.Effects;
+import dev.muster.protocol.message.ToAgent;
+import dev.muster.protocol.message.ToMaster;
+import java.util.Set;
+
+/** Takes over the workers that an agent says it runs, and gives up those that it no longer has. */
+final class WorkerReconciler {
+  private static final long NEWS_NS = 2_000_000_000L;
+
+  private final JobView job;
+  private final Fleet fleet;
+  private final AgentCommands orders;
+  private final Set<WorkerId> hung;
+  private final WorkerLifecycle workers;
+  private final FailureAccounting blame;
+
+  /**
+   * Of the agents of one job.
+   *
+   * @param hung workers with a hang verdict, until they are gone
+   */
+  WorkerReconciler(
+      JobView job,
+      Fleet fleet,
+      AgentCommands orders,
+      Set<WorkerId> hung,
+      WorkerLifecycle workers,
+      FailureAccounting blame) {
+    this.job = job;
+    this.fleet = fleet;
+    this.orders = orders;
+    this.hung = hung;
+    this.workers = workers;
+    this.blame = blame;
+  }
+
+  void adopt(ToMaster.Register register, Effects<JobEvent> fx) {
+    for (var report : register.workers()) {
+      var worker = fleet.add(report.worker(), fx.nowNs());
+      worker.reached(report.pid(), report.endpoint());
+      boolean ready = report.ready() || !job.spec().worker().managed(); // a plain command only runs
+      fleet.ready(worker, ready, fx.nowNs());
+      fleet.holds(worker, report.appliedStep());
+      if (hung.contains(worker.id)) { // its node was given up before it obeyed
+        fleet.condemn(worker);
+      }
+      if (inUnknownGroup(report)) {
+        fleet.condemn(worker);
+      }
+      if (worker.pardonable()) { // what it holds is known again
+        fleet.pardon(worker);
+      }
+      if (!ready) { // launched by a former master, whose timer went with it
+        workers.limitStart(worker.id, fx);
+      }
+      if (worker.condemned()) { // the order was lost with the former link
+        orders.send(
+            worker.id.node(),
+            new ToAgent.Kill(worker.id, 0, "was to be killed before its link ended"),
+            fx);
+      }
+    }
+  }
+
+  /**
+   * A master that has lost its journal cannot revoke the group that still trains, so the step that
+   * a member reports is out of date at once. The next group starts from a snapshot or checkpoint.
+   */
+  private boolean inUnknownGroup(ToMaster.WorkerReport report) {
+    return job.group().isEmpty()
+        && job.committedStep() > 0
+        && !report.generation().equals(Generation.NONE);
+  }
+
+  /**
+   * Workers we knew and the agent no longer has: they died while the link was down.
+   *
+   * @param sameProcess whether it is the agent that started them
+   */
+  void forget(Node node, ToMaster.Register register, boolean sameProcess, Effects<JobEvent> fx) {
+    hung.removeIf(worker -> worker.node().equals(node.id) && !has(register, worker));
+    for (var worker : fleet.on(node)) {
+      if (!has(register, worker.id) && sameProcess && !job.spec().worker().managed()) {
+        // it kept the news, which follow: a rank that is through is no failure
+        fx.timer("end/" + worker.id, NEWS_NS, new JobEvent.EndUntold(worker.id));
+      } else if (!has(register, worker.id)) {
+        String how =
+            sameProcess
+                ? "ended while its link was down"
+                : "was lost with the former agent of its node";
+        if (sameProcess) { // it kept the news
+          blame.awaitCause(worker.id);
+        }
+        workers.lost(worker.id, "worker " + worker.id + " " + how, 0, fx);
+      }
+    }
+  }
+
+  private static boolean has(ToMaster.Register register, WorkerId worker) {
+    return register.workers().stream().anyMatch(report -> report.worker().equals(worker));
+  }
+}

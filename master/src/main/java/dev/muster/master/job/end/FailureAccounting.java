@@ -1,0 +1,180 @@
+package dev.muster.master.job.end;
+
+import dev.muster.master.budget.Failure;
+import dev.muster.master.budget.FailureKind;
+import dev.muster.master.budget.RestartBudget;
+import dev.muster.master.budget.Verdict;
+import dev.muster.master.checkpoint.Exposure;
+import dev.muster.master.job.state.Evidence;
+import dev.muster.master.job.state.JobEvent;
+import dev.muster.master.job.state.JobView;
+import dev.muster.protocol.Generation;
+import dev.muster.protocol.WorkerId;
+import dev.muster.protocol.core.Effects;
+import dev.muster.protocol.core.Observation;
+import dev.muster.protocol.message.ToMaster;
+import dev.muster.protocol.run.FirstCause;
+import java.util.Locale;
+import java.util.Map;
+import java.util.Optional;
+
+/** Charges failures to the restart budget of a job, and knows which of them was the first cause. */
+public final class FailureAccounting {
+  private final JobView job;
+  private final Exposure exposure;
+  private final Evidence evidence;
+  private final Restarts restarts;
+  private final Unexplained unexplained = new Unexplained();
+  private RestartBudget budget;
+  private FirstCause firstCause; // null: nothing failed, or it is of no matter
+  private Generation blamed = Generation.NONE; // in which the first cause was
+
+  /**
+   * Nothing has failed yet.
+   *
+   * @param exposure told how often the job fails by nobody's fault
+   * @param evidence put behind the first cause
+   * @param restarts may end a job whose budget is not used up
+   */
+  public FailureAccounting(JobView job, Exposure exposure, Evidence evidence, Restarts restarts) {
+    this.restarts = restarts;
+    this.job = job;
+    this.exposure = exposure;
+    this.evidence = evidence;
+    this.budget = full();
+  }
+
+  private RestartBudget full() {
+    return RestartBudget.of(RestartBudget.Limits.of(job.spec()));
+  }
+
+  /** The user has mended something: nothing is held against the job. */
+  void forget() {
+    budget = full();
+    restarts.forget();
+    unexplained.clear();
+    firstCause = null;
+  }
+
+  /** The job does not end because of a failure. */
+  void clearCause() {
+    firstCause = null;
+  }
+
+  /** This is why the job does not succeed. */
+  void cause(FirstCause cause) {
+    firstCause = cause;
+  }
+
+  /** Empty when the job does not end because of a failure. */
+  Optional<FirstCause> cause() {
+    return Optional.ofNullable(firstCause)
+        .map(cause -> {
+          String text = cause.text() + evidence.behind(blamed);
+          return new FirstCause(cause.worker(), cause.rank(), cause.step(), text, cause.trace());
+        });
+  }
+
+  /**
+   * Books a failure; the verdict says whether the job goes on.
+   *
+   * @param begins whether nothing of this job can have got anywhere yet
+   */
+  Verdict charge(Failure failure, String text, boolean begins, Effects<JobEvent> fx) {
+    var verdict = restarts.judge(budget.charge(failure, begins), failure, fx);
+    budget = verdict.budget();
+    say(verdict, failure, fx);
+    if (!(verdict instanceof Verdict.Secondary)) {
+      countAsFailure(failure);
+      blame(failure, text);
+      unexplained.charged(failure);
+    }
+    return verdict;
+  }
+
+  private void say(Verdict verdict, Failure failure, Effects<JobEvent> fx) {
+    fx.note(
+        new Observation(
+            "failure.charged",
+            verdict.reason(),
+            Map.of(
+                "verdict",
+                verdict.getClass().getSimpleName().toLowerCase(Locale.ROOT),
+                "restartsRemaining",
+                budget.restartsRemaining(),
+                "worker",
+                failure.worker().toString(),
+                "kind",
+                failure.kind().name(),
+                "step",
+                failure.step())));
+  }
+
+  private void blame(Failure failure, String text) {
+    blamed = failure.generation();
+    firstCause =
+        new FirstCause(
+            failure.worker().toString(), failure.rank(), stepOf(failure), text, failure.error());
+  }
+
+  /**
+   * The step it happened in: the one after the last committed; -1 when it was in no group, or steps
+   * are unknown.
+   */
+  private long stepOf(Failure failure) {
+    return failure.rank() < 0 || failure.step() < 0
+        ? -1
+        : Math.min(failure.step() + 1, job.spec().steps());
+  }
+
+  /** The user's own errors would come back at any interval. */
+  private void countAsFailure(Failure failure) {
+    if (failure.kind() == FailureKind.INFRASTRUCTURE || failure.kind() == FailureKind.HANG) {
+      exposure.failed();
+    }
+  }
+
+  /** It ended unseen: until its agent tells how, it is charged as nobody's fault. */
+  public void awaitCause(WorkerId worker) {
+    unexplained.await(worker);
+  }
+
+  /**
+   * An agent tells late how a worker ended: charges it to what it was. Empty: it does not explain
+   * anything.
+   */
+  Optional<Verdict> explained(ToMaster.WorkerExited exited, Effects<JobEvent> fx) {
+    return unexplained
+        .explain(exited)
+        .map(assumed -> recharge(assumed, actual(assumed, exited), fx));
+  }
+
+  private Failure actual(Failure assumed, ToMaster.WorkerExited exited) {
+    var kind =
+        job.spec().worker().managed()
+            ? FailureKind.ofManaged(exited.exit(), exited.error())
+            : FailureKind.classify(exited.exit(), exited.error(), false).orElse(assumed.kind());
+    boolean same = assumed.worker().equals(exited.worker());
+    return new Failure(
+        exited.worker(),
+        same ? assumed.rank() : job.group().rankOf(exited.worker()).orElse(-1),
+        assumed.generation(),
+        assumed.step(),
+        kind,
+        exited.exit(),
+        exited.error());
+  }
+
+  private Verdict recharge(Failure assumed, Failure actual, Effects<JobEvent> fx) {
+    var verdict = budget.recharge(assumed, actual);
+    budget = verdict.budget();
+    say(verdict, actual, fx);
+    exposure.mistaken();
+    countAsFailure(actual);
+    blame(
+        actual,
+        "rank %d (worker %s) ended with %s while its node had no link"
+            .formatted(actual.rank(), actual.worker(), actual.exit()));
+    return verdict;
+  }
+}

@@ -1,0 +1,137 @@
+package dev.muster.master.job.end;
+
+import dev.muster.master.job.fleet.Fleet;
+import dev.muster.master.job.fleet.Worker;
+import dev.muster.master.job.state.JobEvent;
+import dev.muster.master.job.state.JobView;
+import dev.muster.master.job.state.StatusLine;
+import dev.muster.master.job.state.StepProgress;
+import dev.muster.protocol.core.Effects;
+import dev.muster.protocol.message.ToMaster;
+import dev.muster.protocol.run.JobDetail.Doing;
+import java.util.List;
+
+/**
+ * What is between the last step and the end: each rank tells what it has come to, rank 0 evaluates,
+ * and the checkpoint of the step gets to storage.
+ */
+public final class FinalStepResults {
+  /** Storage that takes longer holds the hosts, which cost more than the last steps. */
+  static final long CHECKPOINT_NS = 300_000_000_000L;
+
+  private static final String LAST_CHECKPOINT = "last-checkpoint";
+
+  private final JobView job;
+  private final StepProgress steps;
+  private final Fleet fleet;
+  private final StatusLine status;
+  private ToMaster.WorkerFinished trained; // newest of any rank and generation; null: none
+  private ToMaster.WorkerFinished evaluated; // of rank 0; null before
+  private boolean awaitsCheckpoint;
+
+  /**
+   * No rank has made the last step yet.
+   *
+   * @param fleet told who is through
+   */
+  public FinalStepResults(JobView job, StepProgress steps, Fleet fleet, StatusLine status) {
+    this.job = job;
+    this.steps = steps;
+    this.fleet = fleet;
+    this.status = status;
+  }
+
+  void forget() {
+    trained = null;
+    evaluated = null;
+    awaitsCheckpoint = false;
+  }
+
+  /**
+   * A rank of the newest group has made the last step; rank 0 says so once it has evaluated.
+   *
+   * @return false: its group is over, and it finishes again in the next one
+   */
+  boolean told(ToMaster.WorkerFinished message, Effects<JobEvent> fx) {
+    steps.reached(message.step());
+    checkDigest(message, fx);
+    trained = message;
+    boolean rankZero = job.group().rankOf(message.worker()).orElse(-1) == 0;
+    if (!job.grouped() && !rankZero) {
+      return false;
+    }
+    status.says(Doing.FINISHING, "the last step is committed; rank 0 evaluates", fx);
+    fleet.worker(message.worker()).ifPresent(w -> fleet.finished(w, true));
+    evaluated = rankZero ? message : evaluated;
+    return true;
+  }
+
+  /** Data-parallel ranks hold the same parameters; a difference is a defect and is said loudly. */
+  private void checkDigest(ToMaster.WorkerFinished message, Effects<JobEvent> fx) {
+    if (trained != null && !trained.parametersDigest().equals(message.parametersDigest())) {
+      fx.note(
+          "parameters.differ",
+          "parameters differ: worker=%s digest=%s, worker=%s digest=%s"
+              .formatted(
+                  trained.worker(),
+                  trained.parametersDigest(),
+                  message.worker(),
+                  message.parametersDigest()));
+    }
+  }
+
+  /** Whoever was through goes on in another group. */
+  void undo() {
+    if (fleet.count().finished() > 0) {
+      fleet.workers(Worker::finished).forEach(w -> fleet.finished(w, false));
+    }
+  }
+
+  /** Whether members of the group are through, so that there is nothing more to commit. */
+  boolean begun() {
+    return job.grouped() && fleet.count().finishedMembers() > 0;
+  }
+
+  boolean evaluated() {
+    return evaluated != null;
+  }
+
+  /** Whether other members of a group that lives are still to tell their digest. */
+  boolean othersAwaited() {
+    return job.grouped() && fleet.count().open() > 0;
+  }
+
+  /**
+   * All is done but the checkpoint.
+   *
+   * @return whether that is news
+   */
+  boolean awaitCheckpoint(Effects<JobEvent> fx) {
+    if (awaitsCheckpoint) {
+      return false;
+    }
+    awaitsCheckpoint = true;
+    status.says(Doing.FINISHING, "the last step is on its way to storage", fx);
+    limitCheckpoint(fx);
+    return true;
+  }
+
+  /** Also after a change of masters, whose timers are gone. */
+  void limitCheckpoint(Effects<JobEvent> fx) {
+    if (awaitsCheckpoint) {
+      fx.timer(LAST_CHECKPOINT, CHECKPOINT_NS, new JobEvent.LastCheckpointOverdue());
+    }
+  }
+
+  double loss() {
+    return evaluated() ? evaluated.loss() : Double.NaN;
+  }
+
+  List<String> report() {
+    return evaluated() ? evaluated.report() : List.of();
+  }
+
+  String parametersDigest() {
+    return trained == null ? "" : trained.parametersDigest();
+  }
+}

@@ -1,0 +1,329 @@
+package dev.muster.master.job.end;
+
+import dev.muster.master.budget.Failure;
+import dev.muster.master.budget.Verdict;
+import dev.muster.master.job.saving.CheckpointCommit;
+import dev.muster.master.job.saving.Salvage;
+import dev.muster.master.job.state.Heartbeats;
+import dev.muster.master.job.state.JobEvent;
+import dev.muster.master.job.state.JobState;
+import dev.muster.master.job.state.NonFiniteLossPolicy;
+import dev.muster.master.job.state.Phase;
+import dev.muster.master.job.state.StatusLine;
+import dev.muster.protocol.NodeId;
+import dev.muster.protocol.core.Effects;
+import dev.muster.protocol.message.ToMaster;
+import dev.muster.protocol.run.JobDetail.Doing;
+import dev.muster.protocol.run.RunState;
+import java.util.function.Consumer;
+
+/**
+ * Decides when a job is over, and how: its last step, a spent budget, a request. What its workers
+ * hold is saved first; then {@link JobShutdown} ends them.
+ */
+public final class JobEndDecision {
+  /** What memory holds is of no use to a job that has its last step. */
+  private static final long SAVES_NOTHING = 0;
+
+  private final JobState state;
+  private final Heartbeats heartbeats;
+  private final StatusLine status;
+  private final NonFiniteLossPolicy losses;
+  private final CheckpointCommit persisting;
+  private final Salvage salvage;
+  private final FailureAccounting blame;
+  private final FinalStepResults finish;
+  private final JobShutdown closing;
+  private StopDeadline stop; // null: nobody has asked for the end
+
+  /** Told once all is saved; null: the job ends. */
+  private transient Consumer<Effects<JobEvent>> leavers;
+
+  /**
+   * Nobody wants the end yet.
+   *
+   * @param salvage brings the newest step to storage; to tell {@link #saved} when it is over
+   */
+  public JobEndDecision(
+      JobState state,
+      Heartbeats heartbeats,
+      StatusLine status,
+      NonFiniteLossPolicy losses,
+      CheckpointCommit persisting,
+      Salvage salvage,
+      FailureAccounting blame,
+      FinalStepResults finish,
+      JobShutdown closing) {
+    this.state = state;
+    this.heartbeats = heartbeats;
+    this.status = status;
+    this.losses = losses;
+    this.persisting = persisting;
+    this.salvage = salvage;
+    this.blame = blame;
+    this.finish = finish;
+    this.closing = closing;
+  }
+
+  /** Goes on with a job that had ended without its last step; the user has mended something. */
+  public void reopen(Effects<JobEvent> fx) {
+    salvage.abandon(fx);
+    persisting.reopen();
+    blame.forget();
+    finish.forget();
+    closing.forget();
+    stop = null;
+    leavers = null;
+    state.enter(Phase.GATHERING);
+  }
+
+  /** Whether the job ends, or has ended, without its last step. */
+  public boolean reopenable() {
+    return state.ending() && !closing.succeeds();
+  }
+
+  /** Books a failure; false when it ends the job. */
+  public boolean charge(Failure failure, String text, Effects<JobEvent> fx) {
+    if (finish.evaluated()
+        || (state.phase() == Phase.TRAINING && allCommitted() && failure.rank() != 0)) {
+      fx.note("failure.ignored", text + "; the last step is committed, only rank 0 is needed");
+      considerDone(fx);
+      return false;
+    }
+    finish.undo();
+    return !ends(blame.charge(failure, text, begins(fx.nowNs()), fx), fx);
+  }
+
+  /** Whether nothing of this job can have got anywhere yet. */
+  private boolean begins(long nowNs) {
+    return state.highest().number() <= 1
+        && state.committedStep() <= 0
+        && nowNs - state.gatheringSinceNs() < state.spec().startTimeoutNs();
+  }
+
+  private boolean ends(Verdict verdict, Effects<JobEvent> fx) {
+    if (verdict instanceof Verdict.End end) {
+      end(Outcome.failed(end.exitCode(), end.reason()), FinalStepResults.CHECKPOINT_NS, fx);
+    }
+    return verdict instanceof Verdict.End;
+  }
+
+  /**
+   * An agent tells late how a worker ended: charges it to what it was.
+   *
+   * @return false: it does not explain anything
+   */
+  public boolean explained(ToMaster.WorkerExited exited, Effects<JobEvent> fx) {
+    var verdict = blame.explained(exited, fx);
+    verdict.ifPresent(v -> ends(v, fx));
+    return verdict.isPresent();
+  }
+
+  private boolean allCommitted() {
+    return state.spec().worker().managed() && state.committedStep() >= state.spec().steps();
+  }
+
+  /**
+   * Members of the group are through: rank 0 evaluates, there is nothing more to commit and no
+   * group to form.
+   */
+  public boolean finishing() {
+    return finish.begun();
+  }
+
+  /** The former master died while the job ended, or before anybody heard how: end it again. */
+  public void resume(Effects<JobEvent> fx) {
+    if (state.phase() == Phase.SAVING) {
+      salvage.resume(fx);
+    } else {
+      closing.resume(fx);
+    }
+  }
+
+  /** The job cannot go on from what it has saved, here or elsewhere, until its user acts. */
+  public void refuse(String why, Effects<JobEvent> fx) {
+    end(Outcome.failed(ExitCode.DO_NOT_REQUEUE, why), FinalStepResults.CHECKPOINT_NS, fx);
+  }
+
+  /** Below the minimum for too long: the scheduler may try again elsewhere. */
+  public void giveUp(String why, Effects<JobEvent> fx) {
+    if (!allCommitted()) {
+      end(Outcome.failed(ExitCode.REQUEUE, why), FinalStepResults.CHECKPOINT_NS, fx);
+    } else {
+      String text = "committed %d steps, without an evaluation: %s";
+      succeeds(text.formatted(state.committedStep(), why), FinalStepResults.CHECKPOINT_NS, fx);
+    }
+  }
+
+  /**
+   * Somebody asks for the end: the last step is saved first. Asked again, not just by several at
+   * once, the job ends without.
+   */
+  public void stop(String why, Effects<JobEvent> fx) {
+    boolean again = stop != null && stop.isAgain(fx.nowNs());
+    boolean first = stop == null;
+    if (first) {
+      stop = StopDeadline.of(state.spec(), fx.nowNs());
+      closing.within(stop);
+    }
+    if (leavers != null) { // what is being saved is as good
+      leavers = null;
+      blame.clearCause();
+      closing.decide(Outcome.cancelled(why));
+    } else if (!state.ending()) {
+      blame.clearCause();
+      end(Outcome.cancelled(why), stop.savingNs(), fx);
+      if (state.phase() == Phase.SAVING) {
+        var text = "the run ends (%s) once the newest step is saved, within %s";
+        fx.note("job.draining", text.formatted(why, seconds(stop)));
+      }
+    } else if (state.phase() == Phase.SAVING && first) { // after a failure, which has more time
+      fx.note("job.draining", "what is being saved has %s: %s".formatted(seconds(stop), why));
+      salvage.limit(stop.savingNs(), fx);
+    } else if (state.phase() == Phase.SAVING && again) {
+      fx.note("job.draining", "nothing more is saved: " + why);
+      salvage.end(fx);
+    } else if (closing.awaitsProcesses()) {
+      closing.endProcesses(why, fx);
+    }
+  }
+
+  private static String seconds(StopDeadline terms) {
+    return "%.1f s".formatted(terms.savingNs() / 1e9);
+  }
+
+  /** All that was asked for is done. */
+  public void completed(String why, Effects<JobEvent> fx) {
+    succeeds(why, SAVES_NOTHING, fx);
+  }
+
+  /** Its loss is no number, and the user wants no more of it; what is held is worth nothing. */
+  public void diverged(String why, Effects<JobEvent> fx) {
+    if (!state.ending()) {
+      end(Outcome.failed(ExitCode.FAILED, why), SAVES_NOTHING, fx);
+    }
+  }
+
+  /** All is done, and what a script saved last is in memory alone. */
+  public void unsaved(String why, String problem, Effects<JobEvent> fx) {
+    closing.keepSnapshots();
+    var text =
+        "%s, but the result is not on storage: %s; it stays in the memory of its hosts: make room,"
+            + " and --resume saves it";
+    end(Outcome.failed(ExitCode.REQUEUE, text.formatted(why, problem)), SAVES_NOTHING, fx);
+  }
+
+  private void succeeds(String why, long saveNs, Effects<JobEvent> fx) {
+    blame.clearCause();
+    end(Outcome.succeeded(why), saveNs, fx);
+  }
+
+  /** A rank has made the last step. */
+  public void finished(ToMaster.WorkerFinished message, Effects<JobEvent> fx) {
+    boolean awaited = state.isNewest(message.generation()) && !state.ending();
+    if (awaited && finish.told(message, fx)) {
+      considerDone(fx);
+    }
+  }
+
+  /**
+   * Once rank 0 has evaluated and the last step is on storage; the other members of a group that
+   * lives may tell their digest first.
+   */
+  public void considerDone(Effects<JobEvent> fx) {
+    if (!finish.evaluated() || finish.othersAwaited() || state.ending()) {
+      return;
+    }
+    if (persisting.lastAwaited()) {
+      if (finish.awaitCheckpoint(fx)) {
+        persisting.lastBegins(fx);
+      }
+    } else {
+      succeeds(
+          "committed " + state.committedStep() + " steps",
+          persisting.behind() ? FinalStepResults.CHECKPOINT_NS : SAVES_NOTHING,
+          fx);
+    }
+  }
+
+  /** Another master took over while the last step was on its way to storage. */
+  public void limitLastCheckpoint(Effects<JobEvent> fx) {
+    finish.limitCheckpoint(fx);
+  }
+
+  /** It takes too long. */
+  public void withoutLastCheckpoint(Effects<JobEvent> fx) {
+    if (finish.evaluated() && !state.ending()) {
+      completed(
+          "committed %d steps; the last one is not on storage after %d s"
+              .formatted(state.committedStep(), FinalStepResults.CHECKPOINT_NS / 1_000_000_000L),
+          fx);
+    }
+  }
+
+  /**
+   * Decides how the job ends, and saves first what is worth it.
+   *
+   * @param saveNs how long saving the newest step may hold the end up
+   */
+  private void end(Outcome outcome, long saveNs, Effects<JobEvent> fx) {
+    boolean trains = outcome.state() == RunState.CANCELLED && state.phase() == Phase.TRAINING;
+    closing.decide(outcome);
+    if (saveNs > 0 && salvage.possible()) {
+      state.enter(Phase.SAVING);
+      heartbeats.renewAll();
+      status.says(Doing.FINISHING, "the job ends once its last step is saved", fx);
+      salvage.begin(saveNs, trains, fx);
+    } else {
+      close(fx);
+    }
+  }
+
+  /**
+   * All nodes of the group are about to leave, and what their workers hold with them: it is saved
+   * as before the end of the job, which then waits for others.
+   *
+   * @param then what becomes of the group
+   * @return false: there is nothing to save
+   */
+  public boolean saveForLeavers(Consumer<Effects<JobEvent>> then, Effects<JobEvent> fx) {
+    if (state.phase() != Phase.TRAINING || !salvage.possible()) {
+      return false;
+    }
+    leavers = then;
+    state.enter(Phase.SAVING);
+    status.says(Doing.FINISHING, "all nodes leave once the last step is saved", fx);
+    salvage.begin(StopDeadline.of(state.spec(), fx.nowNs()).savingNs(), true, fx);
+    return true;
+  }
+
+  /** Nothing more is to be saved. */
+  public void saved(Effects<JobEvent> fx) {
+    var then = leavers;
+    leavers = null;
+    if (then != null) {
+      then.accept(fx);
+    } else {
+      close(fx);
+    }
+  }
+
+  private void close(Effects<JobEvent> fx) {
+    closing.begin(losses.summary(), fx);
+  }
+
+  /** A node that registers while the job ends may hold what is being saved, or is told to end. */
+  public void nodeBack(NodeId node, Effects<JobEvent> fx) {
+    if (state.phase() == Phase.SAVING) {
+      salvage.nodeBack(node, fx);
+    } else {
+      closing.nodeBack(node, fx);
+    }
+  }
+
+  /** It is given up while the job ends. */
+  public void nodeGone(NodeId node, Effects<JobEvent> fx) {
+    salvage.nodeGone(node, fx);
+    closing.workerGone(fx);
+  }
+}

@@ -1,0 +1,245 @@
+package dev.muster.master.job.end;
+
+import dev.muster.master.budget.Failure;
+import dev.muster.master.budget.FailureKind;
+import dev.muster.master.job.fleet.AgentCommands;
+import dev.muster.master.job.fleet.Fleet;
+import dev.muster.master.job.fleet.Worker;
+import dev.muster.master.job.saving.CheckpointCommit;
+import dev.muster.master.job.state.JobAction;
+import dev.muster.master.job.state.JobEvent;
+import dev.muster.master.job.state.JobState;
+import dev.muster.master.job.state.Phase;
+import dev.muster.master.job.state.ProgressPublisher;
+import dev.muster.master.job.state.Recoveries;
+import dev.muster.protocol.Exit;
+import dev.muster.protocol.NodeId;
+import dev.muster.protocol.WorkerId;
+import dev.muster.protocol.core.Effects;
+import dev.muster.protocol.message.ToAgent;
+import dev.muster.protocol.run.FirstCause;
+import dev.muster.protocol.run.Result;
+import java.util.Locale;
+import java.util.stream.Collectors;
+
+/**
+ * Ends the workers of a job whose outcome is decided, and writes the result once none is left.
+ * Processes of scripts may work behind their last step: they are waited for.
+ */
+public final class JobShutdown {
+  private static final String SHUTDOWN = "shutdown";
+
+  private final JobState state;
+  private final Fleet fleet;
+  private final AgentCommands orders;
+  private final CheckpointCommit persisting;
+  private final FailureAccounting blame;
+  private final FinalStepResults finish;
+  private final Recoveries recoveries;
+  private final ProgressPublisher publication;
+  private Outcome outcome; // null before it is decided
+  private StopDeadline terms; // null: nobody has asked for the end
+  private boolean awaitsProcesses;
+  private boolean keepsSnapshots;
+  private int signal = ToAgent.Shutdown.SIGTERM; // by which plain commands are asked to end
+
+  /**
+   * Nothing is decided yet.
+   *
+   * @param blame knows why the job failed, if it has
+   * @param finish knows what the model has come to
+   */
+  public JobShutdown(
+      JobState state,
+      Fleet fleet,
+      AgentCommands orders,
+      CheckpointCommit persisting,
+      FailureAccounting blame,
+      FinalStepResults finish,
+      Recoveries recoveries,
+      ProgressPublisher publication) {
+    this.state = state;
+    this.fleet = fleet;
+    this.orders = orders;
+    this.persisting = persisting;
+    this.blame = blame;
+    this.finish = finish;
+    this.recoveries = recoveries;
+    this.publication = publication;
+  }
+
+  /** The job goes on after all. */
+  void forget() {
+    terms = null;
+    awaitsProcesses = false;
+    keepsSnapshots = false;
+  }
+
+  /** How the job ends; what is lost until then may still change it. */
+  void decide(Outcome decided) {
+    outcome = decided;
+    awaitsProcesses = decided.success() && state.spec().worker().ownGroups();
+  }
+
+  /** As far as it is decided. */
+  boolean succeeds() {
+    return outcome != null && outcome.success();
+  }
+
+  /** Somebody wants the end, within a time. */
+  void within(StopDeadline asked) {
+    terms = asked;
+  }
+
+  /** What the launcher has heard, the ranks hear when they are ended. */
+  public void passOn(int heard) {
+    signal = heard;
+  }
+
+  /** Only memory holds the result, so it outlives the agents. */
+  void keepSnapshots() {
+    keepsSnapshots = true;
+  }
+
+  /**
+   * Nothing more is saved: agents are told to end their workers.
+   *
+   * @param remark on the training of a job that succeeds
+   */
+  void begin(String remark, Effects<JobEvent> fx) {
+    if (outcome.success()) {
+      outcome = outcome.with(remark);
+      persisting.lost().ifPresent(this::lost);
+    } else if (persisting.fails()) {
+      persisting.lost().ifPresent(what -> outcome = outcome.with("; " + what));
+    }
+    state.enter(Phase.ENDING);
+    String how = outcome.state().name().toLowerCase(Locale.ROOT);
+    fx.note("job.ending", how + ": " + outcome.reason());
+    orders.sendAll(shutdown(fx), fx);
+    awaitWorkers(fx);
+  }
+
+  /** A lost result is no success; whoever makes room can have it. */
+  private void lost(String what) {
+    outcome = outcome.but(what, ExitCode.REQUEUE);
+  }
+
+  /** The former master died meanwhile, or before anybody heard how the job ended. */
+  void resume(Effects<JobEvent> fx) {
+    if (state.phase() == Phase.OVER) {
+      over(fx);
+    } else {
+      awaitWorkers(fx);
+    }
+  }
+
+  private void awaitWorkers(Effects<JobEvent> fx) {
+    fx.timer(SHUTDOWN, graceNs(fx) + 2_000_000_000L, new JobEvent.ShutdownOverdue());
+    workerGone(fx);
+  }
+
+  private ToAgent shutdown(Effects<JobEvent> fx) {
+    long graceNs = awaitsProcesses ? ToAgent.Shutdown.AS_LONG_AS_THEY_LIVE : graceNs(fx);
+    boolean keeps = keepsSnapshots || persisting.unstored();
+    return new ToAgent.Shutdown(graceNs, outcome.reason(), keeps, signal);
+  }
+
+  private long graceNs(Effects<JobEvent> fx) {
+    long graceNs = state.spec().graceNs();
+    return terms == null ? graceNs : terms.graceNs(graceNs, fx.nowNs());
+  }
+
+  /** Whether ranks may still work behind their last step, for as long as they like. */
+  public boolean awaitsProcesses() {
+    return state.phase() == Phase.ENDING && awaitsProcesses;
+  }
+
+  /** Somebody does not want to wait for them. */
+  void endProcesses(String why, Effects<JobEvent> fx) {
+    String text = "%s; the last step was made, %s still worked behind it";
+    decide(Outcome.cancelled(text.formatted(why, living())));
+    begin("", fx);
+  }
+
+  private String living() {
+    return fleet.workers(w -> true).stream()
+        .map(w -> "rank %s (worker %s, pid %d)".formatted(rank(w.id), w.id, w.pid()))
+        .collect(Collectors.joining(", "));
+  }
+
+  private String rank(WorkerId worker) {
+    return state.group().rankOf(worker).map(String::valueOf).orElse("-");
+  }
+
+  /** A worker has ended while the job does: one that was through, and fails, has lost its work. */
+  public void exited(Worker worker, Exit exit, String error, Effects<JobEvent> fx) {
+    if (awaitsProcesses() && worker.finished() && !exit.success()) {
+      var kind = FailureKind.classify(exit, error, false).orElse(FailureKind.USER_ERROR);
+      String how = error.isEmpty() ? exit.toString() : Failure.headline(error);
+      String text = "rank %s failed behind the last step: %s".formatted(rank(worker.id), how);
+      fx.note("worker.exited", text);
+      if (outcome.success()) {
+        boolean theirs = kind == FailureKind.USER_ERROR;
+        outcome = outcome.but(text, theirs ? ExitCode.FAILED : ExitCode.REQUEUE);
+        int rank = state.group().rankOf(worker.id).orElse(-1);
+        blame.cause(new FirstCause(worker.id.toString(), rank, -1, text, error));
+      }
+    }
+    workerGone(fx);
+  }
+
+  /** A node registers that does not know of the end. */
+  void nodeBack(NodeId node, Effects<JobEvent> fx) {
+    orders.send(node, shutdown(fx), fx);
+  }
+
+  /** The last one ends the job. */
+  public void workerGone(Effects<JobEvent> fx) {
+    if (state.phase() == Phase.ENDING && fleet.isEmpty()) {
+      over(fx);
+    }
+  }
+
+  /** Workers did not end in time. */
+  public void overdue(Effects<JobEvent> fx) {
+    if (awaitsProcesses()) {
+      fx.note(
+          "job.awaits",
+          "the last step is made; waiting for %s, which still works; a stop ends it"
+              .formatted(living()));
+    } else if (state.phase() == Phase.ENDING) {
+      fx.note(
+          "shutdown.overdue",
+          "workers that did not report their end: "
+              + fleet.workers(w -> true).stream().map(w -> w.id.toString()).toList()
+              + "; their agents' lease ends them");
+      over(fx);
+    }
+  }
+
+  private void over(Effects<JobEvent> fx) {
+    state.enter(Phase.OVER);
+    fx.cancel(SHUTDOWN);
+    fx.cancel("health");
+    fx.cancel("knock");
+    publication.publish(outcome.state(), fx);
+    fx.perform(new JobAction.Finish(result()));
+  }
+
+  private Result result() {
+    return new Result(
+        outcome.state(),
+        outcome.exitCode(),
+        outcome.reason(),
+        state.committedStep(),
+        state.highest().number(),
+        finish.loss(),
+        finish.parametersDigest(),
+        finish.report(),
+        null,
+        blame.cause().orElse(null),
+        recoveries.done(),
+        persisting.newestStored());
+  }
+}

@@ -1,0 +1,46 @@
+package dev.muster.master.job.end;
+
+import dev.muster.protocol.job.JobSpec;
+
+/**
+ * How a job ends that somebody has asked to: within a time, after which a scheduler would kill it.
+ * Pure.
+ *
+ * @param askedNs when that was first
+ * @param withinNs saving the last step and ending the workers together
+ */
+record StopDeadline(long askedNs, long withinNs) {
+  /**
+   * Whoever signals a whole job reaches the command, the master and the agents, each of which asks
+   * for the same end.
+   */
+  private static final long TOGETHER_NS = 2_000_000_000L;
+
+  /** Of the whole, for saving: one part in four is left for the workers. */
+  private static final int WORKERS_SHARE = 4;
+
+  /** For what follows the workers: agents that go home, the result. */
+  private static final long LAST_NS = 1_000_000_000L;
+
+  private static final long SHORTEST_GRACE_NS = 100_000_000L;
+
+  static StopDeadline of(JobSpec job, long nowNs) {
+    return new StopDeadline(nowNs, job.stopWithinNs());
+  }
+
+  /** Whether a request that comes now is another one, of somebody who does not want to wait. */
+  boolean isAgain(long nowNs) {
+    return nowNs - askedNs >= TOGETHER_NS;
+  }
+
+  /** How long saving may take. */
+  long savingNs() {
+    return withinNs - withinNs / WORKERS_SHARE;
+  }
+
+  /** What is left for the workers between SIGTERM and SIGKILL. */
+  long graceNs(long wantedNs, long nowNs) {
+    long leftNs = askedNs + withinNs - LAST_NS - nowNs;
+    return Math.min(wantedNs, Math.max(SHORTEST_GRACE_NS, leftNs));
+  }
+}

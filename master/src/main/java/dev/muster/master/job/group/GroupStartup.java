@@ -1,0 +1,208 @@
+package dev.muster.master.job.group;
+
+import dev.muster.master.job.fleet.AgentCommands;
+import dev.muster.master.job.fleet.Fleet;
+import dev.muster.master.job.fleet.RollCall;
+import dev.muster.master.job.fleet.Worker;
+import dev.muster.master.job.state.JobEvent;
+import dev.muster.master.job.state.JobState;
+import dev.muster.master.job.state.Phase;
+import dev.muster.master.job.state.Recoveries;
+import dev.muster.master.job.state.StatusLine;
+import dev.muster.master.job.state.StepProgress;
+import dev.muster.protocol.Generation;
+import dev.muster.protocol.NodeId;
+import dev.muster.protocol.WorkerId;
+import dev.muster.protocol.core.Buggify;
+import dev.muster.protocol.core.Effects;
+import dev.muster.protocol.message.ToAgent;
+import dev.muster.protocol.message.ToMaster;
+import dev.muster.protocol.message.ToMaster.Milestone;
+import dev.muster.protocol.run.JobDetail.Doing;
+import java.util.EnumMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+
+/**
+ * Brings a group from the choice of its workers to its first step: once the journal holds it, its
+ * nodes are told, and each says when its members have met, hold the state, and have made the step.
+ */
+public final class GroupStartup {
+  /**
+   * After one start timeout, or two, the agents name who does not come; ending the group before
+   * would form it with the same one again.
+   */
+  private static final int START_TIMEOUTS = 3;
+
+  private final JobState state;
+  private final StepProgress steps;
+  private final Fleet fleet;
+  private final AgentCommands orders;
+  private final GroupFormation formation;
+  private final Recoveries recoveries;
+  private final StatusLine status;
+  private final ConnectivityChecks reach;
+  private final HealthCheckScheduler fitness;
+  private final LayoutChoice layouts;
+  private final Map<Milestone, RollCall> reached = new EnumMap<>(Milestone.class);
+
+  /**
+   * Of the groups of one job.
+   *
+   * @param formation knows what to tell the nodes
+   * @param reach told when members are to meet, and have
+   * @param fitness knows whom the group goes on without
+   * @param layouts that a group may have
+   */
+  public GroupStartup(
+      JobState state,
+      StepProgress steps,
+      Fleet fleet,
+      AgentCommands orders,
+      GroupFormation formation,
+      Recoveries recoveries,
+      StatusLine status,
+      ConnectivityChecks reach,
+      HealthCheckScheduler fitness,
+      LayoutChoice layouts) {
+    this.state = state;
+    this.steps = steps;
+    this.fleet = fleet;
+    this.orders = orders;
+    this.formation = formation;
+    this.recoveries = recoveries;
+    this.status = status;
+    this.reach = reach;
+    this.fitness = fitness;
+    this.layouts = layouts;
+  }
+
+  /** The next group is decided; {@link #begin} follows once the journal holds it. */
+  void form(List<WorkerId> workers, String reason, Effects<JobEvent> fx) {
+    reached.clear();
+    formation.form(workers, reason, fx);
+    state.enter(Phase.ORDERED);
+    state.awaitDurable(state.group().generation());
+  }
+
+  /** Its nodes are told. */
+  void begin(Effects<JobEvent> fx) {
+    state.enter(Phase.JOINING);
+    steps.begin();
+    status.says(Doing.REGROUPING, "generation " + state.group().generation() + " joins", fx);
+    for (var node : state.group().nodes()) {
+      tell(node, fx);
+    }
+    revokeFormerAgain(fx);
+    reach.begins(fx);
+    limit(fx);
+  }
+
+  /** A former master decided a group, and may have told its nodes. */
+  void masterReplaced() {
+    if (state.phase() == Phase.ORDERED) {
+      steps.begin();
+    }
+  }
+
+  /** With the order to fetch first what the node's members are to restore from. */
+  void tell(NodeId node, Effects<JobEvent> fx) {
+    formation.fetch(node).ifPresent(fetch -> orders.send(node, fetch, fx));
+    orders.send(node, formation.order(), fx);
+  }
+
+  /** No order of an older generation means anything any more, whenever it is read. */
+  private void revokeFormerAgain(Effects<JobEvent> fx) {
+    long number = state.group().generation().number();
+    if (number > 1 && GroupBuggify.taken(Buggify.REVOKE_AGAIN, state.group(), fx)) {
+      orders.send(state.group(), new ToAgent.Revoke(new Generation(number - 1), "again"), fx);
+    }
+  }
+
+  /** A large state takes its time; the time in which nothing comes is what is bounded. */
+  void limit(Effects<JobEvent> fx) {
+    fx.timer(
+        TrainingGroup.OVERDUE,
+        START_TIMEOUTS * state.spec().startTimeoutNs(),
+        new JobEvent.Overdue(state.group().generation(), JobEvent.Wait.FIRST_STEP));
+  }
+
+  /**
+   * A node tells how far its members are.
+   *
+   * @return whether all have made their first step now
+   */
+  boolean reached(ToMaster.Reached event, Effects<JobEvent> fx) {
+    var nodes = roll(event.milestone());
+    final boolean before =
+        nodes.complete(); // an agent that comes back tells all it has reached again
+    nodes.add(event.node());
+    if (event.milestone() != Milestone.JOINED) {
+      steps.someRestored();
+    }
+    steps.reached(event.step());
+    if (before || !nodes.complete()) {
+      return false;
+    }
+    everyNodeReached(event.milestone(), event.step(), fx);
+    return event.milestone() == Milestone.STEPPED;
+  }
+
+  private RollCall roll(Milestone milestone) {
+    return reached.computeIfAbsent(milestone, m -> new RollCall(state.group()));
+  }
+
+  private void everyNodeReached(Milestone milestone, long step, Effects<JobEvent> fx) {
+    recoveries.reached(milestone, fx.nowNs());
+    if (milestone == Milestone.JOINED) {
+      reach.met(fx);
+    }
+    if (milestone == Milestone.JOINED
+        && GroupBuggify.taken(Buggify.FORM_AGAIN, state.group(), fx)) {
+      orders.send(state.group(), formation.order(), fx);
+    }
+    if (milestone == Milestone.RESTORED) {
+      fleet.restored(step);
+      state.restored();
+    }
+  }
+
+  /** All have made it. */
+  void end(Effects<JobEvent> fx) {
+    state.enter(Phase.TRAINING);
+    says(fx);
+    recoveries.end(state.group(), fx);
+  }
+
+  /** That it trains, in which layout if not the job's own, and without whom. */
+  void says(Effects<JobEvent> fx) {
+    var other = layouts.words(state.group().worldSize());
+    var layout = other.isEmpty() ? "" : " in the layout " + other;
+    status.says(Doing.TRAINING, "training" + layout + fitness.remark(), fx);
+  }
+
+  /**
+   * What it goes on from could not be read in the memory of this node, or on storage.
+   *
+   * @return why the job has to end; empty: the next group tries an older state
+   */
+  Optional<String> unreadable(NodeId node, String problem) {
+    formation.unreadable(node);
+    return formation.deadEnd(problem);
+  }
+
+  /** The first rank on a node that has not made its first step; empty if it is gone. */
+  Optional<Worker> behind() {
+    var stepped = roll(Milestone.STEPPED);
+    return state.group().members().stream()
+        .filter(member -> !stepped.has(member.worker().node()))
+        .flatMap(member -> fleet.worker(member.worker()).stream())
+        .findFirst();
+  }
+
+  /** Who is behind, in words. */
+  String missing() {
+    return "nodes without a step: " + RollCall.text(roll(Milestone.STEPPED).missing());
+  }
+}

@@ -1,0 +1,205 @@
+package dev.muster.master.job.group;
+
+import dev.muster.master.job.fleet.Fleet;
+import dev.muster.master.job.fleet.Node;
+import dev.muster.master.job.fleet.Seating;
+import dev.muster.master.job.fleet.Worker;
+import dev.muster.master.job.state.HeldShards;
+import dev.muster.master.job.state.JobEvent;
+import dev.muster.master.job.state.JobView;
+import dev.muster.master.job.state.Regroup;
+import dev.muster.master.job.state.WorkersPerNode;
+import dev.muster.master.rendezvous.Rendezvous;
+import dev.muster.protocol.NodeId;
+import dev.muster.protocol.WorkerId;
+import dev.muster.protocol.core.Buggify;
+import dev.muster.protocol.core.Effects;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+
+/** Decides whether there are enough workers for the next group, and who of them is taken. */
+final class MemberSelection {
+  private final JobView job;
+  private final Fleet fleet;
+  private final WorkersPerNode shares;
+  private final HeldShards parts;
+  private final SlowNodes slow;
+  private final ShrinkOrWait meanwhile;
+  private final LayoutChoice layouts;
+  private long lastCallNs = Long.MIN_VALUE; // end of the one for nodes of the first group
+  private int nodesWanted;
+
+  MemberSelection(
+      JobView job,
+      Fleet fleet,
+      WorkersPerNode shares,
+      HeldShards parts,
+      SlowNodes slow,
+      ShrinkOrWait meanwhile,
+      LayoutChoice layouts) {
+    this.job = job;
+    this.fleet = fleet;
+    this.shares = shares;
+    this.parts = parts;
+    this.slow = slow;
+    this.meanwhile = meanwhile;
+    this.layouts = layouts;
+  }
+
+  Rendezvous.Decision decide(Effects<JobEvent> fx) {
+    long nowNs = fx.nowNs();
+    var count = fleet.count();
+    if (job.firstGroup() && nowNs < lastCallNs && count.nodesWithSpares() < nodesWanted) {
+      return lastCall(lastCallNs - nowNs);
+    }
+    var fewer = meanwhile.decides() ? fewerThanWanted() : List.<Integer>of();
+    if (!fewer.isEmpty()) {
+      var way = meanwhile.best(fewer, count.starting(), fx);
+      if (way.waitNs() > 0) {
+        return new Rendezvous.Decision.Wait(
+            way.waitNs(), "for others: training with fewer would be of no use");
+      }
+      if (layouts.other(way.ranks()).isPresent()) {
+        return new Rendezvous.Decision.Form(
+            chosen(way.ranks(), fx), "in the layout " + layouts.words(way.ranks()));
+      }
+    }
+    var view =
+        new Regroup.View(
+            count.survivors(),
+            candidates(),
+            this::sparesSinceNs,
+            size -> chosen(size, fx),
+            fewer.isEmpty() ? count.starting() : 0,
+            job.firstGroup(),
+            job.gatheringSinceNs());
+    return switch (Regroup.decide(view, job.config().regroup(), nowNs)) {
+      case Rendezvous.Decision.Form form when job.firstGroup() -> spread(form, nowNs);
+      case Rendezvous.Decision other -> other;
+    };
+  }
+
+  /** Workers of the groups that could form now; none: none could, or one of all. */
+  private List<Integer> fewerThanWanted() {
+    int present = fleet.count().survivors() + candidates();
+    var sizes = layouts.sizes(Math.min(present, job.spec().workers()));
+    return sizes.contains(job.spec().workers()) ? List.of() : sizes;
+  }
+
+  /** What there is beside the current group; at least one spare. */
+  Growth.View growth() {
+    int missing = job.spec().workers() - job.group().worldSize();
+    return new Growth.View(missing, candidates(), fleet.count().starting(), sparesSinceNs(1));
+  }
+
+  /** How many spares may take a rank. */
+  int candidates() {
+    return shares.mostRanks() == Integer.MAX_VALUE ? fleet.count().spares() : spares().size();
+  }
+
+  /** Those of a node that has all the ranks it may have stay spares. */
+  List<Worker> spares() {
+    int most = shares.mostRanks();
+    if (most == Integer.MAX_VALUE) {
+      return fleet.spares();
+    }
+    Map<NodeId, Integer> ranks = new HashMap<>(); // looked up, never walked
+    return fleet.spares().stream()
+        .filter(spare -> {
+          var node = spare.id.node();
+          ranks.computeIfAbsent(node, fleet::survivorsOn);
+          return ranks.merge(node, 1, Integer::sum) <= most;
+        })
+        .toList();
+  }
+
+  /** Since when so many spares are ready. */
+  private long sparesSinceNs(int spares) {
+    return spares().stream()
+        .mapToLong(Worker::readyNs)
+        .sorted()
+        .skip(spares - 1)
+        .findFirst()
+        .orElseThrow();
+  }
+
+  /**
+   * A first group on fewer nodes than could carry it would be lost with one of them: last call
+   * waits for the others.
+   */
+  private Rendezvous.Decision spread(Rendezvous.Decision.Form form, long nowNs) {
+    int size = form.workers().size();
+    nodesWanted = Math.min(job.config().agents(), size);
+    long nodes = form.workers().stream().map(WorkerId::node).distinct().count();
+    lastCallNs = sparesSinceNs(size) + job.spec().lastCallNs();
+    return nodes >= nodesWanted || lastCallNs <= nowNs ? form : lastCall(lastCallNs - nowNs);
+  }
+
+  private Rendezvous.Decision lastCall(long leftNs) {
+    return new Rendezvous.Decision.Wait(
+        leftNs,
+        "last call for other nodes: nodes="
+            + fleet.count().nodesWithSpares()
+            + " wanted="
+            + nodesWanted);
+  }
+
+  /** The rendezvous says how many; survivors come first, newcomers are spread over the nodes. */
+  private List<WorkerId> chosen(int size, Effects<?> fx) {
+    var chosen = parts.allFirst(fleet.survivors(), size);
+    if (chosen.size() < size) {
+      var spares = spares().stream().map(w -> w.id).toList();
+      var best = Seating.balanced(fleet::survivorsOn, spares);
+      boolean badly = fx.buggified(Buggify.SPARES_BADLY_PLACED, job.highest().number());
+      chosen.addAll(badly ? best.reversed() : best);
+    }
+    return List.copyOf(withHolder(faster(chosen.subList(0, size))));
+  }
+
+  /** A part of a sharded state would go with its worker. */
+  private List<WorkerId> faster(List<WorkerId> chosen) {
+    if (slow.isEmpty() || job.sharded()) {
+      return chosen;
+    }
+    long newest = fleet.newestStep();
+    var spares = Seating.balanced(fleet::survivorsOn, spares().stream().map(w -> w.id).toList());
+    boolean onlySlowHold = chosen.stream().noneMatch(id -> !isSlow(id) && holds(id, newest));
+    return SlowNodes.replaced(
+        chosen, spares, this::isSlow, id -> newest > 0 && onlySlowHold && holds(id, newest));
+  }
+
+  /** A member whose place a spare on a faster node could take. */
+  Optional<Node> replaceable() {
+    if (slow.isEmpty() || fleet.count().spares() == 0) {
+      return Optional.empty();
+    }
+    var members = fleet.survivors();
+    var better = faster(members);
+    return members.stream()
+        .filter(member -> !better.contains(member))
+        .findFirst()
+        .map(member -> fleet.node(member.node()));
+  }
+
+  private boolean isSlow(WorkerId worker) {
+    return slow.has(fleet.node(worker.node()));
+  }
+
+  /** A worker that was left out of a group may be the last one that holds steps of it. */
+  private List<WorkerId> withHolder(List<WorkerId> chosen) {
+    long newest = fleet.newestStep();
+    if (newest > 0 && chosen.stream().noneMatch(id -> holds(id, newest))) {
+      fleet.spares().stream()
+          .filter(spare -> spare.appliedStep() >= newest)
+          .findFirst()
+          .ifPresent(spare -> chosen.set(chosen.size() - 1, spare.id));
+    }
+    return chosen;
+  }
+
+  private boolean holds(WorkerId id, long step) {
+    return fleet.worker(id).filter(worker -> worker.appliedStep() >= step).isPresent();
+  }
+}

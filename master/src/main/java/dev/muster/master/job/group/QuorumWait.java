@@ -1,0 +1,232 @@
+package dev.muster.master.job.group;
+
+import dev.muster.master.job.end.Restarts;
+import dev.muster.master.job.fleet.AgentCommands;
+import dev.muster.master.job.fleet.Fleet;
+import dev.muster.master.job.fleet.Node;
+import dev.muster.master.job.fleet.Worker;
+import dev.muster.master.job.saving.Inventory;
+import dev.muster.master.job.state.HeldShards;
+import dev.muster.master.job.state.JobEvent;
+import dev.muster.master.job.state.JobState;
+import dev.muster.master.job.state.Phase;
+import dev.muster.master.job.state.Recoveries;
+import dev.muster.master.job.state.StatusLine;
+import dev.muster.master.job.state.WorkersPerNode;
+import dev.muster.master.rendezvous.Rendezvous;
+import dev.muster.protocol.NodeId;
+import dev.muster.protocol.WorkerId;
+import dev.muster.protocol.core.Buggify;
+import dev.muster.protocol.core.Effects;
+import dev.muster.protocol.message.ToMaster;
+import dev.muster.protocol.run.JobDetail.Doing;
+import java.util.Optional;
+
+/** Waits until the next group can form: for workers, and for whoever knows of later steps. */
+public final class QuorumWait {
+  private static final String RECHECK = "recheck";
+
+  private final JobState state;
+  private final StatusLine status;
+  private final AbsentStateHolders holders;
+  private final Inventory inventory;
+  private final MissingWorkerLauncher launching;
+  private final MemberSelection selection;
+  private final HealthCheckScheduler fitness;
+  private final StragglerReplacement replacement;
+  private final ShrinkOrWait meanwhile;
+  private final LayoutChoice layouts;
+  private final Fleet fleet;
+  private final Restarts restarts;
+
+  /**
+   * For the groups of one job.
+   *
+   * @param shares how many ranks and processes one node gets
+   * @param parts of the state that workers hold
+   * @param holders that may hold later steps in their workers
+   * @param inventory of what may be on storage
+   * @param fitness knows whom the group goes on without, and whom it had better
+   * @param recoveries know what another group costs
+   * @param layouts that a group may have
+   */
+  public QuorumWait(
+      JobState state,
+      Fleet fleet,
+      AgentCommands orders,
+      WorkersPerNode shares,
+      HeldShards parts,
+      StatusLine status,
+      AbsentStateHolders holders,
+      Inventory inventory,
+      HealthCheckScheduler fitness,
+      Recoveries recoveries,
+      LayoutChoice layouts,
+      Restarts restarts) {
+    this.state = state;
+    this.status = status;
+    this.holders = holders;
+    this.inventory = inventory;
+    this.launching = new MissingWorkerLauncher(state, fleet, orders, shares, restarts);
+    this.restarts = restarts;
+    this.meanwhile = new ShrinkOrWait(state, layouts, recoveries);
+    this.layouts = layouts;
+    this.selection =
+        new MemberSelection(state, fleet, shares, parts, fitness.slow(), meanwhile, layouts);
+    this.fleet = fleet;
+    this.fitness = fitness;
+    this.replacement = new StragglerReplacement(state, recoveries);
+  }
+
+  /** A new master has to ask what the former one did not write down. */
+  void masterReplaced() {
+    inventory.masterReplaced();
+    state.masterReplaced();
+  }
+
+  /** The newest group trains. */
+  void trains(Effects<JobEvent> fx) {
+    meanwhile.begins(fx.nowNs());
+  }
+
+  /** A group ends. */
+  void ends(Effects<JobEvent> fx) {
+    if (state.phase() == Phase.TRAINING) {
+      meanwhile.ends(fx.nowNs());
+    } else if (state.phase() == Phase.JOINING) {
+      layouts.neverTrained(state.group().worldSize());
+    }
+  }
+
+  /** It could join a group. */
+  void ready(WorkerId worker) {
+    restarts.started();
+    fleet.worker(worker).filter(Worker::ready).ifPresent(meanwhile::ready);
+  }
+
+  /** A worker is gone, maybe with its node. */
+  void lost(Worker worker, Effects<JobEvent> fx) {
+    if (fleet.node(worker.id.node()).lost()) {
+      meanwhile.lost(worker.id.node(), fx.nowNs());
+    }
+  }
+
+  /** It can be asked. */
+  void nodeBack(NodeId node, Effects<JobEvent> fx) {
+    meanwhile.back(node, fx.nowNs());
+    inventory.nodeBack(node, fx);
+  }
+
+  /** It answers. */
+  void listed(ToMaster.CheckpointsListed listed, Effects<JobEvent> fx) {
+    inventory.listed(listed, fx);
+  }
+
+  /** Starts the workers that are missing, also while a group trains or ends. */
+  void launch(Effects<JobEvent> fx) {
+    launching.launch(fx);
+  }
+
+  /** What is to be done now; empty: it waits, and {@link JobEvent.Recheck} follows. */
+  Optional<Rendezvous.Decision> decide(Effects<JobEvent> fx) {
+    if (state.paused()) {
+      status.says(Doing.WAITING, "paused by an operator, who can let it go on", fx);
+      return Optional.empty();
+    }
+    if (holders.anySuspect()) {
+      status.says(
+          Doing.WAITING,
+          "waiting for a node that holds the last committed step: its link ended a moment ago",
+          fx);
+      return Optional.empty();
+    }
+    var holder = holders.awaited(fx.nowNs());
+    if (holder.isPresent()) {
+      status.says(
+          Doing.WAITING,
+          ("waiting for node %s, which may hold a later step than all others,"
+                  + " until its lease has ended")
+              .formatted(holder.get()),
+          fx);
+      recheckIn(holders.leaseLeftNs(holder.get(), fx.nowNs()), fx);
+      return Optional.empty();
+    }
+    long inventoryLeftNs = inventory.leftNs(fx.nowNs());
+    if (inventoryLeftNs > 0) {
+      status.says(Doing.WAITING, "waiting for a node to tell which checkpoints are on storage", fx);
+      recheckIn(inventoryLeftNs, fx);
+      return Optional.empty();
+    }
+    if (tooFew() && launching.backsOff(fx)) { // else the group would shrink: no worker is starting
+      status.says(Doing.WAITING, Restarts.WAITING, fx);
+      return Optional.empty();
+    }
+    var decision = selection.decide(fx);
+    if (decision instanceof Rendezvous.Decision.Wait(var afterNs, var reason)) {
+      status.waiting(reason + fitness.remark(), fx);
+      recheckIn(afterNs, fx);
+      return Optional.empty();
+    }
+    return Optional.of(decision);
+  }
+
+  private boolean tooFew() {
+    return fleet.count().survivors() + fleet.count().spares() < state.spec().workers();
+  }
+
+  private void recheckIn(long ns, Effects<JobEvent> fx) {
+    long waitNs = GroupBuggify.waitNs(Buggify.WAIT_EARLY, ns, state.group(), fx);
+    fx.timer(RECHECK, waitNs, new JobEvent.Recheck());
+  }
+
+  /** Nobody is waited for any more. */
+  void end(Effects<JobEvent> fx) {
+    fx.cancel(RECHECK);
+  }
+
+  /**
+   * Whether somebody could join a group that trains with fewer workers than wanted. A worker may
+   * have become ready at any time: while the smaller group began, or while its node was away.
+   */
+  boolean couldGrow(Effects<JobEvent> fx) {
+    return state.phase() == Phase.TRAINING
+        && state.spec().replace()
+        && state.group().worldSize() < state.spec().workers()
+        && largerPays(state.group().worldSize() + selection.candidates(), fx);
+  }
+
+  private boolean largerPays(int present, Effects<JobEvent> fx) {
+    int most = Math.min(present, state.spec().workers());
+    int size = layouts.sizes(most).stream().findFirst().orElse(0);
+    return size > state.group().worldSize() && meanwhile.growthPays(size, fx);
+  }
+
+  /** For whose sake the group ends now; empty: it goes on until others are ready, too. */
+  Optional<WorkerId> newcomer(Effects<JobEvent> fx) {
+    long waitNs = Growth.waitNs(selection.growth(), state.spec().startTimeoutNs(), fx.nowNs());
+    if (waitNs > 0) {
+      fx.timer(RECHECK, waitNs, new JobEvent.Recheck());
+      return Optional.empty();
+    }
+    return Optional.of(selection.spares().getFirst().id);
+  }
+
+  /** Why the group that trains ends for the sake of a faster node; empty: it goes on. */
+  Optional<String> faster(Effects<JobEvent> fx) {
+    var node = state.spec().replace() ? selection.replaceable() : Optional.<Node>empty();
+    if (node.isEmpty()) {
+      return Optional.empty();
+    }
+    var slow = fitness.slow().of(node.get());
+    long waitNs = replacement.waitNs(slow, fx.nowNs());
+    if (waitNs > 0) {
+      if (waitNs != StragglerReplacement.NEVER) {
+        fx.timer("faster", waitNs, new JobEvent.Recheck());
+      }
+      return Optional.empty();
+    }
+    return Optional.of(
+        "node %s is slow, and a spare on a faster one takes its place: %s"
+            .formatted(node.get().id, HealthCheckReports.what(slow)));
+  }
+}

@@ -1,0 +1,143 @@
+package dev.muster.master.job.group;
+
+import dev.muster.master.budget.Failure;
+import dev.muster.master.budget.FailureKind;
+import dev.muster.master.budget.Kill;
+import dev.muster.master.job.fleet.AgentCommands;
+import dev.muster.master.job.fleet.Fleet;
+import dev.muster.master.job.fleet.LostHolders;
+import dev.muster.master.job.fleet.Worker;
+import dev.muster.master.job.state.GroupEndCause;
+import dev.muster.master.job.state.JobEvent;
+import dev.muster.master.job.state.JobView;
+import dev.muster.master.job.state.StepProgress;
+import dev.muster.master.job.state.WorkerNote;
+import dev.muster.protocol.Exit;
+import dev.muster.protocol.Generation;
+import dev.muster.protocol.WorkerId;
+import dev.muster.protocol.core.Effects;
+import dev.muster.protocol.message.ToAgent;
+import dev.muster.protocol.message.ToMaster;
+import java.util.Optional;
+import java.util.Set;
+
+/** Says of a managed worker that ended, is lost or hangs what kind of failure that is. */
+public final class WorkerFailures {
+  /**
+   * A worker that can do no more for the job.
+   *
+   * @param text who and how, for people
+   * @param detectNs since it happened
+   */
+  record Casualty(Failure failure, String text, long detectNs) {
+    /** Why its group ends, if it was in one. */
+    GroupEndCause cause() {
+      return new GroupEndCause(text, failure.worker(), detectNs);
+    }
+  }
+
+  private final JobView job;
+  private final StepProgress steps;
+  private final Fleet fleet;
+  private final AgentCommands orders;
+  private final LostHolders lostHolders;
+  private final Set<WorkerId> hung;
+
+  /**
+   * Of the managed workers of one job.
+   *
+   * @param hung told of workers with a hang verdict
+   */
+  public WorkerFailures(
+      JobView job,
+      StepProgress steps,
+      Fleet fleet,
+      AgentCommands orders,
+      LostHolders lostHolders,
+      Set<WorkerId> hung) {
+    this.job = job;
+    this.steps = steps;
+    this.fleet = fleet;
+    this.orders = orders;
+    this.lostHolders = lostHolders;
+    this.hung = hung;
+  }
+
+  /** Empty: it was to end. */
+  Optional<Casualty> exited(ToMaster.WorkerExited exited, Worker worker, Effects<JobEvent> fx) {
+    if (job.group().contains(worker.id) && job.isNewest(exited.generation())) {
+      steps.reached(exited.appliedStep()); // newer than the last beat
+    }
+    String text = "%s %s".formatted(describe(worker), how(exited) + exited.remark());
+    fx.note(
+        WorkerNote.of(
+            "worker.exited",
+            text + " after step " + Math.max(exited.appliedStep(), 0),
+            job.group(),
+            worker,
+            exited.appliedStep()));
+    if (worker.condemned()) {
+      lostHolders.ended(worker.id);
+      return Optional.empty();
+    }
+    var kind = FailureKind.ofManaged(exited.exit(), exited.error());
+    var failure = failure(worker, kind, exited.exit(), exited.error());
+    var kill = Kill.of(exited, worker.launchedNs, worker.ready(), fx.nowNs());
+    return Optional.of(
+        new Casualty(kill.map(failure::by).orElse(failure), text, exited.detectNs()));
+  }
+
+  private static String how(ToMaster.WorkerExited exited) {
+    String line = Failure.headline(exited.error());
+    return line.isEmpty() ? "ended with " + exited.exit() : "failed with " + line;
+  }
+
+  /** Nobody saw how it ended. */
+  Casualty lost(Worker worker, String text, long detectNs) {
+    return new Casualty(
+        failure(worker, FailureKind.INFRASTRUCTURE, Exit.signal(9), ""), text, detectNs);
+  }
+
+  /** It is killed; empty: it was known, or nobody can say so any more. */
+  Optional<Casualty> hung(ToMaster.WorkerHung told, Effects<JobEvent> fx) {
+    var worker = fleet.worker(told.worker()).filter(w -> !w.condemned());
+    if (worker.isEmpty() || told.generation().isBefore(job.group().generation())) {
+      fx.note(
+          "verdict.refused",
+          "refused: hang verdict of an older group: worker=%s generation=%s current=%s"
+              .formatted(told.worker(), told.generation(), job.group().generation()));
+      return Optional.empty();
+    }
+    String text =
+        "%s hangs in step %d: no progress for %.1f s: %s; killed"
+            .formatted(
+                describe(worker.get()),
+                told.appliedStep() + 1,
+                told.stalledNs() / 1e9,
+                told.evidence());
+    fx.note(WorkerNote.of("worker.hung", text, job.group(), worker.get(), told.appliedStep()));
+    fleet.condemn(worker.get());
+    hung.add(told.worker());
+    orders.send(told.worker().node(), new ToAgent.Kill(told.worker(), 0, "hangs"), fx);
+    return Optional.of(new Casualty(hang(worker.get()), text, told.stalledNs()));
+  }
+
+  /** It keeps the others waiting. */
+  Failure hang(Worker worker) {
+    return failure(worker, FailureKind.HANG, Exit.signal(9), "");
+  }
+
+  private Failure failure(Worker worker, FailureKind kind, Exit exit, String error) {
+    int rank = job.group().rankOf(worker.id).orElse(-1);
+    var generation = rank < 0 ? Generation.NONE : job.group().generation();
+    return new Failure(worker.id, rank, generation, job.committedStep(), kind, exit, error);
+  }
+
+  private String describe(Worker worker) {
+    String process = "worker " + worker.id + (worker.pid() > 0 ? ", pid " + worker.pid() : "");
+    return job.group()
+        .rankOf(worker.id)
+        .map(r -> "rank " + r + " (" + process + ")")
+        .orElse(process);
+  }
+}

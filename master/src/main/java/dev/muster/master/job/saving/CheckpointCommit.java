@@ -1,0 +1,298 @@
+package dev.muster.master.job.saving;
+
+import dev.muster.master.checkpoint.CheckpointLedger;
+import dev.muster.master.checkpoint.CheckpointLedger.Point;
+import dev.muster.master.checkpoint.Interval.Tier;
+import dev.muster.master.job.fleet.AgentCommands;
+import dev.muster.master.job.state.FailureRisk;
+import dev.muster.master.job.state.JobAction;
+import dev.muster.master.job.state.JobEvent;
+import dev.muster.master.job.state.JobView;
+import dev.muster.master.job.state.Phase;
+import dev.muster.master.job.state.SavePacing;
+import dev.muster.master.job.state.StatusLine;
+import dev.muster.protocol.Generation;
+import dev.muster.protocol.NodeId;
+import dev.muster.protocol.core.Effects;
+import dev.muster.protocol.core.Observation;
+import dev.muster.protocol.job.JobSpec;
+import dev.muster.protocol.message.ToAgent;
+import dev.muster.protocol.message.ToMaster;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.OptionalLong;
+
+/**
+ * Brings checkpoints to storage: when all nodes have written their shards of a step, one of them
+ * makes it a checkpoint. The last step is written without an order.
+ */
+public final class CheckpointCommit implements Rounds.Port {
+  private final JobView job;
+  private final AgentCommands orders;
+  private final CheckpointLedger ledger;
+  private final StatusLine status;
+  private final Rounds rounds;
+  private String lastProblem = ""; // why the last step does not get there; empty: nothing is known
+  private String problem = ""; // of the newest state that did not get there; empty: it did
+
+  /** Whose last step waits for an earlier one that a former master has ordered. */
+  private Generation postponed = Generation.NONE;
+
+  /**
+   * Of one job.
+   *
+   * @param ledger told what is on storage
+   * @param status read for whoever asks in vain
+   */
+  public CheckpointCommit(
+      JobView job,
+      AgentCommands orders,
+      CheckpointLedger ledger,
+      StatusLine status,
+      SavePacing saves,
+      FailureRisk risk) {
+    this.job = job;
+    this.orders = orders;
+    this.ledger = ledger;
+    this.status = status;
+    this.rounds = new Rounds(job, saves, risk, this);
+  }
+
+  /** When states go there. */
+  public Rounds rounds() {
+    return rounds;
+  }
+
+  private JobSpec.Checkpoint settings() {
+    return job.spec().checkpoint();
+  }
+
+  @Override
+  public String name() {
+    return "checkpoint";
+  }
+
+  @Override
+  public long intervalNs() {
+    return settings().persists() ? settings().persistNs() : 0;
+  }
+
+  @Override
+  public Tier tier() {
+    return Tier.STORAGE;
+  }
+
+  @Override
+  public JobEvent due() {
+    return new JobEvent.PersistDue();
+  }
+
+  @Override
+  public void order(List<NodeId> nodes, Generation generation, long step, Effects<JobEvent> fx) {
+    var order = new ToAgent.Persist(generation, step);
+    nodes.forEach(node -> orders.send(node, order, fx));
+  }
+
+  /** A checkpoint beside those that are due by time. */
+  public void requested(JobEvent.CheckpointRequested request, Effects<JobEvent> fx) {
+    var refusal = refusal(fx.nowNs());
+    var step = refusal.isEmpty() ? rounds.now(fx) : OptionalLong.empty();
+    var text =
+        step.isPresent()
+            ? "step %d goes to storage, or a later one if a node is past it by then"
+                .formatted(step.getAsLong())
+            : refusal.orElse("the last step comes first, and is saved without a request");
+    fx.note("checkpoint.requested", request.reason() + ": " + text);
+    fx.perform(new JobAction.Answer(request.request(), step.isPresent(), text));
+  }
+
+  /** Storage has lost its checkpoints: the next one does not wait until it is due. */
+  public void deleted(Effects<JobEvent> fx) {
+    ledger.storageEmptied();
+    problem = "the checkpoints were deleted";
+    if (job.committedStep() >= job.spec().steps() && !job.ending()) {
+      postponed = job.group().generation();
+      askForLast(fx);
+    } else if (refusal(fx.nowNs()).isEmpty()) {
+      rounds.now(fx);
+    }
+  }
+
+  /** Why nothing can be brought to storage now. */
+  private Optional<String> refusal(long nowNs) {
+    if (!settings().persists()) {
+      return Optional.of(
+          "checkpoints are off: muster.checkpoint.memory-every or muster.checkpoint.persist is 0");
+    }
+    if (job.phase() != Phase.TRAINING) {
+      return Optional.of("the job does not train: " + status.text() + "; ask again when it does");
+    }
+    var underWay = rounds.underWaySoon(nowNs);
+    return underWay.isPresent()
+        ? Optional.of("step %d is on its way to storage already".formatted(underWay.getAsLong()))
+        : Optional.empty();
+  }
+
+  /** A node has written its shards, or failed to. */
+  public void written(ToMaster.ShardsWritten message, Effects<JobEvent> fx) {
+    if (!message.generation().equals(job.group().generation()) || !job.grouped()) {
+      return;
+    }
+    if (!message.problem().isEmpty() && !message.passed()) {
+      failed(message.node(), message.problem());
+    }
+    boolean last = message.step() == job.spec().steps();
+    if (last && !lastAwaited()) { // a later group has made it again
+      return;
+    }
+    if (last && !rounds.isOf(message.generation(), message.step())) {
+      rounds.begin(message.step(), 0, fx);
+    }
+    rounds.told(message, fx);
+    if (last && !rounds.isOf(message.generation(), message.step())) {
+      lastFailed(message.node(), message.problem());
+    }
+    askForLast(fx);
+  }
+
+  @Override
+  public void sent(Rounds.Round round, Effects<JobEvent> fx) {
+    int shards = job.sharded() ? job.group().worldSize() : job.group().nodes().size();
+    orders.send(
+        committer(), new ToAgent.CommitCheckpoint(round.generation(), round.step(), shards), fx);
+  }
+
+  private NodeId committer() {
+    return job.group().nodes().getFirst();
+  }
+
+  /**
+   * What the node was told, or has told, may have been lost with its link.
+   *
+   * @param finishing whether the group has made its last step
+   */
+  public void nodeBack(NodeId node, boolean finishing, Effects<JobEvent> fx) {
+    rounds.nodeBack(node, fx);
+    if (node.equals(committer())) {
+      rounds.arrived().ifPresent(round -> sent(round, fx));
+    }
+    if (finishing && rounds.underWay().isEmpty() && lastAwaited()) {
+      order(List.of(node), job.group().generation(), job.spec().steps(), fx);
+    }
+  }
+
+  /**
+   * Nodes bring the last step to storage by themselves, and say so. Where they may have said it
+   * while no master was there, they are asked.
+   */
+  public void lastBegins(Effects<JobEvent> fx) {
+    postponed = job.nodesReturn() ? job.group().generation() : Generation.NONE;
+    askForLast(fx);
+  }
+
+  private void askForLast(Effects<JobEvent> fx) {
+    boolean own = job.grouped() && postponed.equals(job.group().generation());
+    if (own && rounds.underWay().isEmpty()) {
+      postponed = Generation.NONE;
+      order(job.group().nodes(), job.group().generation(), job.spec().steps(), fx);
+    }
+  }
+
+  /** A commit that is told late counts as well: the checkpoint is there. */
+  public void committed(ToMaster.CheckpointCommitted message, Effects<JobEvent> fx) {
+    boolean awaited = rounds.isOf(message.generation(), message.step());
+    if (!message.problem().isEmpty()) {
+      failed(message.node(), message.problem());
+    } else {
+      problem = "";
+    }
+    if (message.problem().isEmpty()) {
+      ledger.stored(new Point(message.step(), message.generation()));
+      ledger.retain(settings().keepLast(), settings().keepEvery());
+      String took = awaited ? ", %.1f s after it was ordered".formatted(rounds.end(fx)) : "";
+      fx.note(
+          new Observation(
+              "checkpoint.committed",
+              "step %d of generation %s is on storage%s"
+                  .formatted(message.step(), message.generation(), took),
+              Map.of("step", message.step())));
+    } else if (awaited) {
+      rounds.failed("node %s: %s".formatted(message.node(), message.problem()), fx);
+      if (message.step() == job.spec().steps()) {
+        lastFailed(message.node(), message.problem());
+      }
+    }
+    askForLast(fx);
+  }
+
+  private void lastFailed(NodeId node, String problem) {
+    lastProblem = "node %s: %s".formatted(node, problem);
+    failed(node, problem); // also if its snapshot is gone: no later step makes up for the last
+  }
+
+  /** A node could not bring its part of a state to storage, or not even into its memory. */
+  public void failed(NodeId node, String why) {
+    problem = "node %s: %s".formatted(node, why);
+  }
+
+  /** The user has mended something. */
+  public void reopen() {
+    lastProblem = "";
+    problem = "";
+  }
+
+  /** Whether a job that ended now would have committed steps that storage does not have. */
+  public boolean behind() {
+    return settings().persists()
+        && job.spec().worker().managed()
+        && newestStored() < job.committedStep();
+  }
+
+  /** Whether only the memory of hosts has the newest of them. */
+  public boolean unstored() {
+    return behind() && !ledger.unstored().isEmpty();
+  }
+
+  /** 0: storage has none. */
+  public long newestStored() {
+    return ledger.newestStored().map(Point::step).orElse(0L);
+  }
+
+  /**
+   * What the end of the job would lose, and why, to be said behind how far it came. Empty: nothing,
+   * or nobody tried to save it.
+   */
+  public Optional<String> lost() {
+    var unstored = ledger.unstored();
+    if (!behind() || problem.isEmpty() && unstored.isEmpty()) {
+      return Optional.empty();
+    }
+    var stored = ledger.newestStored();
+    return Optional.of(
+        "the result is not on storage%s; %s; %s"
+            .formatted(
+                problem.isEmpty() ? "" : ": " + problem,
+                stored.map(p -> "the newest step there is " + p.step()).orElse("nothing is there"),
+                unstored.isEmpty()
+                    ? "make room, and --resume trains on from there"
+                    : "step %d stays in the memory of its hosts: make room, and --resume saves it"
+                        .formatted(unstored.getFirst().step())));
+  }
+
+  /** Whether the newest state that should have got to storage did not. */
+  public boolean fails() {
+    return !problem.isEmpty();
+  }
+
+  /** Whether the last step is still on its way to storage. */
+  public boolean lastAwaited() {
+    long last = job.spec().steps();
+    return settings().persists()
+        && !job.spec().openEnded() // nobody knew that this step would be the last
+        && job.spec().worker().managed()
+        && job.grouped()
+        && lastProblem.isEmpty()
+        && ledger.newestStored().map(p -> p.step() < last).orElse(true);
+  }
+}

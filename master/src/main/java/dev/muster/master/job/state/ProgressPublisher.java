@@ -1,0 +1,93 @@
+package dev.muster.master.job.state;
+
+import dev.muster.master.job.fleet.Fleet;
+import dev.muster.master.job.fleet.Worker;
+import dev.muster.protocol.Member;
+import dev.muster.protocol.core.Effects;
+import dev.muster.protocol.run.Progress;
+import dev.muster.protocol.run.RunState;
+
+/** Makes of all that a job knows what operators read of it while it runs. */
+public final class ProgressPublisher {
+  private final JobView job;
+  private final Fleet fleet;
+  private final TrainingFigures figures;
+  private final StatusLine status;
+  private final Recoveries recoveries;
+  private final Stragglers stragglers;
+
+  /** Of one job. */
+  public ProgressPublisher(
+      JobView job,
+      Fleet fleet,
+      TrainingFigures figures,
+      StatusLine status,
+      Recoveries recoveries,
+      Stragglers stragglers) {
+    this.job = job;
+    this.fleet = fleet;
+    this.figures = figures;
+    this.status = status;
+    this.recoveries = recoveries;
+    this.stragglers = stragglers;
+  }
+
+  /** The job goes on. */
+  public void publish(Effects<JobEvent> fx) {
+    fx.perform(new JobAction.Publish(() -> progress(runState())));
+  }
+
+  /** It has ended like this. */
+  public void publish(RunState outcome, Effects<JobEvent> fx) {
+    fx.perform(new JobAction.Publish(() -> progress(outcome)));
+  }
+
+  private Progress progress(RunState runState) {
+    var spec = job.spec();
+    return new Progress(
+        runState,
+        status.text(),
+        job.highest().number(),
+        job.committedStep(),
+        spec.openEnded() || !spec.worker().managed() ? figures.plannedSteps() : spec.steps(),
+        figures.loss(),
+        figures.unitsPerSecond(),
+        figures.unit(),
+        fleet.count().survivors(),
+        spec.workers(),
+        fleet.count().spares(),
+        recoveries.count(),
+        0,
+        job.group().members().stream().map(this::rank).toList(),
+        fleet.spares().stream().map(ProgressPublisher::spare).toList(),
+        fleet.places());
+  }
+
+  private static Progress.Rank spare(Worker worker) {
+    return new Progress.Rank(
+        -1, worker.id.toString(), worker.id.node().name(), worker.pid(), worker.appliedStep());
+  }
+
+  private Progress.Rank rank(Member member) {
+    var worker = fleet.worker(member.worker());
+    return new Progress.Rank(
+        member.rank(),
+        member.worker().toString(),
+        member.worker().node().name(),
+        worker.map(Worker::pid).orElse(0L),
+        worker.isPresent() ? job.committedStep() : -1,
+        stragglers.stepMs(member.rank()));
+  }
+
+  private RunState runState() {
+    return switch (job.phase()) {
+      case GATHERING, ORDERED, JOINING ->
+          recoveries.underWay()
+              ? RunState.RECOVERING
+              : fleet.nodes().isEmpty() ? RunState.PENDING : RunState.FORMING;
+      case TRAINING -> RunState.RUNNING;
+      case REVOKING -> RunState.RECOVERING;
+      case SAVING, ENDING, OVER -> RunState.DRAINING;
+    };
+  }
+}

@@ -1,0 +1,108 @@
+package dev.muster.master.job.state;
+
+import dev.muster.master.job.fleet.LostHolders;
+import dev.muster.master.job.fleet.Worker;
+import dev.muster.protocol.SkippedBatches;
+
+/**
+ * How far a job has come, and which step a member may hold that is not heard of any more: a later
+ * one than the master knows of, as nobody tells it each step.
+ */
+public final class StepProgress {
+  private final LostHolders lostHolders;
+  private long start;
+  private long committed;
+  private SkippedBatches skipped = SkippedBatches.NONE; // since training went back
+  private boolean lastTold; // by a member of the group that has ended
+  private long told; // newest that agents knew of when they registered
+  private boolean someRestored; // a node has told that its members hold the state of the group
+
+  /** None is made yet. */
+  public StepProgress(LostHolders lostHolders) {
+    this.lostHolders = lostHolders;
+  }
+
+  /** The step that the newest group went on from. */
+  public long start() {
+    return start;
+  }
+
+  /** Of the data, which steps leave out. */
+  public SkippedBatches skipped() {
+    return skipped;
+  }
+
+  /** Instead of those before. */
+  public void skip(SkippedBatches batches) {
+    skipped = batches;
+  }
+
+  /** Newest one that is known to be committed. */
+  public long committed() {
+    return committed;
+  }
+
+  /** A group is formed that goes on from this step; later ones are made again. */
+  public void goOnFrom(long step) {
+    start = step;
+    committed = step;
+    told = step;
+  }
+
+  /** Somebody holds this step, so it is committed. */
+  public void reached(long step) {
+    committed = Math.max(committed, step);
+  }
+
+  /** An agent that registers knows of this one. */
+  public void told(long step) {
+    told = Math.max(told, step);
+  }
+
+  /** Newest one that an agent of the newest group knew of when it registered. */
+  public long told() {
+    return told;
+  }
+
+  /** As the journal says, which knows of no later one. */
+  public void replayed(long step) {
+    committed = step;
+  }
+
+  /** The group is told to begin; nobody knows how far it will come. */
+  public void begin() {
+    lastTold = false;
+    someRestored = false;
+  }
+
+  /** A node of the group that is being formed tells; of the others it is not known. */
+  public void someRestored() {
+    someRestored = true;
+  }
+
+  /**
+   * A member of the group that has ended tells which step it holds, and knows that no other can
+   * hold a later one. One that is in doubt tells nothing of others: see {@link #reached}.
+   */
+  public void last(long step) {
+    reached(step);
+    if (!lastTold && step >= 0) {
+      lastTold = true;
+      lostHolders.lastStep(committed);
+    }
+  }
+
+  /** A worker is not heard of any more, and may live on with what it holds. */
+  public void lost(Worker worker, Phase phase) {
+    lostHolders.add(worker.id, worker.member() ? mostHeld(worker, phase) : worker.appliedStep());
+  }
+
+  /** Newest step that a member may hold which is not heard of any more; -1: none. */
+  public long mostHeld(Worker member, Phase phase) {
+    boolean newcomer = member.appliedStep() < 0 && phase == Phase.JOINING;
+    if (newcomer && !someRestored || phase == Phase.ORDERED) {
+      return member.appliedStep();
+    }
+    return lastTold ? Math.max(member.appliedStep(), committed) : LostHolders.ANY_STEP;
+  }
+}

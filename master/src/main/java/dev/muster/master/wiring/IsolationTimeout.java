@@ -1,0 +1,44 @@
+package dev.muster.master.wiring;
+
+import java.util.Optional;
+import java.util.concurrent.TimeUnit;
+
+/**
+ * When a master that hears of no leader any more stops waiting for one. The run may have ended
+ * while it was cut off, and whoever could have told it is gone. Pure.
+ */
+final class IsolationTimeout {
+  /** Their hosts are up, and nobody listens there: longer than a master takes to start again. */
+  static final long GONE_NS = TimeUnit.SECONDS.toNanos(60);
+
+  /** Agents of the run have given up long before. */
+  static final long SILENT_NS = TimeUnit.MINUTES.toNanos(10);
+
+  private boolean everLed; // before that masters are still to be started
+  private long ledNs;
+  private long listensNs;
+
+  /**
+   * Looks again.
+   *
+   * @param led somebody leads, as far as this master knows
+   * @param gone nobody listens at the addresses of all others
+   * @return why it ends; empty: it waits on
+   */
+  Optional<String> look(long nowNs, boolean led, boolean gone) {
+    everLed |= led;
+    ledNs = led || !everLed ? nowNs : ledNs;
+    listensNs = gone && !led ? listensNs : nowNs;
+    boolean allGone = everLed && nowNs - listensNs >= GONE_NS;
+    if (!allGone && nowNs - ledNs < SILENT_NS) {
+      return Optional.empty();
+    }
+    return Optional.of(
+        (allGone
+                ? "no other master of this run runs any more"
+                : "no other master of this run was heard for %d minutes"
+                    .formatted(TimeUnit.NANOSECONDS.toMinutes(SILENT_NS)))
+            + ": the run has ended meanwhile, and its result is on their hosts, or it goes on"
+            + " without this master; the same line starts it again");
+  }
+}

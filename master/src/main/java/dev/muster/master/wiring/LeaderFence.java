@@ -1,0 +1,50 @@
+package dev.muster.master.wiring;
+
+import dev.muster.master.journal.SharedLog;
+import dev.muster.protocol.PeerId;
+import dev.muster.protocol.message.Message;
+import dev.muster.protocol.message.ToAgent;
+import dev.muster.worker.actor.Transport;
+import java.util.ArrayDeque;
+import java.util.Queue;
+
+/**
+ * Nothing leaves a master that another one may have followed: no order, and no lease. Orders wait
+ * until the other masters have confirmed this one again, as after a moment in which it stood still;
+ * if another one leads by then, nobody gets them. Any thread.
+ */
+public final class LeaderFence implements Transport {
+  private record Order(PeerId to, Message message) {}
+
+  private final SharedLog.Term term;
+  private final Transport agents;
+  private final Queue<Order> held = new ArrayDeque<>();
+
+  /** Sends to these agents. */
+  public LeaderFence(SharedLog.Term term, Transport agents) {
+    this.term = term;
+    this.agents = agents;
+  }
+
+  @Override
+  public synchronized void send(PeerId to, Message message) {
+    if (held.isEmpty() && term.alone()) {
+      agents.send(to, message);
+    } else if (!(message instanceof ToAgent.Lease)) { // the next beat asks for one again
+      held.add(new Order(to, message));
+      if (held.size() == 1) {
+        term.whenConfirmed(this::release);
+      }
+    }
+  }
+
+  private synchronized void release() {
+    while (!held.isEmpty() && term.alone()) {
+      var order = held.remove();
+      agents.send(order.to(), order.message());
+    }
+    if (!held.isEmpty()) {
+      term.whenConfirmed(this::release);
+    }
+  }
+}

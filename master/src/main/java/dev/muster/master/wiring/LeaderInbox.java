@@ -1,0 +1,59 @@
+package dev.muster.master.wiring;
+
+import dev.muster.master.job.state.JobEvent;
+import dev.muster.protocol.NodeId;
+import dev.muster.protocol.message.ToMaster;
+import java.util.HashSet;
+import java.util.Set;
+
+/** What the job's core hears at a master of several while this one leads. */
+public final class LeaderInbox {
+  /** Where the core is. */
+  public interface Place {
+    /** In order. */
+    void tell(JobEvent event);
+
+    /** Nothing is decided there any more. */
+    void end();
+  }
+
+  private final Inbox<JobEvent> inbox = new Inbox<>();
+  private final Set<NodeId> registered = new HashSet<>();
+  private Place place; // null until the core has started
+
+  LeaderInbox() {}
+
+  /** The core has had its first events. */
+  void start(Place at) {
+    place = at;
+    inbox.open(at::tell);
+  }
+
+  /** Of an agent; one that had come before this master led comes again. */
+  synchronized void received(NodeId node, ToMaster message) {
+    if (message instanceof ToMaster.Register) {
+      registered.add(node);
+    }
+    if (registered.contains(node)) {
+      tell(new JobEvent.FromAgent(node, message));
+    }
+  }
+
+  synchronized void lost(NodeId node, String reason) {
+    if (registered.remove(node)) {
+      tell(new JobEvent.LinkLost(node, reason));
+    }
+  }
+
+  void tell(JobEvent event) {
+    inbox.tell(event);
+  }
+
+  /** Nothing is decided here any more. */
+  void end() {
+    inbox.close();
+    if (place != null) {
+      place.end();
+    }
+  }
+}

@@ -1,0 +1,42 @@
+package dev.muster.master.wiring;
+
+import java.util.concurrent.TimeUnit;
+
+/**
+ * How long agents stay with a master that knows of no leader. The others may have one: then agents
+ * that look around find it, and if there is none, looking around more often does not help. Pure.
+ */
+public final class LeaderlessTimeout {
+  static final long FIRST_NS = TimeUnit.SECONDS.toNanos(2);
+  static final long MOST_NS = TimeUnit.MINUTES.toNanos(1);
+
+  private boolean everLed; // before that agents wait for the run to begin
+  private boolean wasLed;
+  private long sinceNs;
+  private long patienceNs = FIRST_NS;
+
+  /** Nobody has ever led. */
+  public LeaderlessTimeout() {}
+
+  /**
+   * Looks again.
+   *
+   * @param led somebody leads, as far as this master knows
+   * @return whether its agents are to look elsewhere now
+   */
+  public boolean isTooLong(long nowNs, boolean led) {
+    everLed |= led;
+    if (led || wasLed || !everLed) {
+      wasLed = led;
+      sinceNs = nowNs;
+      patienceNs = FIRST_NS;
+      return false;
+    }
+    if (nowNs - sinceNs < patienceNs) {
+      return false;
+    }
+    sinceNs = nowNs;
+    patienceNs = Math.min(MOST_NS, 2 * patienceNs);
+    return true;
+  }
+}

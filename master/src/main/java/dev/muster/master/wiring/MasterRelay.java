@@ -1,0 +1,304 @@
+package dev.muster.master.wiring;
+
+import dev.muster.master.jmx.Operator;
+import dev.muster.master.job.state.JobEvent;
+import dev.muster.master.report.RunReport;
+import dev.muster.protocol.NodeId;
+import dev.muster.protocol.Nullable;
+import dev.muster.protocol.WorkerId;
+import dev.muster.protocol.message.ToAgent;
+import dev.muster.protocol.message.ToMaster;
+import dev.muster.protocol.message.ToMasters.Subject;
+import dev.muster.protocol.run.Event;
+import dev.muster.protocol.run.Progress;
+import dev.muster.protocol.run.Result;
+import dev.muster.protocol.run.RunJson;
+import dev.muster.protocol.tls.Token;
+import dev.muster.worker.link.MasterLinks;
+import java.io.IOException;
+import java.io.UncheckedIOException;
+import java.nio.charset.StandardCharsets;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionStage;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicLong;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * What masters say to each other beside their log: the reports of the one that leads, which all
+ * have in their run folders, and what operators on any of their hosts want of it. Any thread.
+ */
+final class MasterRelay implements Operator, RunReport.Outlet {
+  private static final Logger LOG = LoggerFactory.getLogger(MasterRelay.class);
+  private static final int ANSWER_SECONDS = 10;
+
+  /** What a worker printed is wanted; {@code by} is the address of the master that asks. */
+  record Wanted(
+      String by, long request, String worker, boolean errors, long from, @Nullable Boolean stack) {}
+
+  /** Of it, or why there is none. */
+  record Piece(long request, byte[] bytes, String problem) {}
+
+  private final String own;
+  private final MasterLinks links;
+  private final LeaderTracker who;
+  private final Answers answers;
+  private final WorkerOutputRequests outputs;
+  private final SharedTokens tokens;
+  private final AtomicLong requests = new AtomicLong();
+  private final Map<Long, CompletableFuture<byte[]>> awaited = new ConcurrentHashMap<>();
+
+  /**
+   * Of one master.
+   *
+   * @param own its address
+   * @param links to the others
+   * @param answers of the core to operators
+   * @param outputs asks agents that are linked to this master
+   */
+  MasterRelay(
+      String own,
+      MasterLinks links,
+      LeaderTracker who,
+      Answers answers,
+      WorkerOutputRequests outputs,
+      SharedTokens tokens) {
+    this.own = own;
+    this.links = links;
+    this.who = who;
+    this.answers = answers;
+    this.outputs = outputs;
+    this.tokens = tokens;
+  }
+
+  /** Another one says this, which is no message of the log. */
+  void said(Subject subject, byte[] whole, RunReport report) {
+    try {
+      switch (subject) {
+        case EVENT -> report.relay(RunJson.value(whole, Event.class));
+        case PROGRESS -> report.publish(RunJson.value(whole, Progress.class));
+        case RESULT -> report.relay(RunJson.value(whole, Result.class));
+        case STOP -> stop(text(whole));
+        case CHECKPOINT -> answers.checkpoint(text(whole));
+        case REPLACE, DRAIN -> act(subject, text(whole));
+        case OUTPUT_WANTED -> read(RunJson.value(whole, Wanted.class));
+        case TOKENS -> tokens.decide(whole);
+        case OUTPUT -> told(RunJson.value(whole, Piece.class));
+        default -> {} // it lives
+      }
+    } catch (IOException strange) {
+      LOG.warn("what a master says is left out: subject={} cause={}", subject, strange.toString());
+    }
+  }
+
+  private static String text(byte[] whole) {
+    return new String(whole, StandardCharsets.UTF_8);
+  }
+
+  private static byte[] bytes(String text) {
+    return text.getBytes(StandardCharsets.UTF_8);
+  }
+
+  // ---- reports of this master while it leads
+
+  private void say(Subject subject, Object value) throws IOException {
+    if (who.here()) {
+      links.say(subject, RunJson.bytes(value));
+    }
+  }
+
+  @Override
+  public void event(Event event) throws IOException {
+    say(Subject.EVENT, event);
+  }
+
+  @Override
+  public void progress(Progress progress) throws IOException {
+    say(Subject.PROGRESS, progress);
+  }
+
+  @Override
+  public void result(Result outcome) throws IOException {
+    say(Subject.RESULT, outcome);
+  }
+
+  @Override
+  public void close() {
+    // the links have their own end
+  }
+
+  // ---- operators on this host
+
+  /** Whoever leads hears it; if nobody does, the next one. */
+  void stop(String reason) {
+    who.whenKnown(() -> {
+      if (who.here()) {
+        who.tellCore(new JobEvent.StopRequested(reason));
+      } else {
+        links.say(who.leader(), Subject.STOP, bytes(reason));
+      }
+    });
+  }
+
+  @Override
+  public void stop(String job, long generation, String reason) {
+    stop(reason);
+  }
+
+  @Override
+  public void replace(WorkerId worker, String reason) {
+    pass(Subject.REPLACE, worker + "\n" + reason);
+  }
+
+  @Override
+  public void drain(NodeId node, String reason) {
+    pass(Subject.DRAIN, node.name() + "\n" + reason);
+  }
+
+  private void pass(Subject subject, String text) {
+    var to = who.leader();
+    if (who.here() || to.isEmpty()) {
+      act(subject, text);
+    } else {
+      links.say(to, subject, bytes(text));
+    }
+  }
+
+  /** What an operator wants of a worker or of a node; only a master that leads can do it. */
+  private void act(Subject subject, String text) {
+    var whom = text.substring(0, text.indexOf('\n'));
+    var reason = text.substring(whom.length() + 1);
+    if (!who.here()) {
+      LOG.warn("not done, this master does not lead: what={} whom={}", subject, whom);
+    } else if (subject == Subject.REPLACE) {
+      var worker = WorkerId.parse(whom);
+      who.order(worker.node(), new ToAgent.Kill(worker, 0, reason));
+    } else {
+      var node = new NodeId(whom);
+      who.tellCore(new JobEvent.FromAgent(node, new ToMaster.Leaving(node, reason)));
+    }
+  }
+
+  /** Agents are linked to the master that leads. */
+  @Override
+  public CompletionStage<byte[]> output(WorkerId worker, boolean errors, long from) {
+    return who.here()
+        ? outputs.ask(worker, errors, from, who::order)
+        : passed(worker, errors, from, false);
+  }
+
+  @Override
+  public CompletionStage<byte[]> stack(WorkerId worker) {
+    return who.here() ? outputs.stack(worker, who::order) : passed(worker, false, 0, true);
+  }
+
+  private CompletionStage<byte[]> passed(
+      WorkerId worker, boolean errors, long from, boolean stack) {
+    var answer = new CompletableFuture<byte[]>();
+    long request = requests.incrementAndGet();
+    awaited.put(request, answer);
+    answer.whenComplete((_, _) -> awaited.remove(request));
+    tell(
+        who.leader(),
+        Subject.OUTPUT_WANTED,
+        new Wanted(own, request, worker.toString(), errors, from, stack));
+    return answer;
+  }
+
+  private void read(Wanted wanted) {
+    var worker = WorkerId.parse(wanted.worker());
+    var read =
+        Boolean.TRUE.equals(wanted.stack())
+            ? outputs.stack(worker, who::order)
+            : outputs.ask(worker, wanted.errors(), wanted.from(), who::order);
+    read.orTimeout(ANSWER_SECONDS, TimeUnit.SECONDS)
+        .whenComplete((bytes, failure) -> {
+          var problem = failure == null ? "" : String.valueOf(failure.getMessage());
+          tell(wanted.by(), Subject.OUTPUT, new Piece(wanted.request(), bytes, problem));
+        });
+  }
+
+  private void tell(String master, Subject subject, Object value) {
+    try {
+      links.say(master, subject, RunJson.bytes(value));
+    } catch (IOException impossible) {
+      throw new UncheckedIOException(impossible);
+    }
+  }
+
+  private void told(Piece piece) {
+    var answer = awaited.get(piece.request());
+    if (answer != null && piece.problem().isEmpty()) {
+      answer.complete(piece.bytes());
+    } else if (answer != null) {
+      answer.completeExceptionally(new IllegalArgumentException(piece.problem()));
+    }
+  }
+
+  @Override
+  public CompletionStage<Answer> pause(boolean on, String reason) {
+    return who.here() ? answers.pause(on, reason) : elsewhere();
+  }
+
+  @Override
+  public CompletionStage<Answer> rest(NodeId node, boolean on, String reason) {
+    return who.here() ? answers.rest(node, on, reason) : elsewhere();
+  }
+
+  /** Each of several masters would have to keep it. */
+  @Override
+  public CompletionStage<Answer> resize(int workers, int spares, String reason) {
+    return CompletableFuture.completedFuture(
+        new Answer(false, "a run of several masters keeps its size; stop it, then resume it"));
+  }
+
+  @Override
+  public CompletionStage<Answer> rotateToken(String reason) {
+    return replaceTokens(List.of(tokens.another()), reason);
+  }
+
+  @Override
+  public CompletionStage<Answer> withdrawToken(String reason) {
+    return replaceTokens(List.of(), reason);
+  }
+
+  /** Whoever leads writes them into the log; every master has them from there. */
+  private CompletionStage<Answer> replaceTokens(List<Token> next, String reason) {
+    var to = who.leader();
+    if (to.isEmpty()) {
+      return CompletableFuture.completedFuture(
+          new Answer(false, "no master leads now, the tokens stay as they are; try again"));
+    }
+    LOG.info("other tokens for hosts that join: tokens={} reason={}", next.size(), reason);
+    return tokens.replace(
+        next,
+        wanted -> {
+          if (who.here()) {
+            tokens.decide(wanted);
+          } else {
+            links.say(to, Subject.TOKENS, wanted);
+          }
+        });
+  }
+
+  private CompletionStage<Answer> elsewhere() {
+    return CompletableFuture.completedFuture(
+        new Answer(false, "this master does not lead; ask the one that does: " + who.leader()));
+  }
+
+  @Override
+  public CompletionStage<Answer> checkpoint(String reason) {
+    if (who.here()) {
+      return answers.checkpoint(reason);
+    }
+    var to = who.leader();
+    links.say(to, Subject.CHECKPOINT, bytes(reason));
+    return CompletableFuture.completedFuture(
+        new Answer(
+            !to.isEmpty(), to.isEmpty() ? "no master leads now" : "passed on to master " + to));
+  }
+}

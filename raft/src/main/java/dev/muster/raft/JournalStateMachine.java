@@ -1,0 +1,145 @@
+package dev.muster.raft;
+
+import io.microraft.statemachine.StateMachine;
+import java.nio.ByteBuffer;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.function.Consumer;
+
+/**
+ * What the members agree on: which leader is the newest, the journal's entries since the last that
+ * begins it, and a note beside them. An entry of an older leader that comes late counts nowhere.
+ * One thread.
+ */
+final class JournalStateMachine implements StateMachine {
+  /** What becomes of an entry; its place here is in the log. */
+  enum Kind {
+    /** The journal goes on with it. */
+    GOES_ON,
+    /** The journal begins with it. */
+    BEGINS,
+    /** It is the note, in the place of the former one. */
+    NOTE
+  }
+
+  /** One entry for the log. */
+  record Entry(byte[] bytes, Kind kind) {}
+
+  private static final byte NOTHING = 0;
+  private static final byte CLAIM = 1;
+  private static final byte APPEND = 2;
+  private static final int CHUNK_BYTES = 256 << 10;
+  private static final int BEFORE_ENTRY = 1 + Integer.BYTES;
+
+  private final Runnable noted;
+  private List<byte[]> kept = new ArrayList<>();
+  private byte[] note = {};
+  private long leader;
+
+  /**
+   * None yet.
+   *
+   * @param noted told of each new note
+   */
+  JournalStateMachine(Runnable noted) {
+    this.noted = noted;
+  }
+
+  /** Changes nothing; whoever gets its answer led after he had asked. */
+  static byte[] nothing() {
+    return new byte[] {NOTHING};
+  }
+
+  /** Makes a new leader; its answer is the leader's number. */
+  static byte[] claim() {
+    return new byte[] {CLAIM};
+  }
+
+  /** By a leader; its answer is whether they count. */
+  static byte[] append(long leader, List<Entry> entries) {
+    int bytes = entries.stream().mapToInt(entry -> BEFORE_ENTRY + entry.bytes().length).sum();
+    var out = ByteBuffer.allocate(1 + Long.BYTES + bytes).put(APPEND).putLong(leader);
+    for (var entry : entries) {
+      out.put((byte) entry.kind().ordinal()).putInt(entry.bytes().length).put(entry.bytes());
+    }
+    return out.array();
+  }
+
+  List<byte[]> kept() {
+    return List.copyOf(kept);
+  }
+
+  /** Empty: there is none yet. */
+  byte[] note() {
+    return note;
+  }
+
+  @Override
+  public Object runOperation(long index, Object operation) {
+    var in = ByteBuffer.wrap((byte[]) operation);
+    return switch (in.get()) {
+      case CLAIM -> ++leader;
+      case APPEND -> {
+        boolean counts = in.getLong() == leader;
+        if (counts) {
+          take(in);
+        }
+        yield counts;
+      }
+      default -> 0L;
+    };
+  }
+
+  private void take(ByteBuffer in) {
+    while (in.hasRemaining()) {
+      var kind = Kind.values()[in.get()];
+      var entry = new byte[in.getInt()];
+      in.get(entry);
+      if (kind == Kind.NOTE) {
+        note = entry;
+        noted.run();
+        continue;
+      }
+      if (kind == Kind.BEGINS) {
+        kept = new ArrayList<>();
+      }
+      kept.add(entry);
+    }
+  }
+
+  /** The same pieces at every member, as they may come from several. */
+  @Override
+  public void takeSnapshot(long index, Consumer<Object> chunks) {
+    var piece = new ArrayList<Entry>();
+    if (note.length > 0) {
+      piece.add(new Entry(note, Kind.NOTE));
+    }
+    int bytes = 0;
+    for (var entry : kept) {
+      piece.add(new Entry(entry, Kind.GOES_ON));
+      bytes += entry.length;
+      if (bytes >= CHUNK_BYTES) {
+        chunks.accept(append(leader, piece));
+        piece.clear();
+        bytes = 0;
+      }
+    }
+    chunks.accept(append(leader, piece));
+  }
+
+  @Override
+  public void installSnapshot(long index, List<Object> chunks) {
+    kept = new ArrayList<>();
+    for (var chunk : chunks) {
+      var in = ByteBuffer.wrap((byte[]) chunk);
+      in.get();
+      leader = in.getLong();
+      take(in);
+    }
+  }
+
+  @Override
+  public Object getNewTermOperation() {
+    return nothing();
+  }
+}

@@ -1,0 +1,17 @@
+package dev.muster.trainer.optimizer;
+
+/**
+ * Some elements of a parameter on the heap.
+ *
+ * @param w values
+ * @param m first moments
+ * @param v second moments
+ * @param g gradients
+ * @param row elements of a row, of which there are whole ones only; 0: rows do not matter
+ */
+record ParameterSlice(float[] w, float[] m, float[] v, float[] g, int count, int row) {
+  /** Of a vector. */
+  ParameterSlice(float[] w, float[] m, float[] v, float[] g, int count) {
+    this(w, m, v, g, count, 0);
+  }
+}
