@@ -25,33 +25,43 @@ _place = None
 
 
 class Saved(typing.NamedTuple):
-    """step: the last one in the state"""
+    """A loaded checkpoint: its `step`, and its `state` by name."""
 
     step: int
     state: typing.Dict[str, typing.Any]
 
 
 def save(step: int, state: typing.Mapping[str, typing.Any], durable: bool = True) -> None:
-    """Called by all ranks with the same step, after its update. Returns once the state is copied; the
-    rest is done beside the training. A state that cannot be saved is told on stderr, and training goes
-    on with the one before.
+    """Save a checkpoint asynchronously, from scripts without `muster.elastic`.
 
-    state: by name, objects with `state_dict`, or what that returns; all ranks hold the same, or each
-        its parts: DTensors, as FSDP has them, or `muster.Part`
-    durable: it also goes to storage; the next save waits until it is there
+    Call it on all ranks, after the step's update.
+
+    Args:
+        state: State dicts, or objects with `state_dict`, by name.
+        durable: Write to storage as well as host memory.
+
+    Note:
+        The call returns once the state is copied; the next save waits until this one is written. If a save fails, the
+        reason goes to stderr, training continues, and the previous checkpoint stays.
+
+        The state is either the same on all ranks, or sharded as DTensors (FSDP) or `muster.Part`.
     """
     _where().save(step, state, durable)
 
 
 def load(into: typing.Optional[typing.Mapping[str, typing.Any]] = None) -> typing.Optional[Saved]:
-    """The newest that all ranks can have, from the memory of a host or from storage; None: there is none.
-    Called by all ranks, after `init_process_group`.
+    """Return the newest checkpoint as `Saved`, or `None`.
 
-    into: what takes the state, by the names it was saved with: objects with `load_state_dict`. Needed
-        where each rank holds parts, for they say which ones; how many ranks there were does not matter
+    Call it on all ranks, after `init_process_group`.
 
-    An object that the state lacks starts fresh. Any other mismatch ends the process with exit code 93, as do
-    checkpoints of which none can be read.
+    Args:
+        into: Objects to load into, by name. Required for a sharded state.
+
+    Note:
+        It reads from host memory or from storage, and the world size may differ from the one that saved.
+
+        An object that the checkpoint lacks starts fresh. The process exits with code 93 on any other mismatch, and if
+        checkpoints exist but none can be read.
     """
     try:
         found = _where().load(into)
@@ -63,7 +73,7 @@ def load(into: typing.Optional[typing.Mapping[str, typing.Any]] = None) -> typin
 
 def _where():
     if script.in_groups():
-        raise RuntimeError("under muster.elastic states are saved by themselves: see run.restore")
+        raise RuntimeError("muster.checkpoint is not available under --elastic: pass the objects to run.restore, and Muster saves them")
     global _place
     _place = _place or (HostStates(script.connected()) if script.started_by_muster() else Files())
     return _place

@@ -25,7 +25,7 @@ from ._groups.store_client import own_endpoint
 from ._saving.saver import Saver
 from ._state import warmup
 from ._state.rng import Defaults
-from ._state.validation import NEVER_RESTART, StateError
+from ._state.validation import NEVER_RESTART, StateError, warn
 from ._tensors import garbage_collection
 from .run import GroupEnded, Run
 
@@ -46,6 +46,11 @@ PEER_LOST = (
     "remote server shutdown or crash",
 )
 
+# Other errors of gloo's transport. They do not prove that a peer is gone, but are expected once the group has ended.
+TRANSPORT = ("gloo/transport", "gloo connectfullmesh")
+
+DEBUG = "MUSTER_DEBUG"
+
 # Who is not wanted for so long is a spare.
 CALM_SECONDS = 0.1
 
@@ -54,16 +59,35 @@ DOUBT_SECONDS = 0.5
 
 
 def elastic(train: Callable[[Run], Any], backend: Optional[str] = None, sharded: bool = False) -> None:
-    """Calls `train(run)` in each group that this process is a member of, until it returns in one
-    from which nobody is lost. Under `muster run --elastic`; elsewhere, as under torchrun, it is
-    called once.
+    """Run a training function, and recover in place when a rank fails.
 
-    train: takes a `Run`, begins from the top each time
-    backend: of torch.distributed; default: nccl with a GPU, else gloo
-    sharded: each rank holds a part of the state, as with FSDP
+    Under `muster run --elastic`, surviving ranks keep their processes and call `train` again in a new process group.
+    Elsewhere it is called once.
 
-    What a script does behind the call, such as an export by rank 0, is waited for. It runs once all
-    ranks are through, and there is no group any more.
+    Args:
+        train: Takes a `Run`.
+        backend: Defaults to NCCL with a GPU, otherwise Gloo.
+        sharded: Set for sharded state, such as FSDP's.
+
+    Example::
+
+        def train(run):
+            model = Net()
+            optimizer = torch.optim.AdamW(model.parameters())
+            run.restore(model=model, optimizer=optimizer)
+            ddp = DistributedDataParallel(model)
+            for step in run.steps(1000):
+                optimizer.zero_grad()
+                ddp(batch(step)).sum().backward()
+                optimizer.step()
+
+        muster.elastic(train)
+
+    `MUSTER_DEBUG=1` prints the communication errors behind each recovery.
+
+    Note:
+        Code after this call, such as an export by rank 0, runs once all ranks have finished. It has no process group,
+        and Muster waits for it.
     """
     script.require_main_process("muster.elastic")
     backend = backend or default_backend()
@@ -128,7 +152,7 @@ class Worker:
             try:
                 warmup.restore_on_mesh()
             except Exception as problem:  # of a PyTorch that cannot, say; it only takes longer when it counts
-                print(f"a spare has not rehearsed: {problem!r}", file=sys.stderr, flush=True)
+                warn(f"a spare failed to warm up, so its first recovery will be slower: {problem!r}")
         garbage_collection.keep()
 
     def _enter(self, run, train):
@@ -155,9 +179,10 @@ class Worker:
                     self._failed_for_good(error, run)
                 self._failed(error, run)
                 raise
-            print(f"left generation {run.generation}: {error!r}", file=sys.stderr, flush=True)
+            _report_interruption(error, cause, run)
         held = run.leaves()
-        print(f"holds step {held} of generation {run.generation}", file=sys.stderr, flush=True)
+        kept = f"has the state of step {held}" if held >= 0 else "has no usable state"
+        _debug(f"rank {run.rank} left generation {run.generation} and {kept}")
         self._group.leave()
         self._agent.link.send(
             "left", generation=run.generation, appliedStep=held, askedStep=run.asked
@@ -209,7 +234,7 @@ class Worker:
         group.keep_cut(lambda: self._backend == "gloo" and watch.look())
         if not group.was_left():
             self._saver.keep_held(self._run)  # nobody else may hold it
-            fence(f"PyTorch does not return from generation {group.form['generation']}, which has ended")
+            fence(f"PyTorch hangs in a process group that has ended (generation {group.form['generation']})")
 
     def _goes_on(self, error, run):
         """In another group, although this one failed here."""
@@ -226,14 +251,36 @@ class Worker:
         sys.exit(NEVER_RESTART)
 
     def _peer_lost(self, error, run):
-        torchs = isinstance(error, RuntimeError) or type(error).__module__.startswith("torch")
-        lost = torchs and any(sign in str(error).lower() for sign in PEER_LOST)
-        return lost or self._agent.wait_for_end(run.generation, DOUBT_SECONDS)
+        return _mentions(error, PEER_LOST) or self._agent.wait_for_end(run.generation, DOUBT_SECONDS)
 
     def _failed(self, error, run):
         self._saver.keep_held(run)  # nobody else may hold it
-        text = "".join(traceback.format_exception(type(error), error, error.__traceback__))
-        self._agent.link.send("failed", generation=run.generation, step=run.step, error=text)
+        self._agent.link.send("failed", generation=run.generation, step=run.step, error=_traceback(error))
+
+
+def _mentions(error, signs):
+    torchs = isinstance(error, RuntimeError) or type(error).__module__.startswith("torch")
+    return torchs and any(sign in str(error).lower() for sign in signs)
+
+
+def _report_interruption(error, cause, run):
+    """The command reports a lost peer and a smaller micro-batch. Any other exception may be a bug of the script that
+    merely coincides with the end of the group, so it is always shown."""
+    expected = _mentions(cause, PEER_LOST + TRANSPORT) or (run.micro and run.micro.shrunk)
+    heading = f"rank {run.rank} raised an exception while generation {run.generation} was ending"
+    if expected:
+        _debug(f"{heading}:\n{_traceback(error).rstrip()}")
+    else:
+        warn(f"{heading}; the rank keeps running:\n{_traceback(error).rstrip()}")
+
+
+def _traceback(error):
+    return "".join(traceback.format_exception(type(error), error, error.__traceback__))
+
+
+def _debug(text):
+    if os.environ.get(DEBUG, "0") not in ("", "0"):
+        warn(text)
 
 
 def _export(run):

@@ -25,8 +25,11 @@ UNREADABLE = "[unreadable]"  # as in the Java class RestoreProblem
 
 
 class GroupEnded(BaseException):
-    """The members of the group change: leaves the training function, which is entered again. No
-    error, so that no `except Exception` keeps it."""
+    """Unwinds the training function when the group changes. Do not catch it.
+
+    Note:
+        It derives from `BaseException`, so `except Exception` lets it pass.
+    """
 
 
 def _device(form):
@@ -37,12 +40,16 @@ def _device(form):
 
 
 class Run:
-    """What a training function is told, and tells.
+    """The argument of the training function.
 
-    rank, world_size, local_rank: of this process in this group
-    device: a GPU, which ranks share where there are fewer GPUs than ranks, or the CPU
-    generation: number of the group; None without Muster
-    step: steps whose update is applied
+    Attributes:
+        rank, world_size, local_rank: As in torchrun; they can change between calls.
+        device: This rank's GPU, or the CPU.
+        generation: The process group's number; `None` without Muster.
+        step: The number of committed steps.
+
+    Note:
+        Ranks share GPUs if there are fewer GPUs than ranks.
     """
 
     rank: int
@@ -86,17 +93,21 @@ class Run:
         self.asked: Optional[int] = None  # newest step that others may hold; known once it was left
 
     def restore(self, **objects: Any) -> None:
-        """Brings all that has `state_dict` (models, optimizers, schedulers) to the state of `step`:
-        from this process, if it was a member before, else from another rank, else from what was
-        saved. Call it once, before models are wrapped (DDP) and before the first step. Ranks begin
-        a training alike: as rank 0.
+        """Register the training state, and restore it to `run.step`.
 
-        Loaders, samplers, datasets, random number generators, metrics and whatever is wrapped in `PerRank`
-        get the state that this rank had. An object that the saved state lacks starts fresh; `name=None` drops
-        one that it has. Any other mismatch stops the run.
+        Call it once: before wrapping the model in DDP, but after `fully_shard`.
 
-        Where each rank holds a part, call it after the model is sharded (`fully_shard`); ranks begin
-        alike if they seed alike."""
+        Args:
+            **objects: Random number generators, and anything with `state_dict`. New names start fresh; `name=None` drops a
+                saved one. Other mismatches stop the run.
+
+        Note:
+            The state comes from this process if it was in the previous group, otherwise from another rank, otherwise from
+            a snapshot or checkpoint. Data loaders, samplers, datasets, generators, metrics and `PerRank` objects get the
+            state that this rank had.
+
+            At step 0 all ranks take rank 0's state. A sharded state is not broadcast, so seed all ranks alike.
+        """
         given = perrank.sort(objects, self.sharded)
         for note in given.notes:
             self.say(note)
@@ -253,12 +264,17 @@ class Run:
         return former.held
 
     def steps(self, total: Optional[int] = None) -> Iterator[int]:
-        """Numbers of the steps that are left, from 0; each is committed when the next is asked
-        for. What belongs to a step has to be in it: gradients are not kept from one to the next, so
-        micro-batches go into one step. Collectives, of metrics say, go before the update: a rank cut
-        short behind it holds no state."""
+        """Yield the remaining step numbers, counted from 0, below `total`.
+
+        A step commits when the loop takes the next value. Keep gradient accumulation inside one step, and call your own
+        collectives before `optimizer.step()`.
+
+        Note:
+            Gradients are not kept between steps. A rank that is interrupted between its update and the commit discards
+            its state.
+        """
         if self.step and not self._restored:
-            raise RuntimeError(f"call run.restore first: this group goes on from step {self.step}")
+            raise RuntimeError(f"call run.restore before run.steps: training resumes from step {self.step}")
         self._tell_restored()
         if self._agent and total is not None and self.rank == 0:
             self._agent.link.send("planned", steps=total)
@@ -272,7 +288,7 @@ class Run:
         self._through()
 
     def report(self, loss: Any = None, units: float = 0) -> None:
-        """What the console shows: the loss over all ranks, and what this step worked on in all."""
+        """Report the step's loss and number of samples, both over all ranks."""
         if loss is not None:
             self.loss = float(loss.detach() if isinstance(loss, torch.Tensor) else loss)
         self._units = units
@@ -287,30 +303,33 @@ class Run:
             self._agent.link.send("tuned", text=text)
 
     def mesh(self, device: Optional[str] = None) -> Any:
-        """The device mesh that `muster run --mesh` names, of this group's ranks.
+        """Return the `DeviceMesh` that `muster run --mesh` specifies.
 
-        device: its type; default: that of `device`"""
+        Note:
+            `device` is the device type, by default that of `run.device`. Needs PyTorch 2.2 or later.
+        """
         from torch.distributed.device_mesh import init_device_mesh  # from PyTorch 2.2 on
 
         text = os.environ.get(VARIABLE)
         if not text:
-            raise RuntimeError("no layout is named; start with: muster run --mesh dp,tp=2")
+            raise RuntimeError("run.mesh() needs --mesh, for example: muster run --mesh dp,tp=2")
         axes = sizes(text, self.world_size)
         return init_device_mesh(
             device or self.device.type, tuple(axes.values()), mesh_dim_names=tuple(axes)
         )
 
     def batch(self) -> Batch:
-        """What `muster run --elastic-batch` makes of a step in this group: as many samples in each, in
-        micro-batches that are all full.
+        """Return `(size, micro, accumulation)`: the batch's split under `--elastic-batch`.
 
-        Asked in each step, it tells the size of a micro-batch that makes the fastest steps under `--auto`.
-        Wherever it is asked, that is smaller once memory has run out."""
+        Note:
+            The batch size is the same at every world size, and all micro-batches are full. The micro-batch shrinks after
+            an out-of-memory error. With `--auto`, call this in every step to get the fastest size.
+        """
         if self.micro:
             return self.micro.batch()
         text = os.environ.get(BATCH_VARIABLE)
         if not text:
-            raise RuntimeError("no batch is named; start with: muster run --elastic-batch 100:8,12")
+            raise RuntimeError("run.batch() needs --elastic-batch, for example: muster run --elastic-batch 100:8,12")
         return evenly(text, share(os.environ.get(VARIABLE), self.rank, self.world_size).copies)
 
     def _begin(self):

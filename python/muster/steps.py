@@ -17,10 +17,18 @@ _teller = None
 
 
 def step(number: int, loss: Any = None, units: float = 0, of: Optional[int] = None) -> None:
-    """Step `number`, from 1, is done on this rank. Call it at the end of each, on all ranks.
+    """Report progress, for hang detection, from scripts without `muster.elastic`.
 
-    loss, units: what the console shows: the loss, and what was worked on over all ranks
-    of: how many steps there will be
+    Call it on all ranks after each step.
+
+    Args:
+        number: The finished step, counted from 1.
+        loss: The loss to display.
+        units: Samples in this step, over all ranks.
+        of: The total number of steps.
+
+    Note:
+        It does nothing unless Muster started the script.
     """
     global _teller
     if _teller is None:

@@ -10,7 +10,7 @@ from muster._data.layout import Batch, Share, evenly, share, sizes
 class LayoutTest(unittest.TestCase):
     def test_the_axis_without_a_size_takes_what_is_left(self) -> None:
         self.assertEqual({"dp": 3, "tp": 2}, sizes("dp, tp = 2", 6))
-        with self.assertRaisesRegex(ValueError, "5 ranks do not divide into dp,tp=2"):
+        with self.assertRaisesRegex(ValueError, "5 ranks do not fit the mesh dp,tp=2"):
             sizes("dp,tp=2", 5)
 
     def test_each_rank_has_a_share_where_no_layout_is_named(self) -> None:
@@ -35,7 +35,7 @@ class LayoutTest(unittest.TestCase):
     def test_copies_share_a_batch_in_the_largest_micro_batch_that_fits(self) -> None:
         self.assertEqual(Batch(9792, 17, 9), evenly("9792:8,12,16,17", 64))
         self.assertEqual(Batch(9792, 12, 1), evenly("9792:8,12,16,17", 816))
-        with self.assertRaisesRegex(ValueError, "128 copies of the model cannot share a batch of 9792"):
+        with self.assertRaisesRegex(ValueError, "a batch of 9792 cannot be divided among 128 replicas"):
             evenly("9792:8,12,16,17", 128)
 
 

@@ -17,7 +17,7 @@ class JudgeTest(unittest.TestCase):
     def test_one_that_waits_for_a_disk_gets_as_many_processes_as_keep_up(self):
         count, why = Judge(cores=0).count(Seen(whole=0.1, waited=0.075, worked=0.001))
         self.assertEqual(count, 3)
-        self.assertEqual(why, "3 processes load its data instead of none: 75 of 100 ms of a step it waited for data")
+        self.assertEqual(why, "raising DataLoader num_workers from 0 to 3: a step waited for data for 75 of its 100 ms")
 
     def test_one_that_computes_its_data_gets_no_more_than_there_are_cores(self):
         seen = Seen(whole=0.1, waited=0.075, worked=0.075)
@@ -33,7 +33,7 @@ class JudgeTest(unittest.TestCase):
         self.assertEqual(judge.count(slow)[0], 1)
         count, why = judge.count(slow)
         self.assertEqual(count, 0)
-        self.assertIn("a step takes 100 ms, 100 before", why)
+        self.assertIn("a step took 100 ms, and 100 ms before", why)
         self.assertTrue(judge.done)
 
     def test_one_that_pays_stays(self):
@@ -106,7 +106,7 @@ class FeedTest(unittest.TestCase):
             DataLoader.__iter__ = self.plain
             loader_tuning.begin()
             batches, numbers, told = self.trained(loader_first=loader_first)
-            self.assertIn("load its data instead of none", told[0])
+            self.assertIn("raising DataLoader num_workers from 0", told[0])
             self.assertEqual((batches, numbers), expected[:2])
 
     def test_steps_in_which_micro_batches_are_tried_say_nothing_of_data(self):

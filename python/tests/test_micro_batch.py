@@ -74,7 +74,13 @@ class MicroBatchTest(unittest.TestCase):
         self.assertEqual(12, self.stepped(run, micro, 200)[-1])
         self.assertFalse(micro.tries)
         self.assertEqual(
-            ["12 samples at once, 8 times a step, instead of 16: a step takes 40 ms, 60 before (50 with 8)"], run.told
+            [
+                (
+                    "switching to micro-batch size 12 with 8 gradient accumulation steps:"
+                    " a step takes 40 ms instead of 60 ms with size 16 (50 ms with size 8)"
+                )
+            ],
+            run.told,
         )
         following = Run()
         self.assertEqual({12}, set(self.stepped(following, self.joined(following, micro), 200)))
@@ -88,7 +94,7 @@ class MicroBatchTest(unittest.TestCase):
         self.stepped(run, micro, 200, asks=False)
         self.assertEqual(16, micro.batch().micro)
         self.assertEqual(1, len(run.told))
-        self.assertIn("the script asks run.batch() before its steps only", run.told[0])
+        self.assertIn("the script calls run.batch() only before its loop", run.told[0])
 
     @mock.patch.dict(os.environ, {AUTO: "1"})
     def test_a_script_that_never_asks_hears_nothing(self) -> None:
@@ -114,7 +120,7 @@ class MicroBatchTest(unittest.TestCase):
         smaller = self.joined(following, micro)
         self.assertEqual(Batch(96, 12, 8), smaller.batch())
         self.assertEqual(
-            ["16 samples at once do not fit into memory: 12 from now on (CUDA out of memory. Tried to allocate 2.00 GiB)"],
+            ["out of memory with micro-batch size 16: continuing with 12 (CUDA out of memory. Tried to allocate 2.00 GiB)"],
             following.told,
         )
         self.stepped(following, smaller, 1)
@@ -122,7 +128,7 @@ class MicroBatchTest(unittest.TestCase):
         last = Run()
         smallest = self.joined(last, smaller)
         self.stepped(last, smallest, 1)
-        with self.assertRaisesRegex(TooLargeError, "out of memory with 8 samples at once.*name smaller ones"):
+        with self.assertRaisesRegex(TooLargeError, "out of memory with micro-batch size 8.*list smaller sizes"):
             smallest.shrinks(FULL)
 
     def test_the_successor_of_one_that_the_kernel_killed_takes_a_smaller_one(self) -> None:
@@ -130,7 +136,7 @@ class MicroBatchTest(unittest.TestCase):
         self.kills += 1
         run = Run()
         self.assertEqual(12, self.joined(run).batch().micro)
-        self.assertIn("the kernel has killed a rank", run.told[0])
+        self.assertIn("OOM killer killed a rank", run.told[0])
 
     def test_one_that_left_or_was_killed_otherwise_says_nothing_of_memory(self) -> None:
         micro = self.joined(Run())

@@ -42,13 +42,19 @@ class TrialsTest(unittest.TestCase):
         trials, told, _ = tried(Machine({8: 0.1, 16: 0.08, 32: 0.092}))
         self.assertEqual(16, trials.size)
         self.assertEqual(
-            ["16 samples at once, 4 times a step, instead of 32: a step takes 80 ms, 92 before (100 with 8)"], told
+            [
+                (
+                    "switching to micro-batch size 16 with 4 gradient accumulation steps:"
+                    " a step takes 80 ms instead of 92 ms with size 32 (100 ms with size 8)"
+                )
+            ],
+            told,
         )
 
     def test_the_largest_stays_where_no_other_is_worth_it(self) -> None:
         trials, told, _ = tried(Machine({16: 0.0912, 32: 0.092, 64: 0.0915}))
         self.assertEqual(64, trials.size)
-        self.assertEqual(["64 samples at once stay: a step takes 91.5 ms, 92 with 32, 91.2 with 16"], told)
+        self.assertEqual(["keeping micro-batch size 64: a step takes 91.5 ms (92 ms with size 32, 91.2 ms with size 16)"], told)
 
     def test_what_is_smaller_than_a_hopeless_one_is_not_tried(self) -> None:
         _, _, sizes = tried(Machine({4: 0.8, 8: 0.4, 16: 0.2, 32: 0.1}))
@@ -68,7 +74,10 @@ class TrialsTest(unittest.TestCase):
                     machine.cost[16] = 0.12  # a neighbour wants the cache
         self.assertEqual(32, trials.size)
         self.assertEqual(2, len(told))
-        self.assertEqual("32 samples at once, 2 times a step, again: with 16 a step took 120 ms, 100 before", told[1])
+        self.assertEqual(
+            "returning to micro-batch size 32 with 2 gradient accumulation steps: a step took 120 ms with size 16, and 100 ms before",
+            told[1],
+        )
 
     def test_on_a_noisy_machine_hardly_anything_is_lost(self) -> None:
         for seed in range(200):

@@ -15,7 +15,7 @@ from muster._state.updates import settle
 
 class PartTest(unittest.TestCase):
     def test_one_that_reaches_beyond_its_tensor_is_refused(self):
-        with self.assertRaisesRegex(ValueError, "no part"):
+        with self.assertRaisesRegex(ValueError, "does not fit"):
             Part(torch.ones(2, 3), (4, 3), (3, 0))
 
     def test_the_file_says_what_it_is_a_part_of(self):

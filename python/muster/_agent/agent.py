@@ -23,7 +23,7 @@ class Agent:
         self.link = link
         self.welcome = link.receive()
         if self.welcome is None:
-            raise OSError("the agent refused this worker; its log says why")
+            raise OSError("the agent refused this worker; see agents/NODE.log in the run folder")
         self.page = ControlPage(self.welcome["controlPage"])
         self.folder = os.path.dirname(self.welcome["controlPage"])  # all workers of this host have one
         self.samples = SampleLog(self.welcome["sampleLog"])
@@ -133,7 +133,7 @@ class Agent:
         or nothing."""
         with self._news:
             self._news.wait_for(lambda: self.file_is_free or self._stopped is not None)
-            return self._unkept if self.file_is_free else "told to stop"
+            return self._unkept if self.file_is_free else "the worker is stopping"
 
     def recall(self, form, whole):
         """Asks for the state that a group starts from, and waits for it; the problem, or nothing."""

@@ -18,7 +18,7 @@ class Script:
         self.link = Link(of["MUSTER_SOCKET"], of["MUSTER_WORKER"], of["MUSTER_TOKEN"])
         self.welcome = self.link.receive()
         if self.welcome is None:
-            raise OSError("the agent refused this process; its log says why")
+            raise OSError("the agent refused this process; see agents/NODE.log in the run folder")
         self.generation = int(of["MUSTER_GENERATION"])
         muster_ending.begin()
         muster_stack.begin()
@@ -29,7 +29,7 @@ class Script:
         while message is not None and message["type"] != kind:
             message = self.link.receive()
         if message is None:
-            raise OSError(f"the agent closed the connection before it said {kind}")
+            raise OSError(f"the agent closed the connection before it replied ({kind}); see agents/NODE.log in the run folder")
         return message
 
 
@@ -38,7 +38,7 @@ def require_main_process(call: str) -> None:
     work: a call without a guard would begin the training there once more."""
     if getattr(multiprocessing.current_process(), "_inheriting", False):
         raise RuntimeError(
-            f"{call} was called by a process that only loads the script to do a part of its work, such as a "
+            f"{call} was called in a child process that imports the script, such as a "
             'DataLoader worker; put the call under: if __name__ == "__main__":'
         )
 

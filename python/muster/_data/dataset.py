@@ -4,7 +4,8 @@ between any two steps and each sample is still used exactly once in an epoch."""
 from __future__ import annotations
 
 import os
-from typing import Any, Iterator, List, Optional
+from collections.abc import Iterator
+from typing import Any
 
 import torch
 
@@ -14,41 +15,46 @@ from .run_view import RunView
 
 
 class Samples:
-    """A `batch_sampler` for `DataLoader`: this rank's share of each step, from `run.step` on.
+    """A `batch_sampler` that uses each sample once per epoch, at any world size.
 
-        samples = muster.Samples(run, len(data), batch=64, seed=1)
-        batches = DataLoader(data, batch_sampler=samples)
-        for step, (x, y) in zip(run.steps(epochs * samples.steps), batches):
-            loss = mean_loss(model(x), y) * samples.weight(step)
+    Args:
+        count: Samples per epoch.
+        batch: Global batch size.
+        mesh: The data-parallel dimensions of a `DeviceMesh`. Defaults to those of `--mesh`.
 
-    Nothing is padded and nothing dropped: the last step of an epoch is shorter, and shares may
-    differ by one. `weight` makes up for that where gradients are averaged over ranks, as DDP does.
+    Attributes:
+        steps: Steps per epoch.
 
-    Ranks that hold parts of one copy of the model use the same samples: with `muster run --mesh` by
-    themselves, else say along which axes of a device mesh the copies lie: `mesh=mesh["replicate", "shard"]`.
+    Note:
+        It yields this rank's indices for each step, starting at `run.step`::
 
-    count: samples in an epoch
-    batch: samples of a step over all ranks, whatever their number
-    steps: in an epoch
+            samples = muster.Samples(run, len(data), batch=64, seed=1)
+            batches = DataLoader(data, batch_sampler=samples)
+            for step, (x, y) in zip(run.steps(epochs * samples.steps), batches):
+                loss = mean_loss(model(x), y) * samples.weight(step)
+
+        Nothing is padded or dropped: the last step of an epoch is shorter, and the ranks' batches may differ by one
+        sample. The ranks of one replica get the same samples; pass, for example, `mesh=mesh["replicate", "shard"]`.
     """
 
     def __init__(self, run: RunView, count: int, batch: int, seed: int = 0, mesh: Any = None) -> None:
         if count < 1 or batch < 1:
-            raise ValueError(f"no data: count={count} batch={batch}; both are at least 1")
+            raise ValueError(f"count and batch must be at least 1: count={count} batch={batch}")
         self.count = count
         self.batch = batch
         self.steps = -(-count // batch)
         self._seed = seed
         self.run = run
-        self.begins: Optional[int] = None  # step from which iterators go on; None: that of the run
+        self.begins: int | None = None  # step from which iterators go on; None: that of the run
         self._mesh = mesh
-        self._epoch, self._order = None, None
+        self._epoch: int | None = None
+        self._order: Any = None
         run.uses(self)
 
-    def __iter__(self) -> Iterator[List[int]]:
+    def __iter__(self) -> Iterator[list[int]]:
         return self._since(self.begins)
 
-    def _since(self, begins: Optional[int]) -> Iterator[List[int]]:
+    def _since(self, begins: int | None) -> Iterator[list[int]]:
         step = self.run.step if begins is None else begins
         while True:
             share = self.share(step)
@@ -66,14 +72,14 @@ class Samples:
         """Of an epoch; some loaders ask. The iterator goes on behind it."""
         return self.steps
 
-    def share(self, step: int) -> List[int]:
-        """Indices of this rank, in order; may be none."""
+    def share(self, step: int) -> list[int]:
+        """Return this rank's sample indices, possibly none."""
         whole = self.indices(step)
         own, size, _ = self.part
         return whole[len(whole) * own // size : len(whole) * (own + 1) // size]
 
-    def indices(self, step: int) -> List[int]:
-        """Of all ranks."""
+    def indices(self, step: int) -> list[int]:
+        """Return the sample indices of all ranks."""
         epoch, first = divmod(self._used(step), self.steps)
         if epoch != self._epoch:
             order = torch.Generator().manual_seed(self._seed * 1_000_003 + epoch)
@@ -81,17 +87,19 @@ class Samples:
         return self._order[first * self.batch : (first + 1) * self.batch].tolist()
 
     def epoch(self, step: int) -> int:
+        """Return the step's epoch."""
         return self._used(step) // self.steps
 
-    def _used(self, step):
+    def _used(self, step: int) -> int:
         """A job that went back leaves out what led it astray."""
         return used_batch(step, self.skipped)
 
     @property
-    def skipped(self):
+    def skipped(self) -> list[int] | None:
         return getattr(self.run, "form", {}).get("skipped")
 
     def weight(self, step: int) -> float:
+        """Return the factor for this rank's mean loss that corrects for uneven batches."""
         whole = len(self.indices(step))
         own, size, _ = self.part
         share = whole * (own + 1) // size - whole * own // size

@@ -57,7 +57,10 @@ def evenly(text: str, copies: int, micro: int | None = None) -> Batch:
     if micro is None:
         micro = max(fitting(text, copies), default=0)
     if not micro:
-        raise ValueError(f"{copies} copies of the model cannot share a batch of {size} in micro-batches of {micros}")
+        raise ValueError(
+            f"a batch of {size} cannot be divided among {copies} replicas in micro-batches of {micros};"
+            " change --elastic-batch or the number of workers"
+        )
     return Batch(int(size), micro, int(size) // copies // micro)
 
 
@@ -68,7 +71,7 @@ def sizes(text: str, ranks: int) -> dict[str, int]:
     for size in given.values():
         fixed *= int(size or 1)
     if ranks % fixed:
-        raise ValueError(f"{ranks} ranks do not divide into {text}")
+        raise ValueError(f"{ranks} ranks do not fit the mesh {text}: the world size must be a multiple of {fixed}")
     return {name: int(size or ranks // fixed) for name, size in given.items()}
 
 

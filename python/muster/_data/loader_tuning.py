@@ -51,7 +51,7 @@ class Judge:
             self.done = True
             if seen.whole <= GAIN * before.whole:
                 return None
-            return 0, f"loads its data by itself again: a step takes {ms(seen.whole)} ms, {ms(before.whole)} before"
+            return 0, f"returning to DataLoader num_workers=0: a step took {ms(seen.whole)} ms, and {ms(before.whole)} ms before"
         if seen.waited < WORTH * seen.whole:
             return None
         needed = math.ceil(seen.waited / max(seen.whole - seen.waited, seen.whole / MOST))
@@ -60,8 +60,8 @@ class Judge:
         if count < 1:
             return None
         self._before = seen
-        told = f"{ms(seen.waited)} of {ms(seen.whole)} ms of a step it waited for data"
-        return count, f"{count} processes load its data instead of none: {told}"
+        told = f"a step waited for data for {ms(seen.waited)} of its {ms(seen.whole)} ms"
+        return count, f"raising DataLoader num_workers from 0 to {count}: {told}"
 
 
 def drawn() -> list[Any]:

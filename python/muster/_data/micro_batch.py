@@ -23,8 +23,8 @@ LONGEST = 200  # of what PyTorch says
 # Why no other size is tried; the largest counts.
 READ, READ_BEFORE, NORMS, UNREAD = range(4)
 REASONS = {
-    READ_BEFORE: "the script asks run.batch() before its steps only; asked in each, it tells the fastest size",
-    NORMS: "the model has BatchNorm, whose results depend on them",
+    READ_BEFORE: "the script calls run.batch() only before its loop; call it in every step to have the size tuned",
+    NORMS: "the model has BatchNorm, whose results depend on the micro-batch size",
 }
 
 
@@ -55,6 +55,7 @@ class MicroBatch:
         self._unasked = False  # in one of them
         self._trials: Trials | None = None
         self._took: float | None = None  # a step with the size that is tried
+        self.shrunk = False  # this entry ran out of memory, and the next one uses a smaller size
         self.tries = False  # now, so that steps say little of anything else
 
     def _fitting(self) -> list[int]:
@@ -64,7 +65,7 @@ class MicroBatch:
         """Called by all ranks of a group, first of all: they tell each other what they know of sizes."""
         killed = self._markers.killed() if self._run.device.type == "cpu" else math.inf
         if killed < self.crowded:
-            self.crowded, self._why = killed, "the kernel has killed a rank for want of memory"
+            self.crowded, self._why = killed, "the kernel's OOM killer killed a rank"
         teller = self._run.world_size - self._run.rank if self._why else 0
         crowded, first, *settled = self._greatest(-self.crowded, teller, *self._settled)
         self.crowded = -crowded
@@ -74,7 +75,7 @@ class MicroBatch:
             raise self._too_large()
         self._size = sizes[-1] if sizes else 0
         if first and first == teller:
-            self._tell(f"{self.crowded:.0f} samples at once do not fit into memory: {self._size} from now on ({self._why})")
+            self._tell(f"out of memory with micro-batch size {self.crowded:.0f}: continuing with {self._size} ({self._why})")
         self._why = None
         if self._settled[0] in sizes and self._settled[1] == self._copies:
             self._size = self._settled[0]
@@ -84,8 +85,8 @@ class MicroBatch:
     def _too_large(self) -> TooLargeError:
         size, _, allowed = self._text.partition(":")
         return TooLargeError(
-            f"out of memory with {self.crowded:.0f} samples at once, and --elastic-batch {size}:{allowed} allows no smaller"
-            f" micro-batch that {self._copies} copies of the model can share evenly; name smaller ones, or take a smaller model"
+            f"out of memory with micro-batch size {self.crowded:.0f}, and --elastic-batch {size}:{allowed} allows no smaller"
+            f" size that divides the batch among {self._copies} replicas; list smaller sizes, or use a smaller model"
         )
 
     def batch(self) -> Batch:
@@ -139,7 +140,7 @@ class MicroBatch:
         self.tries = False
         self._settled = self._size, self._copies
         if reason in REASONS and self._run.rank == 0:
-            self._tell(f"{self._size} samples at once stay: {REASONS[reason]}")
+            self._tell(f"keeping micro-batch size {self._size}: {REASONS[reason]}")
 
     def shrinks(self, error: BaseException) -> bool:
         """Whether the next group goes on with smaller micro-batches, since this one did not fit. TooLargeError: there is
@@ -150,6 +151,7 @@ class MicroBatch:
         if not self._fitting():
             raise self._too_large() from error
         self._why = str(error).partition("\n")[0][:LONGEST] or type(error).__name__
+        self.shrunk = True
         return True
 
     def leaves(self) -> None:

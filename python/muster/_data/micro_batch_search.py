@@ -72,24 +72,24 @@ class Trials:
                 break
         took[largest] = before = yield Try(largest, SETTLES, steps)  # as long as the others, and as late
         best = min(took, key=lambda size: took[size])
-        others = ", ".join(f"{ms(took[size])} with {size}" for size in took if size not in (best, largest))
+        others = ", ".join(f"{ms(took[size])} ms with size {size}" for size in took if size not in (best, largest))
         if took[best] > GAIN * before:
-            others = ", ".join(f"{ms(took[size])} with {size}" for size in took if size != largest)
-            self.told = f"{self._in_words(largest)} stay: a step takes {ms(before)} ms, {others}"
+            others = ", ".join(f"{ms(took[size])} ms with size {size}" for size in took if size != largest)
+            self.told = f"keeping {self._in_words(largest)}: a step takes {ms(before)} ms ({others})"
             return largest
         self.told = (
-            f"{self._in_words(best)} instead of {largest}: a step takes {ms(took[best])} ms, {ms(before)} before"
+            f"switching to {self._in_words(best)}: a step takes {ms(took[best])} ms instead of {ms(before)} ms with size {largest}"
             + (f" ({others})" if others else "")
         )
         now = yield Try(best, SETTLES, 2 * steps)
         if now <= GAIN * before:
             return best
-        self.told = f"{self._in_words(largest)} again: with {best} a step took {ms(now)} ms, {ms(before)} before"
+        self.told = f"returning to {self._in_words(largest)}: a step took {ms(now)} ms with size {best}, and {ms(before)} ms before"
         return largest
 
     def _in_words(self, size: int) -> str:
         times = self._accumulations[size]
-        return f"{size} samples at once, {times} times a step," if times > 1 else f"{size} samples at once"
+        return f"micro-batch size {size}" + (f" with {times} gradient accumulation steps" if times > 1 else "")
 
 
 def ms(seconds: float) -> str:

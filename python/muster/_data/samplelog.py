@@ -95,7 +95,7 @@ class SampleLog:
             self._told = False
         except OSError as full:
             if not self._told:
-                print(f"the sample log waits for room: {full}", file=sys.stderr, flush=True)
+                print(f"cannot write the sample log; training continues and the write is retried: {full}", file=sys.stderr, flush=True)
             self._told = True
 
 

@@ -73,8 +73,8 @@ def lonely(found: Found) -> set[str]:
             before = first.setdefault(name, rank)
             if told[before][name] != shape:
                 raise ValueError(
-                    f"{name} is {told[before][name]} on rank {before} and {shape} on rank {rank}: give"
-                    " what each pipeline stage or expert has names of its own, such as"
+                    f"{name} is {told[before][name]} on rank {before} and {shape} on rank {rank}: pass"
+                    " the objects of each pipeline stage or expert under different names, such as"
                     ' run.restore(**{f"model{stage}": model, f"optimizer{stage}": optimizer})'
                 )
     return set(plain) - set.intersection(*map(set, told))
@@ -118,7 +118,7 @@ def complete(wanted: Found, held: Found, rest: str) -> tuple[Found, list[int] | 
         if each.has:
             holders.setdefault(each.has, []).append(rank)
     if not holders:
-        raise OSError("no rank holds anything of the state")
+        raise OSError("no surviving rank holds any of the state")
     if any(each.wants not in holders for each in told):
         put_together = _orders(wanted, held, holders, [each.wants for each in told])
         return _exchange(put_together, wanted, held, rest), None

@@ -53,7 +53,7 @@ def _authenticate(gate: Endpoint, request: bytes, sockets: Sockets) -> int:
         connection.sendall(request + signing.mac(b"store", (nonce + request).hex().encode()))
         reply = replies.read(PORT.size)
     if reached is None or len(reply) < PORT.size:
-        raise ConnectionError("the generation is over, or the agent refused this rank (see its log)")
+        raise ConnectionError("the generation has ended, or the agent refused this rank (see the agent's log)")
     port: int = PORT.unpack(reply)[0]
     sockets.store = Endpoint(reached.host, port)
     return port

@@ -48,7 +48,7 @@ class Agreement:
                 raise
         else:
             if not self._decided(step, True):
-                raise RuntimeError(f"connection closed by peer: another rank has given up step {step}")
+                raise RuntimeError(f"connection closed by peer: another rank has rolled back step {step}")
 
     def _decided(self, step: int, updates: bool) -> bool:
         """Whether this step is updated; who asks first decides. A lock of this kind ends with its process,

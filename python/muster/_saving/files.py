@@ -20,7 +20,7 @@ class Files:
 
     def save(self, step, state, durable):
         if in_parts(state):
-            raise RuntimeError("a state of which each rank holds parts is saved under `muster run` only")
+            raise RuntimeError("muster.checkpoint cannot save a sharded state without Muster; start the script with `muster run`")
         if int(os.environ.get("RANK", 0)) > 0:
             return
         os.makedirs(self._folder, exist_ok=True)
@@ -33,7 +33,10 @@ class Files:
     def load(self, into):
         newest = gather(self._steps()[-1:])
         if any(steps != newest[0] for steps in newest):
-            raise RuntimeError(f"not all ranks see the same files: folder={self._folder} steps={newest}")
+            raise RuntimeError(
+                f"the ranks see different checkpoints: folder={self._folder} steps={newest};"
+                " set MUSTER_CHECKPOINTS to a folder that all ranks share"
+            )
         if not newest[0]:
             return None
         (step,) = newest[0]

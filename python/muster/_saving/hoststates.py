@@ -76,7 +76,7 @@ class HostStates:
         told = re.sub("[0-9]+", "", problem)
         if told != self._told:
             self._told = told
-            text = f"step {step} is not saved: {problem}; later ones are tried again"
+            text = f"cannot save the checkpoint of step {step}: {problem}; training continues, and the next save tries again"
             print(text, file=sys.stderr, flush=True)
 
     def _finish(self):
@@ -86,7 +86,7 @@ class HostStates:
 
     def load(self, into):
         if self._size > 1 and not dist.is_initialized():
-            raise RuntimeError("call init_process_group before checkpoint.load: ranks agree on a state")
+            raise RuntimeError("call init_process_group before checkpoint.load: the ranks have to agree on a checkpoint")
         self._wait()
         states = newest_first(gather((self._host, self._listed())))
         for state, holders in states:
@@ -125,7 +125,7 @@ class HostStates:
             return None
         if not gather(found is not None and REST in found)[source]:
             raise RuntimeError(
-                f"each rank had parts of the state of step {state[1]}: say which ones are wanted with"
+                f"the checkpoint of step {state[1]} is sharded: pass the objects to load it into, as in"
                 " checkpoint.load(into={'model': model, …})"
             )
         rest = unpack(found.pop(REST)) if found else None
@@ -174,7 +174,7 @@ class HostStates:
 
 
 def _left_out(state, problem):
-    print(f"state of step {state[1]} is left out: {problem}", file=sys.stderr, flush=True)
+    print(f"skipping the checkpoint of step {state[1]}, which cannot be read: {problem}", file=sys.stderr, flush=True)
 
 
 def fill(into, state):

@@ -79,7 +79,7 @@ class Saver:
 
         run: the last one that it entered; None: none"""
         held = run.held if run else -1
-        problem = None if held > 0 else "no committed state is here"
+        problem = None if held > 0 else "this worker has no committed state"
         if held > 0 and not self._has(run.generation, held):
             problem = self._hand_over(order, run, held)
         self._agent.link.send(
@@ -93,7 +93,7 @@ class Saver:
             if held > 0 and run.form["shards"] and not self._has(run.generation, held):
                 self._hand_over(run.form, run, held)
         except Exception as problem:  # noqa: BLE001 - what it failed of is told, not this
-            print(f"step {run.step} is lost with this rank: {problem!r}", file=sys.stderr, flush=True)
+            print(f"the failing rank could not save its state of step {run.step}: {problem!r}", file=sys.stderr, flush=True)
 
     def _hand_over(self, order: dict[str, Any], run: Any, step: int) -> str | None:
         self._agent.taken()

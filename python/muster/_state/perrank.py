@@ -13,18 +13,20 @@ from .._tensors.skeleton import leaves
 from . import rng, validation, zero
 from .collective_state_dict import Cached, collectives
 
-# An object of an unknown class with more than this in tensors is taken to be the same on all ranks.
+# An object of an unknown class with more than this in tensors is assumed to be the same on all ranks.
 GUESSED_BYTES_MAX = 1 << 20
 
 
 class PerRank:
-    """Marks an object for `run.restore` as state of which each rank has its own.
+    """Mark an argument of `run.restore` as state that differs between ranks.
 
-        run.restore(model=model, optimizer=optimizer, buffer=muster.PerRank(replay_buffer))
+    Args:
+        value: A random number generator, or anything with `state_dict`.
+        resize: Maps all former ranks' states to this rank's when the world size changes. Without it, such a change stops
+            the run.
 
-    value: has `state_dict` and `load_state_dict`, or is a random number generator
-    resize: called when the world size has changed, with the states of all former ranks; returns the state for this
-        rank. Without it such a change stops the run
+    Note:
+        For example, `run.restore(model=model, buffer=muster.PerRank(replay_buffer))`.
     """
 
     def __init__(self, value: Any, resize: Callable[[list[Any]], Any] | None = None) -> None:
@@ -101,7 +103,7 @@ def _adapted(name: str, value: Any, sharded: bool, found: Sorted) -> tuple[Any, 
         if value._overlap_with_ddp:
             raise validation.StateError(f"`{name}` updates during backward, which cannot be undone: set overlap_with_ddp=False")
         if not sharded:
-            found.notes.append(f"each rank copies its share of `{name}` in every step; muster.elastic(sharded=True) avoids that")
+            found.notes.append(f"each rank copies its shard of `{name}` in every step; muster.elastic(sharded=True) avoids that")
         return zero.ZeroShard(value, sharded), None
     if isinstance(value, DataLoader) and hasattr(value, "state_dict"):
         return value, None  # state_dict() would start its workers
@@ -151,7 +153,7 @@ def is_large(state: Any) -> bool:
 
 
 def taken_as_shared(name: str) -> str:
-    return f"`{name}` is taken to be the same on all ranks; if it is not, pass muster.PerRank({name})"
+    return f"`{name}` is assumed to be the same on all ranks; if it is not, pass muster.PerRank({name})"
 
 
 def _is_metric(value: Any) -> bool:

@@ -86,23 +86,23 @@ class _Object:
         settled = record.settled.get(name) if record else None
         if kind is Kind.DEFAULTS:
             if settled is False and rolls_back:
-                raise LostError(f"rank {rank} ended before it had drawn all random numbers of step {self._step}")
+                raise LostError(f"rank {rank} failed before it had drawn all random numbers of step {self._step}")
             if value is None:
-                self._notes.append(f"rank {rank} left no random number state of step {self._step} and keeps its initial one")
+                self._notes.append(f"rank {rank} recorded no random number state at step {self._step} and keeps its initial one")
             elif settled is False:
-                self._notes.append(f"rank {rank} ended during step {self._step} and may draw some random numbers again")
+                self._notes.append(f"rank {rank} failed during step {self._step} and may draw some random numbers again")
             return None if value is None else rank
         if kind is Kind.GUESSED and self._alike:
             known = {r.values.get(name) for r in self._now.values() if r.committed}
             known |= {r.values.get(name) for r in self._before.values() if r.committed}
             if not settled or value in known:
                 if not self._compared:
-                    self._notes.append(f"rank {rank} left no `{name}` and takes another rank's; muster.PerRank prevents that")
+                    self._notes.append(f"rank {rank} recorded no `{name}` and takes another rank's; muster.PerRank prevents that")
                 return None
         if settled and not rolls_back:
-            self._notes.append(f"rank {rank} ended during step {self._step}; `{name}` resumes from its last backward pass")
+            self._notes.append(f"rank {rank} failed during step {self._step}; `{name}` resumes from its last backward pass")
             return rank
-        raise LostError(f"rank {rank} left no state of `{name}` at step {self._step}")
+        raise LostError(f"rank {rank} recorded no state of `{name}` at step {self._step}")
 
     def resize(self, former: int, world_size: int, made: Plan) -> None:
         name, kind = self._name, self._want.kind

@@ -260,7 +260,7 @@ class RankState:
         for name, want in self._wanted.items():
             needed = name in own.values and (want.differs or want.kind not in (Kind.DEFAULTS, Kind.GUESSED))
             if needed and not (self._run.left and record and record.settled.get(name)):
-                raise OSError(f"rank {rank} left no state of `{name}` at step {own.step}")
+                raise OSError(f"rank {rank} recorded no state of `{name}` at step {own.step}")
 
     def _await(self, rank: int, own: Record, deadline: float) -> Record | None:
         while time.monotonic() < deadline and not self._agent.over(self._run.generation):

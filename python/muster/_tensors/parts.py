@@ -16,11 +16,12 @@ except ImportError:  # before PyTorch 2.5
 
 
 class Part:
-    """What this rank holds of a tensor; may stand in a state wherever a tensor could.
+    """A shard of a manually sharded tensor, for use in a state dict.
 
-    tensor: of this rank alone; may have no elements
-    shape: of the whole, over all ranks
-    offset: where this part begins, per dimension
+    Args:
+        tensor: This rank's shard, possibly empty.
+        shape: The full tensor's shape.
+        offset: The shard's start in each dimension.
     """
 
     __module__ = "muster.parts"  # as stored in checkpoints; see _aliases.py
@@ -33,7 +34,7 @@ class Part:
         dimensions = {len(self.shape), len(self.offset), tensor.dim()}
         if len(dimensions) > 1 or any(end > size for end, size in zip(ends, self.shape)):
             raise ValueError(
-                f"no part: tensor={tuple(tensor.shape)} shape={self.shape} offset={self.offset}"
+                f"the shard does not fit into the full tensor: tensor={tuple(tensor.shape)} shape={self.shape} offset={self.offset}"
             )
 
     @property
@@ -54,7 +55,7 @@ def local(value):
         return own
     sides = [_side(value, dimension) for dimension in range(value.dim())]
     if [size for _, size in sides] != list(own.shape):
-        raise ValueError(f"a part of {tuple(own.shape)} is not what {value.placements} makes of {value.shape}")
+        raise ValueError(f"unsupported DTensor sharding: shard={tuple(own.shape)} placements={value.placements} shape={value.shape}")
     return Part(own, value.shape, [at if own.numel() else 0 for at, _ in sides])
 
 

@@ -156,7 +156,7 @@ def _text(part: Part) -> str:
 
 def _type(name: str, tensor: torch.Tensor) -> str:
     if tensor.dtype not in TYPES:
-        raise TypeError(f"a part cannot be saved as {tensor.dtype}: tensor={name}; use {set(TYPES)}")
+        raise TypeError(f"a shard cannot be saved as {tensor.dtype}: tensor={name}; use one of {set(TYPES)}")
     return TYPES[tensor.dtype]
 
 

@@ -236,7 +236,7 @@ def main() -> None:
         for process in processes:
             process.join()
     if any(process.exitcode for process in processes):
-        sys.exit("a rank failed while it measured")
+        sys.exit("a rank failed during the measurement")
     found = [results.get() for _ in processes]
     host = host_bytes()
     answer = {name: median([one[name] for one in found]) for name in found[0]}

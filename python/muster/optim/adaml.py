@@ -12,11 +12,16 @@ from .stepwise import Stepwise, check
 
 
 class AdamL(Stepwise):
-    """With both penalties at 0 it is AdamW, but for decay that divides by 1 + lr * weight_decay.
+    """AdamW with lasso and group lasso penalties, for sparse weights.
 
-    l1: on the absolute value of each element
-    l21: on the norm of each row of a matrix, over the root of its length; rows below it become 0 as a whole
-    adjust_l1: weigh `l1` by the root of what Adam divides by, so that it means the same for all elements
+    Args:
+        l1: Penalty on each element.
+        l21: Penalty on each matrix row.
+        adjust_l1: Scale `l1` by the root of Adam's denominator.
+
+    Note:
+        `l21` applies to a row's norm over the root of its length; rows below it become 0 as a whole. `adjust_l1` makes
+        `l1` mean the same for all elements. Unlike in AdamW, weight decay divides by `1 + lr * weight_decay`.
     """
 
     kept = ("exp_avg", "exp_avg_sq")

@@ -13,13 +13,16 @@ from .stepwise import Stepwise, check
 
 
 class AGD(Stepwise):
-    """Divides by how much the gradient changes from step to step, where that is more than `delta`; elsewhere it is SGD
-    with momentum. A learning rate of about a tenth of AdamW's is a good first try, for Transformers with delta=1e-14.
+    """An optimizer that preconditions with the difference between successive gradients.
 
-    weight_decouple: decay the parameters themselves, as AdamW; else add to the gradients, as Adam
-    fixed_decay: by `weight_decay` whatever the learning rate
-    amsgrad: divide by the largest change so far
-    clip: bound of each element of the update, before the learning rate
+    Start with a tenth of AdamW's learning rate, and `delta=1e-14` for Transformers.
+
+    Args:
+        delta: Below this difference, it acts as SGD with momentum.
+        weight_decouple: Decay weights as AdamW does.
+        fixed_decay: Decay independently of `lr`.
+        amsgrad: Divide by the largest difference so far.
+        clip: Bound on each update element, before `lr`.
     """
 
     def __init__(

@@ -38,7 +38,7 @@ class Stepwise(torch.optim.Optimizer):
         gradient = parameter.grad
         assert gradient is not None
         if gradient.is_sparse:
-            raise RuntimeError(f"{type(self).__name__} takes no sparse gradients; use torch.optim.SparseAdam for these")
+            raise RuntimeError(f"{type(self).__name__} does not support sparse gradients; use torch.optim.SparseAdam")
         state = self.state[parameter]
         if not state:
             state["step"] = torch.tensor(0.0)

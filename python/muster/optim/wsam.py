@@ -16,27 +16,29 @@ NORMS = torch.nn.modules.batchnorm._BatchNorm
 
 
 class WSAM(torch.optim.Optimizer):
-    """Looks for flat minima: beside the gradient where the model is, it uses the one at the worst place nearby. A step
-    costs two passes.
+    """Weighted sharpness-aware minimization: `step(closure)` runs forward and backward twice.
 
-        optimizer = muster.optim.WSAM(model, torch.optim.AdamW(model.parameters()))
+    Args:
+        model: The model, with its DDP wrapper.
+        base: The inner optimizer; pass that to `run.restore`.
+        rho: Perturbation radius.
+        gamma: Weight of the sharpness, below 1; 0.5 is SAM.
+        adaptive: Scale the perturbation by each parameter.
+        decouple: Apply the sharpness after the inner step.
+        max_norm: Clip both gradient norms.
 
-        def closure():
-            loss = loss_of(model(x), y)
-            loss.backward()
-            return loss
+    Note:
+        With the DDP wrapper, each rank perturbs the weights by its own gradient. `gamma=0` is the inner optimizer alone.
+        A step looks like this::
 
-        optimizer.step(closure)
+            optimizer = muster.optim.WSAM(model, torch.optim.AdamW(model.parameters()))
 
-    In `muster.elastic`, give the inner optimizer to `run.restore`: it has all the state.
+            def closure():
+                loss = loss_of(model(x), y)
+                loss.backward()
+                return loss
 
-    model: as it is called, so that ranks of `DistributedDataParallel` each look around for themselves
-    base: makes the steps
-    rho: how far away the other place is
-    gamma: what its sharpness weighs, below 1; 0.5 is plain SAM, 0 the inner optimizer alone
-    adaptive: measure the distance relative to each parameter
-    decouple: add the sharpness behind the inner optimizer's step, not to its gradient
-    max_norm: clip the norm of both gradients
+            optimizer.step(closure)
     """
 
     def __init__(

@@ -105,8 +105,8 @@ class ElasticScriptTest {
     var run = crowded(10);
     assertThat(run.awaitResult().exitCode()).as(run.output()).isZero();
     assertThat(run.output())
-        .contains("48 samples at once do not fit into memory: 16 from now on")
-        .containsOnlyOnce("16 samples at once do not fit into memory: 8 from now on")
+        .contains("out of memory with micro-batch size 48: continuing with 16")
+        .containsOnlyOnce("out of memory with micro-batch size 16: continuing with 8")
         .doesNotContain(" failed with ");
     assertThat(run.progress().generation()).isEqualTo(3);
   }
@@ -116,7 +116,7 @@ class ElasticScriptTest {
     var run = crowded(4);
     assertThat(run.awaitResult().exitCode()).as(run.output()).isEqualTo(93);
     assertThat(run.output())
-        .contains("out of memory with 8 samples at once", "name smaller ones")
+        .contains("out of memory with micro-batch size 8, and", "list smaller sizes")
         .contains("asks never to be restarted");
   }
 
