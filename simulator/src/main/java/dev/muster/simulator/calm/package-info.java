@@ -27,8 +27,8 @@
  * already ended takes the command to end it like any other.
  *
  * <p>Hang detectors. A detector remembers 128 step durations across generations. When a group ends,
- * its pace and length tell whether it has replaced them all ({@code Durations.teaches}). If so, the
- * turn that leaves it is kept as a lesson and replayed before the node's next hang check. After
+ * its pace and length tell whether it has replaced them all ({@code Durations.taughtBy}). If so,
+ * the turn that leaves it is kept as a lesson and replayed before the node's next hang check. After
  * more than eight turns without a full lesson, the node is simulated in full.
  *
  * <p>One difference remains. While a checkpoint is read for longer than the start timeout, one calm
