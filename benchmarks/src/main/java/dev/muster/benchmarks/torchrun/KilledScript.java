@@ -24,6 +24,13 @@ public final class KilledScript implements AutoCloseable {
   private static final int SETTLED_STEPS = 10;
   private static final double NS_PER_SECOND = 1e9;
 
+  /**
+   * A new store for each attempt. In the shared one, the restarted ranks of PyTorch 2.13 find the
+   * addresses of the dead ranks and never connect.
+   */
+  private static final Map<String, String> UNSHARED_STORE =
+      Map.of("TORCH_DISABLE_SHARE_RDZV_TCP_STORE", "1");
+
   private final Process launcher;
   private final StepLogs logs;
   private final Look ready;
@@ -47,7 +54,7 @@ public final class KilledScript implements AutoCloseable {
     command.addAll(List.of("--monitor_interval", "0.1")); // the default since PyTorch 2.3
     command.addAll(List.of("--log_dir", folder.resolve("logs").toString()));
     command.addAll(extra);
-    return start("steps.py", command, Map.of(), folder, ranks, () -> true);
+    return start("steps.py", command, UNSHARED_STORE, folder, ranks, () -> true);
   }
 
   /**
