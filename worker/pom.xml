@@ -11,7 +11,6 @@
     <dependency><groupId>dev.muster</groupId><artifactId>muster-collectives</artifactId></dependency>
     <!-- not used here: programs written against a release find gangs through this artifact -->
     <dependency><groupId>dev.muster</groupId><artifactId>muster-gangs</artifactId></dependency>
-    <dependency><groupId>org.hdrhistogram</groupId><artifactId>HdrHistogram</artifactId></dependency>
     <dependency><groupId>ch.qos.logback</groupId><artifactId>logback-classic</artifactId><scope>test</scope></dependency>
   </dependencies>
 

@@ -1,8 +1,6 @@
 package dev.muster.benchmarks;
 
-import dev.muster.master.rank.Layer;
 import dev.muster.master.rank.RankPlan;
-import dev.muster.master.rank.RankTree;
 import dev.muster.protocol.Generation;
 import dev.muster.protocol.Group;
 import dev.muster.protocol.Member;
@@ -40,8 +38,6 @@ public class RankPlanBenchmark {
   @Param("1024")
   int lost;
 
-  private RankTree tree;
-  private List<Integer> lostProcesses;
   private Group group;
   private List<WorkerId> survivors;
   private List<WorkerId> newcomers;
@@ -50,8 +46,7 @@ public class RankPlanBenchmark {
   public void fill() {
     List<Integer> shuffled = new ArrayList<>(IntStream.range(0, ranks).boxed().toList());
     Collections.shuffle(shuffled, new Random(1));
-    lostProcesses = List.copyOf(shuffled.subList(0, lost));
-    tree = RankTree.start(layers(), ranks);
+    var lostProcesses = shuffled.subList(0, lost);
     group = new Group(new Generation(1), inOrder());
     survivors = shuffled.subList(lost, ranks).stream().map(RankPlanBenchmark::worker).toList();
     newcomers =
@@ -64,19 +59,6 @@ public class RankPlanBenchmark {
 
   private static WorkerId worker(int process) {
     return new WorkerId(new NodeId("n" + process / 8), process % 8);
-  }
-
-  private static List<Layer> layers() {
-    return List.of(
-        Layer.root().withBackfill(),
-        Layer.blocks("rack", 64).limits(32, 64),
-        Layer.blocks("host", 8).limits(8, 8));
-  }
-
-  /** Layers root / 64 (at least 32) / 8 (all or none). */
-  @Benchmark
-  public RankTree layered() {
-    return tree.lose(lostProcesses);
   }
 
   /** Every lost worker has a replacement. */

@@ -14,8 +14,7 @@ import java.util.TreeSet;
 import java.util.stream.IntStream;
 
 /**
- * Stable assignment of ranks after a change of membership, for a group without layers ({@link
- * RankTree} has them).
+ * Stable assignment of ranks after a change of membership.
  *
  * <p>Three rules, in this order:
  *
