@@ -11,14 +11,10 @@ import dev.muster.master.job.journal.ReplayedEntry;
 import dev.muster.master.job.state.JobConfig;
 import dev.muster.master.job.state.JobEvent;
 import dev.muster.master.job.state.JobEvent.Durable;
-import dev.muster.master.job.state.JobEvent.FromAgent;
-import dev.muster.master.job.state.JobEvent.HealthCheck;
-import dev.muster.master.job.state.JobEvent.KnockDue;
 import dev.muster.protocol.core.Buggified;
 import dev.muster.protocol.core.Buggify;
 import dev.muster.protocol.core.Core;
 import dev.muster.protocol.core.Effects;
-import dev.muster.protocol.message.ToMaster;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
@@ -81,7 +77,7 @@ public final class Job implements Core<JobEvent> {
     var recorded = new RecordedDecisions(fx, atNs);
     parts.handle(event, recorded);
     parts.recoveries().eventTook(fx.nowNs() - atNs);
-    if (journaled(event)) {
+    if (JournaledEvents.includes(event)) {
       entries.add(event, atNs, committedStep, recorded, fx);
     }
   }
@@ -146,26 +142,5 @@ public final class Job implements Core<JobEvent> {
     parts.heartbeats().replaying(false);
     parts.state().takeAwaitedGeneration();
     return new ReplayedEntry(entry, replay.decisions(), parts.state().highest());
-  }
-
-  /**
-   * Beats, health checks, knocks and requests for ranges are too many, and step times are for
-   * people. What they lead to is an event of its own; what beats change besides goes to the journal
-   * as a summary, before the next entry.
-   */
-  private static boolean journaled(JobEvent event) {
-    return switch (event) {
-      case FromAgent(var node, var message) ->
-          !(message instanceof ToMaster.Beat
-              || message instanceof ToMaster.Knocked
-              || message instanceof ToMaster.StepTimes
-              || message instanceof ToMaster.StepsPlanned
-              || message instanceof ToMaster.WorkerTuned
-              || message instanceof ToMaster.TakeRange
-              || message instanceof ToMaster.DatasetRequest);
-      case HealthCheck() -> false;
-      case KnockDue() -> false;
-      default -> true;
-    };
   }
 }

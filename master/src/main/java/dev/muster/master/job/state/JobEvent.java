@@ -7,8 +7,8 @@ import dev.muster.protocol.message.ToMaster;
 import java.util.List;
 
 /**
- * What a {@code Job} reacts to. All are journaled, beats as a summary: replaying them gives the
- * same decisions.
+ * What a {@code Job} reacts to. Replaying those that are journaled ({@code JournaledEvents}) gives
+ * the same decisions.
  */
 public sealed interface JobEvent {
 

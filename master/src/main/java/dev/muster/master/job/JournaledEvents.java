@@ -1,0 +1,92 @@
+package dev.muster.master.job;
+
+import dev.muster.master.job.state.JobEvent;
+import dev.muster.protocol.message.ToMaster;
+
+/**
+ * Which events go to the journal. Both switches have no default, so a new event or message does not
+ * compile until it is listed here. An event that affects a decision must be journaled, or replay
+ * diverges.
+ */
+final class JournaledEvents {
+  private JournaledEvents() {}
+
+  static boolean includes(JobEvent event) {
+    return switch (event) {
+      case JobEvent.FromAgent(var _, var message) -> includes(message);
+      // Too frequent. What they lead to is an event of its own.
+      case JobEvent.HealthCheck _, JobEvent.KnockDue _ -> false;
+      case JobEvent.Started _,
+          JobEvent.Reopened _,
+          JobEvent.Resized _,
+          JobEvent.Carried _,
+          JobEvent.Answered _,
+          JobEvent.Beats _,
+          JobEvent.LinkLost _,
+          JobEvent.StopRequested _,
+          JobEvent.Signalled _,
+          JobEvent.CheckpointRequested _,
+          JobEvent.PauseRequested _,
+          JobEvent.ResizeRequested _,
+          JobEvent.RestRequested _,
+          JobEvent.LeaveDue _,
+          JobEvent.StopDue _,
+          JobEvent.Durable _,
+          JobEvent.NodeSilent _,
+          JobEvent.Recheck _,
+          JobEvent.Overdue _,
+          JobEvent.PersistDue _,
+          JobEvent.CopyDue _,
+          JobEvent.LastCheckpointOverdue _,
+          JobEvent.SalvageOverdue _,
+          JobEvent.CensusOverdue _,
+          JobEvent.HaltOverdue _,
+          JobEvent.SalvageRetry _,
+          JobEvent.ShutdownOverdue _,
+          JobEvent.StartOverdue _,
+          JobEvent.EndUntold _,
+          JobEvent.RangesUnknown _ ->
+          true;
+    };
+  }
+
+  private static boolean includes(ToMaster message) {
+    return switch (message) {
+      // Too frequent. What they lead to is an event of its own, and what heartbeats change besides
+      // is journaled as a summary before the next entry.
+      case ToMaster.Beat _, ToMaster.Knocked _, ToMaster.TakeRange _, ToMaster.DatasetRequest _ ->
+          false;
+      // Shown to the user.
+      case ToMaster.StepTimes _, ToMaster.StepsPlanned _, ToMaster.WorkerTuned _ -> false;
+      case ToMaster.Register _,
+          ToMaster.WorkerReady _,
+          ToMaster.WorkerExited _,
+          ToMaster.FilesLost _,
+          ToMaster.WorkerHung _,
+          ToMaster.Revoked _,
+          ToMaster.Halted _,
+          ToMaster.LastSaved _,
+          ToMaster.GroupDiagnosed _,
+          ToMaster.Reached _,
+          ToMaster.WorkerFinished _,
+          ToMaster.Fetching _,
+          ToMaster.RestoreFailed _,
+          ToMaster.ShardsWritten _,
+          ToMaster.SaveCost _,
+          ToMaster.PartsHeld _,
+          ToMaster.Salvaged _,
+          ToMaster.CheckpointCommitted _,
+          ToMaster.CheckpointsListed _,
+          ToMaster.StoreOpened _,
+          ToMaster.RanksMissing _,
+          ToMaster.PeersTried _,
+          ToMaster.NodeTried _,
+          ToMaster.OutputRead _,
+          ToMaster.HostFigures _,
+          ToMaster.Refused _,
+          ToMaster.Leaving _,
+          ToMaster.LossNotFinite _ ->
+          true;
+    };
+  }
+}
