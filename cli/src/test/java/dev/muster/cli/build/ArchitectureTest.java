@@ -78,6 +78,41 @@ class ArchitectureTest {
         .check(MUSTER);
   }
 
+  /** A master starts an agent only where both run inside a user's program. */
+  @Test
+  void givenModuleMaster_thenOnlyEmbeddedKnowsTheAgent() {
+    noClasses()
+        .that(inModule("master"))
+        .and()
+        .haveNameNotMatching("dev\\.muster\\.master\\.Embedded(\\$.*)?")
+        .should()
+        .dependOnClassesThat(inModule("agent"))
+        .check(MUSTER);
+    assertThat(MUSTER.that(inModule("agent"))).as("classes of the agent").isNotEmpty();
+  }
+
+  /** The module brings both to the class path of released programs, but its code uses neither. */
+  @Test
+  void givenModuleWorker_thenItKnowsNoGangsAndNoPekko() {
+    noClasses()
+        .that(inModule("worker"))
+        .should()
+        .dependOnClassesThat()
+        .resideInAnyPackage("dev.muster.worker.gang..", "org.apache.pekko..")
+        .check(MUSTER);
+  }
+
+  /** By where a class was loaded from, because several modules share a package prefix. */
+  private static DescribedPredicate<JavaClass> inModule(String module) {
+    var location = ".*/(%1$s/target/classes|muster-%1$s-\\d[^/]*\\.jar!)/.*".formatted(module);
+    return describe(
+        "are in module " + module,
+        type ->
+            type.getSource()
+                .filter(from -> from.getUri().toString().matches(location))
+                .isPresent());
+  }
+
   /** The command shows the simulator to its user, measurements time it; nothing else needs it. */
   @Test
   void givenTheSimulator_thenNothingButTheCommandDependsOnIt() {
