@@ -31,7 +31,7 @@ prepare_drills() {
   # shellcheck disable=SC2086
   "$JDK/bin/java" "-XX:AOTCacheOutput=$kept/drill.aot" "-Dmuster.home=$home" $simulates @"$home/scripts/service.options" -cp "$classpath" \
     dev.muster.cli.MusterCommand drill run "$home/scripts/prepare.conf" --out "$kept/prepared" >"$kept/prepare.log" 2>&1 ||
-    echo "muster: it starts slower this time, see $kept/prepare.log" >&2
+    echo "muster: preparation failed, so the simulator starts more slowly, see $kept/prepare.log" >&2
 }
 
 # As JavaCommand.SMALL, which says why.
@@ -57,10 +57,10 @@ launch() {
       case $2 in -h | --help) exit 0 ;; *) exit 2 ;; esac
     fi
     [ -n "$kept" ] || {
-      echo "muster: nowhere to keep what makes starts faster; set HOME or XDG_CACHE_HOME" >&2
+      echo "muster: no cache folder for the class archive that speeds up startup; set HOME or XDG_CACHE_HOME" >&2
       exit 2
     }
-    make_archive || echo "muster: processes start as before" >&2
+    make_archive || echo "muster: no new class archive was created; startup time is unchanged" >&2
     prepare_drills
     exit 0 ;;
   master | agent) # lives long, small

@@ -21,12 +21,12 @@ import picocli.CommandLine.Option;
 /** {@code muster agent}. */
 @Command(
     name = "agent",
-    description =
-        "Run a node agent in this process: it joins a master and runs its workers on this host.",
+    description = "Run a node agent, which joins a master and runs workers on this host.",
     footer = {
       "",
       "Examples:",
-      "  muster agent --join a:7400 --token mu1.…    on another host, as the master shows it",
+      "  muster agent --join a:7400 --token mu1.…    from another host; the master"
+          + " prints this line",
       "  muster agent --join 127.0.0.1:7400 --secret runs/r1/secret --slots 4 --node n2"
     })
 final class AgentCommand implements Callable<Integer> {
@@ -38,33 +38,37 @@ final class AgentCommand implements Callable<Integer> {
       split = ",",
       paramLabel = "HOST:PORT",
       converter = HostPort.Converter.class,
-      description = "Address of the master; of several, all of them.")
+      description = "Address of the master. With several masters, give all addresses.")
   private List<HostPort> join;
 
   @Option(
       names = "--token",
       paramLabel = "TOKEN|FILE",
       description =
-          "Lets this host join; muster token RUN shows it on the master's host. Default:"
+          "Join token. Print it with muster token RUN on the master's host. Default:"
               + " $MUSTER_TOKEN.")
   private String token;
 
   @Option(
       names = "--secret",
       paramLabel = "FILE",
-      description = "The run's secret, mode 0600, instead of a token: for masters on loopback.")
+      description =
+          "File with the run's secret (mode 0600). Replaces the token if the master"
+              + " listens on loopback.")
   private Path secret;
 
   @Option(
       names = "--slots",
       paramLabel = "N",
-      description = "Worker processes at once, spares included. Default: the cores of this host.")
+      description =
+          "Maximum number of worker processes, including spares. Default: the number"
+              + " of cores.")
   private int slots = Runtime.getRuntime().availableProcessors();
 
   @Option(
       names = "--node",
       paramLabel = "NAME",
-      description = "Name of this host in the run, unique. Default: its host name.")
+      description = "Unique name of this node in the run. Default: the host name.")
   private String node;
 
   @Option(
@@ -72,41 +76,43 @@ final class AgentCommand implements Callable<Integer> {
       split = "/",
       paramLabel = "A/B",
       description =
-          "What this host fails together with, outermost first, such as feed-1/rack-3: copies of"
-              + " snapshots are kept apart. The same number for every host.")
+          "Failure domains of this host, outermost first, such as feed-1/rack-3."
+              + " Snapshot copies are spread across domains. Every host must give the same"
+              + " number of levels.")
   private List<String> domains = List.of();
 
   @Option(
       names = "--host",
       paramLabel = "NAME",
       description =
-          "This agent shares memory only with agents that name the same: several hosts on one"
-              + " machine, for tests. Default: with all agents of the run on this machine.")
+          "For tests: only agents with the same value share memory, so one machine can"
+              + " act as several hosts. Default: all of the run's agents on this machine"
+              + " share memory.")
   private String host = "";
 
   @Option(
       names = "--address",
       paramLabel = "ADDRESS",
       description =
-          "Where this host's workers and snapshots are reached from other hosts. Default: the"
-              + " address from which it reaches the master.")
+          "Address at which other hosts reach this host's workers and snapshots."
+              + " Default: the local address of the connection to the master.")
   private String address;
 
   @Option(
       names = "--run-dir",
       paramLabel = "DIR",
-      description = "Where logs go. Default: the folder of the secret, or runs/ID.")
+      description = "Folder for logs. Default: the folder of the secret, or runs/ID.")
   private Path runDir;
 
   @Option(
       names = "--run",
       paramLabel = "ID",
-      description = "Run id, as the master says it. Default: the name of the folder where logs go.")
+      description = "Run id, as printed by the master. Default: the name of the log folder.")
   private String run;
 
   @Option(
       names = "--quiet",
-      description = "What workers print goes into their logs alone, not to this console as well.")
+      description = "Write worker output only to the log files, not to the console.")
   private boolean quiet;
 
   /** From the words of {@link ServiceCommands#agent}; empty for any other words. */

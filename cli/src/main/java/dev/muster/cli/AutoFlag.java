@@ -21,8 +21,9 @@ final class AutoFlag {
   @Option(
       names = "--auto",
       description =
-          "Choose what nothing names, say why, and change workers, spares and nodes when that pays."
-              + " What the result depends on stays as it is.")
+          "Pick the settings you did not set, and adjust workers, spares and nodes"
+              + " during the run when that raises throughput. Logs each change with its"
+              + " reason. Keeps settings that affect the result.")
   private boolean given;
 
   /** The same as {@link #job} for a run on this machine, whose GPUs or cores say how many train. */
@@ -68,12 +69,12 @@ final class AutoFlag {
       reasons.add(
           workers == PythonClient.places()
               ? "auto: %d workers, one for each GPU or core".formatted(workers)
-              : "auto: %d workers, as you say".formatted(workers));
+              : "auto: %d workers, as specified".formatted(workers));
       reasons.add(
           changes(job)
-              ? "auto: workers and spares follow what steps are seen to take"
-              : "auto: the number of workers stays, as the result may depend on it; --min-workers"
-                  + " lets it change");
+              ? "auto: workers and spares are adjusted to the measured step times"
+              : "auto: the number of workers is fixed because it may affect the result; set"
+                  + " --min-workers to let it change");
     }
     return reasons;
   }

@@ -13,7 +13,7 @@ import picocli.CommandLine.Spec;
  */
 @Command(
     name = "bench",
-    description = "Measurements and long tests.",
+    description = "Run benchmarks and long-running tests.",
     synopsisSubcommandLabel = "BENCHMARK",
     footer = {
       "",
@@ -54,8 +54,8 @@ final class BenchCommand implements Runnable {
   public void run() {
     if (spec.subcommands().isEmpty()) {
       throw UserError.usage(
-          "no measurements on the class path: they come with the sources, whose muster script"
-              + " builds them");
+          "no benchmarks on the class path: run muster bench from a source checkout,"
+              + " which builds them");
     }
     spec.commandLine().usage(spec.commandLine().getOut());
   }

@@ -13,10 +13,10 @@ import picocli.CommandLine.Spec;
 @Command(
     name = "check",
     description =
-        "Look at this machine: JDK, flags, shared memory, ports, clock, cores, limits, GPUs.",
+        "Check this machine: JDK, flags, shared memory, ports, clock, cores, limits, GPUs.",
     footer = {
       "",
-      "Exit code 0 when a run would start, 1 otherwise.",
+      "Exit code: 0 if a run can start, 1 otherwise.",
       "",
       "Example:",
       "  muster check"

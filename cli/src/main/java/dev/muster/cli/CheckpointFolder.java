@@ -54,7 +54,10 @@ record CheckpointFolder(String place, CheckpointStorage storage) {
       return folder.isEmpty() ? run.checkpoints().toString() : Storages.absolute(folder);
     } catch (JobSpecException e) {
       throw UserError.failed(
-          "the run's job cannot be read: file=" + run.job() + " reason=" + e.getMessage());
+          "cannot read the run's job configuration: file="
+              + run.job()
+              + " reason="
+              + e.getMessage());
     }
   }
 

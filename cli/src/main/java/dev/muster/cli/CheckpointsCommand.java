@@ -8,7 +8,7 @@ import picocli.CommandLine.Spec;
 /** {@code muster checkpoints}; its subcommands are classes of their own. */
 @Command(
     name = "checkpoints",
-    description = "Look at the checkpoints of a run or a folder while it goes on, or ask for one.",
+    description = "List, verify, export or request the checkpoints of a run or folder.",
     synopsisSubcommandLabel = "COMMAND",
     footer = {
       "",

@@ -22,12 +22,12 @@ import picocli.CommandLine.Spec;
 /** {@code muster checkpoints export}. */
 @Command(
     name = "export",
-    description = "Make one safetensors file of whole tensors from a checkpoint's shards.",
+    description = "Merge a checkpoint's shards into one safetensors file.",
     footer = {
       "",
-      "Every byte of the checkpoint is verified first. A former export is replaced when the new"
-          + " one",
-      "is complete, and not before; any other file only with --force.",
+      "The whole checkpoint is verified first. An earlier export is replaced only"
+          + " once the new one",
+      "is complete. Replacing any other file requires --force.",
       "",
       "Examples:",
       "  muster checkpoints export --model-only --to model.safetensors",
@@ -42,24 +42,26 @@ final class CheckpointsExportCommand implements Callable<Integer> {
   @Option(
       names = "--step",
       paramLabel = "N",
-      description = "Which. Default: the newest valid; those passed over are named.")
+      description =
+          "Step to export. Default: the newest valid checkpoint; skipped ones are reported.")
   private Long step;
 
   @Option(
       names = "--to",
       paramLabel = "FILE",
       required = true,
-      description = "The file to write, in a folder that exists.")
+      description = "Output file. Its folder must exist.")
   private Path to;
 
-  @Option(names = "--force", description = "Replace FILE, whatever it is.")
+  @Option(names = "--force", description = "Overwrite FILE even if it is not an earlier export.")
   private boolean force;
 
   @Option(
       names = "--model-only",
       description =
-          "Write the model alone, under the keys that load_state_dict of the unwrapped model"
-              + " takes. Default: the whole training state, under the checkpoint's names.")
+          "Export only the model, with the keys that the unwrapped model's"
+              + " load_state_dict expects. Default: the whole training state, under the"
+              + " checkpoint's names.")
   private boolean modelOnly;
 
   @Option(
@@ -67,9 +69,9 @@ final class CheckpointsExportCommand implements Callable<Integer> {
       paramLabel = "NAME",
       split = ",",
       description =
-          "Which model, by its name in run.restore or checkpoint.save; implies --model-only."
-              + " NAME.PATH selects a submodule; several names, such as pipeline stages, are"
-              + " merged. Default: the one named model, or the only one.")
+          "Model to export, by its name in run.restore or checkpoint.save; implies"
+              + " --model-only. NAME.PATH selects a submodule; several names, such as"
+              + " pipeline stages, are merged. Default: the one named model, or the only one.")
   private List<String> names = List.of();
 
   @Override
@@ -139,9 +141,9 @@ final class CheckpointsExportCommand implements Callable<Integer> {
     }
     if (Files.exists(to) && !force && !Export.made(to)) {
       throw UserError.failed(
-          "a file that is no former export is there: file="
+          "the file exists and is not an earlier export: file="
               + to
-              + "; name another, or replace it with --force");
+              + "; choose another name, or overwrite it with --force");
     }
   }
 

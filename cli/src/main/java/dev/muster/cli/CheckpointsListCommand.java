@@ -20,7 +20,7 @@ import picocli.CommandLine.Spec;
 /** {@code muster checkpoints list}. */
 @Command(
     name = "list",
-    description = "Show what is there: complete checkpoints, and what unfinished ones have left.",
+    description = "List complete checkpoints and the leftovers of unfinished ones.",
     footer = {
       "",
       "Examples:",
@@ -74,7 +74,7 @@ final class CheckpointsListCommand implements Callable<Integer> {
             .count();
     return wrong == 0
         ? "complete"
-        : "damaged: shards missing or of another size: " + wrong + "; verify names them";
+        : "damaged: shards missing or of the wrong size: " + wrong + "; verify lists them";
   }
 
   private static CheckpointTable.Row row(

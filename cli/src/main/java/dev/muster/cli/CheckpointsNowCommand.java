@@ -16,11 +16,11 @@ import picocli.CommandLine.Spec;
 /** {@code muster checkpoints now}. */
 @Command(
     name = "now",
-    description = "Bring a checkpoint to storage now, beside those that are due by time.",
+    description = "Save a checkpoint to storage now, in addition to the periodic ones.",
     footer = {
       "",
-      "Says which step will be saved and does not wait for it; exit code 1 when none will be, with"
-          + " the reason.",
+      "Prints the step that will be saved, without waiting for it. If none can be"
+          + " saved, prints the reason and exits with code 1.",
       "",
       "Examples:",
       "  muster checkpoints now",
@@ -41,7 +41,7 @@ final class CheckpointsNowCommand implements Callable<Integer> {
     var folder = RunsDirectory.standard().findWithMaster(run);
     var master = RunFiles.read(folder.master(), MasterFile.class).orElse(null);
     if (master == null || !Pids.lives(master.pid(), master.startedEpochMillis())) {
-      throw UserError.failed("no checkpoint: run=" + folder.run() + " has no living master");
+      throw UserError.failed("no checkpoint: run=" + folder.run() + " has no running master");
     }
     try (var connection = MasterConnection.attach(master.pid())) {
       var answer = connection.checkpoint();

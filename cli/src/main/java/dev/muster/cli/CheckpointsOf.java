@@ -8,7 +8,7 @@ final class CheckpointsOf {
       arity = "0..1",
       paramLabel = "RUN|FOLDER|URI",
       description =
-          "Run id, run folder, or where checkpoints are: a folder, s3://BUCKET/PREFIX. Default: the"
+          "Run id, run folder, checkpoint folder or s3://BUCKET/PREFIX. Default: the"
               + " newest run.")
   private String where;
 

@@ -16,13 +16,13 @@ import picocli.CommandLine.Spec;
 /** {@code muster checkpoints verify}. */
 @Command(
     name = "verify",
-    description = "Look for files that are damaged, missing, truncated or foreign, and name each.",
+    description = "Report checkpoint files that are damaged, missing, truncated or unexpected.",
     footer = {
       "",
-      "Without --deep it reads manifests, headers and sizes, which finds what a crash leaves; with",
-      "--deep every byte, which also finds what decays. Exit code 0 when every checkpoint is"
-          + " valid,",
-      "1 otherwise. Foreign files, and what unfinished checkpoints have left, do no harm.",
+      "By default, checks manifests, headers and sizes, which detects damage from a crash.",
+      "--deep reads every byte, which also detects bit rot. Exit code: 0 if every"
+          + " checkpoint is valid,",
+      "1 otherwise. Unexpected files and leftovers of unfinished checkpoints are not errors.",
       "",
       "Examples:",
       "  muster checkpoints verify",
@@ -33,7 +33,7 @@ final class CheckpointsVerifyCommand implements Callable<Integer> {
   @Mixin private CheckpointsOf where;
   @Spec private CommandSpec spec;
 
-  @Option(names = "--step", paramLabel = "N", description = "Only this one. Default: all.")
+  @Option(names = "--step", paramLabel = "N", description = "Verify only this step. Default: all.")
   private Long step;
 
   @Option(names = "--deep", description = "Read every byte.")

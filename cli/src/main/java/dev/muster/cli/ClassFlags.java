@@ -24,21 +24,21 @@ final class ClassFlags {
       names = "--class",
       paramLabel = "NAME",
       description =
-          "A trainer in Java, by its class with a main method; COMMAND are its arguments. Its JVM"
-              + " is Muster's own.")
+          "Main class of a Java trainer, run on Muster's own JVM. COMMAND is passed as"
+              + " its arguments.")
   private String name;
 
   @Option(
       names = "--class-path",
       paramLabel = "PATH",
       description =
-          "Where it is found, as java takes it. Default: what Maven or Gradle built here, else this"
-              + " folder.")
+          "Class path for --class, in java's syntax. Default: the Maven or Gradle"
+              + " build output in this folder, or else the folder itself.")
   private String classPath;
 
   boolean given() {
     if (name == null && classPath != null) {
-      throw UserError.usage("--class-path is of a class, and none is named: add --class NAME");
+      throw UserError.usage("--class-path requires a main class: add --class NAME");
     }
     return name != null;
   }
@@ -57,7 +57,7 @@ final class ClassFlags {
                 + name
                 + "; looked in "
                 + String.join(", ", places)
-                + "; build it first, or name its place with --class-path");
+                + "; build it first, or set --class-path");
       }
     } catch (IOException e) {
       throw UserError.usage("cannot read the class path: " + e.getMessage());

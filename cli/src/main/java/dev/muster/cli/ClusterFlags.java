@@ -20,20 +20,22 @@ final class ClusterFlags {
       names = "--gpus",
       paramLabel = "NUMBERxKIND",
       description =
-          "Such as 64xH100, or 64xcluster.conf; with --cluster or --run, a number alone is enough.")
+          "GPU count and type, such as 64xH100 or 64xcluster.conf. With --cluster or"
+              + " --run, a count is enough.")
   private String gpus;
 
   @Option(
       names = "--cluster",
       paramLabel = "FILE",
-      description = "What --measure wrote. Default of --gpus: one node of it.")
+      description = "Cluster description written by --measure. Without --gpus, plans for one node.")
   private Path file;
 
   @Option(
       names = "--workers",
       paramLabel = "N",
       description =
-          "Ranks on one node of --cluster. More than it has cores or GPUs: they take turns.")
+          "Ranks per node of --cluster. If there are more ranks than cores or GPUs,"
+              + " they time-share.")
   private Integer workers;
 
   /** Whether the user says anything. */
@@ -64,7 +66,8 @@ final class ClusterFlags {
           .filter(_ -> gpus == null && workers > 0)
           .orElseThrow(() ->
               UserError.usage(
-                  "--workers says how many ranks share one node of --cluster, at least 1"))
+                  "--workers requires --cluster and must be at least 1: it sets the ranks per"
+                      + " node"))
           .sharedBy(workers);
     }
     if (measured.isPresent()) {
@@ -72,7 +75,9 @@ final class ClusterFlags {
       return Cluster.of(gpus == null ? card.card().gpusPerNode() : number(), card);
     }
     if (gpus == null) {
-      throw UserError.usage("on what? --gpus 64xH100, or --cluster and what --measure wrote");
+      throw UserError.usage(
+          "no hardware specified: use --gpus 64xH100, or --cluster with a file written"
+              + " by --measure");
     }
     return Cluster.of(SpecCatalog.gpus(gpus));
   }

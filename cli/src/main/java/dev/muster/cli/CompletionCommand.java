@@ -11,7 +11,7 @@ import picocli.CommandLine.Spec;
 /** {@code muster completion}. */
 @Command(
     name = "completion",
-    description = "Print what lets a shell complete commands, flags and runs of muster.",
+    description = "Print a shell completion script for commands, flags and runs.",
     footer = {
       "",
       "Examples:",
@@ -22,7 +22,7 @@ final class CompletionCommand implements Callable<Integer> {
   @Mixin private HelpOption help;
   @Spec private CommandSpec spec;
 
-  @Parameters(paramLabel = "bash|zsh", description = "The shell that reads it.")
+  @Parameters(paramLabel = "bash|zsh", description = "The shell: bash or zsh.")
   private String shell;
 
   @Override

@@ -26,9 +26,9 @@ import picocli.CommandLine.Spec;
 @Command(
     name = "console",
     description = {
-      "Show the page of a run in the browser: served by its master while it lives, from its folder"
-          + " after that.",
-      "Without a desktop it says where the page is."
+      "Open a run's dashboard in the browser. The master serves it during the run;"
+          + " afterwards it is served from the run folder.",
+      "Without a desktop, prints the dashboard's address."
     },
     footer = {"", "Examples:", "  muster console", "  muster console 20261121-093000-1f3a"})
 final class ConsoleCommand implements Callable<Integer> {
@@ -36,7 +36,7 @@ final class ConsoleCommand implements Callable<Integer> {
 
   @Spec private CommandSpec spec;
 
-  @Option(names = "--no-browser", description = "Only say where the page is.")
+  @Option(names = "--no-browser", description = "Only print the dashboard's address.")
   private boolean noBrowser;
 
   @Parameters(
@@ -59,7 +59,7 @@ final class ConsoleCommand implements Callable<Integer> {
     say(where.url());
     if (System.getenv("SSH_CONNECTION") != null) {
       say(
-          "from your own machine: ssh -L %d:127.0.0.1:%d …, then the same address"
+          "from your own machine: ssh -L %d:127.0.0.1:%d …, then open the same address"
               .formatted(where.port(), where.port()));
     }
     browse(door(folder, where.url()));
@@ -81,7 +81,8 @@ final class ConsoleCommand implements Callable<Integer> {
       return folder.report();
     }
     if (!Files.exists(folder.events())) {
-      throw UserError.failed("nothing to show yet: run=" + folder.run() + " has told nothing");
+      throw UserError.failed(
+          "nothing to show yet: run=" + folder.run() + " has reported no events");
     }
     var record = RunRecord.of(folder, StoredJob.inForce(folder, Map.of()).job());
     var view = record.view(MasterSnapshot.embedded(folder.run(), 0));

@@ -10,8 +10,7 @@ import picocli.CommandLine.Spec;
 /** {@code muster drill}; its subcommands are classes of their own. */
 @Command(
     name = "drill",
-    description =
-        "Plays failures of a simulated cluster on the real decisions of master and agents.",
+    description = "Simulate cluster failures against the real master and agent logic.",
     synopsisSubcommandLabel = "COMMAND",
     footer = {
       "",
@@ -32,7 +31,7 @@ final class DrillCommand implements Runnable {
   }
 
   /** {@code muster drill list}. */
-  @Command(name = "list", description = "The drills that come with Muster, with what they do.")
+  @Command(name = "list", description = "List the built-in drills and what they do.")
   static final class ListCommand implements Runnable {
     @Mixin private HelpOption help;
     @Spec private CommandSpec spec;

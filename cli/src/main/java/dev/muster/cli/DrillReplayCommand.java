@@ -25,16 +25,15 @@ import picocli.CommandLine.Spec;
 /** {@code muster drill replay}. */
 @Command(
     name = "replay",
-    description =
-        "Decides a real run again from its journal, entry by entry, and says whether the same comes"
-            + " out.",
+    description = "Replay a real run's journal and check that every decision comes out the same.",
     footer = {
       "",
       "Examples:",
       "  muster drill replay                        the newest run",
       "  muster drill replay 20261121-093000-1f3a --verbose",
       "",
-      "Exit codes: 0 the same decisions, 1 different, 2 usage, 3 the journal cannot be read."
+      "Exit codes: 0 same decisions, 1 different decisions, 2 usage error, 3"
+          + " unreadable journal."
     })
 final class DrillReplayCommand implements Callable<Integer> {
   @Mixin private HelpOption help;
@@ -46,7 +45,7 @@ final class DrillReplayCommand implements Callable<Integer> {
       description = "Run id or folder. Default: the newest.")
   private String run;
 
-  @Option(names = "--verbose", description = "One line per decision: the story of the run.")
+  @Option(names = "--verbose", description = "Print one line per decision.")
   private boolean verbose;
 
   @Override
@@ -59,7 +58,7 @@ final class DrillReplayCommand implements Callable<Integer> {
     var begin = begin(kept, config);
     out.println("replay of run " + folder.run() + ", " + folder.root());
     if (kept.balance() != null) {
-      out.println("the run is long: its journal begins in the midst, with the state at that time");
+      out.println("the journal was compacted: the replay starts from its state snapshot");
     }
     if (verbose) {
       out.printf(ROW, "entry", "time s", "gen", "node", "event", "decision");
@@ -82,7 +81,7 @@ final class DrillReplayCommand implements Callable<Integer> {
     try {
       return JobConfig.of(folder.run(), StoredJob.started(folder));
     } catch (JobSpecException wrong) {
-      throw UserError.broken("the run's job cannot be read: " + wrong.getMessage());
+      throw UserError.broken("cannot read the run's job configuration: " + wrong.getMessage());
     }
   }
 
@@ -91,7 +90,8 @@ final class DrillReplayCommand implements Callable<Integer> {
       return kept.begin(config);
     } catch (IOException unreadable) {
       throw UserError.broken(
-          "the state with which the journal begins cannot be read: %s; the version that wrote it can"
+          ("cannot read the journal's state snapshot: %s; use the Muster version that"
+                  + " wrote it")
               .formatted(unreadable.getMessage()));
     }
   }

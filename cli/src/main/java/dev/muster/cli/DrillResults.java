@@ -85,10 +85,10 @@ final class DrillResults {
     parts.add(
         new Modelled(
             "exchange between hosts", Words.percent(costs.exchange()) + " of a step", "drill"));
-    parts.add(part("passing the state to a newcomer", costs.restoreNs(), from));
-    parts.add(part("the operating system's notice of a death", costs.noticeNs(), "default"));
+    parts.add(part("state transfer to a new worker", costs.restoreNs(), from));
+    parts.add(part("detection of a process exit by the OS", costs.noticeNs(), "default"));
     parts.add(new Modelled("a message", "0.05 to 0.25 ms, in order", "simulator"));
-    parts.add(part("the master's time for a message, beats apart", costs.serviceNs(), "drill"));
+    parts.add(part("the master's time per message, except heartbeats", costs.serviceNs(), "drill"));
     parts.add(drill.saving().on() ? saves(drill.saving(), from) : checkpoints(drill.checkpoints()));
     drill
         .profile()
@@ -107,7 +107,7 @@ final class DrillResults {
   private static Modelled checkpoints(CheckpointModel model) {
     String value =
         model.none()
-            ? "none: without a holder training begins at step 0"
+            ? "none: if no worker holds the state, training restarts at step 0"
             : String.format(
                     Locale.ROOT,
                     "every %s, stall %s, restore %s, state lost with %s",
@@ -116,7 +116,7 @@ final class DrillResults {
                     Words.duration(model.restoreNs()),
                     model.lostWith().name().toLowerCase(Locale.ROOT).replace('_', ' '))
                 + stored(model);
-    return new Modelled("checkpoints", value, "drill: a model, of which the master knows nothing");
+    return new Modelled("checkpoints", value, "drill: a cost model, invisible to the master");
   }
 
   private static String stored(CheckpointModel model) {
@@ -141,7 +141,7 @@ final class DrillResults {
             gigabytes(saving.allocatePerSecond()),
             gigabytes(saving.networkPerSecond()),
             gigabytes(saving.storagePerSecond()));
-    return new Modelled("moving the bytes of checkpoints", value, source);
+    return new Modelled("checkpoint transfer rates", value, source);
   }
 
   private static String gigabytes(long perSecond) {

@@ -49,18 +49,19 @@ import picocli.CommandLine.Spec;
 /** {@code muster drill run}. */
 @Command(
     name = "run",
-    description = "Plays a drill with one seed or many and says whether it met what it expects.",
+    description = "Run a drill with one or more seeds and check its expectations.",
     footer = {
       "",
-      "Exit codes: 0 met, 1 violated, 2 undecided, 3 the drill itself broke: its file, a flag, or a"
-          + " seed that could not be played.",
+      "Exit codes: 0 met, 1 violated, 2 undecided, 3 error in the drill file, a"
+          + " flag, or the simulation of a seed.",
       "",
       "Examples:",
       "  muster drill run nodes --seeds 1..20",
-      "  muster drill run nodes --seeds 7 --dry-run        the faults it would strike with",
+      "  muster drill run nodes --seeds 7 --dry-run        list the faults it would inject",
       "  muster drill run nodes --seeds 7 --save-plan plan.jsonl",
-      "  muster drill run nodes --plan plan.jsonl          the same faults, without a draw",
-      "  muster drill run local-crashes --in local         real processes beside the prediction"
+      "  muster drill run nodes --plan plan.jsonl          replay exactly those faults",
+      "  muster drill run local-crashes --in local         compare real processes"
+          + " with the prediction"
     })
 final class DrillRunCommand implements Callable<Integer> {
   private static final int UNDECIDED = 2;
@@ -70,30 +71,35 @@ final class DrillRunCommand implements Callable<Integer> {
   @Mixin private HelpOption help;
   @Spec private CommandSpec spec;
 
-  @Parameters(paramLabel = "DRILL", description = "A name of 'muster drill list', or a file.")
+  @Parameters(
+      paramLabel = "DRILL",
+      description = "A name from 'muster drill list', or a drill file.")
   private String name;
 
   @Option(
       names = "--seeds",
       paramLabel = "A..B",
-      description = "One seed, or a range. Default: as the drill says.")
+      description = "One seed or a range. Default: the drill's seeds.")
   private String seeds;
 
-  @Option(names = "--plan", paramLabel = "FILE", description = "Strike with this plan's faults.")
+  @Option(
+      names = "--plan",
+      paramLabel = "FILE",
+      description = "Inject the faults of this saved plan.")
   private Path plan;
 
   @Option(
       names = "--save-plan",
       paramLabel = "FILE",
-      description = "Write the faults that struck in the last seed, to be played again.")
+      description = "Save the faults injected in the last seed, for replay with --plan.")
   private Path savePlan;
 
   @Option(
       names = "--host",
       paramLabel = "core|actors",
       description =
-          "What the decisions run on: bare cores, or the production actors in virtual time. The"
-              + " history is the same, the actors are slower. Default: core.")
+          "Run the decision logic as bare cores, or in the production actors in"
+              + " virtual time. Both give the same history; actors are slower. Default: core.")
   private String host = "core";
 
   @Mixin private LocalOptions local;
@@ -102,25 +108,26 @@ final class DrillRunCommand implements Callable<Integer> {
       names = "--out",
       paramLabel = "DIR",
       description =
-          "Where the report goes, and with --in local all files. Default: a new folder in drills/,"
-              + " with --in local in runs/.")
+          "Folder for the report and, with --in local, all other files. Default: a new"
+              + " folder in drills/ (with --in local, in runs/).")
   private Path outFolder;
 
   @Option(
       names = "--parallel",
       paramLabel = "N",
-      description = "Seeds played at once. Default: as many as this machine has cores.")
+      description = "Number of seeds to run at once. Default: the number of cores.")
   private int parallel = Runtime.getRuntime().availableProcessors();
 
-  @Option(names = "--dry-run", description = "Show the drill and its plan, and end.")
+  @Option(names = "--dry-run", description = "Print the drill and its fault plan, then exit.")
   private boolean dryRun;
 
   @Option(
       names = "--shrink",
-      description = "Make the plan of the first failing seed small, and write it as a drill file.")
+      description =
+          "Minimize the fault plan of the first failing seed and write it as a drill file.")
   private boolean shrink;
 
-  @Option(names = "--verbose", description = "Show the faults that struck.")
+  @Option(names = "--verbose", description = "Print the injected faults.")
   private boolean verbose;
 
   @Override
@@ -156,7 +163,7 @@ final class DrillRunCommand implements Callable<Integer> {
   private int gangs(GangDrill drill, PrintWriter out) {
     if (plan != null || savePlan != null || shrink || local.asked() || !host.equals("core")) {
       throw UserError.broken(
-          "a drill of gangs takes --seeds and --dry-run only: its faults are those of its file");
+          "a gang drill accepts only --seeds and --dry-run: its faults are set in its file");
     }
     var play = new GangDrillRunner(drill, out);
     if (dryRun) {
@@ -192,7 +199,7 @@ final class DrillRunCommand implements Callable<Integer> {
   /** The report has all of them, with their sources. */
   private static String costs(Drill drill) {
     var costs = drill.costs();
-    return "a step %s, start of a process %s, collective initialisation %s, state for a newcomer %s"
+    return "step %s, process start %s, collective initialisation %s, state transfer %s"
         .formatted(
             Words.duration(costs.stepNs()),
             Words.duration(costs.startNs()),
@@ -293,7 +300,7 @@ final class DrillRunCommand implements Callable<Integer> {
     var its = plans.stream().filter(each -> each.seed() == worst.seed()).findFirst().orElseThrow();
     var again = played(drill, its, kind, history);
     if (again.traceHash() != worst.traceHash()) {
-      throw new DrillException("the same seed gave another history: seed=" + worst.seed());
+      throw new DrillException("the same seed gave a different history: seed=" + worst.seed());
     }
     var report =
         DrillResults.report(

@@ -21,22 +21,24 @@ import picocli.CommandLine.Spec;
 /** {@code muster flights}. */
 @Command(
     name = "flights",
-    description = "Show what each rank called last, and who keeps the others waiting.",
+    description =
+        "Show each rank's last collective calls (flight recorder) and which rank the"
+            + " others are waiting for.",
     footer = {
       "",
-      "Of a run that goes on, as it is now, without disturbing it; then what the agents kept of"
-          + " groups",
-      "that ended. Times are before now, or before the end of the group.",
+      "Shows the current group without disturbing it, then the records that agents"
+          + " kept of earlier",
+      "groups. Times are relative to now, or to the end of the group.",
       "",
       "Examples:",
       "  muster flights                the newest run",
-      "  muster flights --last 1024    all that the flight recorders hold"
+      "  muster flights --last 1024    everything in the flight recorders"
     })
 final class FlightsCommand implements Callable<Integer> {
   @Mixin private HelpOption help;
   @Spec private CommandSpec spec;
 
-  @Option(names = "--last", paramLabel = "N", description = "Calls of each rank. Default: 4.")
+  @Option(names = "--last", paramLabel = "N", description = "Number of calls per rank. Default: 4.")
   private int last = 4;
 
   @Parameters(

@@ -18,9 +18,11 @@ import picocli.CommandLine.Spec;
 @Command(
     name = "hosts",
     description = {
-      "Several hosts on this machine, for trying things: each has an address, a name, a process"
-          + " tree, /dev/shm, /tmp and runs/ of its own, in namespaces of the kernel. Needs root.",
-      "The rest of the file system they share. Nothing of them reaches this machine's network."
+      "Emulate several hosts on this machine for testing. Each has its own"
+          + " address, name, process tree, /dev/shm, /tmp and runs/, in Linux"
+          + " namespaces. Requires root.",
+      "The hosts share the rest of the file system and are isolated from this"
+          + " machine's network."
     },
     footer = {
       "",
@@ -38,7 +40,7 @@ final class HostsCommand implements Runnable {
       names = {"-h", "--help"},
       usageHelp = true,
       scope = ScopeType.INHERIT,
-      description = "Show this and exit.")
+      description = "Show this help and exit.")
   private boolean help;
 
   @Spec private CommandSpec spec;
@@ -48,13 +50,13 @@ final class HostsCommand implements Runnable {
     spec.commandLine().usage(spec.commandLine().getOut());
   }
 
-  @Command(name = "up", description = "Starts hosts a, b, c … at one switch.")
+  @Command(name = "up", description = "Start hosts a, b, c … on one virtual switch.")
   int up(
-      @Parameters(paramLabel = "N", description = "How many.") int count,
+      @Parameters(paramLabel = "N", description = "Number of hosts.") int count,
       @Option(
               names = "--disk",
               paramLabel = "FOLDER",
-              description = "Each host has its own of this folder, too; may be repeated.")
+              description = "Give each host a private version of this folder as well. Repeatable.")
           List<Path> more)
       throws IOException {
     if (count < 1 || count > TestHosts.COUNT_MAX) {
@@ -66,7 +68,7 @@ final class HostsCommand implements Runnable {
           throw UserError.failed(why);
         });
     if (TestHosts.find(SET).isPresent()) {
-      throw UserError.usage("the hosts are up already; end them with muster hosts down");
+      throw UserError.usage("the hosts are up already; stop them with muster hosts down");
     }
     var here = Path.of("").toAbsolutePath();
     var disks =
@@ -85,7 +87,7 @@ final class HostsCommand implements Runnable {
 
   @Command(
       name = "run",
-      description = "Runs a command on a host, in this directory, and ends with its exit code.")
+      description = "Run a command on a host, in the current directory, and return its exit code.")
   int runOn(
       @Parameters(index = "0", paramLabel = "HOST", description = "a, b, c …") String host,
       @Parameters(
@@ -116,14 +118,16 @@ final class HostsCommand implements Runnable {
     }
   }
 
-  @Command(name = "cut", description = "Pulls the host's cable: packets are lost, nobody is told.")
+  @Command(
+      name = "cut",
+      description = "Disconnect a host from the network: packets are dropped silently.")
   int cut(
       @Parameters(index = "0", paramLabel = "HOST", description = "a, b, c …") String host,
       @Parameters(
               index = "1",
               arity = "0..1",
               paramLabel = "OTHER",
-              description = "Only what passes between the two is lost; needs nftables.")
+              description = "Drop only the traffic between the two hosts. Requires nftables.")
           String other)
       throws IOException {
     if (other == null) {
@@ -134,14 +138,14 @@ final class HostsCommand implements Runnable {
     return ExitCodes.SUCCESS;
   }
 
-  @Command(name = "join", description = "Puts the host's cable back.")
+  @Command(name = "join", description = "Reconnect a host to the network.")
   int join(
       @Parameters(index = "0", paramLabel = "HOST", description = "a, b, c …") String host,
       @Parameters(
               index = "1",
               arity = "0..1",
               paramLabel = "OTHER",
-              description = "After a cut between the two, in the same order.")
+              description = "Undo a cut between two hosts. Name them in the same order.")
           String other)
       throws IOException {
     if (other == null) {
@@ -154,7 +158,7 @@ final class HostsCommand implements Runnable {
 
   private static TestHosts pair(String host, String other) {
     if (host.equals(other)) {
-      throw UserError.usage("a host is not cut off from itself: name=" + host);
+      throw UserError.usage("cannot cut a host off from itself: name=" + host);
     }
     started(host);
     return started(other);
@@ -162,14 +166,14 @@ final class HostsCommand implements Runnable {
 
   @Command(
       name = "power-off",
-      description = "Takes the host's power away: link, processes, memory and disks are gone.")
+      description = "Power a host off: its network link, processes, memory and disks are lost.")
   int powerOff(@Parameters(paramLabel = "HOST", description = "a, b, c …") String host)
       throws IOException {
     started(host).powerOff(host);
     return ExitCodes.SUCCESS;
   }
 
-  @Command(name = "down", description = "Ends all hosts and removes what was theirs.")
+  @Command(name = "down", description = "Stop all hosts and delete their files.")
   int down() throws IOException {
     started().close();
     return ExitCodes.SUCCESS;

@@ -14,77 +14,82 @@ import picocli.CommandLine.Option;
  * The flags of {@code muster run} that describe the job; each becomes a key of the configuration.
  */
 final class JobFlags {
-  @Option(names = "--workers", paramLabel = "N", description = "World size. Default: 4.")
+  @Option(
+      names = "--workers",
+      paramLabel = "N",
+      description = "Number of workers (world size). Default: 4.")
   private Integer workers;
 
-  @Option(names = "--steps", paramLabel = "S", description = "Steps to commit.")
+  @Option(names = "--steps", paramLabel = "S", description = "Number of steps to train.")
   private Long steps;
 
-  @Option(names = "--seed", paramLabel = "K", description = "Every random draw derives from it.")
+  @Option(names = "--seed", paramLabel = "K", description = "Random seed for the whole job.")
   private Long seed;
 
   @Option(
       names = "--data",
       paramLabel = "FILE",
-      description = "Text to train on, of any size. Default: the one shipped.")
+      description = "Text file to train on, of any size. Default: the built-in text.")
   private Path data;
 
   @Option(
       names = "--model",
       paramLabel = "gpt|mlp",
-      description = "Shipped model: a byte-level GPT or a small one for quick tries.")
+      description = "Built-in model: a byte-level GPT, or a small model for quick tests.")
   private String model;
 
   @Option(
       names = "--optimizer",
       paramLabel = "adamw|agd|wsam|adaml",
-      description = "Of the shipped models. Default: adamw.")
+      description = "Optimizer for the built-in models. Default: adamw.")
   private String optimizer;
 
   @Option(
       names = "--min-workers",
       paramLabel = "M",
-      description = "Fewest workers that may go on. Default: as many as --workers.")
+      description =
+          "Minimum number of workers needed to continue training. Default: same as --workers.")
   private Integer minWorkers;
 
   @Option(
       names = "--mesh",
       paramLabel = "AXES",
       description =
-          "How a script lays its ranks out, slowest axis first, such as dp,tp=2: what shrinks and"
-              + " grows is the axis without a size, so that the others stay whole.")
+          "Device mesh of the ranks, outermost axis first, such as dp,tp=2. Only the"
+              + " axis without a size shrinks and grows.")
   private String mesh;
 
   @Option(
       names = "--elastic-batch",
       paramLabel = "N:M,M...",
       description =
-          "Largest batch of a step, and micro-batches, such as 10000:8,12. The group then only has"
-              + " numbers of replicas that share one batch evenly, the one that most can share.")
+          "Maximum global batch size and allowed micro-batch sizes, such as"
+              + " 10000:8,12. Muster picks the batch size that divides evenly among the most"
+              + " replica counts, and uses only those counts.")
   private String batch;
 
   @Option(
       names = "--tp",
       paramLabel = "N",
-      description = "Ranks that share each matrix of the model: adds tp=N to --mesh.")
+      description = "Tensor parallel size: adds tp=N to --mesh.")
   private Integer tensorParts;
 
   @Option(
       names = "--pp",
       paramLabel = "N",
-      description = "Stages that the model's layers are cut into: adds pp=N to --mesh.")
+      description = "Pipeline parallel size: adds pp=N to --mesh.")
   private Integer stages;
 
   @Option(
       names = "--cp",
       paramLabel = "N",
-      description = "Ranks that share each window of the data: adds cp=N to --mesh.")
+      description = "Context parallel size: adds cp=N to --mesh.")
   private Integer spans;
 
   @Option(
       names = "--ep",
       paramLabel = "N",
-      description = "Ranks that share the experts of each layer: adds ep=N to --mesh.")
+      description = "Expert parallel size: adds ep=N to --mesh.")
   private Integer expertParts;
 
   @Option(
@@ -95,70 +100,71 @@ final class JobFlags {
   @Option(
       names = "--spares",
       paramLabel = "N",
-      description = "Warm spares. Default: 1, or 0 for a command of your own.")
+      description = "Number of warm spare workers. Default: 1, or 0 for your own command.")
   private Integer spares;
 
   @Option(
       names = "--checkpoints",
       paramLabel = "FOLDER|URI",
-      description =
-          "Where checkpoints go, such as s3://BUCKET/PREFIX. Default: into the run folder.")
+      description = "Checkpoint folder or s3://BUCKET/PREFIX. Default: in the run folder.")
   private String checkpoints;
 
   @Option(
       names = "--max-restarts",
       paramLabel = "N",
-      description = "User errors tolerated; infrastructure failures are counted apart. Default: 3.")
+      description =
+          "Maximum number of restarts after errors in your code. Infrastructure"
+              + " failures are counted separately. Default: 3.")
   private Integer maxRestarts;
 
   @Option(
       names = "--fail",
       paramLabel = "rank=R@step=S",
       description =
-          "Kill that rank with SIGKILL at that step, once; may be repeated. Of a script: one that"
-              + " tells its steps.")
+          "Send SIGKILL to a rank at a given step, once. Repeatable. A script must"
+              + " report its steps with muster.step or muster.elastic.")
   private List<String> faults = List.of();
 
   @Option(
       names = "--managed",
-      description = "COMMAND speaks the worker protocol and keeps its process across recoveries.")
+      description = "COMMAND implements the worker protocol, so its processes survive recoveries.")
   private boolean managed;
 
   @Option(
       names = "--elastic",
       description =
-          "COMMAND is a PyTorch script that calls muster.elastic: ranks keep their process when"
-              + " others die.")
+          "COMMAND is a PyTorch script that uses muster.elastic: when a rank dies, the"
+              + " others recover without a restart.")
   private boolean elastic;
 
   @Option(
       names = "--store",
       paramLabel = "agent|trainer",
       description =
-          "Who serves the store at which PyTorch ranks of COMMAND meet: the agent, or rank 0."
-              + " Default: agent.")
+          "Which process hosts PyTorch's rendezvous store (TCPStore): the agent or"
+              + " rank 0. Default: agent.")
   private String store;
 
   @Option(
       names = "--preload",
       negatable = true,
       description =
-          "Ranks of a Python script are forked from a process that has imported the same modules,"
-              + " where they can be (default), or not.")
+          "Start the ranks of a Python script faster by forking them, where possible,"
+              + " from a process that has already imported its modules. Default: on.")
   private Boolean preload;
 
   @Option(
       names = "--node-trials",
       negatable = true,
       description =
-          "Machines are tried before they train: broken ones are left out, slow ones named"
-              + " (default), or not.")
+          "Run a health check on each node before training: exclude broken nodes and"
+              + " report slow ones. Default: on.")
   private Boolean nodeTrials;
 
   @Option(
       names = "-D",
       paramLabel = "key=value",
-      description = "Any key of the configuration, for example -Dmuster.job.grace=5s.")
+      description = "Set any configuration key, for example -Dmuster.job.grace=5s.")
   private Map<String, String> keys = Map.of();
 
   /**

@@ -71,9 +71,9 @@ final class JoiningHost {
       joining.admission().secret().write(folder.secret());
     } else if (!Secret.read(folder.secret()).equals(joining.admission().secret())) {
       throw UserError.usage(
-          "the folder is of another run: folder="
+          "the folder belongs to another run: folder="
               + folder.root()
-              + "; name a new one with --run-dir");
+              + "; choose a new one with --run-dir");
     }
     return folder;
   }
@@ -84,7 +84,7 @@ final class JoiningHost {
   }
 
   private static Identity again(Identity former, List<HostPort> masters) throws IOException {
-    var unreached = new IOException("no master gives a certificate");
+    var unreached = new IOException("no master issued a certificate");
     for (var master : masters) {
       try {
         return HostEnrollment.again(former, new InetSocketAddress(master.host(), master.port()))

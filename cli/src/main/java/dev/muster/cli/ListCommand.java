@@ -20,8 +20,8 @@ import picocli.CommandLine.Spec;
 @Command(
     name = "list",
     description =
-        "List the runs of this working directory, the newest first: those in runs/, and those that"
-            + " were given a folder of their own.")
+        "List the runs of this working directory, newest first, including those"
+            + " started with --run-dir.")
 final class ListCommand implements Callable<Integer> {
   @Mixin private HelpOption help;
   @Spec private CommandSpec spec;

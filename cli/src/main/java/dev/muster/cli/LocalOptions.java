@@ -21,47 +21,48 @@ final class LocalOptions {
       names = "--in",
       paramLabel = "PLACE",
       description =
-          "local: real processes on this machine, with what was predicted beside what was"
-              + " measured. Default: simulation.")
+          "local: run the drill on real processes on this machine and compare with the"
+              + " prediction. Default: simulation.")
   private String place = "simulation";
 
   @Option(
       names = "--for",
       paramLabel = "TIME",
       description =
-          "--in local: how long, once steps have settled. Default: the drill's, 60s at most.")
+          "With --in local: duration after step times have settled. Default: the"
+              + " drill's, at most 60s.")
   private String length;
 
   @Option(
       names = "--workers",
       paramLabel = "N",
-      description = "--in local: world size. Default: the drill's.")
+      description = "With --in local: world size. Default: the drill's.")
   private Integer workers;
 
   @Option(
       names = "--agents",
       paramLabel = "N",
-      description = "--in local: node agents. Default: one for each node, 2 at most.")
+      description = "With --in local: number of agents. Default: one per node, at most 2.")
   private Integer agents;
 
   @Option(
       names = "--calibration",
       paramLabel = "FILE",
       description =
-          "--in local: what things cost here, a calibration.json of before. Default: a run of its"
-              + " own measures it first.")
+          "With --in local: calibration.json from an earlier drill. Default: measure"
+              + " this machine in a calibration run first.")
   private Path calibration;
 
   @Option(
       names = "--kills",
       paramLabel = "N",
-      description = "--in local: of the calibration. Default: 6.")
+      description = "With --in local: number of kills in the calibration run. Default: 6.")
   private int kills = 6;
 
   @Option(
       names = "-D",
       paramLabel = "key=value",
-      description = "--in local: any key of the job's configuration.")
+      description = "With --in local: set any key of the job's configuration.")
   private Map<String, String> keys = Map.of();
 
   /** Whether real processes are asked for. */
@@ -80,7 +81,8 @@ final class LocalOptions {
     int size = workers == null ? drill.workers() : workers;
     if (size > Site.WORKERS_MAX || size < 1) {
       throw UserError.broken(
-          "the drill's %d workers are too many for one machine: expected 1 to %d; say --workers N"
+          ("the drill's %d workers are too many for one machine: expected 1 to %d; set"
+                  + " --workers N")
               .formatted(size, Site.WORKERS_MAX));
     }
     var site =
@@ -93,7 +95,7 @@ final class LocalOptions {
             keys);
     var folder = to == null ? RunsDirectory.standard().fresh(Instant.now()) : to;
     if (Files.exists(folder.resolve("local.json"))) {
-      throw UserError.broken("the folder holds a drill already: " + folder);
+      throw UserError.broken("the folder already contains a drill: " + folder);
     }
     var terms = new LocalDrill.Terms(horizonNs(drill), folder, calibration, kills);
     new LocalDrill(
@@ -115,7 +117,7 @@ final class LocalOptions {
     try {
       return ConfigFactory.parseMap(Map.of("for", length)).getDuration("for", TimeUnit.NANOSECONDS);
     } catch (ConfigException wrong) {
-      throw UserError.broken("not a time: --for " + length + "; write 60s or 2m");
+      throw UserError.broken("not a duration: --for " + length + "; write 60s or 2m");
     }
   }
 }

@@ -23,13 +23,13 @@ import picocli.CommandLine.Parameters;
 /** {@code muster logs}. */
 @Command(
     name = "logs",
-    description = "Show what a worker printed.",
+    description = "Print a worker's output.",
     footer = {
       "",
       "Examples:",
       "  muster logs --rank 2          the worker that has (or last had) rank 2 in the newest run",
-      "  muster logs --rank 2 -f       and follow",
-      "  muster logs --worker n0/5     one worker process, also a dead one"
+      "  muster logs --rank 2 -f       keep printing new output",
+      "  muster logs --worker n0/5     one worker process, even if it has exited"
     })
 final class LogsCommand implements Callable<Integer> {
   private static final long POLL_NS = TimeUnit.MILLISECONDS.toNanos(200);
@@ -40,21 +40,24 @@ final class LogsCommand implements Callable<Integer> {
   @Option(
       names = "--rank",
       paramLabel = "R",
-      description = "Rank whose present or last worker is meant.")
+      description = "Show the current or last worker of this rank.")
   private Integer rank;
 
-  @Option(names = "--worker", paramLabel = "NODE/NUMBER", description = "A worker by its id.")
+  @Option(
+      names = "--worker",
+      paramLabel = "NODE/NUMBER",
+      description = "Select a worker by its id.")
   private String worker;
 
   @Option(
       names = "--stream",
       paramLabel = "stdout|stderr",
-      description = "Only this one. Default: both.")
+      description = "Show only this stream. Default: both.")
   private String stream;
 
   @Option(
       names = {"-f", "--follow"},
-      description = "Go on until the run ends.")
+      description = "Follow the output until the run ends.")
   private boolean follow;
 
   @Parameters(

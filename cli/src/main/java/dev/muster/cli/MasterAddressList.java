@@ -43,7 +43,8 @@ final class MasterAddressList {
                   + text(masters)
                   + " own="
                   + String.join(", ", OwnAddress.all())
-              : "which of the masters is this one? say it with --listen: " + text(here));
+              : "cannot determine which of the masters this is; specify it with --listen: "
+                  + text(here));
     }
     var own = here.contains(listen) ? listen : here.getFirst();
     return new MasterGroup(own.text(), masters.stream().map(HostPort::text).toList());
@@ -58,8 +59,8 @@ final class MasterAddressList {
                 .secretOfRun()
                 .orElseThrow(() ->
                     UserError.usage(
-                        "this token is for joining a run that there is; one for a new run is made"
-                            + " by muster token"));
+                        "this token is for joining an existing run; create one for a new run with"
+                            + " muster token"));
     if (secret == null) {
       throw UserError.usage(
           "the masters of a run need the same token: make one with muster token > FILE, and set"
@@ -77,10 +78,10 @@ final class MasterAddressList {
           had
               ? "the run has several masters: folder="
                   + folder.root()
-                  + "; type --masters as it was started"
+                  + "; pass the same --masters as when it was started"
               : "the run was started with one master: folder="
                   + folder.root()
-                  + "; leave --masters away");
+                  + "; omit --masters");
     }
   }
 }

@@ -27,22 +27,22 @@ import picocli.CommandLine.Parameters;
 @Command(
     name = "master",
     description = {
-      "Run the master of a job; agents join it. One that dies is started again.",
-      "A new run folder takes the job from the flags, an existing one goes on where its journal"
-          + " ends."
+      "Run a job's master, which agents join. The master is restarted if it dies.",
+      "With a new run folder, the flags define the job. With an existing one, the"
+          + " run resumes from its journal."
     },
     footer = {
       "",
       "Examples:",
-      "  muster master --listen a:7400 --run-dir runs/r1 --workers 8    shows the line for other"
-          + " hosts",
+      "  muster master --listen a:7400 --run-dir runs/r1 --workers 8    prints the"
+          + " join command",
       "  muster master --masters a:7400,b:7400,c:7400 --run-dir runs/r1 --workers 8    on a, b and"
           + " c",
       "  muster master --listen 127.0.0.1:7400 --run-dir runs/r1 --workers 4",
       "  muster agent --join 127.0.0.1:7400 --secret runs/r1/secret --slots 5",
       "",
-      "Programs lie at the same paths on all hosts.",
-      "muster run starts a master and agents by itself."
+      "Programs must be at the same paths on all hosts.",
+      "muster run starts a master and agents for you."
     })
 final class MasterCommand implements Callable<Integer> {
   @Mixin private HelpOption help;
@@ -52,8 +52,8 @@ final class MasterCommand implements Callable<Integer> {
       paramLabel = "HOST:PORT",
       converter = HostPort.Converter.class,
       description =
-          "Address for agents; port 0 takes any. Beyond loopback links are encrypted, and hosts"
-              + " join with a token. Default: 127.0.0.1:0.")
+          "Address for agents; port 0 picks a free port. On a non-loopback address,"
+              + " connections use TLS and hosts join with a token. Default: 127.0.0.1:0.")
   private HostPort listen = new HostPort("127.0.0.1", 0);
 
   @Option(
@@ -62,15 +62,17 @@ final class MasterCommand implements Callable<Integer> {
       paramLabel = "HOST:PORT",
       converter = HostPort.Converter.class,
       description =
-          "1, 3 or 5 masters that keep the journal together: type the same line on each of their"
-              + " hosts, with the same $MUSTER_TOKEN. The run goes on while most of them live.")
+          "High availability: addresses of 1, 3 or 5 masters that replicate the"
+              + " journal with Raft. Run the same command on each of their hosts, with the"
+              + " same $MUSTER_TOKEN. The run continues while a majority is up.")
   private List<HostPort> masters = List.of();
 
   @Option(
       names = "--run-dir",
       required = true,
       paramLabel = "DIR",
-      description = "The run folder: a new one, or that of a run whose master was lost.")
+      description =
+          "Run folder: a new one, or an existing one to resume after its master was lost.")
   private Path runDir;
 
   @Mixin private JobFlags flags = new JobFlags();
@@ -79,34 +81,34 @@ final class MasterCommand implements Callable<Integer> {
   @Option(
       names = "--config",
       paramLabel = "FILE",
-      description = "A job in HOCON; flags win over it.")
+      description = "Job configuration file (HOCON). Flags override it.")
   private Path config;
 
   @Option(
       names = "--attached",
       description =
-          "A line \"stop\" on standard input, or its end, stops the job gracefully; muster run sets"
-              + " it.")
+          "Stop the job gracefully on a \"stop\" line or end of file on standard"
+              + " input. Set by muster run.")
   private boolean attached;
 
   @Option(
       names = "--service-restarts",
       paramLabel = "N",
       description =
-          "How often in five minutes the master is started anew when it dies. 0: never, and it is"
-              + " this very process. Default: 3.")
+          "Maximum number of master restarts within five minutes. 0: no restarts, and"
+              + " the master runs in this process. Default: 3.")
   private int serviceRestarts = 3;
 
   @Option(
       names = "--watched",
       hidden = true,
-      description = "Ends at once when its standard input does.")
+      description = "Exit immediately when standard input is closed.")
   private boolean watched;
 
   @Parameters(
       arity = "0..*",
       paramLabel = "COMMAND",
-      description = "Program and arguments of one rank.")
+      description = "Program and arguments that each rank runs.")
   private List<String> command = List.of();
 
   /** From the words of {@link ServiceCommands#master}; empty for any other words. */

@@ -16,19 +16,21 @@ import picocli.CommandLine.Model.OptionSpec;
 /** Entry point of {@code ./muster}. */
 @Command(
     name = "muster",
-    description = "Elastic distributed training: a worker dies, training goes on.",
+    description =
+        "Elastic, fault-tolerant distributed training: when a worker dies, training"
+            + " continues.",
     mixinStandardHelpOptions = false,
     versionProvider = VersionCommand.Lines.class,
     synopsisSubcommandLabel = "COMMAND",
     footer = {
       "",
       "Examples:",
-      "  muster run                             train the shipped GPT with 4 workers",
-      "  muster run --fail rank=2@step=50       and kill a worker on the way",
+      "  muster run                             train the built-in GPT with 4 workers",
+      "  muster run --fail rank=2@step=50       the same, killing rank 2 at step 50",
       "  muster run --workers 2 -- python x.py  any command, one process per rank",
       "  muster status",
       "",
-      "muster COMMAND --help says more."
+      "Run muster COMMAND --help for details."
     })
 public final class MusterCommand implements Runnable {
   private static final List<Class<?>> COMMANDS =

@@ -22,11 +22,10 @@ import picocli.CommandLine.Spec;
 /** {@code muster new}. */
 @Command(
     name = "new",
-    description =
-        "Write a small Maven project with a trainer in Java, its test and a README, to begin with.",
+    description = "Create a starter Maven project with a Java trainer, a test and a README.",
     footer = {
       "",
-      "The first word of the name is the package, the others are the class.",
+      "The first word of the name becomes the package; the rest becomes the class name.",
       "",
       "Example:",
       "  muster new my-trainer && cd my-trainer && mvn package && muster run --class my.Trainer"
@@ -60,7 +59,9 @@ final class NewCommand implements Callable<Integer> {
   @Mixin private HelpOption help;
   @Spec private CommandSpec spec;
 
-  @Parameters(paramLabel = "FOLDER", description = "New; its name is that of the project.")
+  @Parameters(
+      paramLabel = "FOLDER",
+      description = "Folder to create. Its name is the project's name.")
   private Path folder;
 
   @Override
@@ -68,7 +69,7 @@ final class NewCommand implements Callable<Integer> {
     var name = folder.toAbsolutePath().normalize().getFileName().toString();
     var words = words(name);
     if (Files.exists(folder)) {
-      throw UserError.usage("already there: folder=" + folder + "; name a new one");
+      throw UserError.usage("folder exists: folder=" + folder + "; choose another name");
     }
     var packageName = packageOf(words.getFirst());
     var className = classOf(words.size() == 1 ? words : words.subList(1, words.size()));
@@ -91,7 +92,7 @@ final class NewCommand implements Callable<Integer> {
       write(file.getKey(), folder.resolve(file.getValue()), values);
     }
     var out = spec.commandLine().getOut();
-    out.println("wrote " + folder + "; go on with:");
+    out.println("wrote " + folder + "; next steps:");
     out.println("  cd " + ShellLine.quoted(folder.toString()));
     out.println("  mvn package");
     out.println(
@@ -124,7 +125,7 @@ final class NewCommand implements Callable<Integer> {
     var words = Stream.of(name.split("[^A-Za-z0-9]+")).filter(word -> !word.isEmpty()).toList();
     if (words.isEmpty() || !name.matches("[A-Za-z0-9][A-Za-z0-9._-]*")) {
       throw UserError.usage(
-          "no name for a project: " + name + "; use letters, digits, '.', '_' and '-'");
+          "invalid project name: " + name + "; use letters, digits, '.', '_' and '-'");
     }
     return words;
   }

@@ -37,10 +37,10 @@ final class NewRun {
       throw UserError.usage(
           "run folder exists: folder="
               + root.toAbsolutePath()
-              + "; name a new one, or go on with --resume");
+              + "; choose another name, or continue that run with --resume");
     } catch (IOException e) {
       throw UserError.failed(
-          "cannot make the run folder: folder=" + root.toAbsolutePath() + " cause=" + e);
+          "cannot create the run folder: folder=" + root.toAbsolutePath() + " cause=" + e);
     }
     try {
       if (!shared) {

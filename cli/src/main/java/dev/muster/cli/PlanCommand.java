@@ -44,15 +44,16 @@ import picocli.CommandLine.Spec;
 @Command(
     name = "plan",
     description = {
-      "Say which layouts of a model fit on a cluster, how fast they train, and why.",
-      "With SCRIPT: of its own model, after some of its steps on this machine. They are real: what"
-          + " it writes before, it writes.",
-      "With --run: what would become of the steps of a run."
+      "Predict which parallel layouts of a model fit on a cluster, how fast they"
+          + " train, and why.",
+      "With SCRIPT: runs a few steps on this machine and plans for the script's"
+          + " model. The script really runs, so it may write files.",
+      "With --run: predicts how a change would affect a run's step time."
     },
     footer = {
       "",
-      "Times are predicted from the model's size and the rates of the GPUs; docs/guides/planner.md says"
-          + " how well.",
+      "Predictions use the model's size and the GPUs' rates. See"
+          + " docs/guides/planner.md for their accuracy.",
       "",
       "Examples:",
       "  muster plan --model llama3-70b --gpus 64xH100 --batch 1024",
@@ -79,81 +80,88 @@ final class PlanCommand implements Callable<Integer> {
       names = "--model",
       paramLabel = "NAME|FILE",
       description =
-          "A known model, such as llama3-70b, or a config.json of Hugging Face; shipped: what"
-              + " muster run trains without a program.")
+          "A known model such as llama3-70b, a Hugging Face config.json, or shipped"
+              + " for the built-in GPT.")
   private String model;
 
   @Option(
       names = "--batch",
       paramLabel = "N",
       description =
-          "Sequences a step, over all GPUs. Default: 1024, or as many as SCRIPT or the shipped"
-              + " model has by itself.")
+          "Global batch size in sequences. Default: 1024, or the batch size of SCRIPT"
+              + " or the built-in model.")
   private Integer batch;
 
   @Option(
       names = "--seq",
       paramLabel = "N",
-      description = "Length of a sequence. Default: the model's longest.")
+      description = "Sequence length. Default: the model's maximum.")
   private Integer sequence;
 
   @Option(
       names = "--mesh",
       paramLabel = "AXES",
-      description =
-          "Only the layout that a run would name so, such as dp,tp=8. Default: the best ones.")
+      description = "Plan only this layout, such as dp,tp=8. Default: show the best layouts.")
   private String mesh;
 
   @Option(
       names = "--measure",
       description =
-          "Measure this machine with PyTorch and write what --cluster reads. With --model shipped:"
-              + " with the libraries of the shipped trainers.")
+          "Benchmark this machine with PyTorch and write a file for --cluster. With"
+              + " --model shipped, uses the built-in trainers' libraries.")
   private boolean measure;
 
-  @Option(names = "--to", paramLabel = "FILE", description = "Of --measure. Default: cluster.conf.")
+  @Option(
+      names = "--to",
+      paramLabel = "FILE",
+      description = "Output file for --measure. Default: cluster.conf.")
   private Path to = Path.of("cluster.conf");
 
   @Option(
       names = "--for",
       paramLabel = "SECONDS",
-      description = "How long steps of SCRIPT are measured. Default: 5.")
+      description = "How long to measure the steps of SCRIPT. Default: 5.")
   private double seconds = 5;
 
   @Option(
       names = "--failures",
       paramLabel = "N",
       description =
-          "GPUs that are lost in 1,000 days of one, with their nodes. Default: as many as Llama 3's"
-              + " training lost, 0.47.")
+          "Failures per 1,000 GPU-days; each takes down the GPU's node. Default: 0.47,"
+              + " as in the training of Llama 3.")
   private double failures = 1000 * FailureForecast.FAILURES_PER_GPU_DAY;
 
   @Option(
       names = "--failures-of",
       split = ",",
       paramLabel = "RUN",
-      description = "In place of --failures: as often as these runs had to recover.")
+      description = "Use the failure rate observed in these runs instead of --failures.")
   private List<String> failuresOf = List.of();
 
   @Option(
       names = "--run",
       paramLabel = "RUN",
-      description = "A run, living or ended, by id or folder; latest: the newest.")
+      description = "Id or folder of a running or finished run, or latest for the newest.")
   private String run;
 
-  @Option(names = "--without", paramLabel = "NODE", description = "Of --run: without this node.")
+  @Option(
+      names = "--without",
+      paramLabel = "NODE",
+      description = "With --run: predict the run without this node.")
   private String without;
 
   @Option(
       names = "--interconnect",
       paramLabel = "TIMES",
-      description = "Of --run: ranks exchange so many times as fast, such as 2x.")
+      description =
+          "With --run: predict the run with communication this many times as fast,"
+              + " such as 2x.")
   private String interconnect;
 
   @Parameters(
       arity = "0..*",
       paramLabel = "SCRIPT",
-      description = "A training script of PyTorch and its arguments.")
+      description = "A PyTorch training script and its arguments.")
   private List<String> script = List.of();
 
   @Override
@@ -170,7 +178,7 @@ final class PlanCommand implements Callable<Integer> {
       if (run != null) {
         new WhatIf(without, cluster.ranks(), faster()).lines(folder(run)).forEach(this::say);
       } else if (without != null || interconnect != null) {
-        throw UserError.usage("--without and --interconnect are about a run: name it with --run");
+        throw UserError.usage("--without and --interconnect apply to a run: specify it with --run");
       } else if (measure) {
         measure();
       } else if (!script.isEmpty()) {
@@ -203,7 +211,7 @@ final class PlanCommand implements Callable<Integer> {
     } catch (NumberFormatException e) {
       // said below
     }
-    throw UserError.usage("expected a number of times, such as 2x: --interconnect " + interconnect);
+    throw UserError.usage("expected a factor, such as 2x: --interconnect " + interconnect);
   }
 
   private void measure() throws IOException, InterruptedException {
@@ -213,7 +221,7 @@ final class PlanCommand implements Callable<Integer> {
     var found = measured();
     Files.writeString(
         to,
-        "# Measured by muster plan --measure: what programs reach, not data sheets.\n"
+        "# Measured by muster plan --measure: achieved rates, not data sheet peaks.\n"
             + found.text());
     say(
         "written to %s; %s plans with it"
@@ -230,8 +238,8 @@ final class PlanCommand implements Callable<Integer> {
     say(
         String.format(
             Locale.ROOT,
-            "%d × %s: each %.3g GFLOP/s in matrix products, %.3g GB/s in memory, %.3g GB/s to the"
-                + " others",
+            "%d × %s: each %.3g GFLOP/s in matmuls, %.3g GB/s in memory, %.3g GB/s to"
+                + " the others",
             card.gpusPerNode(),
             card.gpu(),
             card.operations() / 1e9,
@@ -241,8 +249,9 @@ final class PlanCommand implements Callable<Integer> {
       say(
           String.format(
               Locale.ROOT,
-              "a step that waits for the slowest rank takes %.1f times as long as one alone: other"
-                  + " programs have these cores, too; without them plans are better",
+              "a step that waits for the slowest rank takes %.1f times as long as one"
+                  + " alone: other programs are using these cores; stop them for a more accurate"
+                  + " plan",
               found.waiting()));
     }
     return found;
@@ -258,7 +267,9 @@ final class PlanCommand implements Callable<Integer> {
 
   private void planScript() throws IOException, InterruptedException {
     if (model != null || mesh != null || sequence != null) {
-      throw UserError.usage("--model, --mesh and --seq are for models that no script brings along");
+      throw UserError.usage(
+          "--model, --mesh and --seq cannot be used with a script, which defines its"
+              + " own model");
     }
     var named = cluster.measured();
     var here = named.isPresent() ? named.get() : measured();
@@ -277,7 +288,8 @@ final class PlanCommand implements Callable<Integer> {
       say(
           String.format(
               Locale.ROOT,
-              "only %.3g ms of that is work: the machine is busy, or the script waits for its data",
+              "only %.3g ms of that is CPU time: the machine is busy, or the script waits"
+                  + " for its data",
               1e3 * found.workedSeconds()));
     }
     say("");
@@ -325,7 +337,7 @@ final class PlanCommand implements Callable<Integer> {
       if (!best.isEmpty()) {
         if (there != Kept.NOTHING) {
           say(
-              "GPUs alone have no room for it (%s), so states lie in the memory of their hosts."
+              "GPU memory is too small (%s), so states are offloaded to host memory."
                   .formatted(nearest(search)));
         }
         PlanTable.lines(
@@ -372,8 +384,8 @@ final class PlanCommand implements Callable<Integer> {
     if (cuts.stream().noneMatch(cut -> search.batch() % cut.data() == 0)) {
       int copies = Collections.min(cuts, Comparator.comparingInt(ParallelDegrees::data)).data();
       throw UserError.failed(
-          ("%d heads and %d layers on %d GPUs make %d copies of the model at least, among which a"
-                  + " batch of %d does not divide; take --batch %d, or fewer GPUs")
+          ("%d heads and %d layers on %d GPUs need at least %d replicas, among which a"
+                  + " batch of %d does not divide; use --batch %d, or fewer GPUs")
               .formatted(
                   search.model().heads(),
                   search.model().layers(),

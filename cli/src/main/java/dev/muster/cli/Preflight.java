@@ -77,7 +77,7 @@ final class Preflight {
     space(
         Path.of("/dev/shm"),
         processes * workload.sharedBytesPerRank(),
-        "give the container more (--shm-size), or take fewer workers");
+        "give the container more (--shm-size), or use fewer workers");
     portFree(listen);
     ncclThere(job.spec().worker());
   }
@@ -97,7 +97,7 @@ final class Preflight {
                 + place
                 + " newestStep="
                 + steps.getLast()
-                + "; name an empty place, or go on with that run: muster run --resume RUN");
+                + "; choose an empty location, or resume that run: muster run --resume RUN");
       }
     } catch (IOException e) {
       throw UserError.usage(e.getMessage());
@@ -111,7 +111,7 @@ final class Preflight {
       NcclLibrary.missingFile()
           .ifPresent(why -> {
             throw UserError.failed(
-                why + "; or set muster.worker.gpus=auto: GPUs where all members have them");
+                why + "; or set muster.worker.gpus=auto to use GPUs only if all workers have one");
           });
     }
   }
@@ -126,7 +126,9 @@ final class Preflight {
     }
     if (Files.exists(root)) {
       throw UserError.usage(
-          "run folder exists: folder=" + root + "; name a new one, or go on with --resume");
+          "run folder exists: folder="
+              + root
+              + "; choose another name, or continue that run with --resume");
     }
     var parent = existing(root.getParent());
     if (!Files.isDirectory(parent)) {
@@ -151,11 +153,11 @@ final class Preflight {
 
   /** Whoever made room for what was not saved need not make more. */
   static void diskRoomToResume(Path folder) throws IOException {
-    space(folder, RESUMED_BYTES_MIN, "free some, and resume the run again");
+    space(folder, RESUMED_BYTES_MIN, "free some space and resume the run again");
   }
 
   static void diskRoom(Path folder) throws IOException {
-    space(folder, DISK_BYTES_MIN, "free some, or use --run-dir on another disk");
+    space(folder, DISK_BYTES_MIN, "free some space, or use --run-dir on another disk");
   }
 
   static void noLivingMaster(RunFolder folder) throws IOException {
@@ -163,7 +165,7 @@ final class Preflight {
     if (master.isPresent() && Pids.lives(master.get().pid(), master.get().startedEpochMillis())) {
       var name = RunsDirectory.nameOf(folder);
       throw UserError.usage(
-          "the run has a living master: run="
+          "the run has a running master: run="
               + name
               + " pid="
               + master.get().pid()
@@ -218,7 +220,7 @@ final class Preflight {
               + at.text()
               + " cause="
               + e.getMessage()
-              + "; take another port, 0 for any, or an address of this host: "
+              + "; use another port, 0 for any, or an address of this host: "
               + String.join(", ", OwnAddress.all()));
     }
   }

@@ -23,29 +23,32 @@ final class ProgramFlags {
   @Option(
       names = "--schedule",
       paramLabel = "NAME",
-      description = "Of stages: 1f1b, gpipe or zero-bubble. Default: 1f1b.")
+      description = "Pipeline schedule: 1f1b, gpipe or zero-bubble. Default: 1f1b.")
   private String schedule;
 
   @Option(
       names = "--recompute",
       paramLabel = "WHAT",
-      description = "nothing, scores or all. Default: what is fastest; of --timed, nothing.")
+      description =
+          "Activation checkpointing: nothing, scores (attention scores only) or all."
+              + " Default: the fastest; for --timed, nothing.")
   private String recompute;
 
   @Option(
       names = "--unfused",
-      description = "Attention writes its scores to memory, as before FlashAttention.")
+      description =
+          "Attention is not fused: it writes its scores to memory, unlike FlashAttention.")
   private boolean unfused;
 
-  @Option(names = "--no-overlap", description = "Ranks do not compute while they exchange.")
+  @Option(names = "--no-overlap", description = "Communication does not overlap with compute.")
   private boolean noOverlap;
 
   @Option(
       names = "--timed",
       paramLabel = "FILE",
       description =
-          "Steps that were timed on such GPUs, as CSV: says how far plans are off, and with --model"
-              + " learns from them.")
+          "CSV file of step times measured on these GPUs. Reports the prediction error"
+              + " and, with --model, calibrates the plan.")
   private Path timed;
 
   boolean given() {

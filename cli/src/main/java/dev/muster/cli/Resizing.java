@@ -37,12 +37,12 @@ final class Resizing {
         .findFirst()
         .ifPresent(key -> {
           throw UserError.usage(
-              "the run has its job: key="
+              "cannot change a resumed run's job: key="
                   + key
                   + " file="
                   + run.job()
-                  + "; with --resume only --workers, --min-workers, --spares and --agents may be"
-                  + " others");
+                  + "; with --resume only --workers, --min-workers, --spares and --agents may"
+                  + " differ");
         });
     var former = JobFile.read(run, Map.of()).spec();
     var all = new LinkedHashMap<>(changes);
@@ -64,9 +64,10 @@ final class Resizing {
     var living = RunProcesses.livingAgents(run).stream().map(AgentFile::node).toList();
     if (!living.isEmpty()) {
       throw UserError.usage(
-          "agents of the run live, with places for as many ranks as before: nodes="
+          "the run's agents are still running with their previous number of slots:"
+              + " nodes="
               + living
-              + "; without a master they end within its lease, try again then");
+              + "; without a master they exit when their lease expires, try again then");
     }
     var spec = job.spec();
     var size =

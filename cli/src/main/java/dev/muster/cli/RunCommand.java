@@ -45,28 +45,26 @@ import picocli.CommandLine.Parameters;
 @Command(
     name = "run",
     description = {
-      "Train with one worker process per rank; a worker that dies is replaced and training goes"
-          + " on.",
-      "Without COMMAND the shipped GPT is trained. Everything after the first word that is no flag"
-          + " belongs to COMMAND;",
-      "it finds RANK, LOCAL_RANK and WORLD_SIZE in its environment."
+      "Train with one worker process per rank. If a worker dies, it is replaced"
+          + " and training continues.",
+      "Without COMMAND, trains the built-in GPT. Everything from the first"
+          + " non-flag argument on is COMMAND,",
+      "which gets RANK, LOCAL_RANK and WORLD_SIZE in its environment."
     },
     footer = {
       "",
       "Examples:",
-      "  muster run                                     the shipped GPT, 4 workers",
-      "  muster run --fail rank=2@step=50               the same, and a worker is killed on the"
-          + " way",
+      "  muster run                                     the built-in GPT, 4 workers",
+      "  muster run --fail rank=2@step=50               the same, killing rank 2 at step 50",
       "  muster run --workers 4 --min-workers 2 --no-replace --fail rank=3@step=20",
-      "  muster run --nproc-per-node 2 train.py --lr 0.1  a script, as torchrun starts it",
-      "  muster run --class my.Trainer --workers 2      a trainer in Java, see muster new",
-      "  muster run --resume 20261121-093000-1f3a       after the master was lost, or a"
-          + " failure",
-      "  muster run --resume 20261121-093000-1f3a --workers 6   the same, on another number of"
-          + " ranks",
+      "  muster run --nproc-per-node 2 train.py --lr 0.1  a script, as with torchrun",
+      "  muster run --class my.Trainer --workers 2      a Java trainer; see muster new",
+      "  muster run --resume 20261121-093000-1f3a       resume a stopped or failed run",
+      "  muster run --resume 20261121-093000-1f3a --workers 6   with another world size",
       "",
-      "Ctrl-C stops at the next step, a second one kills.",
-      "Exit codes: 0 success, 1 training failed, 2 usage or configuration, 75 requeue me,",
+      "Ctrl-C stops the run at the next step; a second Ctrl-C kills it.",
+      "Exit codes: 0 success, 1 training failed, 2 usage or configuration error,"
+          + " 75 requeue the job,",
       "93 do not requeue, 128+n ended by signal n."
     })
 final class RunCommand implements Callable<Integer> {
@@ -82,55 +80,58 @@ final class RunCommand implements Callable<Integer> {
   @Option(
       names = "--config",
       paramLabel = "FILE",
-      description = "A job in HOCON; flags win over it.")
+      description = "Job configuration file (HOCON). Flags override it.")
   private Path config;
 
   @Option(
       names = "--run-dir",
       paramLabel = "DIR",
-      description = "The run folder, new. Default: runs/<run-id>.")
+      description = "Run folder to create. Default: runs/<run-id>.")
   private Path runDir;
 
   @Option(
       names = "--resume",
       paramLabel = "RUN",
       description =
-          "Go on with a run whose master was lost, or that failed or was stopped; with --workers,"
-              + " on as many ranks.")
+          "Resume a run that failed, was stopped or lost its master. Add --workers to"
+              + " change the world size.")
   private String resume;
 
   @Option(
       names = "--agents",
       paramLabel = "N",
-      description = "Node agents on this host. 0 waits for agents from elsewhere. Default: 1.")
+      description =
+          "Number of node agents to start on this host. 0: wait for agents from other"
+              + " hosts. Default: 1.")
   private Integer agents;
 
   @Option(
       names = "--apart",
       description =
-          "Each agent stands for a host of its own: between them ranks meet over TCP, not in shared"
-              + " memory.")
+          "Treat each agent as a separate host: ranks of different agents communicate"
+              + " over TCP instead of shared memory.")
   private boolean apart;
 
   @Option(
       names = "--service-restarts",
       paramLabel = "N",
       description =
-          "How often in five minutes the master, or an agent, is started anew when it dies. 0:"
-              + " never, and without a master the run ends with exit code 75. Default: 3.")
+          "Maximum number of restarts of the master, or of an agent, within five"
+              + " minutes. 0: no restarts, and losing the master ends the run with exit code"
+              + " 75. Default: 3.")
   private int serviceRestarts = 3;
 
   @Option(
       names = "--listen",
       paramLabel = "HOST:PORT",
       converter = HostPort.Converter.class,
-      description = "Where agents join. Default: 127.0.0.1:0, any port.")
+      description = "Address at which agents join. Default: 127.0.0.1:0 (any free port).")
   private HostPort listen;
 
   @Parameters(
       arity = "0..*",
       paramLabel = "COMMAND",
-      description = "Program and arguments of one rank.")
+      description = "Program and arguments that each rank runs.")
   private List<String> command = List.of();
 
   private final Screen screen;
@@ -193,8 +194,7 @@ final class RunCommand implements Callable<Integer> {
     }
     torchrun
         .ignored()
-        .forEach(flag ->
-            screen.line("taken without effect: " + flag + ", Muster has its own rendezvous"));
+        .forEach(flag -> screen.line("ignored: " + flag + ", Muster has its own rendezvous"));
     var job = job();
     var at =
         listen != null
@@ -221,7 +221,8 @@ final class RunCommand implements Callable<Integer> {
     auto.reasons(job).forEach(screen::line);
     if (job.shipped() && !ReferenceTrainers.hasGpt()) {
       screen.line(
-          "the shipped GPT is an archive of its own (muster-…-gpt.tar): the small model it is");
+          "the built-in GPT is not installed (it comes in muster-…-gpt.tar): using the"
+              + " small model");
     }
     return follow(folder, job, at, interrupts, false);
   }
@@ -231,7 +232,7 @@ final class RunCommand implements Callable<Integer> {
     try {
       return new AttemptFolders(folder, root);
     } catch (IOException e) {
-      throw UserError.usage("cannot make the folder of --log-dir: folder=" + root + " cause=" + e);
+      throw UserError.usage("cannot create the --log-dir folder: folder=" + root + " cause=" + e);
     }
   }
 
@@ -239,13 +240,14 @@ final class RunCommand implements Callable<Integer> {
     var folder = runs.findWithMaster(resume);
     if (config != null || runDir != null) {
       throw UserError.usage(
-          "the run has its folder and its job: file="
+          "a resumed run keeps its folder and configuration: file="
               + folder.job()
-              + "; leave --config and --run-dir away, or start a new run without --resume");
+              + "; omit --config and --run-dir, or start a new run without --resume");
     }
     if (Files.exists(folder.journalOfMasters())) {
       throw UserError.usage(
-          "the run has several masters: type the line of muster master again on their hosts");
+          "the run has several masters: to resume it, run the same muster master"
+              + " command again on their hosts");
     }
     var changes = overrides();
     var job = Resizing.job(folder, changes);

@@ -18,18 +18,21 @@ import picocli.CommandLine.Spec;
 @Command(
     name = "stack",
     description = {
-      "Show where the threads of a rank are, in Java or in Python, on whichever host it runs.",
-      "It goes on as if nothing had happened; one that hangs answers, too."
+      "Print the Java or Python stack traces of a rank, on any host.",
+      "The rank keeps running. This also works for a rank that hangs."
     },
     footer = {"", "Examples:", "  muster stack --rank 2", "  muster stack --worker n0/5"})
 final class StackCommand implements Callable<Integer> {
   @Mixin private HelpOption help;
   @Spec private CommandSpec spec;
 
-  @Option(names = "--rank", paramLabel = "R", description = "Of the present group.")
+  @Option(names = "--rank", paramLabel = "R", description = "A rank of the current group.")
   private Integer rank;
 
-  @Option(names = "--worker", paramLabel = "NODE/NUMBER", description = "A worker by its id.")
+  @Option(
+      names = "--worker",
+      paramLabel = "NODE/NUMBER",
+      description = "Select a worker by its id.")
   private String worker;
 
   @Parameters(
@@ -49,7 +52,7 @@ final class StackCommand implements Callable<Integer> {
         ConsoleClient.find(folder)
             .orElseThrow(() ->
                 UserError.failed(
-                    "no living master to ask: run=%s".formatted(RunsDirectory.nameOf(folder))));
+                    "no running master to ask: run=%s".formatted(RunsDirectory.nameOf(folder))));
     try (var client = new ConsoleClient(where)) {
       var id = worker == null ? member(client.view()) : worker;
       var out = spec.commandLine().getOut();

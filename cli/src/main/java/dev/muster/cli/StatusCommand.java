@@ -28,13 +28,14 @@ import picocli.CommandLine.Spec;
 /** {@code muster status}. */
 @Command(
     name = "status",
-    description = "Show a run: from its living master over JMX, from its files once it has ended.",
+    description =
+        "Show a run's status: from its master over JMX, or from its files once it has ended.",
     footer = {"", "Examples:", "  muster status", "  muster status --json 20261121-093000-1f3a"})
 final class StatusCommand implements Callable<Integer> {
   @Mixin private HelpOption help;
   @Spec private CommandSpec spec;
 
-  @Option(names = "--json", description = "One JSON object with stable field names.")
+  @Option(names = "--json", description = "Print one JSON object with stable field names.")
   private boolean json;
 
   @Parameters(
@@ -54,7 +55,8 @@ final class StatusCommand implements Callable<Integer> {
     var master = RunFiles.read(folder.master(), MasterFile.class).orElse(null);
     if (master == null) {
       throw UserError.failed(
-          "the run has no master yet: run=%s; ask again in a moment, or read %s if it stays so"
+          ("the run has no master yet: run=%s; try again in a moment, or read %s if"
+                  + " this persists")
               .formatted(RunsDirectory.nameOf(folder), folder.masterLog()));
     }
     if (!Pids.lives(master.pid(), master.startedEpochMillis())) {
@@ -85,7 +87,7 @@ final class StatusCommand implements Callable<Integer> {
         + name
         + " lastStep="
         + last.step()
-        + "; go on with "
+        + "; resume with "
         + ShellLine.muster("run", "--resume", name);
   }
 

@@ -46,7 +46,7 @@ final class StopCommand implements Callable<Integer> {
     var folder = RunsDirectory.standard().findWithMaster(run);
     var master = RunFiles.read(folder.master(), MasterFile.class).orElse(null);
     if (ended(folder) || master == null || !Pids.lives(master.pid(), master.startedEpochMillis())) {
-      say("nothing to stop: run=" + folder.run() + " has no living master");
+      say("nothing to stop: run=" + folder.run() + " has no running master");
       return ExitCodes.SUCCESS;
     }
     try (var connection = MasterConnection.attach(master.pid())) {

@@ -24,16 +24,16 @@ import picocli.CommandLine.Spec;
 @Command(
     name = "token",
     description = {
-      "Tokens let other hosts join a run. Whoever has one can take part in it, and so run programs"
-          + " as you.",
-      "Without RUN: a new one for a run that does not exist yet, to be the same on all its hosts."
+      "Print or manage the token that lets other hosts join a run. Anyone with the"
+          + " token can join the run and execute programs as you.",
+      "Without RUN, creates a token for a new run. Set the same token on all of its hosts."
     },
     footer = {
       "",
       "Examples:",
       "  export MUSTER_TOKEN=$(muster token)   then muster run --nnodes 2 … on each host",
-      "  muster token r1                       the line that other hosts type to join r1",
-      "  muster token r1 --rotate              another one; the former is not taken any more"
+      "  muster token r1                       print the command that joins r1",
+      "  muster token r1 --rotate              issue a new token and revoke the old one"
     })
 final class TokenCommand implements Callable<Integer> {
   @Mixin private HelpOption help;
@@ -50,14 +50,15 @@ final class TokenCommand implements Callable<Integer> {
   @Option(
       names = "--withdraw",
       description =
-          "Let no new host join, and replace the JMX passwords. Hosts that have joined stay.")
+          "Stop accepting new hosts and replace the JMX passwords. Hosts that have"
+              + " joined stay.")
   private boolean withdraw;
 
   @Override
   public Integer call() throws IOException {
     if (run == null) {
       if (rotate || withdraw) {
-        throw UserError.usage("of which run? muster token RUN --rotate|--withdraw");
+        throw UserError.usage("specify a run: muster token RUN --rotate|--withdraw");
       }
       say(Token.founding().text());
       return ExitCodes.SUCCESS;
@@ -79,9 +80,9 @@ final class TokenCommand implements Callable<Integer> {
         admissions.withdraw();
       }
       say(
-          "nobody new can join; "
+          "no new host can join; "
               + ShellLine.muster("token", run, "--rotate")
-              + " makes another token");
+              + " creates a new token");
     } else {
       var token = rotate && !shared ? admissions.rotate() : newest(admissions);
       say(line(folder, token));
@@ -94,9 +95,9 @@ final class TokenCommand implements Callable<Integer> {
     var master = RunFiles.read(folder.master(), MasterFile.class).orElse(null);
     if (master == null || !Pids.lives(master.pid(), master.startedEpochMillis())) {
       throw UserError.failed(
-          "the tokens stay as they are: run="
+          "tokens not changed: run="
               + run
-              + " has no living master on this host; type it where one runs");
+              + " has no running master on this host; run this command on a master's host");
     }
     try (var connection = MasterConnection.attach(master.pid())) {
       var answer = connection.token(!withdraw, "muster token");
@@ -110,7 +111,7 @@ final class TokenCommand implements Callable<Integer> {
     var tokens = admissions.tokens();
     if (tokens.isEmpty()) {
       throw UserError.usage(
-          "no token is in force; " + ShellLine.muster("token", run, "--rotate") + " makes one");
+          "no token is active; " + ShellLine.muster("token", run, "--rotate") + " creates one");
     }
     return tokens.getLast();
   }

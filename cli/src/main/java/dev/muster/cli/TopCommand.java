@@ -20,10 +20,10 @@ import picocli.CommandLine.Spec;
 @Command(
     name = "top",
     description = {
-      "Watch a living run in the terminal, and act on it.",
-      "Keys: arrows choose, Tab goes from ranks to nodes and events, t shows where a rank's threads"
-          + " are, k kills its worker, d drains a node, s saves a checkpoint, p pauses the run and"
-          + " lets it go on, x stops it, q quits."
+      "Monitor and control a running job in the terminal.",
+      "Keys: arrows select, Tab switches between ranks, nodes and events, t shows"
+          + " a rank's stack traces, k kills its worker, d drains a node, s saves a"
+          + " checkpoint, p pauses or resumes the run, x stops it, q quits."
     },
     footer = {"", "Examples:", "  muster top", "  muster top --once --json 20261121-093000-1f3a"})
 final class TopCommand implements Callable<Integer> {
@@ -33,12 +33,13 @@ final class TopCommand implements Callable<Integer> {
 
   @Spec private CommandSpec spec;
 
-  @Option(names = "--once", description = "Show it once, and end.")
+  @Option(names = "--once", description = "Print once and exit.")
   private boolean once;
 
   @Option(
       names = "--json",
-      description = "With --once: one JSON object with the names of muster status --json.")
+      description =
+          "With --once: print one JSON object with the field names of muster status --json.")
   private boolean json;
 
   @Parameters(
@@ -50,14 +51,14 @@ final class TopCommand implements Callable<Integer> {
   @Override
   public Integer call() throws Exception {
     if (json && !once) {
-      throw UserError.usage("--json goes with --once");
+      throw UserError.usage("--json requires --once");
     }
     var folder = RunsDirectory.standard().findWithMaster(run);
     var where =
         ConsoleClient.find(folder)
             .orElseThrow(() ->
                 UserError.failed(
-                    "no living master to watch: run=%s; muster console shows what it left"
+                    "no running master to watch: run=%s; muster console shows what it left"
                         .formatted(RunsDirectory.nameOf(folder))));
     try (var client = new ConsoleClient(where)) {
       if (once) {

@@ -9,7 +9,7 @@ import picocli.CommandLine.Model.CommandSpec;
 import picocli.CommandLine.Spec;
 
 /** {@code muster version}. */
-@Command(name = "version", description = "Versions of Muster and of its JDK.")
+@Command(name = "version", description = "Print the versions of Muster and its JDK.")
 final class VersionCommand implements Callable<Integer> {
   @Mixin private HelpOption help;
   @Spec private CommandSpec spec;

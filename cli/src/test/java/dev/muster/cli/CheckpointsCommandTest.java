@@ -161,7 +161,8 @@ class CheckpointsCommandTest {
     Files.delete(shard(200, 0));
     Files.writeString(shard(200, 0).resolveSibling("notes.txt"), "mine");
     assertThat(execute("list", run())).isZero();
-    assertThat(out.toString()).contains("2  damaged: shards missing or of another size: 1; verify");
+    assertThat(out.toString())
+        .contains("2  damaged: shards missing or of the wrong size: 1; verify");
     assertThat(execute("verify", run(), "--step", "200")).isEqualTo(ExitCodes.FAILED);
     assertThat(out.toString())
         .contains("  kind=MISSING file=shard-0.g1.safetensors (expectedBytes=")
@@ -222,7 +223,7 @@ class CheckpointsCommandTest {
   void givenAFileOfTheUser_whenExported_thenItIsReplacedOnlyWhenAskedFor() throws IOException {
     Path to = Files.writeString(directory.resolve("mine.safetensors"), "months of work");
     assertThat(execute("export", run(), "--to", to.toString())).isEqualTo(ExitCodes.FAILED);
-    assertThat(err.toString()).contains("no former export is there: file=" + to, "--force");
+    assertThat(err.toString()).contains("is not an earlier export: file=" + to, "--force");
     assertThat(to).hasContent("months of work");
     var shard = Files.readAllBytes(shard(200, 0));
     assertThat(execute("export", run(), "--to", shard(200, 0).toString()))

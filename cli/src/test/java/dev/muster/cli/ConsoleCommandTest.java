@@ -59,7 +59,7 @@ class ConsoleCommandTest {
   @Test
   void givenNoLivingMaster_whenWatched_thenThatIsSaid() {
     assertThat(execute("top", "--once", folder.root().toString())).isEqualTo(1);
-    assertThat(err.toString()).contains("no living master to watch", "muster console");
+    assertThat(err.toString()).contains("no running master to watch", "muster console");
     assertThat(execute("top", "--json", folder.root().toString())).isEqualTo(2);
   }
 }

@@ -32,7 +32,7 @@ class DrillReplayCommandTest {
   @Test
   void givenNoJob_whenReplayed_thenItSaysSo() {
     assertThat(replay()).isEqualTo(ExitCodes.BROKEN);
-    assertThat(err.toString()).contains("the run's job cannot be read", "job.conf");
+    assertThat(err.toString()).contains("cannot read the run's job configuration", "job.conf");
   }
 
   @Test

@@ -216,7 +216,8 @@ class MusterCommandTest {
   void givenARunThatIsResumed_whenAnythingElseIsToChange_thenRefused() throws Exception {
     Files.writeString(new RunFolder(temp).job(), job("run").text());
     assertThat(execute("run", "--resume", temp.toString(), "--steps", "9")).isEqualTo(2);
-    assertThat(err.toString()).contains("the run has its job: key=muster.job.steps file=");
+    assertThat(err.toString())
+        .contains("cannot change a resumed run's job: key=muster.job.steps file=");
   }
 
   @Test

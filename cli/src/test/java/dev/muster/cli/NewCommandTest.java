@@ -56,7 +56,7 @@ class NewCommandTest {
     compile(folder.resolve(name));
     assertThat(folder.resolve(expected.replace('.', '/') + ".class")).exists();
     assertThat(muster(said, "new", folder.resolve(name).toString())).isEqualTo(ExitCodes.USAGE);
-    assertThat(said.toString()).contains("already there");
+    assertThat(said.toString()).contains("folder exists");
   }
 
   /** As its own test does. */
@@ -80,6 +80,6 @@ class NewCommandTest {
     var said = new StringWriter();
     assertThat(muster(said, "new", folder.resolve("my trainer").toString()))
         .isEqualTo(ExitCodes.USAGE);
-    assertThat(said.toString()).contains("no name for a project: my trainer");
+    assertThat(said.toString()).contains("invalid project name: my trainer");
   }
 }

@@ -73,8 +73,8 @@ class PlanCommandTest {
   void givenTooFewGpus_whenTheirHostHasRoom_thenStatesLieThereAndTheFailuresOfUsersCount() {
     assertThat(plan("gpt3-13b", "1xV100", "--failures", "1000")).as("%s", err).isZero();
     assertThat(out.toString())
-        .contains("GPUs alone have no room for it (nearest that does: 8xV100)")
-        .contains("optimizer in the host")
+        .contains("GPU memory is too small (nearest that does: 8xV100)")
+        .contains("optimizer offloaded")
         .contains("loses a GPU every 24.0 h");
   }
 
@@ -94,9 +94,9 @@ class PlanCommandTest {
   @ParameterizedTest
   @CsvSource({
     "--batch=3, nothing to plan: name a model with --model",
-    "--without=n3, --without and --interconnect are about a run: name it with --run",
+    "--without=n3, --without and --interconnect apply to a run: specify it with --run",
     "--cluster=none.conf --model=gpt2-xl, no such file: file=none.conf",
-    "--model=gpt2-xl, on what? --gpus 64xH100",
+    "--model=gpt2-xl, no hardware specified: use --gpus 64xH100",
     "none.py, no such file",
   })
   void givenFlagsThatSayTooLittle_whenPlanned_thenOneSentenceSaysWhatIsMissing(
@@ -132,8 +132,8 @@ class PlanCommandTest {
     assertThat(plan("gpt2-xl", "4096xH100")).isNotZero();
     assertThat(err.toString())
         .hasLineCount(2)
-        .contains("a batch of 64 is smaller than the 128 copies of the model; 128 would do")
-        .contains("25 heads and 48 layers on 4096 GPUs make 128 copies");
+        .contains("a batch of 64 is smaller than the 128 replicas; 128 would do")
+        .contains("25 heads and 48 layers on 4096 GPUs need at least 128 replicas");
   }
 
   @Test
@@ -145,7 +145,7 @@ class PlanCommandTest {
         .isNotEmpty()
         .allMatch(line -> line.contains("tp1 cp2 pp4 dp8 ep4"));
     assertThat(out.toString())
-        .contains("exchanges within layers")
+        .contains("communication within layers")
         .containsPattern("by stage:( [0-9.]+){4}");
   }
 
@@ -173,7 +173,7 @@ class PlanCommandTest {
       log.append(new Event(986_400_000, "job.reopened", "", Map.of()));
     }
     assertThat(plan("gpt2-xl", "8xA100", "--failures-of", "" + temp)).as("%s", err).isZero();
-    assertThat(out.toString()).contains("2 in 4.00 days of a rank", "loses a GPU every 6.0 h");
+    assertThat(out.toString()).contains("2 in 4.00 rank-days", "loses a GPU every 6.0 h");
   }
 
   private int muster(String... arguments) {

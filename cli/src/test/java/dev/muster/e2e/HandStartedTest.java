@@ -88,7 +88,7 @@ class HandStartedTest {
     assertThat(master.awaitResult().state()).isEqualTo(RunState.SUCCEEDED);
     assertThat(master.output())
         .contains(
-            "the master died (exit value 137): another one goes on",
+            "the master died (exit value 137): restarting it",
             "link refused",
             "the other end may have another secret",
             "another run: expected=" + folder.run() + " actual=another-run");
@@ -175,7 +175,7 @@ class HandStartedTest {
     assertThat(second.output()).contains("the run folder has its job");
     var third = muster.command(folder, "master", "--run-dir", folder.root().toString());
     assertThat(third.awaitExit()).isEqualTo(2);
-    assertThat(third.output()).contains("the run has a living master");
+    assertThat(third.output()).contains("the run has a running master");
     ProcessTable.signal(first.pid(), "TERM");
     assertThat(first.awaitExit()).isEqualTo(130);
     assertThat(first.awaitResult().state()).isEqualTo(RunState.CANCELLED);

@@ -99,13 +99,13 @@ class LostPartTest {
   @Test
   void givenOneCopy_whenNobodyTakesThePlace_thenTheOthersGoOnInAnotherLayout() {
     train(4, "batch=8", List.of(1), alone("--pp", "2"));
-    assertThat(run.output()).contains("go on with 3 of 4 ranks in the layout dp=3");
+    assertThat(run.output()).contains("continue with 3 of 4 ranks in the layout dp=3");
   }
 
   /** What they hold together is saved before each takes another part. */
   @Test
   void givenTwoCopies_whenNobodyTakesThePlace_thenNoStepIsLostInAnotherLayout() {
     assertInPlace(train(4, "batch=8", List.of(1), alone()));
-    assertThat(run.output()).contains("go on with 3 of 4 ranks in the layout dp=3");
+    assertThat(run.output()).contains("continue with 3 of 4 ranks in the layout dp=3");
   }
 }

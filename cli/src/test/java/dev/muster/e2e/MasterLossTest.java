@@ -68,8 +68,8 @@ class MasterLossTest {
     assertThat(result.samples().committedSteps()).isEqualTo(steps);
     assertThat(run.output())
         .contains(
-            "the master died (exit value 137): another one goes on",
-            "agent n0 died (exit value 137): another one is started");
+            "the master died (exit value 137): restarting it",
+            "agent n0 died (exit value 137): restarting it");
   }
 
   @Test

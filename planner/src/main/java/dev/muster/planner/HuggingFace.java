@@ -64,7 +64,7 @@ public final class HuggingFace {
     try {
       all = new ObjectMapper().readTree(json);
     } catch (JsonProcessingException e) {
-      throw new IllegalArgumentException(name + " is no JSON: " + e.getOriginalMessage());
+      throw new IllegalArgumentException(name + " is not valid JSON: " + e.getOriginalMessage());
     }
     var config = all.hasNonNull("text_config") ? all.get("text_config") : all;
     if (config.path("depths").isArray()) {

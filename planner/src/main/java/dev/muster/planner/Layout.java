@@ -203,8 +203,8 @@ public record Layout(
     text.append(
         switch (kept) {
           case NOTHING -> "";
-          case OPTIMIZER -> ", optimizer in the host";
-          case OPTIMIZER_AND_WEIGHTS -> ", all states in the host";
+          case OPTIMIZER -> ", optimizer offloaded";
+          case OPTIMIZER_AND_WEIGHTS -> ", all states offloaded";
         });
     text.append(
         switch (recompute) {

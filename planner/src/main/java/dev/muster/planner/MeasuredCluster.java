@@ -38,18 +38,18 @@ public record MeasuredCluster(
   private static final Map<String, String> KEYS = new LinkedHashMap<>();
 
   static {
-    KEYS.put("operations", "matrix products, 10^9 operations a second of each");
-    KEYS.put("memory", "GiB of each");
-    KEYS.put("memory-rate", "GB/s that each reads and writes");
-    KEYS.put(ELEMENT_RATE, "GB/s that functions of single numbers read and write");
-    KEYS.put("node-rate", "GB/s that each sends to others of its node");
-    KEYS.put("network-rate", "GB/s that the share of each carries to other nodes");
-    KEYS.put("per-node", "how many a node has");
-    KEYS.put("host", "GiB of a node outside of them");
-    KEYS.put("bus-rate", "GB/s between each and that memory");
-    KEYS.put("start", "microseconds that a layer takes at least, forward and backward");
-    KEYS.put("exchange", "microseconds that an exchange takes at least");
-    KEYS.put(WAITING, "times as long as by itself where each waits for the slowest");
+    KEYS.put("operations", "matmul GFLOP/s per device");
+    KEYS.put("memory", "GiB of memory per device");
+    KEYS.put("memory-rate", "memory bandwidth per device, GB/s");
+    KEYS.put(ELEMENT_RATE, "memory bandwidth of elementwise operations, GB/s");
+    KEYS.put("node-rate", "intra-node bandwidth per device, GB/s");
+    KEYS.put("network-rate", "inter-node bandwidth per device, GB/s");
+    KEYS.put("per-node", "devices per node");
+    KEYS.put("host", "GiB of host memory per node");
+    KEYS.put("bus-rate", "bandwidth between a device and host memory, GB/s");
+    KEYS.put("start", "minimum microseconds per layer, forward and backward");
+    KEYS.put("exchange", "minimum microseconds per collective");
+    KEYS.put(WAITING, "slowdown factor from waiting for the slowest device");
   }
 
   /** Where such functions are as fast as memory, and all ranks take the same time. */
@@ -141,7 +141,7 @@ public record MeasuredCluster(
       return of(ConfigFactory.parseString(text).resolve());
     } catch (ConfigException wrong) {
       throw new IllegalArgumentException(
-          "%s is no description of a cluster, as muster plan --measure writes them: %s"
+          "%s is not a cluster description as written by muster plan --measure: %s"
               .formatted(name, wrong.getMessage()));
     }
   }

@@ -64,7 +64,7 @@ public record ParallelDegrees(int tensor, int context, int stages, int data) {
     }
     if (batch % data != 0) {
       throw new IllegalArgumentException(
-          "a batch of %d %s the %d copies of the model; %d would do"
+          "a batch of %d %s the %d replicas; %d would do"
               .formatted(
                   batch,
                   batch < data ? "is smaller than" : "does not divide among",

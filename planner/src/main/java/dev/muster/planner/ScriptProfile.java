@@ -44,7 +44,7 @@ public record ScriptProfile(
       int samples = found.path("samples").asInt();
       if (samples < 1) {
         throw new IllegalArgumentException(
-            name + " called no model of PyTorch with samples before its steps ended");
+            name + " did not call a PyTorch model with samples before its steps ended");
       }
       return new ScriptProfile(
           name,

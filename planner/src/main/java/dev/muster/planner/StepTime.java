@@ -12,14 +12,14 @@ public record StepTime(Map<Part, Double> seconds) {
   /** What the time goes to. */
   public enum Part {
     COMPUTING("computing layers"),
-    RECOMPUTING("computing again"),
-    EXCHANGING("exchanges within layers"),
-    OUTPUT("predicting words"),
-    PASSING("passing activations on"),
-    WAITING("stages that wait"),
+    RECOMPUTING("recomputation"),
+    EXCHANGING("communication within layers"),
+    OUTPUT("output layer"),
+    PASSING("sending activations"),
+    WAITING("pipeline bubbles"),
     GRADIENTS("exchanging gradients"),
     UPDATE("updating weights"),
-    FETCHING("going to the host");
+    FETCHING("offloading");
 
     private final String words;
 

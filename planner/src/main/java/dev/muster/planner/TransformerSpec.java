@@ -44,7 +44,7 @@ public record TransformerSpec(
     positive("active", active);
     if (heads % keyHeads != 0) {
       throw new IllegalArgumentException(
-          "%s: %d heads do not divide among %d heads of keys".formatted(name, heads, keyHeads));
+          "%s: %d heads do not divide among %d key/value heads".formatted(name, heads, keyHeads));
     }
     if (active > experts) {
       throw new IllegalArgumentException(

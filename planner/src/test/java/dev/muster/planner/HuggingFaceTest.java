@@ -82,6 +82,6 @@ class HuggingFaceTest {
     assertThatThrownBy(() -> HuggingFace.model("x.json", "{}"))
         .hasMessage("x.json lacks hidden_size or n_embd or d_model");
     assertThatThrownBy(() -> HuggingFace.model("x.json", "layers: 3"))
-        .hasMessageStartingWith("x.json is no JSON");
+        .hasMessageStartingWith("x.json is not valid JSON");
   }
 }

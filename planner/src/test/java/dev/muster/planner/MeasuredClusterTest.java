@@ -46,7 +46,7 @@ class MeasuredClusterTest {
   @Test
   void givenAnotherFile_whenRead_thenOneSentenceSaysWhatItLacks() {
     assertThatThrownBy(() -> MeasuredCluster.read("x.conf", "operations = 3"))
-        .hasMessageContaining("x.conf is no description of a cluster")
+        .hasMessageContaining("x.conf is not a cluster description")
         .hasMessageContaining("memory");
     var broken = CORES.text().replaceFirst("per-node += 4", "per-node = 0");
     assertThatThrownBy(() -> MeasuredCluster.read("x.conf", broken))
@@ -113,6 +113,6 @@ class MeasuredClusterTest {
   @Test
   void givenStepsWithoutSamples_whenRead_thenOneSentenceSaysSo() {
     assertThatThrownBy(() -> ScriptProfile.read("c.py", "{\"samples\": 0}"))
-        .hasMessageStartingWith("c.py called no model of PyTorch");
+        .hasMessageStartingWith("c.py did not call a PyTorch model");
   }
 }

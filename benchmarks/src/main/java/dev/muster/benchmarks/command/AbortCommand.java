@@ -20,13 +20,13 @@ import picocli.CommandLine.Spec;
 @Command(
     name = "abort",
     description =
-        "How fast a group ends for ranks in any call, and comes back; or ranks killed in calls.",
+        "Measure how fast a group aborts and re-forms while ranks are in collective calls.",
     footer = {
       "",
       "Without --kills: ranks wait in every kind of call until the group is aborted, by its monitor"
           + " and by",
-      "a peer, at 2 ranks and at 4 times the cores; groups of 64 ranks are rebuilt; what the"
-          + " processes hold is",
+      "a peer, at 2 ranks and at 4 times the cores; groups of 64 ranks are"
+          + " rebuilt; open resources are",
       "counted before and after. With --kills: a process is killed at a random moment of random"
           + " calls.",
       "",
@@ -38,25 +38,31 @@ final class AbortCommand implements Callable<Integer> {
   @Mixin private HelpOption help;
   @Spec private CommandSpec spec;
 
-  @Option(names = "--rounds", paramLabel = "N", description = "Groups made. Default: 1000.")
+  @Option(
+      names = "--rounds",
+      paramLabel = "N",
+      description = "Number of groups to form. Default: 1000.")
   private int rounds = 1000;
 
   @Option(
       names = "--first-rounds",
       paramLabel = "N",
-      description = "Made before and printed apart: the JVMs still compile. Default: 3000.")
+      description = "Warm-up rounds, reported separately. Default: 3000.")
   private int firstRounds = 3000;
 
-  @Option(names = "--kills", paramLabel = "N", description = "Kill so many ranks instead.")
+  @Option(names = "--kills", paramLabel = "N", description = "Kill this many ranks instead.")
   private int kills;
 
-  @Option(names = "--ranks", paramLabel = "N", description = "With --kills. Default: 3.")
+  @Option(
+      names = "--ranks",
+      paramLabel = "N",
+      description = "With --kills: number of ranks. Default: 3.")
   private int ranks = 3;
 
   @Option(
       names = "--bound-ms",
       paramLabel = "MS",
-      description = "With --kills: a survivor that returns later is a fault. Default: 1000.")
+      description = "With --kills: fail if a survivor takes longer to return. Default: 1000.")
   private long boundMs = 1000;
 
   @Option(names = "--seed", paramLabel = "K", description = "Default: 1.")
@@ -65,7 +71,7 @@ final class AbortCommand implements Callable<Integer> {
   @Option(
       names = "--folder",
       paramLabel = "DIR",
-      description = "For the segments. Default: /dev/shm.")
+      description = "Folder for shared memory segments. Default: /dev/shm.")
   private Path folder = Path.of("/dev/shm");
 
   @Override

@@ -20,20 +20,26 @@ import picocli.CommandLine.Spec;
 @Command(
     name = "auto",
     description =
-        "Steps an hour with and without --auto, on four nodes of this machine: one runs a quarter"
-            + " of the time, another dies.",
+        "Compare steps per hour with and without --auto on four local nodes: one"
+            + " runs only a quarter of the time, another dies.",
     footer = {"", "Examples:", "  muster bench auto --seeds 1"})
 final class AutoCommand implements Callable<Integer> {
   @Mixin private HelpOption help;
   @Spec private CommandSpec spec;
 
-  @Option(names = "--seconds", paramLabel = "N", description = "Of each run. Default: 120.")
+  @Option(
+      names = "--seconds",
+      paramLabel = "N",
+      description = "Duration of each run. Default: 120.")
   private int seconds = 120;
 
   @Option(names = "--seeds", paramLabel = "N", description = "Pairs of runs. Default: 3.")
   private int seeds = 3;
 
-  @Option(names = "--results", paramLabel = "DIR", description = "Keep what is printed there.")
+  @Option(
+      names = "--results",
+      paramLabel = "DIR",
+      description = "Also save the output in this folder.")
   private Path results;
 
   @Override

@@ -26,7 +26,7 @@ import picocli.CommandLine.Spec;
 /** {@code muster bench chaos}. */
 @Command(
     name = "chaos",
-    description = "Kill a random worker every few seconds; training must go on without a hand.",
+    description = "Kill a random worker every few seconds; training must continue unattended.",
     footer = {
       "",
       "Fails when no step is committed for --patience seconds, when the run ends by itself, or when"
@@ -61,13 +61,16 @@ final class ChaosCommand implements Callable<Integer> {
   @Option(names = "--workers", paramLabel = "N", description = "Default: 4.")
   private int workers = 4;
 
-  @Option(names = "--seed", paramLabel = "K", description = "Decides who dies when. Default: 1.")
+  @Option(
+      names = "--seed",
+      paramLabel = "K",
+      description = "Seed for the kill schedule. Default: 1.")
   private long seed = 1;
 
   @Option(names = "--model", paramLabel = "gpt|mlp", description = "Default: mlp.")
   private String model = "mlp";
 
-  @Option(names = "-D", paramLabel = "key=value", description = "Any key of the configuration.")
+  @Option(names = "-D", paramLabel = "key=value", description = "Set any configuration key.")
   private Map<String, String> keys = Map.of();
 
   private int killed;

@@ -20,7 +20,8 @@ import picocli.CommandLine.Spec;
 @Command(
     name = "checkpoint",
     description =
-        "How long a step waits for a snapshot, and what persisting, restoring and moving one take.",
+        "Measure how long a snapshot stalls a step, and the time to persist, restore"
+            + " and transfer it.",
     footer = {
       "",
       "All figures are medians of one run, in which the same bytes are copied, saved, written and",
@@ -38,19 +39,19 @@ final class CheckpointBenchCommand implements Callable<Integer> {
       names = "--sizes",
       split = ",",
       paramLabel = "MIB",
-      description = "Of one rank's state. Default: 64,256,1024,2048.")
+      description = "State sizes per rank. Default: 64,256,1024,2048.")
   private List<Long> sizes = List.of(64L, 256L, 1024L, 2048L);
 
-  @Option(names = "--rounds", paramLabel = "N", description = "In memory. Default: 15.")
+  @Option(names = "--rounds", paramLabel = "N", description = "Rounds in memory. Default: 15.")
   private int rounds = 15;
 
-  @Option(names = "--disk-rounds", paramLabel = "N", description = "On the disk. Default: 3.")
+  @Option(names = "--disk-rounds", paramLabel = "N", description = "Rounds on disk. Default: 3.")
   private int diskRounds = 3;
 
   @Option(
       names = "--step-ms",
       paramLabel = "MS",
-      description = "The step behind which an overlapped save hides. Default: 100.")
+      description = "Duration of the step that an asynchronous save overlaps with. Default: 100.")
   private double stepMs = 100;
 
   @Option(

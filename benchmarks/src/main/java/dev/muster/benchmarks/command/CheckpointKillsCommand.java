@@ -26,8 +26,8 @@ import picocli.CommandLine.Spec;
             + " byte is verified.",
     footer = {
       "",
-      "An agent stands for a host: when a host is killed, what was in its memory is deleted.",
-      "The state of all workers lies in memory about six times: 8 workers of 64 MiB need 4 GiB.",
+      "Each agent acts as a host: when a host is killed, its shared memory is deleted.",
+      "Needs about six times the total state in memory: 8 workers of 64 MiB need 4 GiB.",
       "",
       "Example:",
       "  muster bench checkpoint-kills --kills 200 --workers 8 --agents 2 --mib 64"
@@ -50,29 +50,35 @@ final class CheckpointKillsCommand implements Callable<Integer> {
 
   @Option(
       names = "--replicated",
-      description = "Every rank holds the whole state. Default: each holds a part.")
+      description = "Every rank holds the whole state. Default: each holds a shard.")
   private boolean replicated;
 
   @Option(
       names = "--moments",
       split = ",",
       paramLabel = "MOMENT",
-      description = "In turn, of ${COMPLETION-CANDIDATES}. Default: drawn.")
+      description = "Moments to kill at, in turn: ${COMPLETION-CANDIDATES}. Default: random.")
   private List<Moment> moments = List.of();
 
-  @Option(names = "--minutes", paramLabel = "M", description = "No kill later. Default: 120.")
+  @Option(
+      names = "--minutes",
+      paramLabel = "M",
+      description = "Stop killing after this time. Default: 120.")
   private double minutes = 120;
 
-  @Option(names = "--seed", paramLabel = "K", description = "Decides who dies when. Default: 1.")
+  @Option(
+      names = "--seed",
+      paramLabel = "K",
+      description = "Seed for the kill schedule. Default: 1.")
   private long seed = 1;
 
   @Option(
       names = "--dir",
       paramLabel = "DIR",
-      description = "Folder of the run, new. Default: in runs/.")
+      description = "Run folder to create. Default: in runs/.")
   private Path dir;
 
-  @Option(names = "-D", paramLabel = "key=value", description = "Any key of the configuration.")
+  @Option(names = "-D", paramLabel = "key=value", description = "Set any configuration key.")
   private Map<String, String> keys = Map.of();
 
   @Override

@@ -25,17 +25,20 @@ import picocli.CommandLine.Spec;
 /** {@code muster bench collectives}. */
 @Command(
     name = "collectives",
-    description = "How fast processes of one host reduce and exchange, beside OpenMPI and gloo.",
+    description = "Benchmark single-host collectives against OpenMPI and gloo.",
     footer = {
       "",
-      "Ours twice: tensors in shared memory, and ordinary native memory that is copied in and out.",
-      "In each round all sides do the same, one after the other, and the others sleep; printed are",
-      "medians of the rounds; how many times as fast as the better of the others we were, in the",
-      "same round (median) and in everyone's fastest one; and CPU time. A size is that of the"
-          + " larger side: an",
+      "Muster is measured twice: with tensors in shared memory, and with native"
+          + " memory that is copied in and out.",
+      "In each round the libraries run the same calls in turn while the others"
+          + " sleep. Prints the",
+      "medians, the speedup over the faster competitor (per round as a median, and"
+          + " between each",
+      "library's fastest rounds), and CPU time. A size refers to the larger buffer: an",
       "all-gather's output, a reduce-scatter's input. Calls follow each other without a pause.",
       "",
-      "The others come from Debian: apt-get install openmpi-bin libopenmpi-dev python3-torch",
+      "Install the competitors on Debian with: apt-get install openmpi-bin"
+          + " libopenmpi-dev python3-torch",
       "Memory: about 8 times the largest size for each rank.",
       "",
       "Examples:",
@@ -78,13 +81,13 @@ final class CollectivesCommand implements Callable<Integer> {
       description = "Default: allReduce,allGather,reduceScatter,broadcast,allToAll.")
   private List<String> kinds = List.of(CollectiveKind.labels().split(","));
 
-  @Option(names = "--rounds", paramLabel = "N", description = "For each size. Default: 15.")
+  @Option(names = "--rounds", paramLabel = "N", description = "Rounds per size. Default: 15.")
   private Integer rounds;
 
   @Option(
       names = "--folder",
       paramLabel = "DIR",
-      description = "Where shared memory lives. Default: /dev/shm.")
+      description = "Folder for shared memory. Default: /dev/shm.")
   private Path folder = Path.of("/dev/shm");
 
   @Option(

@@ -23,12 +23,12 @@ import picocli.CommandLine.Spec;
 @Command(
     name = "compression",
     description =
-        "The shipped GPT on two hosts with a slow network, with gradients as they are and"
-            + " compressed: time and loss.",
+        "Compare time and loss with and without gradient compression, for the"
+            + " built-in GPT on two hosts with a slow network.",
     footer = {
       "",
-      "The hosts are namespaces of the kernel (needs root). The first third of the steps is never"
-          + " compressed.",
+      "The hosts are Linux namespaces (needs root). The first third of the steps"
+          + " is never compressed.",
       "",
       "Examples:",
       "  muster bench compression --rate 100mbit --seeds 1"
@@ -41,19 +41,25 @@ final class CompressionCommand implements Callable<Integer> {
   @Mixin private HelpOption help;
   @Spec private CommandSpec spec;
 
-  @Option(names = "--rate", paramLabel = "RATE", description = "Of each cable. Default: 1gbit.")
+  @Option(
+      names = "--rate",
+      paramLabel = "RATE",
+      description = "Bandwidth of each link. Default: 1gbit.")
   private String rate = "1gbit";
 
-  @Option(names = "--steps", paramLabel = "N", description = "Of each run. Default: 180.")
+  @Option(names = "--steps", paramLabel = "N", description = "Steps per run. Default: 180.")
   private int steps = 180;
 
   @Option(names = "--seeds", paramLabel = "N", description = "Pairs of runs. Default: 3.")
   private int seeds = 3;
 
-  @Option(names = "--results", paramLabel = "DIR", description = "Keep what is printed there.")
+  @Option(
+      names = "--results",
+      paramLabel = "DIR",
+      description = "Also save the output in this folder.")
   private Path results;
 
-  @Option(names = "-D", paramLabel = "key=value", description = "Any key of the configuration.")
+  @Option(names = "-D", paramLabel = "key=value", description = "Set any configuration key.")
   private Map<String, String> keys = Map.of();
 
   @Override

@@ -19,12 +19,13 @@ import picocli.CommandLine.Spec;
 @Command(
     name = "console",
     description =
-        "What a master spends on telling of its run: files, beans, and the page for some viewers,"
-            + " in percent of a core; and what the page costs a browser.",
+        "Measure the master's CPU cost of monitoring (files, JMX beans, dashboard"
+            + " viewers) in percent of a core, and the dashboard's cost in a browser.",
     footer = {
       "",
-      "The fleet is made up, with a rank on each node, one of which is lost every 20 s; all else is"
-          + " what a master does. Of the browser's main thread it says how long it works.",
+      "The fleet is synthetic, with one rank per node and one lost every 20 s; the"
+          + " rest is the real master's code. For the browser, reports the main thread's"
+          + " busy time.",
       "",
       "Examples:",
       "  muster bench console",
@@ -48,7 +49,7 @@ final class ConsoleCommand implements Callable<Integer> {
   @Option(
       names = "--seconds",
       paramLabel = "S",
-      description = "That are measured, without viewers and with them. Default: 30.")
+      description = "Measurement time, with and without viewers. Default: 30.")
   private int seconds = 30;
 
   @Option(

@@ -24,14 +24,14 @@ import picocli.CommandLine.Spec;
 @Command(
     name = "elastic",
     description =
-        "Change the world size and kill workers under way; every sample must be used once per"
-            + " epoch, in the order of the seed.",
+        "Change the world size and kill workers during a run; every sample must be"
+            + " used once per epoch, in the order given by the seed.",
     footer = {
       "",
       "Nodes n0 and n1 train, n1 is killed with its workers, n2 joins. The final state folds every",
-      "sample in order and must be the one computed from the seed alone; the journal is decided"
-          + " again,",
-      "and each rank's log must hold what seed and journal say.",
+      "sample in order and must be the one computed from the seed alone; the"
+          + " journal is replayed,",
+      "and each rank's log must match the seed and the journal.",
       "",
       "Examples:",
       "  muster bench elastic",
@@ -41,10 +41,13 @@ final class ElasticCommand implements Callable<Integer> {
   @Mixin private HelpOption help;
   @Spec private CommandSpec spec;
 
-  @Option(names = "--samples", paramLabel = "N", description = "Per epoch. Default: 100003.")
+  @Option(
+      names = "--samples",
+      paramLabel = "N",
+      description = "Samples per epoch. Default: 100003.")
   private long samples = 100_003;
 
-  @Option(names = "--batch", paramLabel = "N", description = "Per step. Default: 512.")
+  @Option(names = "--batch", paramLabel = "N", description = "Samples per step. Default: 512.")
   private int batch = 512;
 
   @Option(names = "--epochs", paramLabel = "N", description = "Default: 2.")
@@ -60,10 +63,10 @@ final class ElasticCommand implements Callable<Integer> {
   @Option(
       names = "--kills",
       paramLabel = "N",
-      description = "Single ranks, at each world size. Default: 3.")
+      description = "Single-rank kills at each world size. Default: 3.")
   private int kills = 3;
 
-  @Option(names = "--pace-ms", paramLabel = "MS", description = "Of a step. Default: 100.")
+  @Option(names = "--pace-ms", paramLabel = "MS", description = "Duration of a step. Default: 100.")
   private long paceMs = 100;
 
   @Option(
@@ -79,7 +82,7 @@ final class ElasticCommand implements Callable<Integer> {
       description = "Where the run folders go. Default: a new one in runs/.")
   private Path dir;
 
-  @Option(names = "-D", paramLabel = "key=value", description = "Any key of the configuration.")
+  @Option(names = "-D", paramLabel = "key=value", description = "Set any configuration key.")
   private Map<String, String> keys = Map.of();
 
   @Override

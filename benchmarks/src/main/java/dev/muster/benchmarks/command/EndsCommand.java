@@ -16,12 +16,12 @@ import picocli.CommandLine.Spec;
 @Command(
     name = "ends",
     description =
-        "Runs that are ended at random moments, as people and schedulers do (Ctrl-C, SIGTERM to one"
-            + " process or to all, timeout, muster stop, a full disk), and resumed: no step may be"
-            + " lost that a worker has committed.",
+        "Stop runs at random moments (Ctrl-C, SIGTERM to one process or all,"
+            + " timeout, muster stop, a full disk) and resume them; no committed step may"
+            + " be lost.",
     footer = {
       "",
-      "A full disk needs the right to mount one; without it that end is left out.",
+      "The full-disk case needs permission to mount a file system and is skipped otherwise.",
       "",
       "Examples:",
       "  muster bench ends --python /usr/bin/python3",
@@ -37,16 +37,19 @@ final class EndsCommand implements Callable<Integer> {
   @Option(
       names = "--seed",
       paramLabel = "K",
-      description = "Decides who ends how, and when. Default: 1.")
+      description = "Seed for how and when runs are stopped. Default: 1.")
   private long seed = 1;
 
   @Option(
       names = "--python",
       paramLabel = "PROGRAM",
-      description = "With PyTorch: scripts are ended as well. Default: only Java trainers.")
+      description = "A Python with PyTorch, to test scripts as well. Default: only Java trainers.")
   private String python = "";
 
-  @Option(names = "--results", paramLabel = "DIR", description = "Keep what is printed there.")
+  @Option(
+      names = "--results",
+      paramLabel = "DIR",
+      description = "Also save the output in this folder.")
   private Path results;
 
   @Override

@@ -24,15 +24,14 @@ import picocli.CommandLine.Spec;
 @Command(
     name = "failover",
     description =
-        "Three hosts, each with a master and ranks: the leader's host loses its power, or only the"
-            + " leader dies. Seconds to the next committed step.",
+        "Measure failover time to the next committed step on three hosts, each with"
+            + " a master and ranks, when the leader or its whole host dies.",
     footer = {
       "",
-      "The hosts are namespaces of the kernel (needs root). What was lost comes back before the"
-          + " next",
-      "turn, with an empty disk if it was the host. Groups that had to wait for a lease, since"
-          + " nobody",
-      "was left who knew the last step, are counted apart.",
+      "The hosts are Linux namespaces (needs root). What was lost comes back before the next",
+      "turn, with an empty disk if it was the host. Groups that had to wait for a"
+          + " lease, because no",
+      "survivor knew the last step, are counted separately.",
       "",
       "Examples:",
       "  muster bench failover",
@@ -74,22 +73,21 @@ final class FailoverCommand implements Callable<Integer> {
       names = "--calm",
       paramLabel = "MINUTES",
       description =
-          "Before that nothing is lost for so long, and nobody may be given up. Keep the machine"
-              + " busy meanwhile.")
+          "Start with a fault-free period of this length, in which no node may be"
+              + " declared dead. Keep the machine busy meanwhile.")
   private long calmMinutes;
 
-  @Option(names = "--ranks", paramLabel = "N", description = "On each host. Default: 2.")
+  @Option(names = "--ranks", paramLabel = "N", description = "Ranks per host. Default: 2.")
   private int ranks = 2;
 
-  @Option(names = "--spares", paramLabel = "N", description = "On each host. Default: 1.")
+  @Option(names = "--spares", paramLabel = "N", description = "Spares per host. Default: 1.")
   private int spares = 1;
 
   @Option(
       names = "--python",
       paramLabel = "PROGRAM",
       description =
-          "Instead of a small GPT a DDP script trains, with muster.elastic and the PyTorch of this"
-              + " Python.")
+          "Train a DDP script with muster.elastic under this Python, instead of a small GPT.")
   private String python;
 
   @Option(

@@ -14,10 +14,10 @@ import picocli.CommandLine.Spec;
 /** {@code muster bench fuzz}. */
 @Command(
     name = "fuzz",
-    description = "Throw spoiled frames at every decoder that reads what a peer sent.",
+    description = "Fuzz every decoder of peer messages with corrupted frames.",
     footer = {
       "",
-      "Exit code 0 when each was taken or refused as it should be, 1 otherwise.",
+      "Exit code: 0 if every frame was correctly accepted or rejected, 1 otherwise.",
       "",
       "Examples:",
       "  muster bench fuzz",
@@ -27,7 +27,7 @@ final class FuzzCommand implements Callable<Integer> {
   @Mixin private HelpOption help;
   @Spec private CommandSpec spec;
 
-  @Option(names = "--frames", paramLabel = "N", description = "How many. Default: 1000000.")
+  @Option(names = "--frames", paramLabel = "N", description = "Number of frames. Default: 1000000.")
   private long frames = 1_000_000;
 
   @Option(names = "--seed", paramLabel = "K", description = "Default: 1.")

@@ -19,7 +19,8 @@ import picocli.CommandLine.Spec;
 @Command(
     name = "gangs",
     description =
-        "What it costs to have a program computed on shared devices, as threads and in processes.",
+        "Measure the dispatch overhead of gang-scheduled programs, with threads and"
+            + " with processes.",
     footer = {
       "",
       "Each program is one gang of all devices, which do nothing, or form a group and wait for each"
@@ -36,16 +37,22 @@ final class GangsCommand implements Callable<Integer> {
   @Option(names = "--hosts", paramLabel = "N", description = "Default: 2.")
   private int hosts = 2;
 
-  @Option(names = "--devices", paramLabel = "N", description = "Of each host. Default: 2.")
+  @Option(names = "--devices", paramLabel = "N", description = "Devices per host. Default: 2.")
   private int devices = 2;
 
-  @Option(names = "--programs", paramLabel = "N", description = "Of each kind. Default: 500.")
+  @Option(
+      names = "--programs",
+      paramLabel = "N",
+      description = "Programs of each kind. Default: 500.")
   private int programs = 500;
 
   @Option(names = "--rounds", paramLabel = "N", description = "Default: 3.")
   private int rounds = 3;
 
-  @Option(names = "--results", paramLabel = "DIR", description = "Keep what is printed there.")
+  @Option(
+      names = "--results",
+      paramLabel = "DIR",
+      description = "Also save the output in this folder.")
   private Path results;
 
   @Override

@@ -21,13 +21,13 @@ import picocli.CommandLine.Spec;
 @Command(
     name = "gpu",
     description =
-        "Several ranks on one GPU train a GPT in bf16 and are killed; snapshots of GPU memory;"
-            + " groups made, cut and made anew. At most eight minutes.",
+        "Test on one GPU: kill ranks that train a GPT in bf16, snapshot GPU memory,"
+            + " and abort and re-form groups. Takes at most eight minutes.",
     footer = {
       "",
       "Needs an NVIDIA GPU and a Python with a CUDA build of PyTorch, nothing else. Without a GPU"
           + " the",
-      "same runs on the CPU, and says so.",
+      "same tests run on the CPU, and the output notes that.",
       "",
       "Examples:",
       "  muster bench gpu",
@@ -40,13 +40,16 @@ final class GpuCommand implements Callable<Integer> {
   @Option(
       names = "--python",
       paramLabel = "PROGRAM",
-      description = "Default: as muster run has it.")
+      description = "Python interpreter. Default: the one muster run uses.")
   private String python;
 
-  @Option(names = "--ranks", paramLabel = "N", description = "On one GPU, at least 2. Default: 2.")
+  @Option(
+      names = "--ranks",
+      paramLabel = "N",
+      description = "Ranks on the GPU, at least 2. Default: 2.")
   private int ranks = 2;
 
-  @Option(names = "--kills", paramLabel = "N", description = "Under each backend. Default: 4.")
+  @Option(names = "--kills", paramLabel = "N", description = "Kills per backend. Default: 4.")
   private int kills = 4;
 
   @Option(

@@ -22,16 +22,19 @@ import picocli.CommandLine.Spec;
 @Command(
     name = "hosts",
     description =
-        "How fast collectives of several hosts of two ranks are, and a stream between two.",
+        "Benchmark collectives across hosts with two ranks each, and a stream"
+            + " between two hosts.",
     footer = {
       "",
       "The hosts are this one and network namespaces at one switch (needs root), or all at the",
-      "loopback interface. Collectives beside gloo and OpenMPI over TCP, if they are installed,"
-          + " and",
-      "with --line beside our own along the line of hosts at every size; a stream beside a plain",
-      "socket between the same processes. Times of one call, then GB/s of the buffer; ratio: how"
-          + " many times as fast as the",
-      "other in the same round (median); CPU ratio: our CPU time of that of the other.",
+      "loopback interface. Collectives are compared with gloo and OpenMPI over"
+          + " TCP, if installed, and",
+      "with --line also with Muster's chain algorithm at every size. The stream is"
+          + " compared with a plain",
+      "socket between the same processes. Prints time per call, then GB/s of the"
+          + " buffer. ratio: speedup over the",
+      "competitor in the same round (median). CPU ratio: Muster's CPU time divided"
+          + " by the competitor's.",
       "",
       "Examples:",
       "  muster bench hosts",
@@ -58,21 +61,23 @@ final class HostsCommand implements Callable<Integer> {
       names = "--kinds",
       split = ",",
       paramLabel = "KIND",
-      description = "Of collectives. Default: allReduce.")
+      description = "Collectives to measure. Default: allReduce.")
   private List<String> kinds = List.of(CollectiveKind.ALL_REDUCE.label());
 
-  @Option(names = "--line", description = "Also our own along the line of hosts at every size.")
+  @Option(
+      names = "--line",
+      description = "Also measure the algorithm that chains the hosts in a line, at every size.")
   private boolean line;
 
   @Option(
       names = "--signs",
-      description = "Also means of which signs travel, beside our all-reduce.")
+      description = "Also measure sign-compressed averaging against the all-reduce.")
   private boolean signs;
 
   @Option(
       names = "--rate",
       paramLabel = "RATE",
-      description = "Of the cables between the hosts, as tc names it: 1gbit. Default: no limit.")
+      description = "Bandwidth between hosts in tc's syntax, such as 1gbit. Default: no limit.")
   private String rate;
 
   @Option(names = "--alone", description = "Without gloo and OpenMPI.")
@@ -83,12 +88,13 @@ final class HostsCommand implements Callable<Integer> {
       split = ",",
       paramLabel = "KIB",
       description =
-          "Up to which size calls travel with their comparison; from and up to which size (of all"
-              + " ranks of a host) reductions go directly; up to which broadcasts go along a tree."
-              + " Default: as measured best.")
+          "Size thresholds between algorithms: the largest call whose data is sent"
+              + " with its consistency check; the smallest and largest direct reduction"
+              + " (summed over a host's ranks); the largest tree broadcast. Default: the"
+              + " measured best.")
   private List<Integer> crossovers;
 
-  @Option(names = "--rounds", paramLabel = "N", description = "For each size. Default: 9.")
+  @Option(names = "--rounds", paramLabel = "N", description = "Rounds per size. Default: 9.")
   private int rounds = 9;
 
   @Option(
@@ -97,13 +103,15 @@ final class HostsCommand implements Callable<Integer> {
       description = "Size of packets between the hosts. Default: 1500.")
   private int mtuBytes = 1500;
 
-  @Option(names = "--loopback", description = "No namespace, no packets.")
+  @Option(
+      names = "--loopback",
+      description = "Use the loopback interface instead of network namespaces.")
   private boolean loopback;
 
   @Option(
       names = "--folder",
       paramLabel = "DIR",
-      description = "Where shared memory lives. Default: /dev/shm.")
+      description = "Folder for shared memory. Default: /dev/shm.")
   private Path folder = Path.of("/dev/shm");
 
   @Option(

@@ -18,13 +18,16 @@ import picocli.CommandLine.Spec;
 /** {@code muster bench nccl}. */
 @Command(
     name = "nccl",
-    description = "What of NCCL works on this machine's GPUs, and how fast they reduce.",
+    description =
+        "Check which NCCL features work on this machine's GPUs, and benchmark all-reduce.",
     footer = {
       "",
       "A rank for each GPU, all in one process: every kind of operation, rebuilds, a rank that"
           + " does",
-      "not come, shrunk and split groups, then times of all-reduces. What needs more GPUs than",
-      "there are is skipped and said. Needs the driver, the CUDA 13 runtime and NCCL 2.18 or newer",
+      "not join, shrunk and split groups, then times of all-reduces. What needs"
+          + " more GPUs than",
+      "there are is skipped and reported. Needs the driver, the CUDA 13 runtime"
+          + " and NCCL 2.18 or newer",
       "in LD_LIBRARY_PATH.",
       "",
       "Examples:",
@@ -45,7 +48,7 @@ final class NcclCommand implements Callable<Integer> {
       description = "Sizes in KiB. Default: 4,64,1024,16384,262144.")
   private List<Integer> kibibytes = List.of(4, 64, 1024, 16384, 262144);
 
-  @Option(names = "--rounds", paramLabel = "N", description = "For each size. Default: 30.")
+  @Option(names = "--rounds", paramLabel = "N", description = "Rounds per size. Default: 30.")
   private int rounds = 30;
 
   @Option(

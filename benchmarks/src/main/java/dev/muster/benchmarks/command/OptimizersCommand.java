@@ -25,11 +25,11 @@ import picocli.CommandLine.Spec;
 @Command(
     name = "optimizers",
     description =
-        "AGD beside AdamW: steps of the shipped GPT to the same held-out loss, each with the best"
-            + " of five learning rates for each seed.",
+        "Compare AGD with AdamW: steps that the built-in GPT needs to reach the same"
+            + " held-out loss, with the best of five learning rates per seed.",
     footer = {
       "",
-      "Trains one model a core, 30 in all. AGD's authors claim up to 1.5 times fewer steps.",
+      "Trains one model per core, 30 in all. AGD's authors claim up to 1.5 times fewer steps.",
       "",
       "Examples:",
       "  muster bench optimizers",
@@ -45,13 +45,16 @@ final class OptimizersCommand implements Callable<Integer> {
   @Mixin private HelpOption help;
   @Spec private CommandSpec spec;
 
-  @Option(names = "--steps", paramLabel = "N", description = "Of each run. Default: 400.")
+  @Option(names = "--steps", paramLabel = "N", description = "Steps per run. Default: 400.")
   private int steps = 400;
 
   @Option(names = "--seeds", paramLabel = "N", description = "Default: 3.")
   private int seeds = 3;
 
-  @Option(names = "--results", paramLabel = "DIR", description = "Keep what is printed there.")
+  @Option(
+      names = "--results",
+      paramLabel = "DIR",
+      description = "Also save the output in this folder.")
   private Path results;
 
   @Option(

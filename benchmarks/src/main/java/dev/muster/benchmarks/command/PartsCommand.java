@@ -24,12 +24,12 @@ import picocli.CommandLine.Spec;
 @Command(
     name = "parts",
     description =
-        "The shipped GPT in one process, then held by two in each way that there is: time of a"
-            + " step and memory of a rank.",
+        "Compare step time and memory per rank of the built-in GPT in one process"
+            + " and under each parallelism technique on two ranks.",
     footer = {
       "",
-      "Memory is the most that a rank had, without libraries and other files. The first line is a"
-          + " model of next to nothing: what Java and PyTorch need for themselves.",
+      "Memory is a rank's peak, excluding libraries and other files. The first row"
+          + " is a near-empty model, which shows the overhead of Java and PyTorch.",
       "",
       "Examples:",
       "  muster bench parts",
@@ -40,16 +40,19 @@ final class PartsCommand implements Callable<Integer> {
   @Mixin private HelpOption help;
   @Spec private CommandSpec spec;
 
-  @Parameters(paramLabel = "LINE", description = "Only these lines of what is printed.")
+  @Parameters(paramLabel = "LINE", description = "Run only these rows of the table.")
   private List<String> lines = List.of();
 
-  @Option(names = "--steps", paramLabel = "N", description = "Of each run. Default: 12.")
+  @Option(names = "--steps", paramLabel = "N", description = "Steps per run. Default: 12.")
   private int steps = 12;
 
-  @Option(names = "--results", paramLabel = "DIR", description = "Keep what is printed there.")
+  @Option(
+      names = "--results",
+      paramLabel = "DIR",
+      description = "Also save the output in this folder.")
   private Path results;
 
-  @Option(names = "-D", paramLabel = "key=value", description = "Any key of the configuration.")
+  @Option(names = "-D", paramLabel = "key=value", description = "Set any configuration key.")
   private Map<String, String> keys = Map.of();
 
   /** A model whose state is more than what a process needs anyway. */

@@ -28,12 +28,12 @@ import picocli.CommandLine.Spec;
 @Command(
     name = "plan",
     description =
-        "What the planner says of this machine: for each of six layouts it is measured, then the"
-            + " shipped GPT is planned for it, then trained.",
+        "Check the planner's accuracy: for each of six layouts, measure this"
+            + " machine, plan the built-in GPT, then train it.",
     footer = {
       "",
-      "Processor time is that of the busiest thread that trains. In one process it is the time of a"
-          + " step, or other programs had the core.",
+      "Processor time is that of the busiest training thread. In one process it"
+          + " equals the step time unless other programs used the core.",
       "Settings of the model are the keys that begin with muster.worker.settings.",
       "",
       "Examples:",
@@ -49,13 +49,16 @@ final class PlanBenchCommand implements Callable<Integer> {
   @Option(
       names = "--steps",
       paramLabel = "N",
-      description = "Of each run; the second half is timed. Default: 120.")
+      description = "Steps per run; the second half is timed. Default: 120.")
   private int steps = 120;
 
-  @Option(names = "--results", paramLabel = "DIR", description = "Keep what is printed there.")
+  @Option(
+      names = "--results",
+      paramLabel = "DIR",
+      description = "Also save the output in this folder.")
   private Path results;
 
-  @Option(names = "-D", paramLabel = "key=value", description = "Any key of the configuration.")
+  @Option(names = "-D", paramLabel = "key=value", description = "Set any configuration key.")
   private Map<String, String> keys = Map.of();
 
   @Override

@@ -26,7 +26,9 @@ import picocli.CommandLine.Spec;
 /** {@code muster bench ranges}. */
 @Command(
     name = "ranges",
-    description = "What leased ranges cost: one model with equal shares and with ranges, by turns.",
+    description =
+        "Measure the overhead of leased data ranges by alternating runs with equal"
+            + " shares and with ranges.",
     footer = {
       "",
       "A run counts from its first committed step to its last. The mode that goes first changes"
@@ -48,13 +50,13 @@ final class RangesCommand implements Callable<Integer> {
   @Option(names = "--ranks", paramLabel = "N", description = "World size. Default: 2.")
   private int ranks = 2;
 
-  @Option(names = "--steps", paramLabel = "N", description = "Of each run. Default: 1000.")
+  @Option(names = "--steps", paramLabel = "N", description = "Steps per run. Default: 1000.")
   private int steps = 1000;
 
   @Option(
       names = "--range-size",
       paramLabel = "N",
-      description = "Most samples of a range. Default: 8, of the default batch of 32.")
+      description = "Maximum samples per range. Default: 8 (the default batch is 32).")
   private int rangeSize = 8;
 
   @Option(
@@ -63,7 +65,7 @@ final class RangesCommand implements Callable<Integer> {
       description = "Where the run folders go. Default: a new one in runs/.")
   private Path dir;
 
-  @Option(names = "-D", paramLabel = "key=value", description = "Any key of the configuration.")
+  @Option(names = "-D", paramLabel = "key=value", description = "Set any configuration key.")
   private Map<String, String> keys = Map.of();
 
   @Override

@@ -31,8 +31,8 @@ import picocli.CommandLine.Spec;
 @Command(
     name = "recovery",
     description =
-        "Kill workers of a small real model and show how long training stood still, phase by"
-            + " phase.",
+        "Kill workers of a small real model and show how long training was stalled,"
+            + " phase by phase.",
     footer = {
       "",
       "A recovery lasts from the kill to the first committed step of the new group.",
@@ -52,7 +52,7 @@ final class RecoveryCommand implements Callable<Integer> {
   @Mixin private HelpOption help;
   @Spec private CommandSpec spec;
 
-  @Option(names = "--kills", paramLabel = "N", description = "Per line of the table. Default: 200.")
+  @Option(names = "--kills", paramLabel = "N", description = "Kills per table row. Default: 200.")
   private int kills = 200;
 
   @Option(
@@ -66,24 +66,27 @@ final class RecoveryCommand implements Callable<Integer> {
       names = "--kinds",
       split = ",",
       paramLabel = "KIND",
-      description = "Of warm, cold, shrink. Default: all.")
+      description = "Kinds of recovery: warm, cold, shrink. Default: all.")
   private List<Kind> kinds = List.of(Kind.values());
 
   @Option(
       names = "--spacing",
       paramLabel = "STEPS",
-      description = "Between two kills. Default: 400.")
+      description = "Time between kills. Default: 400.")
   private int spacing = 400;
 
   @Option(
       names = "--step-ms",
       paramLabel = "MS",
       description =
-          "The model is sized so that a step takes about as long; 0: as the settings say."
-              + " Default: 20.")
+          "Size the model so that a step takes about this long; 0: use the configured"
+              + " size. Default: 20.")
   private double stepMs = 20;
 
-  @Option(names = "--seed", paramLabel = "K", description = "Decides who dies when. Default: 1.")
+  @Option(
+      names = "--seed",
+      paramLabel = "K",
+      description = "Seed for the kill schedule. Default: 1.")
   private long seed = 1;
 
   @Option(
@@ -92,7 +95,7 @@ final class RecoveryCommand implements Callable<Integer> {
       description = "Where the run folders go. Default: a new one in runs/.")
   private Path dir;
 
-  @Option(names = "-D", paramLabel = "key=value", description = "Any key of the configuration.")
+  @Option(names = "-D", paramLabel = "key=value", description = "Set any configuration key.")
   private Map<String, String> keys = Map.of();
 
   /** Where the replacement should come from; lower case as it is typed. */

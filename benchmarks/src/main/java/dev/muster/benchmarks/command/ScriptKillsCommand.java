@@ -26,9 +26,9 @@ import picocli.CommandLine.Spec;
 @Command(
     name = "script-kills",
     description =
-        "A PyTorch script with muster.elastic, whose ranks are killed: rank 0 again and again, then"
-            + " random ones, and at every fifth kill all at once. Its parameters have to end with"
-            + " the bits of a run in which nobody dies, each sample used once.",
+        "Kill ranks of a PyTorch script that uses muster.elastic: rank 0 repeatedly,"
+            + " then random ranks, and all ranks at every fifth kill. The final parameters"
+            + " must match an undisturbed run bit for bit, with each sample used once.",
     footer = {
       "",
       "Needs a Python with PyTorch, such as Debian's python3-torch.",
@@ -54,11 +54,14 @@ final class ScriptKillsCommand implements Callable<Integer> {
       names = "--ranks",
       paramLabel = "N",
       description =
-          "Default: 2. With more, the order in which DDP adds depends on the age of its process,"
-              + " and with it the last bits.")
+          "Number of ranks. Default: 2. With more, DDP's summation order depends on"
+              + " the age of the process, which changes the last bits.")
   private int ranks = 2;
 
-  @Option(names = "--seed", paramLabel = "K", description = "Decides who dies. Default: 1.")
+  @Option(
+      names = "--seed",
+      paramLabel = "K",
+      description = "Seed for choosing the ranks to kill. Default: 1.")
   private long seed = 1;
 
   @Option(names = "--python", paramLabel = "PROGRAM", description = "Default: python3.")
@@ -69,11 +72,15 @@ final class ScriptKillsCommand implements Callable<Integer> {
       paramLabel = "hsdp|tp-fsdp|pp|moe",
       split = ",",
       description =
-          "Instead: a model on four ranks in such a mesh, beside one with DDP; a random rank dies"
-              + " each time, at last all that hold the same part. PyTorch 2.6 or newer.")
+          "Instead, train a model on four ranks in this mesh and compare with DDP."
+              + " Kills a random rank each time, and finally all ranks that hold one shard."
+              + " Needs PyTorch 2.6 or newer.")
   private List<String> meshes = List.of();
 
-  @Option(names = "--results", paramLabel = "DIR", description = "Keep what is printed there.")
+  @Option(
+      names = "--results",
+      paramLabel = "DIR",
+      description = "Also save the output in this folder.")
   private Path results;
 
   @Override

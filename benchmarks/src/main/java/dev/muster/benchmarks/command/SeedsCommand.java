@@ -36,21 +36,22 @@ import picocli.CommandLine.Spec;
 /** {@code muster bench seeds}. */
 @Command(
     name = "seeds",
-    description = "Plays random drills until the time is over, or Ctrl-C.",
+    description = "Run random drills until the time is up or you press Ctrl-C.",
     footer = {
       "",
-      "Each seed draws its own fleet, job, policy, faults and rare ways that the cores take; its",
-      "last minutes are without faults, and the healthy part must go on. Exit code 0 when no",
+      "Each seed draws its own fleet, job, policy, faults and buggify points; its",
+      "last minutes are without faults, and the healthy part must keep training."
+          + " Exit code 0 when no",
       "invariant broke, 1 otherwise.",
       "",
       "Examples:",
       "  muster bench seeds --hours 8",
       "  muster bench seeds --checkpoints --count 10000        small fleets that save their state",
-      "  muster bench seeds --layouts --count 10000            members that hold parts of a model",
-      "  muster bench seeds --masters --count 10000            masters that keep one log, and fail",
+      "  muster bench seeds --layouts --count 10000            model-parallel jobs",
+      "  muster bench seeds --masters --count 10000            replicated masters that fail",
       "  muster bench seeds --declared --count 10000           declared checkpoints, cut short",
       "  muster bench seeds --samples --count 1000             and which samples they use",
-      "  muster bench seeds --both-ways --count 500            beats computed, and each one played",
+      "  muster bench seeds --both-ways --count 500            with and without fast-forward",
       "  muster bench seeds --from 4711 --count 1 --verbose    one seed again, with its drill"
     })
 final class SeedsCommand implements Callable<Integer> {
@@ -62,64 +63,69 @@ final class SeedsCommand implements Callable<Integer> {
   @Mixin private HelpOption help;
   @Spec private CommandSpec spec;
 
-  @Option(names = "--hours", paramLabel = "H", description = "How long. Default: 1.")
+  @Option(names = "--hours", paramLabel = "H", description = "Duration. Default: 1.")
   private double hours = 1;
 
-  @Option(names = "--from", paramLabel = "SEED", description = "The first. Default: 1.")
+  @Option(names = "--from", paramLabel = "SEED", description = "First seed. Default: 1.")
   private long from = 1;
 
-  @Option(names = "--count", paramLabel = "N", description = "At most so many. Default: no limit.")
+  @Option(
+      names = "--count",
+      paramLabel = "N",
+      description = "Maximum number of seeds. Default: no limit.")
   private long count = Long.MAX_VALUE;
 
   @Option(
       names = "--checkpoints",
       description =
-          "Of jobs that make checkpoints, on small fleets where all that holds them dies.")
+          "Simulate checkpointing jobs on small fleets, where every holder of the"
+              + " state can die.")
   private boolean checkpoints;
 
   @Option(
       names = "--layouts",
       description =
-          "Of such jobs whose members hold parts of a model, and go on in another layout when some"
+          "Simulate checkpointing model-parallel jobs that switch layout when workers"
               + " are lost.")
   private boolean layouts;
 
   @Option(
       names = "--masters",
       description =
-          "With 1, 3 or 5 masters that keep one log: they, their disks, hosts and links fail.")
+          "Simulate 1, 3 or 5 replicated masters whose processes, disks, hosts and"
+              + " links fail.")
   private boolean masters;
 
   @Option(
       names = "--declared",
       description =
-          "Of jobs whose checkpoints are declared, which lose one member after the other; also with"
-              + " --both-ways.")
+          "Simulate jobs with modelled checkpoints that lose one worker after another."
+              + " Can be combined with --both-ways.")
   private boolean declared;
 
   @Option(
       names = "--samples",
       description =
-          "Of such jobs, with members that come and go: is each sample used once per epoch, in the"
-              + " order of seed and journal?")
+          "Simulate checkpointing jobs whose workers join and leave, and check that"
+              + " each sample is used once per epoch, in the order given by seed and journal.")
   private boolean samples;
 
   @Option(
       names = "--both-ways",
       description =
-          "Each seed twice: with the beats and looks computed of which nothing can come, as always,"
-              + " and with each one played. Does the master tell the same at the same nanosecond,"
-              + " and do the workers go the same way?")
+          "Run each seed with and without fast-forwarding of quiescent heartbeats and"
+              + " checks, and verify that the master's events (to the nanosecond) and the"
+              + " workers' histories match.")
   private boolean bothWays;
 
   @Option(
       names = "--shrink",
       description =
-          "Of each seed that fails, print a drill with as few faults as still show it; not with"
-              + " --samples or --both-ways.")
+          "For each failing seed, print a minimal drill that reproduces the failure."
+              + " Not with --samples or --both-ways.")
   private boolean shrink;
 
-  @Option(names = "--verbose", description = "Show each drill and what struck.")
+  @Option(names = "--verbose", description = "Print each drill and its injected faults.")
   private boolean verbose;
 
   private long startNs;

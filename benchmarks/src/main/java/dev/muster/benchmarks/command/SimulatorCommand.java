@@ -18,7 +18,7 @@ import picocli.CommandLine.Spec;
 /** {@code muster bench simulator}. */
 @Command(
     name = "simulator",
-    description = "How fast the simulator plays weeks of a large cluster.",
+    description = "Measure how fast the simulator runs weeks of a large cluster.",
     footer = {
       "",
       "Fails at the rate and with the causes of Llama 3 405B (profile llama3-h100), 8 GPUs a node.",
@@ -39,7 +39,7 @@ final class SimulatorCommand implements Callable<Integer> {
       description = "Sizes of fleets. Default: 2048.")
   private List<Integer> nodes = List.of(2048);
 
-  @Option(names = "--days", paramLabel = "D", description = "Of virtual time. Default: 60.")
+  @Option(names = "--days", paramLabel = "D", description = "Days of virtual time. Default: 60.")
   private int days = 60;
 
   @Option(
@@ -53,7 +53,8 @@ final class SimulatorCommand implements Callable<Integer> {
       names = "--seeds",
       paramLabel = "N",
       description =
-          "Seeds played at once on all cores, with a fleet an eighth as large. Default: 20.")
+          "Seeds to run in parallel on all cores, with a fleet an eighth as large."
+              + " Default: 20.")
   private int seeds = 20;
 
   @Override

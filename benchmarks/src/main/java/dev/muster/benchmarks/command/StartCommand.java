@@ -57,7 +57,10 @@ final class StartCommand implements Callable<Integer> {
       description = "The command to measure, such as that of a wheel. Default: this one.")
   private String muster;
 
-  @Option(names = "--results", paramLabel = "DIR", description = "Keep what is printed there.")
+  @Option(
+      names = "--results",
+      paramLabel = "DIR",
+      description = "Also save the output in this folder.")
   private Path results;
 
   @Override

@@ -26,9 +26,9 @@ import picocli.CommandLine.Spec;
 @Command(
     name = "torchrun",
     description =
-        "The same DDP script under torchrun and under Muster, there without and with preload, and"
-            + " its loop in muster.elastic without and with a warm spare, in turns; ranks are"
-            + " killed. Seconds from SIGKILL to the next attempt's first step.",
+        "Compare the time from SIGKILL to the next step for one DDP script under"
+            + " torchrun, under Muster with and without preload, and with muster.elastic"
+            + " with and without a warm spare.",
     footer = {
       "",
       "Needs a Python with PyTorch, such as Debian's python3-torch.",
@@ -49,13 +49,16 @@ final class TorchrunCommand implements Callable<Integer> {
   @Mixin private HelpOption help;
   @Spec private CommandSpec spec;
 
-  @Option(names = "--kills", paramLabel = "N", description = "Under each. Default: 10.")
+  @Option(names = "--kills", paramLabel = "N", description = "Kills per launcher. Default: 10.")
   private int kills = 10;
 
   @Option(names = "--ranks", paramLabel = "N", description = "Default: 4.")
   private int ranks = 4;
 
-  @Option(names = "--seed", paramLabel = "K", description = "Decides who dies. Default: 1.")
+  @Option(
+      names = "--seed",
+      paramLabel = "K",
+      description = "Seed for choosing the ranks to kill. Default: 1.")
   private long seed = 1;
 
   @Option(names = "--python", paramLabel = "PROGRAM", description = "Default: python3.")
@@ -66,11 +69,14 @@ final class TorchrunCommand implements Callable<Integer> {
       split = " ",
       paramLabel = "FLAGS",
       description =
-          "More of them. Default: -r 1 -t 2, the same as none (1.13 under Python 3.11"
-              + " cannot read its own default).")
+          "Extra flags for torchrun. Default: -r 1 -t 2, the same as none (1.13 under"
+              + " Python 3.11 cannot read its own default).")
   private List<String> torchrunFlags = List.of("-r", "1", "-t", "2");
 
-  @Option(names = "--results", paramLabel = "DIR", description = "Keep what is printed there.")
+  @Option(
+      names = "--results",
+      paramLabel = "DIR",
+      description = "Also save the output in this folder.")
   private Path results;
 
   @Override

@@ -24,13 +24,14 @@ import picocli.CommandLine.Spec;
 @Command(
     name = "torchrun-hosts",
     description =
-        "The same DDP script on three hosts of two ranks, under torchrun and under Muster; all"
-            + " processes of a host die. Seconds to the next step.",
+        "Compare the time to the next step under torchrun and Muster when all"
+            + " processes of a host die, for one DDP script on three hosts with two ranks"
+            + " each.",
     footer = {
       "",
-      "The hosts are namespaces of the kernel (needs root). The host that is lost does not serve"
-          + " torchrun's rendezvous, without which torchrun ends. Its line is typed again before"
-          + " the next turn.",
+      "The hosts are Linux namespaces (needs root). The host that is lost does not"
+          + " serve torchrun's rendezvous, without which torchrun ends. Its line is"
+          + " typed again before the next turn.",
       "",
       "Examples:",
       "  muster bench torchrun-hosts --python /usr/bin/python3"
@@ -39,13 +40,19 @@ final class TorchrunHostsCommand implements Callable<Integer> {
   @Mixin private HelpOption help;
   @Spec private CommandSpec spec;
 
-  @Option(names = "--losses", paramLabel = "N", description = "Under each. Default: 5.")
+  @Option(
+      names = "--losses",
+      paramLabel = "N",
+      description = "Host losses per launcher. Default: 5.")
   private int losses = 5;
 
   @Option(names = "--python", paramLabel = "PROGRAM", description = "Default: python3.")
   private String python = "python3";
 
-  @Option(names = "--results", paramLabel = "DIR", description = "Keep what is printed there.")
+  @Option(
+      names = "--results",
+      paramLabel = "DIR",
+      description = "Also save the output in this folder.")
   private Path results;
 
   @Override

@@ -21,7 +21,7 @@ import picocli.CommandLine.Spec;
 /** {@code muster bench transport}. */
 @Command(
     name = "transport",
-    description = "How fast large memory moves to another process, over TCP and over Aeron.",
+    description = "Benchmark bulk memory transfers between processes over TCP and Aeron.",
     footer = {
       "",
       "Each round moves the same bytes over every transport, one after the other; printed are"
@@ -45,7 +45,7 @@ final class TransportCommand implements Callable<Integer> {
       description = "Sizes of transfers in MiB. Default: 64,256,1024.")
   private List<Integer> mebibytes = List.of(64, 256, 1024);
 
-  @Option(names = "--rounds", paramLabel = "N", description = "For each size. Default: 9.")
+  @Option(names = "--rounds", paramLabel = "N", description = "Rounds per size. Default: 9.")
   private int rounds = 9;
 
   @Option(
@@ -58,7 +58,7 @@ final class TransportCommand implements Callable<Integer> {
   @Option(
       names = "--folder",
       paramLabel = "DIR",
-      description = "For the media drivers. Default: /dev/shm.")
+      description = "Folder for Aeron's media drivers. Default: /dev/shm.")
   private Path folder = Path.of("/dev/shm");
 
   @Option(

@@ -50,7 +50,7 @@ class InstalledTest {
     assertThat(muster.muster(folder, "prepare", "--help")).startsWith("Usage: muster prepare");
     var run = muster.muster(folder, "run", "--workers=2", "--steps=20", "--fail=rank=1@step=10");
     assertThat(run)
-        .contains("the shipped GPT is an archive of its own")
+        .contains("the built-in GPT is not installed")
         .contains("recovered in ")
         .contains("succeeded: committed 20 steps")
         .contains("each used exactly once");

@@ -34,7 +34,7 @@ public final class MachineCheck {
             Path.of("").toAbsolutePath(),
             64 * MIB,
             1024 * MIB,
-            "free some, or use --run-dir elsewhere"),
+            "free some space, or use --run-dir elsewhere"),
         ports(),
         clockSource(),
         monotonic(),
@@ -119,7 +119,7 @@ public final class MachineCheck {
     int cores = Runtime.getRuntime().availableProcessors();
     return cores >= 2
         ? Finding.ok("cores", Integer.toString(cores))
-        : Finding.warn("cores", cores + "; ranks will take turns");
+        : Finding.warn("cores", cores + "; ranks will share cores");
   }
 
   private static Finding memory() {
@@ -128,7 +128,7 @@ public final class MachineCheck {
     long total = system.getTotalMemorySize();
     var text = total / MIB + " MiB, " + system.getFreeMemorySize() / MIB + " MiB unused";
     return total < 4096 * MIB
-        ? Finding.warn("memory", text + "; four ranks of the shipped GPT want about 4 GiB")
+        ? Finding.warn("memory", text + "; four ranks of the built-in GPT need about 4 GiB")
         : Finding.ok("memory", text);
   }
 
@@ -156,7 +156,7 @@ public final class MachineCheck {
             .map(folder -> folder.resolve("muster").resolve("preload"));
     if (hook.isEmpty() || !Programs.executable(python)) {
       return Finding.ok(
-          "preload", "cannot be: there is no " + (hook.isEmpty() ? "package" : python));
+          "preload", "unavailable: there is no " + (hook.isEmpty() ? "package" : python));
     }
     var command =
         List.of(
@@ -167,9 +167,10 @@ public final class MachineCheck {
             "-c",
             "import colorsys");
     return Programs.output(command).filter(said -> said.contains("import colorsys")).isPresent()
-        ? Finding.ok("preload", "can be: ranks of scripts are forked from one " + python)
+        ? Finding.ok("preload", "available: ranks of scripts are forked from one " + python)
         : Finding.warn(
-            "preload", "cannot be: " + python + " is older than 3.8, or reads no sitecustomize");
+            "preload",
+            "unavailable: " + python + " is older than 3.8, or does not load sitecustomize");
   }
 
   private static Finding gpus() {
@@ -179,6 +180,6 @@ public final class MachineCheck {
     return Programs.output(
             List.of("nvidia-smi", "--query-gpu=name,memory.total", "--format=csv,noheader"))
         .map(text -> Finding.ok("gpus", String.join("; ", text.strip().split("\n"))))
-        .orElse(Finding.warn("gpus", "nvidia-smi fails; look at the driver"));
+        .orElse(Finding.warn("gpus", "nvidia-smi fails; check the driver"));
   }
 }

@@ -116,8 +116,7 @@ public final class TestHosts implements AutoCloseable {
       return Optional.empty();
     } catch (IOException refused) {
       return Optional.of(
-          "no test hosts: this machine does not let us make namespaces; run as root: "
-              + refused.getMessage());
+          "no test hosts: cannot create namespaces; run as root: " + refused.getMessage());
     }
   }
 
@@ -354,7 +353,7 @@ public final class TestHosts implements AutoCloseable {
         first.get().onExit().orTimeout(END_SECONDS, TimeUnit.SECONDS).join();
       } catch (CompletionException stuck) {
         throw new IOException(
-            "a host does not end: name=" + name + " pid=" + first.get().pid(), stuck);
+            "a host did not shut down: name=" + name + " pid=" + first.get().pid(), stuck);
       }
     }
   }
@@ -382,7 +381,10 @@ public final class TestHosts implements AutoCloseable {
         close();
       }
     } catch (IOException | RuntimeException e) {
-      System.err.println("hosts are left: " + e.getMessage() + "; the next set removes them");
+      System.err.println(
+          "some hosts could not be removed: "
+              + e.getMessage()
+              + "; they are removed when hosts are next started");
     }
   }
 

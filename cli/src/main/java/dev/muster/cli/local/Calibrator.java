@@ -48,7 +48,7 @@ final class Calibrator {
     bounds.add(run.fromMillis() + horizonNs / 1_000_000);
     double warmMs = steps.warmMs(bounds, QUIET_NS / 2_000_000);
     return MeasuredCosts.of(
-        "a run of its own (" + folder.getFileName() + "), " + busy,
+        "a calibration run (" + folder.getFileName() + "), " + busy,
         warmMs,
         ColdSteps.of(steps, warmMs, bounds),
         startsMs(run.folder()),

@@ -140,7 +140,8 @@ public final class LocalDrill {
     plan.impossible().forEach(line -> say.accept("not here " + line));
     if (plan.faults().isEmpty()) {
       say.accept(
-          "no fault of this drill strikes within the time: a longer --for, or another drill");
+          "no fault of this drill occurs within the time: use a longer --for, or"
+              + " another drill");
     }
   }
 

@@ -98,7 +98,7 @@ final class RealRun {
     long deadline = System.currentTimeMillis() + START_MILLIS;
     while (!training) {
       if (!run.alive() || System.currentTimeMillis() > deadline) {
-        throw failed("the run does not begin to train");
+        throw failed("the run did not start training");
       }
       pause.await(POLL_NS);
       look();
@@ -161,7 +161,7 @@ final class RealRun {
     struckAtMillis.add(now);
     String what =
         String.format(Locale.ROOT, "%.1f s %s: ", (now - fromMillis) / 1e3, fault)
-            + victim.orElse("nothing there to strike");
+            + victim.orElse("no target for this fault");
     struck.add(what);
     say.accept(what);
     if (victim.isPresent()) {

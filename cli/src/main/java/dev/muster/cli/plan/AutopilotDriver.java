@@ -46,7 +46,7 @@ public final class AutopilotDriver {
         Thread.sleep(EVERY_MS);
       }
     } catch (IOException e) {
-      screen.accept("auto: the run goes on as it is, its folder cannot be read: " + e.getMessage());
+      screen.accept("auto: no change, cannot read the run folder: " + e.getMessage());
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
     }
@@ -83,13 +83,13 @@ public final class AutopilotDriver {
           var answer = ask(connection, change);
           if (!answer.accepted()) {
             pilot.refused();
-            screen.accept("auto: it stays as it is: " + answer.message());
+            screen.accept("auto: no change: " + answer.message());
           }
         }
       }
     } catch (IOException e) {
       pilot.refused();
-      screen.accept("auto: it stays as it is, the master does not answer: " + e.getMessage());
+      screen.accept("auto: no change, the master does not answer: " + e.getMessage());
     }
   }
 

@@ -26,7 +26,7 @@ public record BuiltInModel(TransformerSpec card, int batch) {
     boolean shared = config.experts().any();
     var card =
         new TransformerSpec(
-            "the shipped GPT",
+            "the built-in GPT",
             config.layers(),
             config.width(),
             config.heads(),

@@ -64,11 +64,11 @@ final class LocalRankBenchmark {
     var printed = Files.readString(output);
     if (!ended || process.exitValue() != 0) {
       throw UserError.failed(
-          "cannot measure this machine: %s; it printed last:\n%s"
+          "cannot measure this machine: %s; its last output:\n%s"
               .formatted(
                   ended
                       ? "exit code " + process.exitValue()
-                      : "no end after " + WITHIN_SECONDS + " s",
+                      : "timed out after " + WITHIN_SECONDS + " s",
                   printed.strip()));
     }
     var last = printed.lines().filter(line -> line.startsWith("{")).reduce((_, b) -> b);

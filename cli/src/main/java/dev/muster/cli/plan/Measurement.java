@@ -121,7 +121,7 @@ public final class Measurement {
       var found = Files.readString(file);
       if (found.isEmpty()) {
         throw UserError.failed(
-            name + " ended before an optimizer of PyTorch had made 5 steps" + last(printed));
+            name + " ended before a PyTorch optimizer had made 5 steps" + last(printed));
       }
       return ScriptProfile.read(Path.of(name).getFileName().toString(), found);
     } catch (IllegalArgumentException e) {
@@ -156,10 +156,10 @@ public final class Measurement {
       if (!ended || process.exitValue() != 0) {
         if (printed.contains("No module named 'torch'")) {
           throw UserError.failed(
-              "%s has no PyTorch; PYTHON_EXEC names an interpreter that has".formatted(python));
+              "%s has no PyTorch; set PYTHON_EXEC to an interpreter that has it".formatted(python));
         }
         var how =
-            ended ? "exit code " + process.exitValue() : "no end after " + withinSeconds + " s";
+            ended ? "exit code " + process.exitValue() : "timed out after " + withinSeconds + " s";
         throw UserError.failed("cannot measure %s: %s%s".formatted(what, how, last(printed)));
       }
       return printed;
@@ -173,14 +173,14 @@ public final class Measurement {
       return builder.start();
     } catch (IOException e) {
       throw UserError.failed(
-          "there is no %s; PYTHON_EXEC names the one that has PyTorch".formatted(python));
+          "there is no %s; set PYTHON_EXEC to an interpreter that has PyTorch".formatted(python));
     }
   }
 
   private static String last(String printed) {
     var lines = printed.lines().filter(line -> !line.isBlank()).toList();
     return Stream.concat(
-            Stream.of(lines.isEmpty() ? "; it printed nothing" : "; it printed last:"),
+            Stream.of(lines.isEmpty() ? "; it printed nothing" : "; its last output:"),
             lines.stream().skip(Math.max(0, lines.size() - LINES_SHOWN)).map(line -> "  " + line))
         .collect(Collectors.joining("\n"));
   }

@@ -70,11 +70,11 @@ public final class ObservedFailureRate {
   /** For people. */
   public String words() {
     var seen =
-        String.format(Locale.ROOT, "failures seen: %d in %.3g days of a rank", failures, rankDays);
+        String.format(Locale.ROOT, "failures seen: %d in %.3g rank-days", failures, rankDays);
     return failures == 0
         ? seen
         : seen
             + String.format(
-                Locale.ROOT, "; a recovery took %.3g s in the mean", recoveryMs / failures / 1e3);
+                Locale.ROOT, "; a recovery took %.3g s on average", recoveryMs / failures / 1e3);
   }
 }

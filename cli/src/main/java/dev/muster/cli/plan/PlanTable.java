@@ -18,7 +18,7 @@ import java.util.stream.Collectors;
 /** What {@code muster plan} shows. */
 public final class PlanTable {
   private static final double GIB = 1L << 30;
-  private static final String ROW = "%8s  %12s  %5s  %4s  %-28s %s";
+  private static final String ROW = "%8s  %12s  %5s  %4s  %-33s %s";
 
   private PlanTable() {}
 
@@ -44,7 +44,7 @@ public final class PlanTable {
             text ? "sequences of " + plan.tokens() + " tokens" : "samples"));
     lines.add("");
     var rate = (text ? "tokens/s" : "samples/s") + (cluster.kind().processor() ? "" : "/GPU");
-    lines.add(say(ROW, "step s", rate, "MFU %", "GiB", "most of the rest is", "layout"));
+    lines.add(say(ROW, "step s", rate, "MFU %", "GiB", "largest overheads", "layout"));
     for (var choice : plan.best()) {
       double units = (double) plan.batch() * Math.max(1, plan.tokens()) / choice.time().total();
       double used = 100 * plan.used(choice);
@@ -62,7 +62,9 @@ public final class PlanTable {
     lines.add("");
     lines.add("A step of the first layout: " + parts(plan.best().getFirst().time()) + ".");
     lines.add(memory(plan.best().getFirst().memory(), stages));
-    lines.add("MFU counts no operation twice: forward and backward, with all scores of attention.");
+    lines.add(
+        "MFU counts the forward and backward pass with all attention scores, but no"
+            + " recomputation.");
     if (!cluster.kind().processor()) {
       lines.add(losses(plan, failuresPerGpuDay));
     }
@@ -83,13 +85,12 @@ public final class PlanTable {
             .map(stage -> say("%.1f", stage.total() / GIB))
             .collect(Collectors.joining(" "));
     return say(
-        "GiB of its fullest rank: states %.1f, activations %.1f, scores of words %.1f, the program"
-            + " %.1f%s%s.",
+        "Peak GiB per rank: states %.1f, activations %.1f, logits %.1f, runtime %.1f%s%s.",
         most.states() / GIB,
         most.activations() / GIB,
         most.output() / GIB,
         most.others() / GIB,
-        most.host() > 0 ? say("; of a host: %.0f", most.host() / GIB) : "",
+        most.host() > 0 ? say("; per host: %.0f", most.host() / GIB) : "",
         stages.size() > 1 ? "; by stage: " + each : "");
   }
 
@@ -99,7 +100,7 @@ public final class PlanTable {
     if (timed.steps().size() > 1) {
       lines.add(
           judged(
-              "learnt from every second step, the others",
+              "calibrated on every second step, the others",
               timed.half(0),
               timed.half(1).teach(known)));
     }
@@ -111,13 +112,14 @@ public final class PlanTable {
     var slower = Arrays.stream(timed.regrets(of)).summaryStatistics();
     var off =
         say(
-            "%s: %d steps are %.1f %% off in the mean, %.1f %% at most",
+            "%s: %d steps are %.1f %% off on average, %.1f %% at most",
             how, errors.getCount(), 100 * errors.getAverage(), 100 * errors.getMax());
     return slower.getCount() == 0
         ? off
         : off
             + say(
-                "; %d first choices are %.1f %% slower than the best in the mean, %.1f %% at most",
+                "; %d first choices are %.1f %% slower than the best on average, %.1f %% at"
+                    + " most",
                 slower.getCount(), 100 * slower.getAverage(), 100 * slower.getMax());
   }
 
@@ -125,16 +127,16 @@ public final class PlanTable {
   private static String losses(Plan plan, double perGpuDay) {
     var outlook = FailureForecast.of(plan.cluster().kind(), plan.best().getFirst(), perGpuDay);
     return say(
-        "A cluster of this size loses a GPU every %s. The first layout goes on after %s, saves"
-            + " every %s and trains %s %% of the time; %s",
+        "A cluster of this size loses a GPU every %s. The first layout recovers in"
+            + " %s, saves every %s and trains %s %% of the time; %s",
         span(outlook.apartSeconds()),
         span(outlook.backSeconds()),
         span(outlook.savedSeconds()),
         outlook.trains() > 0.9995 ? "over 99.9" : say("%.1f", 100 * outlook.trains()),
         switch (outlook.spares()) {
-          case 0 -> "a spare node would not pay.";
-          case 1 -> "1 spare node pays.";
-          default -> outlook.spares() + " spare nodes pay.";
+          case 0 -> "a spare node would not pay off.";
+          case 1 -> "1 spare node pays off.";
+          default -> outlook.spares() + " spare nodes pay off.";
         });
   }
 

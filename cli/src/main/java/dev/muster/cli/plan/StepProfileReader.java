@@ -34,7 +34,7 @@ public final class StepProfileReader {
     double seconds = stepSeconds(new SampleLog(folder.history()).read());
     if (progress.ranks().isEmpty() || Double.isNaN(seconds)) {
       throw UserError.failed(
-          "the run has made too few steps to predict others: folder=%s step=%d"
+          "the run has made too few steps for a prediction: folder=%s step=%d"
               .formatted(folder.root(), progress.step()));
     }
     return of(progress, seconds, job);

@@ -96,7 +96,7 @@ public final class StepTable {
     }
     if (steps.isEmpty()) {
       throw new IllegalArgumentException(
-          name + " has no steps below a line of titles such as batch,micro-batch,tp,pp,dp,ms");
+          name + " has no rows below a header such as batch,micro-batch,tp,pp,dp,ms");
     }
     return steps;
   }
@@ -112,7 +112,7 @@ public final class StepTable {
     for (int place = 0; place < width; place++) {
       for (var column : Column.values()) {
         if (column.isCalled(titles.get(place)) && places.put(column, place) != null) {
-          throw new IllegalArgumentException("two columns say " + column);
+          throw new IllegalArgumentException("two columns specify " + column);
         }
       }
     }
@@ -131,7 +131,7 @@ public final class StepTable {
 
   private Step step(List<String> cells) {
     if (cells.stream().skip(width).anyMatch(cell -> !cell.isBlank())) {
-      throw new IllegalArgumentException("it has more cells than there are titles");
+      throw new IllegalArgumentException("it has more cells than the header has columns");
     }
     var cut =
         new ParallelDegrees(
@@ -141,14 +141,14 @@ public final class StepTable {
     int micro = size(cells, Column.MICRO_BATCH);
     if (batch / cut.data() % micro != 0) {
       throw new IllegalArgumentException(
-          "the %d sequences of a copy are no micro-batches of %d"
+          "a replica's %d sequences do not divide into micro-batches of %d"
               .formatted(batch / cut.data(), micro));
     }
     int chunks = places.containsKey(Column.CHUNKS) ? size(cells, Column.CHUNKS) : 1;
     var card = model(cells);
     if (chunks > CHUNKS_MAX || cut.stages() > card.layers()) {
       throw new IllegalArgumentException(
-          "a stage has a layer at least, and %d chunks at most".formatted(CHUNKS_MAX));
+          "a stage needs at least one layer, so it has at most %d chunks".formatted(CHUNKS_MAX));
     }
     var layout =
         Layout.of(cut.tensor(), cut.stages(), cut.data(), micro, recompute).interleaved(chunks);
@@ -158,7 +158,7 @@ public final class StepTable {
   private TransformerSpec model(List<String> cells) {
     if (model.isPresent() && !places.containsKey(Column.HIDDEN)) {
       if (places.containsKey(Column.LAYERS)) {
-        throw new IllegalArgumentException("the table has a column layers, but none hidden");
+        throw new IllegalArgumentException("the table has a column layers, but no column hidden");
       }
       return places.containsKey(Column.SEQ)
           ? model.get().over(size(cells, Column.SEQ))
@@ -193,7 +193,7 @@ public final class StepTable {
     double value = plain ? Double.parseDouble(cell.replace(',', '.')) : 0;
     if (value == 0 || Double.isInfinite(value)) {
       throw new IllegalArgumentException(
-          "%s must be a number above 0, without a unit or marks for thousands: \"%s\""
+          "%s must be a number above 0, without a unit or thousands separators: \"%s\""
               .formatted(column, cell.replaceAll("\\p{Cc}", "?")));
     }
     return value;

@@ -36,14 +36,16 @@ public record WhatIf(String without, Integer ranks, double interconnect) {
     var lines = new ArrayList<String>();
     lines.add(
         say(
-            "%d ranks, %.3g ms a step: %.3g ms the slowest rank by itself, %.3g ms exchanging and"
-                + " waiting",
+            "%d ranks, %.3g ms a step: %.3g ms compute on the slowest rank, %.3g ms"
+                + " communication and waiting",
             now.ranks().size(),
             1e3 * now.seconds(),
             1e3 * now.slowest().seconds(),
             1e3 * now.exchangeSeconds()));
     if (now.ranks().stream().allMatch(rank -> rank.fixedSeconds() == 0)) {
-      lines.add("its ranks do not say what steps go on: all is taken for work that ranks share");
+      lines.add(
+          "its ranks report no step breakdown: the whole step is treated as work that"
+              + " divides among ranks");
     }
     lines.add(ObservedFailureRate.of(List.of(folder)).words());
     lines.add("");
@@ -64,7 +66,7 @@ public record WhatIf(String without, Integer ranks, double interconnect) {
     try {
       return StoredJob.inForce(folder, Map.of());
     } catch (JobSpecException wrong) {
-      throw UserError.failed("the run's job cannot be read: " + wrong.getMessage());
+      throw UserError.failed("cannot read the run's job configuration: " + wrong.getMessage());
     }
   }
 
@@ -82,10 +84,10 @@ public record WhatIf(String without, Integer ranks, double interconnect) {
       words.add("without " + without);
     }
     if (ranks != null) {
-      words.add("on " + ranks + " ranks with a place each");
+      words.add("on " + ranks + " ranks with a core or GPU each");
     }
     if (interconnect != 1) {
-      words.add(say("exchanges %.3g times as fast", interconnect));
+      words.add(say("communication %.3g times as fast", interconnect));
     }
     return String.join(", ", words);
   }

@@ -45,12 +45,11 @@ public final class MasterSupervisor {
         return exitValue;
       }
       if (!limit.takes(System.nanoTime())) {
-        say.accept(
-            "the master died again (exit value %d): no other is started".formatted(exitValue));
+        say.accept("the master died again (exit value %d): not restarting it".formatted(exitValue));
         return exitValue;
       }
       say.accept(
-          "the master died (exit value %d): another one goes on, workers step on meanwhile"
+          "the master died (exit value %d): restarting it while the workers keep training"
               .formatted(exitValue));
     }
   }

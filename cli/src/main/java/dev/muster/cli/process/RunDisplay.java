@@ -205,8 +205,8 @@ final class RunDisplay {
     if (!closed && screen.closed()) {
       closed = true;
       System.err.println(
-          "muster: the output cannot be written any more (a closed pipe or terminal, a full disk);"
-              + " the run goes on, what it prints is in "
+          "muster: the output cannot be written any more (a closed pipe or terminal, a"
+              + " full disk); the run continues, and its output is in "
               + folder.logs());
     }
   }

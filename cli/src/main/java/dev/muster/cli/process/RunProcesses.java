@@ -147,7 +147,7 @@ public final class RunProcesses {
     return restarts == 0
         ? Optional.empty()
         : Optional.of(
-            "the master has died %d times within %d minutes: no other is started"
+            "the master has died %d times within %d minutes: not restarting it"
                 .formatted(restarts + 1, TimeUnit.NANOSECONDS.toMinutes(RestartLimit.WINDOW_NS)));
   }
 
@@ -206,9 +206,9 @@ public final class RunProcesses {
             "agent %s died (exit value %d): ".formatted(agent.node, agent.service.exitValue());
         agent.givenUp = !agent.limit.takes(System.nanoTime());
         if (agent.givenUp) {
-          said.add(died + "no other is started; see " + folder.agentLog(agent.node));
+          said.add(died + "not restarting it; see " + folder.agentLog(agent.node));
         } else {
-          said.add(died + "another one is started");
+          said.add(died + "restarting it");
           RunFolder.complete(folder.root()); // its log needs a folder, which may have been deleted
           start(agent);
         }

@@ -73,9 +73,9 @@ public record RunsDirectory(Path path, KnownRuns elsewhere) {
     var folder = find(name);
     if (!Files.exists(folder.job())) {
       throw UserError.failed(
-          "this host only takes part in the run: run="
+          "this host runs only an agent: run="
               + nameOf(folder)
-              + "; ask on the host of its master");
+              + "; use this command on the master's host");
     }
     return folder;
   }

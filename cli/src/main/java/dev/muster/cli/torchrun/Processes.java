@@ -23,7 +23,7 @@ record Processes(int count) {
       if (count < 1) {
         throw new TypeConversionException(
             text.equals("gpu")
-                ? "no GPU to be seen: no /dev/nvidia0, or CUDA_VISIBLE_DEVICES hides it; take a"
+                ? "no GPU is visible: no /dev/nvidia0, or CUDA_VISIBLE_DEVICES hides it; use a"
                     + " number, cpu or auto"
                 : "expected>=1 actual=" + text);
       }

@@ -57,8 +57,7 @@ public record RendezvousEndpoint(String host, int port, boolean first, Integer r
         throw new Impossible(
             "this is node "
                 + said.rank
-                + " of a job on several machines: say how many there are with --nnodes N"
-                + " (PET_NNODES)");
+                + " of a job on several machines: set their number with --nnodes N (PET_NNODES)");
       }
       return Optional.empty();
     }
@@ -69,9 +68,9 @@ public record RendezvousEndpoint(String host, int port, boolean first, Integer r
         throw new Impossible(
             "this is node "
                 + said.rank
-                + " of a job on several machines: say where they meet with --master-addr HOST"
-                + " --master-port PORT (PET_MASTER_ADDR, PET_MASTER_PORT); without --node-rank"
-                + " (PET_NODE_RANK) all nodes are started on this machine");
+                + " of a job on several machines: set the rendezvous address with"
+                + " --master-addr HOST --master-port PORT (PET_MASTER_ADDR, PET_MASTER_PORT);"
+                + " without --node-rank (PET_NODE_RANK) all nodes are started on this machine");
       }
       return Optional.empty();
     }
@@ -83,9 +82,9 @@ public record RendezvousEndpoint(String host, int port, boolean first, Integer r
       throw new Impossible(
           "the nodes of this job meet at "
               + said.address
-              + ", and nothing proves that they belong together: make a token with muster token,"
-              + " and set it as MUSTER_TOKEN, or the name of a file with it, on every node;"
-              + " --nnodes N alone starts all nodes on this machine");
+              + ", but have no token to authenticate each other: create one with muster"
+              + " token, and set MUSTER_TOKEN to it (or to a file that contains it) on every"
+              + " node; --nnodes N alone starts all nodes on this machine");
     }
     return Optional.of(
         new RendezvousEndpoint(

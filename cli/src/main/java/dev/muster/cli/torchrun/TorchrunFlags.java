@@ -31,7 +31,7 @@ public final class TorchrunFlags {
       names = "--nproc-per-node",
       paramLabel = "N|auto|gpu|cpu",
       converter = Processes.Converter.class,
-      description = "Ranks of each node.")
+      description = "Number of ranks per node.")
   private Processes processes;
 
   private boolean token;
@@ -40,7 +40,9 @@ public final class TorchrunFlags {
       names = "--nnodes",
       paramLabel = "N|MIN:MAX",
       converter = Nodes.Converter.class,
-      description = "Node agents, all on this machine unless --agents 0. Default: 1.")
+      description =
+          "Number of nodes. Without a rendezvous address their agents all run on this"
+              + " machine, unless --agents is 0. Default: 1.")
   private Nodes nodes;
 
   @Option(
@@ -50,7 +52,9 @@ public final class TorchrunFlags {
 
   @Option(
       names = "--no-python",
-      description = "COMMAND is a program. Without it one that ends in .py is given to Python.")
+      description =
+          "COMMAND is an executable. By default, a COMMAND that ends in .py is run"
+              + " with Python.")
   private boolean noPython;
 
   @Option(names = "--role", paramLabel = "NAME", description = "ROLE_NAME of the ranks.")
@@ -65,82 +69,88 @@ public final class TorchrunFlags {
   @Option(
       names = "--log-dir",
       paramLabel = "DIR",
-      description = "Here, too: ID/attempt_K/LOCAL_RANK/stdout.log, stderr.log, error.json.")
+      description =
+          "Also write logs to this folder, as ID/attempt_K/LOCAL_RANK/stdout.log,"
+              + " stderr.log and error.json.")
   private Path logs;
 
   @Option(
       names = {"-r", "--redirects"},
       paramLabel = "STREAMS",
       converter = Streams.Converter.class,
-      description = "Only into files: 1 stdout, 2 stderr, 3 both; 0:3,1:1 for some local ranks.")
+      description =
+          "Redirect output to log files only: 1 stdout, 2 stderr, 3 both. Per local"
+              + " rank: 0:3,1:1.")
   private Streams redirects = Streams.NONE;
 
   @Option(
       names = {"-t", "--tee"},
       paramLabel = "STREAMS",
       converter = Streams.Converter.class,
-      description = "On the console although redirected.")
+      description = "Also print redirected output on the console. Same format as --redirects.")
   private Streams tee = Streams.NONE;
 
   @Option(
       names = "--local-ranks-filter",
       paramLabel = "R",
       split = ",",
-      description = "Local ranks, with commas, whose output comes to the console. Default: all.")
+      description =
+          "Comma-separated local ranks whose output is shown on the console. Default: all.")
   private List<Integer> shown = List.of();
 
   @Option(
       names = "--signals-to-handle",
       paramLabel = "NAMES",
       description =
-          "Signals that the ranks hear when this command does, with commas; any other that would"
-              + " end it is SIGTERM for them. Default: SIGTERM,SIGINT,SIGHUP,SIGQUIT.")
+          "Comma-separated signals to forward to the ranks. Any other terminating"
+              + " signal is forwarded as SIGTERM. Default: SIGTERM,SIGINT,SIGHUP,SIGQUIT.")
   private String signals;
 
   @Option(
       names = "--shutdown-timeout",
       paramLabel = "SECONDS",
-      description = "Between SIGTERM and SIGKILL; muster.job.grace.")
+      description = "Time between SIGTERM and SIGKILL. Sets muster.job.grace.")
   private Integer shutdownSeconds;
 
-  @Option(names = "--standalone", description = "One node, as by default.")
+  @Option(names = "--standalone", description = "Run on a single node (the default).")
   private boolean standalone;
 
   @Option(
       names = "--log-line-prefix-template",
       paramLabel = "TEXT",
       description =
-          "What stands before each line of a rank: $${role_name}, $${local_rank}, $${rank},"
-              + " $${hostname} are filled in.")
+          "Prefix for each line of a rank's output. $${role_name}, $${local_rank},"
+              + " $${rank}, $${hostname} are substituted.")
   private String prefix;
 
   @Option(
       names = "--virtual-local-rank",
-      description = "Each rank sees its own GPU alone, and LOCAL_RANK=0.")
+      description = "Each rank sees only its own GPU, with LOCAL_RANK=0.")
   private boolean virtualLocalRank;
 
   @Option(
       names = "--node-rank",
       paramLabel = "K",
-      description = "Of this node, when each is a machine; node 0 has the master.")
+      description = "Rank of this node in a multi-node job. Node 0 runs the master.")
   private Integer nodeRank;
 
   @Option(
       names = "--master-addr",
       paramLabel = "HOST",
-      description = "Node 0, as the others reach it. Needs MUSTER_TOKEN; see muster token --help.")
+      description = "Address of node 0. Requires MUSTER_TOKEN; see muster token --help.")
   private String masterAddress;
 
   @Option(
       names = "--master-port",
       paramLabel = "PORT",
-      description = "Where the nodes meet there. Default: 29500.")
+      description = "Rendezvous port on node 0. Default: 29500.")
   private Integer masterPort;
 
   @Option(
       names = "--rdzv-endpoint",
       paramLabel = "HOST:PORT",
-      description = "The same as one word; the node with this address has the master.")
+      description =
+          "Master address and port in one flag. The node with this address runs the master.")
   private String endpoint;
 
   @Option(
@@ -157,10 +167,10 @@ public final class TorchrunFlags {
         "--duplicate-stderr-filters"
       },
       hidden = true,
-      description = "Taken without effect: Muster has its own.")
+      description = "Accepted and ignored: Muster has its own rendezvous.")
   private List<String> withoutEffect = List.of();
 
-  @Option(names = "--run-path", hidden = true, description = "Taken without effect.")
+  @Option(names = "--run-path", hidden = true, description = "Accepted and ignored.")
   private boolean runPath;
 
   @Spec(Spec.Target.MIXEE)
@@ -175,7 +185,7 @@ public final class TorchrunFlags {
     require(!(module && noPython), "--module and --no-python contradict each other");
     require(
         !standalone || nodes == null || nodes.max() == 1,
-        "--standalone is one node; not with --nnodes");
+        "--standalone runs one node and cannot be combined with --nnodes");
     meeting();
     signals(); // unknown names are refused before anything is written
     var overrides = new LinkedHashMap<String, String>();
@@ -263,7 +273,8 @@ public final class TorchrunFlags {
   public Map<String, String> start(List<String> words, boolean managed) {
     require(
         !(virtualLocalRank && managed),
-        "--virtual-local-rank: not with --elastic or --managed, whose ranks change while they run");
+        "--virtual-local-rank cannot be combined with --elastic or --managed, whose"
+            + " ranks change while they run");
     var overrides = new LinkedHashMap<String, String>();
     boolean script = module || noPython || words.getFirst().endsWith(".py");
     put(overrides, SETTINGS + ScriptStart.MACROS, script && !managed ? "true" : null);

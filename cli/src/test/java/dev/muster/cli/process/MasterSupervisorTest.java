@@ -40,13 +40,14 @@ class MasterSupervisorTest {
     assertThat(watch(BEGINS + dies + "echo {} >result.json; exit 5").run()).isEqualTo(5);
     assertThat(said)
         .hasSize(2)
-        .allSatisfy(line -> assertThat(line).contains("died (exit value 137)", "goes on"));
+        .allSatisfy(line ->
+            assertThat(line).contains("died (exit value 137)", "restarting it while the workers"));
   }
 
   @Test
   void givenAMasterThatAlwaysDies_whenItHasDoneSoFourTimes_thenNoOtherIsStarted() throws Exception {
     assertThat(watch(BEGINS + "kill -9 $$").run()).isEqualTo(137);
-    assertThat(said).hasSize(4).last().asString().contains("no other is started");
+    assertThat(said).hasSize(4).last().asString().contains("not restarting it");
   }
 
   @Test

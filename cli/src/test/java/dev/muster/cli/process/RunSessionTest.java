@@ -79,7 +79,7 @@ class RunSessionTest {
   void givenAMasterThatDiesOnce_whenFollowed_thenAnotherOneGoesOn() throws Exception {
     assertThat(follow("die-once", true)).isZero();
     assertThat(out.toString())
-        .contains("the master died (exit value 137): another one goes on", "succeeded: because");
+        .contains("the master died (exit value 137): restarting it", "succeeded: because");
   }
 
   @Test
@@ -92,7 +92,7 @@ class RunSessionTest {
             folder.root().toString());
     assertThat(follow("await-agent", true)).isZero();
     assertThat(out.toString())
-        .contains("agent n0 died (exit value 9): another one is started", "succeeded: because");
+        .contains("agent n0 died (exit value 9): restarting it", "succeeded: because");
   }
 
   @Test
@@ -102,7 +102,7 @@ class RunSessionTest {
     var processes = processes("succeed");
     processes.startAgent(new NodeId("n0"), 1, new MasterFile(1, "127.0.0.1", 1, 1, 1));
     var said = new ArrayList<String>();
-    while (said.stream().noneMatch(line -> line.contains("no other is started"))) {
+    while (said.stream().noneMatch(line -> line.contains("not restarting it"))) {
       said.addAll(processes.restartAgents());
     }
     assertThat(said).hasSize(RESTARTS + 1);

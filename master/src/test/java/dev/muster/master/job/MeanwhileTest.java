@@ -47,7 +47,8 @@ class MeanwhileTest {
     assertThat(job.latestForm().group().worldSize()).as(job.notes()).isEqualTo(1);
     assertThat(job.notes())
         .contains(
-            "others take the place of lost workers in about 20.0 s: go on with 1 of 2 ranks, which"
+            "others take the place of lost workers in about 20.0 s:"
+                + " continue with 1 of 2 ranks, which"
                 + " makes ");
     job.trains(101);
     assertThat(job.launched()).hasSize(3);

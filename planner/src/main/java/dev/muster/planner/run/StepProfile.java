@@ -36,7 +36,7 @@ public record StepProfile(List<Rank> ranks, double exchangeSeconds, int places) 
   public StepProfile {
     if (ranks.isEmpty() || places < 1) {
       throw new IllegalArgumentException(
-          "nobody makes steps: ranks=%d places=%d".formatted(ranks.size(), places));
+          "no rank is training: ranks=%d places=%d".formatted(ranks.size(), places));
     }
     ranks = List.copyOf(ranks);
   }
@@ -91,7 +91,7 @@ public record StepProfile(List<Rank> ranks, double exchangeSeconds, int places) 
       var nodes = ranks.stream().map(Rank::node).distinct().sorted().toList();
       throw new IllegalArgumentException(
           left.isEmpty()
-              ? "all ranks are on " + node + ": without it nobody trains"
+              ? "all ranks are on " + node + ": without it no rank is left"
               : "%s has no rank; there are %s".formatted(node, String.join(", ", nodes)));
     }
     return new StepProfile(left, exchangeSeconds, places).sharing(ranks.size(), places);

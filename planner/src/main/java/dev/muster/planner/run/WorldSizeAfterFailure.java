@@ -111,7 +111,8 @@ public record WorldSizeAfterFailure(
     for (var way : ways) { // the best of each kind
       if (kinds.add(kind(way, layout))) {
         text.append("; ")
-            .append(way.ranks() == 0 ? "waiting" : "going on with " + way.ranks() + in(way, layout))
+            .append(
+                way.ranks() == 0 ? "waiting" : "continuing with " + way.ranks() + in(way, layout))
             .append(' ')
             .append(number(way.steps()));
       }
@@ -127,7 +128,7 @@ public record WorldSizeAfterFailure(
   private String goOn(Way way, IntFunction<String> layout) {
     return way.ranks() == all
         ? "spares take the place"
-        : "go on with %d of %d ranks%s".formatted(way.ranks(), all, in(way, layout));
+        : "continue with %d of %d ranks%s".formatted(way.ranks(), all, in(way, layout));
   }
 
   private static String in(Way way, IntFunction<String> layout) {

@@ -52,6 +52,6 @@ class StepProfileTest {
   void givenANodeThatHasNoRankOrAll_whenLeftOut_thenOneSentenceSaysSo() {
     assertThatThrownBy(() -> of(2).without("n7")).hasMessage("n7 has no rank; there are n0, n1");
     assertThatThrownBy(() -> of(1).without("n0"))
-        .hasMessage("all ranks are on n0: without it nobody trains");
+        .hasMessage("all ranks are on n0: without it no rank is left");
   }
 }

@@ -16,7 +16,7 @@ class WorldSizeAfterFailureTest {
     assertThat(loss.ways().getFirst().ranks()).isEqualTo(6);
     assertThat(loss.words())
         .isEqualTo(
-            "go on with 6 of 8 ranks, which makes 2,676 steps in the next hour; waiting 2,307");
+            "continue with 6 of 8 ranks, which makes 2,676 steps in the next hour; waiting 2,307");
   }
 
   @Test

@@ -162,11 +162,12 @@ final class Checks {
           Keys.BEAT,
           "expected at most a third of muster.master.lease = "
               + Units.duration(get(Keys.LEASE))
-              + ", so that one lost beat does not end the lease");
+              + ", so that one lost heartbeat does not end the lease");
     }
     if (has(Keys.MANAGED, Keys.COMMAND) && !get(Keys.MANAGED) && get(Keys.COMMAND).isEmpty()) {
       problem(
-          Keys.COMMAND, "expected a program: muster.worker.managed = false runs a plain command");
+          Keys.COMMAND,
+          "expected a program: muster.worker.managed = false runs an unmanaged command");
     }
     if (has(Keys.DATA_MODE, Keys.RANGE_SIZE)) {
       data(get(Keys.DATA_MODE).equals("leased"), get(Keys.RANGE_SIZE));
@@ -197,8 +198,8 @@ final class Checks {
       add(
           find(path),
           path,
-          "expected a trainer whose ranks meet in groups of Muster's: only there a state is laid"
-              + " out anew; scripts go on in their own layout");
+          "expected a trainer that uses Muster's collectives: only its state can be"
+              + " resharded; scripts keep their own layout");
     }
     if (has(Keys.MEMORY_EVERY) && get(Keys.MEMORY_EVERY) == 0) {
       add(find(path), path, "expected snapshots: muster.checkpoint.memory-every = 0 makes none");
@@ -249,10 +250,11 @@ final class Checks {
     if (leased && rangeSize == 0) {
       problem(Keys.RANGE_SIZE, "expected at least 1, because muster.data.mode = leased");
     } else if (!leased && rangeSize > 0) {
-      problem(Keys.RANGE_SIZE, "expected 0, because muster.data.mode = step lends no ranges");
+      problem(Keys.RANGE_SIZE, "expected 0, because muster.data.mode = step leases no ranges");
     }
     if (leased && has(Keys.MANAGED) && !get(Keys.MANAGED)) {
-      problem(Keys.DATA_MODE, "expected step: muster.worker.managed = false runs a plain command");
+      problem(
+          Keys.DATA_MODE, "expected step: muster.worker.managed = false runs an unmanaged command");
     }
   }
 

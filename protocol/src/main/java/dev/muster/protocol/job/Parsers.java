@@ -109,7 +109,7 @@ public final class Parsers {
   public static Key<String> line(String path) {
     return new Key<>(
         path,
-        "a text of 1 to 64 characters on one line",
+        "a string of 1 to 64 characters on one line",
         v ->
             text(v)
                 .filter(t ->
@@ -122,7 +122,7 @@ public final class Parsers {
   static Key<String> path(String path) {
     return new Key<>(
         path,
-        "a path, or an empty text",
+        "a path, or an empty string",
         v ->
             text(v)
                 .filter(t -> t.chars().noneMatch(Character::isISOControl))
@@ -137,14 +137,14 @@ public final class Parsers {
   static Key<String> addressOrNone(String path) {
     return new Key<>(
         path,
-        "HOST:PORT with a port from 0 to 65535, or an empty text",
+        "HOST:PORT with a port from 0 to 65535, or an empty string",
         v -> text(v).filter(t -> t.isEmpty() || hostAndPort(t)));
   }
 
   static Key<String> webAddressOrNone(String path) {
     return new Key<>(
         path,
-        "http://HOST:PORT or https://HOST:PORT, or an empty text",
+        "http://HOST:PORT or https://HOST:PORT, or an empty string",
         v -> text(v).filter(t -> t.isEmpty() || t.matches("https?://[^\\s\\p{Cntrl}/]+(/\\S*)?")));
   }
 
@@ -159,7 +159,9 @@ public final class Parsers {
 
   static Key<List<String>> lines(String path) {
     return new Key<>(
-        path, "a list of texts, such as [\"program\", \"argument\"]", v -> list(v, Parsers::text));
+        path,
+        "a list of strings, such as [\"program\", \"argument\"]",
+        v -> list(v, Parsers::text));
   }
 
   static Key<List<JobSpec.Fault>> faults(String path) {
@@ -171,7 +173,7 @@ public final class Parsers {
 
   static Key<Map<String, String>> free(String path) {
     return new Key<>(
-        path, "a section of texts and numbers, such as { name = value }", Parsers::free);
+        path, "a section of strings and numbers, such as { name = value }", Parsers::free);
   }
 
   private static Optional<Map<String, String>> free(ConfigValue value) {

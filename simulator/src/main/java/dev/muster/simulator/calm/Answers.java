@@ -212,7 +212,7 @@ final class Answers {
     }
 
     private static IllegalStateException decides(Object what) {
-      return new IllegalStateException("an answer heard late decided something: " + what);
+      return new IllegalStateException("a late answer changed a decision: " + what);
     }
   }
 }

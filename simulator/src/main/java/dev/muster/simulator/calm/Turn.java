@@ -162,7 +162,7 @@ final class Turn {
         .filter(AgentAction.RevokeGroup.class::isInstance)
         .mapToLong(asked -> ((AgentAction.RevokeGroup) asked).group().generation())
         .findFirst()
-        .orElseThrow(() -> new IllegalStateException("a calm agent was in no group"));
+        .orElseThrow(() -> new IllegalStateException("a quiescent agent was in no group"));
   }
 
   private void replayForm(CalmAgent agent, Retrospect<AgentEvent> past, Effects<AgentEvent> fx) {
@@ -195,7 +195,8 @@ final class Turn {
     var played = past.takeSent();
     if (!played.equals(List.of(computed))) {
       throw new IllegalStateException(
-          "a calm node answered otherwise than computed: node=%s computed=%s played=%s"
+          ("a quiescent node's answer differs from the fast-forwarded one: node=%s"
+                  + " computed=%s played=%s")
               .formatted(node.id(), computed, played));
     }
   }

@@ -46,7 +46,8 @@ final class CommittedStepsKept extends Invariant {
   }
 
   private static String givenUp(ToAgent.Form form, Map.Entry<Long, Held> held) {
-    return "committed steps were given up: generation=%s startStep=%d held=%d by=%d workers of generation %d"
+    return ("committed steps were rolled back: generation=%s startStep=%d held=%d by=%d"
+            + " workers of generation %d")
         .formatted(
             form.group().generation(),
             form.startStep(),

@@ -10,7 +10,12 @@ final class GenerationsGrow extends Invariant {
   public void opened(long nowNs, ToAgent.Form form) {
     long generation = form.group().generation().number();
     if (generation <= newest) {
-      violated(nowNs, "a generation came back: newest=" + newest + " order=" + generation);
+      violated(
+          nowNs,
+          "a generation number was reused or went backwards: newest="
+              + newest
+              + " order="
+              + generation);
     }
     newest = Math.max(newest, generation);
   }

@@ -47,7 +47,7 @@ final class GoneAreGone extends Invariant {
       var node = String.valueOf(observation.fields().get("node"));
       var host = hosts.get(node);
       if (host == null || host.hindrances == 0 && nowNs - host.reachedAgainNs > MOMENT_NS) {
-        violated(nowNs, "taken for gone, while others reach its host: node=" + node);
+        violated(nowNs, "declared dead although other nodes reach its host: node=" + node);
       }
     }
   }

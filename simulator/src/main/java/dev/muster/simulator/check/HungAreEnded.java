@@ -41,7 +41,7 @@ final class HungAreEnded extends Capacity {
   @Override
   void end(long nowNs) {
     if (!named.isEmpty() && suffices() && nowNs - calmFromNs() > boundNs) {
-      violated(nowNs, "called hung, and not killed: workers=" + named);
+      violated(nowNs, "declared hung but not killed: workers=" + named);
     }
   }
 }

@@ -18,14 +18,15 @@ final class JournalKept extends Invariant {
   @Override
   public void leads(long nowNs, int master, long term, List<byte[]> entries) {
     if (term <= newest) {
-      violated(nowNs, "a term came back: newest=" + newest + " term=" + term);
+      violated(
+          nowNs, "a term number was reused or went backwards: newest=" + newest + " term=" + term);
     }
     newest = term;
     var kept = entries.stream().map(ByteBuffer::wrap).toList();
     if (!follows(kept)) {
       violated(
           nowNs,
-          "entries that counted are gone: master=%d term=%d expected=%d entries actual=%d"
+          "committed entries were lost: master=%d term=%d expected=%d entries actual=%d"
               .formatted(master, term, counts.size(), kept.size()));
     }
     counts.clear();
@@ -50,7 +51,7 @@ final class JournalKept extends Invariant {
     var bytes = ByteBuffer.wrap(entry);
     if (term < newest) { // that master does not know yet that it was followed
       if (begun <= term && !begins && !counts.contains(bytes)) {
-        violated(nowNs, "an entry counts that the next master does not have: term=" + term);
+        violated(nowNs, "the next master lacks a committed entry: term=" + term);
       }
       return;
     }

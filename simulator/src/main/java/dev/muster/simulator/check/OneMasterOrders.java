@@ -7,7 +7,7 @@ final class OneMasterOrders extends Invariant {
   @Override
   public void orders(long nowNs, long term) {
     if (term < newest) {
-      violated(nowNs, "two masters send orders: term=" + term + " newest=" + newest);
+      violated(nowNs, "two masters send commands: term=" + term + " newest=" + newest);
     }
     newest = Math.max(newest, term);
   }

@@ -65,7 +65,8 @@ final class RestoredAsNamed extends Invariant {
           if (start.step() < state.step()) {
             violated(
                 nowNs,
-                "a history that was given up went on: generation=%s state=[%s], but generation %d began at %d"
+                ("a rolled-back history was continued: generation=%s state=[%s], but"
+                        + " generation %d began at %d")
                     .formatted(form.group().generation(), state, generation, start.step()));
           }
         });

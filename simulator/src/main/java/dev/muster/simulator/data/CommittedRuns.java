@@ -30,7 +30,7 @@ final class CommittedRuns implements ClusterListener {
     }
     if (startStep > head()) {
       findings.add(
-          "steps that nobody committed: from=%d to=%d generation=%d"
+          "steps that no group committed: from=%d to=%d generation=%d"
               .formatted(head() + 1, startStep, generation));
     }
     redone += Math.max(0, head() - startStep);

@@ -79,7 +79,7 @@ final class LeasedOrder {
       mark(seen, batch, lent);
     }
     if (seen.cardinality() != batch.count()) {
-      findings.add("a step was not lent whole: step=" + step + " " + batch + " seen=" + seen);
+      findings.add("a step was not fully leased: step=" + step + " " + batch + " seen=" + seen);
     }
   }
 
@@ -88,7 +88,7 @@ final class LeasedOrder {
     boolean within =
         lent.epoch() == batch.epoch() && from >= 0 && from + lent.count() <= batch.count();
     if (!within || !seen.get(from, from + lent.count()).isEmpty()) {
-      findings.add("lent twice, or of another step: " + lent + " " + batch);
+      findings.add("leased twice, or from another step: " + lent + " " + batch);
     } else {
       seen.set(from, from + lent.count());
     }

@@ -55,7 +55,8 @@ public final class Catalogue {
     try (var in = Catalogue.class.getResourceAsStream(resource)) {
       if (in == null) {
         throw new DrillException(
-            "no such drill: name=%s; it is no file here, and of those that come with Muster %s is the nearest; there are %s"
+            ("no such drill: name=%s; it is not a file, and the nearest built-in drill is"
+                    + " %s; there are %s")
                 .formatted(name, NearestKey.of(name, NAMES), NAMES));
       }
       return new String(in.readAllBytes(), StandardCharsets.UTF_8);

@@ -65,7 +65,7 @@ public final class DrillReader {
   private static Config said(Config own, File file) {
     if (own.isEmpty()) {
       throw new DrillException(
-          "the drill is empty: file=" + file + "; docs/reference/drill-files.md has one");
+          "the drill is empty: file=" + file + "; docs/reference/drill-files.md has an example");
     }
     return own;
   }
@@ -87,7 +87,7 @@ public final class DrillReader {
       throw new DrillException(
           "not HOCON, the form of drill files: "
               + e.getMessage()
-              + "; docs/reference/drill-files.md has one");
+              + "; docs/reference/drill-files.md has an example");
     }
   }
 
@@ -327,7 +327,8 @@ public final class DrillReader {
       from.problem("job.checkpoint.memory-every", "expected at least 1 when the state is sharded");
     }
     if (!drill.saving().mesh().equals(Saving.NO_MESH) && !drill.saving().sharded()) {
-      from.problem("job.checkpoint.sharded", "expected true: a mesh says who holds which part");
+      from.problem(
+          "job.checkpoint.sharded", "expected true: a mesh defines which rank holds which shard");
     }
     try {
       drill.saving().parts(drill.workers());

@@ -298,6 +298,6 @@ public final class DrillRun {
       failures++;
       listeners.struck(world.nowNs(), fault.nodes(), fault.toString());
     }
-    told.add(at() + fault + (struck ? "" : ": nothing there to strike"));
+    told.add(at() + fault + (struck ? "" : ": no target for this fault"));
   }
 }

@@ -55,9 +55,9 @@ public record Expect(
     /** an invariant is broken */
     VIOLATION("no broken invariant"),
     /** the job ends before the horizon */
-    JOB_END("a job that goes on"),
+    JOB_END("a job that keeps running"),
     /** the same, and not because its faults hung one step too often */
-    UNPROVOKED_END("no end but by hangs of one step"),
+    UNPROVOKED_END("no job failure except by repeated hangs of one step"),
     /** a new group does not step in time */
     LATE_GROUP("no late group"),
     /** committed steps are computed again */

@@ -181,10 +181,10 @@ final class FaultReader {
     } else if (verb.ofSaved() && !saves) {
       from.problem(
           "do",
-          "it strikes what the job has saved, and this one saves nothing: give it job.checkpoint {"
-              + " memory-every = 10 }");
+          "this fault targets saved state, but the job saves none: add job.checkpoint"
+              + " { memory-every = 10 }");
     } else if (verb.ofSeveralMasters() && !severalMasters) {
-      from.problem("do", "it strikes one of several masters: give the drill masters.count = 3");
+      from.problem("do", "this fault targets one of several masters: add masters.count = 3");
     }
     return verb == null || verb.refused() ? null : verb;
   }
@@ -250,7 +250,7 @@ final class FaultReader {
     if (!single) {
       from.problem(
           PER_NODE_DAY.path(),
-          "each node fails by itself at this rate, which does not go with %s; every or expected do"
+          "a per-node rate cannot be combined with %s; use every or expected"
               .formatted(from.find("pick") == null ? "do = " + verb.text() : "pick"));
     }
     return single;

@@ -65,7 +65,8 @@ final class Liveness {
     long done = atEnd - halfway;
     if (done < SPEED_MIN * possible) {
       violations.accept(
-          "the healthy core does not go on: stepsInSecondHalfOfLiveness=%d possible=%d"
+          ("the healthy core does not keep training: stepsInSecondHalfOfLiveness=%d"
+                  + " possible=%d")
               .formatted(done, possible));
     }
   }

@@ -40,7 +40,7 @@ public final class Seeds {
       } catch (InterruptedException e) {
         threads.shutdownNow();
         Thread.currentThread().interrupt();
-        throw new IllegalStateException("interrupted while seeds were played", e);
+        throw new IllegalStateException("interrupted while seeds were running", e);
       }
       return outcomes;
     }

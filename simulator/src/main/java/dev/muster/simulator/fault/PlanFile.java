@@ -74,7 +74,8 @@ public final class PlanFile {
     var head = json(lines.getFirst(), file, 1);
     if (head.path("format").asInt() != Plan.FORMAT) {
       throw new IOException(
-          "a plan of another format: file=%s expected=%d actual=%s; play its drill and seed anew"
+          ("a plan of another format: file=%s expected=%d actual=%s; run its drill and"
+                  + " seed again")
               .formatted(file, Plan.FORMAT, head.path("format")));
     }
     var faults = new ArrayList<Fault>();
@@ -90,7 +91,7 @@ public final class PlanFile {
     for (var point : head.path("buggified")) {
       points.add(
           Buggify.of(point.asText())
-              .orElseThrow(() -> new IOException(file + ":1: no such rare way: " + point)));
+              .orElseThrow(() -> new IOException(file + ":1: no such buggify point: " + point)));
     }
     return points;
   }

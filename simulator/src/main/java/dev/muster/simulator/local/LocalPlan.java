@@ -50,7 +50,7 @@ public record LocalPlan(List<LocalFault> faults, List<String> impossible) {
     return drill.faults().stream()
         .filter(line -> line.timing() instanceof Timing.At(var atNs) && atNs >= horizonNs)
         .map(line ->
-            line + ": after the " + Words.duration(horizonNs) + " that are played; --for is longer")
+            line + ": after the " + Words.duration(horizonNs) + " that are run; use a longer --for")
         .toList();
   }
 
@@ -75,7 +75,7 @@ public record LocalPlan(List<LocalFault> faults, List<String> impossible) {
     drill.faults().stream()
         .filter(line -> line.timing() instanceof Timing.When)
         .map(FaultSpec::toString)
-        .map(line -> line + ": what it waits for is only watched in virtual time")
+        .map(line -> line + ": its trigger can only be observed in simulation")
         .forEach(all::add);
     drill
         .profile()

@@ -125,7 +125,7 @@ public final class Prediction {
           case MASTER_PAUSE -> cluster.master().pause(0, fault.forNs());
         };
     String at = String.format(Locale.ROOT, "%.1f s ", fault.atNs() / 1e9);
-    struck.add(at + fault + (there ? "" : ": nothing there to strike"));
+    struck.add(at + fault + (there ? "" : ": no target for this fault"));
   }
 
   private static final class Training implements ClusterListener {

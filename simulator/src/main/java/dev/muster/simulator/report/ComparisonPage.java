@@ -33,7 +33,7 @@ public final class ComparisonPage {
         "Faults that hit the real processes, from the moment when steps had settled.",
         struck());
     list(
-        "What this place cannot do",
+        "What cannot run on this machine",
         "Lines of the drill that were left out of both.",
         compared.impossible());
     return page.raw("</main></body></html>\n").toString();
@@ -155,13 +155,13 @@ public final class ComparisonPage {
 
   private void costs() {
     var costs = compared.calibration();
-    section("What the prediction went by", "Medians of " + costs.source() + ".");
+    section("Inputs of the prediction", "Medians of " + costs.source() + ".");
     page.raw("<table class=\"figures\"><tbody>");
     row("one step of the whole group", costs.stepMs());
     row("steps are slow after a death, for", costs.coldMs());
     row("one such step", costs.coldStepMs());
-    row("start of a process", costs.startMs());
-    row("notice of a death", costs.noticeMs());
+    row("process start", costs.startMs());
+    row("failure detection", costs.noticeMs());
     row("a new group is connected", costs.joinMs());
     row("every member holds the state", costs.restoreMs());
     row("first step of a new group", costs.firstStepMs());

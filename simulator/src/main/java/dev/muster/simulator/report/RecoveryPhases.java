@@ -13,8 +13,8 @@ record RecoveryPhases(List<Row> rows) {
     var all = seeds.stream().flatMap(judged -> judged.outcome().recoveries().stream()).toList();
     return new RecoveryPhases(
         List.of(
-            row("detect", "from the failure to its notice", all, Recovery::detectMs),
-            row("decide", "to the master's order", all, Recovery::decideMs),
+            row("detect", "from the failure to its detection", all, Recovery::detectMs),
+            row("decide", "until the master's command", all, Recovery::decideMs),
             row("revoke", "until the old group cannot commit", all, Recovery::revokeMs),
             row("regroup", "until the new group is connected", all, Recovery::regroupMs),
             row("state", "until every member holds the state", all, Recovery::stateMs),

@@ -55,7 +55,7 @@ class CommittedRunsTest {
     stopped(1, 0, 2);
     trains(2, 3, 3);
     runs.end(6);
-    assertThat(runs.findings()).singleElement().asString().contains("nobody committed: from=3");
+    assertThat(runs.findings()).singleElement().asString().contains("no group committed: from=3");
     assertThat(Order.of(SAMPLER, runs.runs()).findings())
         .anyMatch(finding -> finding.contains("missing: epoch=0 expected=10 actual=8"));
   }

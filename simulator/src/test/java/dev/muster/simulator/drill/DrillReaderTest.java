@@ -83,7 +83,7 @@ class DrillReaderTest {
                 ]
                 """))
         .hasMessageContaining("3: at = 90m: too late: faults of this drill end after 60 min")
-        .hasMessageContaining("4: do = snapshot-corrupt: it strikes what the job has saved");
+        .hasMessageContaining("4: do = snapshot-corrupt: this fault targets saved state");
     assertThatThrownBy(() -> DrillReader.parse("horizn = 1h\nprofile = llama3"))
         .hasMessageContaining("1: horizn")
         .hasMessageContaining(

@@ -139,9 +139,11 @@ class RatesTest {
         "faults = [{ do = crash, expected = many }] | expected = many: expected how many there are"
             + " on average",
         "faults = [{ do = crash, expected = 3, every = 1h }] | it has 2 of them",
-        "faults = [{ do = rack-down, per-node-day = 1 }] | does not go with do = rack-down; every"
-            + " or expected do",
-        "faults = [{ do = crash, per-node-day = 1, pick { rack = 0 } }] | does not go with pick",
+        "faults = [{ do = rack-down, per-node-day = 1 }] |"
+            + " cannot be combined with do = rack-down; use every"
+            + " or expected",
+        "faults = [{ do = crash, per-node-day = 1, pick { rack = 0 } }] |"
+            + " cannot be combined with pick",
         "expect.failures = 5..3 | expected any, a number, or a range such as 380..460",
         "profile { failures.per-1000-node-days = 3 } | expected { like = NAME, and what differs }",
         "profile { like = llama, repair.time = 1h } | no such hardware profile; nearest known:"
