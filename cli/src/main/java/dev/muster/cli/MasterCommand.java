@@ -1,15 +1,19 @@
 package dev.muster.cli;
 
 import dev.muster.cli.console.Header;
+import dev.muster.cli.console.Screen;
 import dev.muster.cli.process.JavaCommand;
 import dev.muster.cli.process.MasterSupervisor;
+import dev.muster.cli.process.MasterView;
 import dev.muster.cli.process.ServiceCommands;
 import dev.muster.cli.torchrun.PythonClient;
+import dev.muster.master.wiring.MasterGroup;
 import dev.muster.protocol.job.UserPath;
 import dev.muster.protocol.run.RunFolder;
 import dev.muster.worker.os.Signals;
 import java.io.IOException;
 import java.io.OutputStream;
+import java.io.PrintStream;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
@@ -140,7 +144,7 @@ final class MasterCommand implements Callable<Integer> {
     }
     if (watched) {
       Thread.ofPlatform().daemon().name("watch").start(MasterCommand::endWithStandardInput);
-      return RunningServices.master(new RunFolder(runDir), listen, false, group);
+      return shown(new RunFolder(runDir), group);
     }
     if (serviceRestarts < 0) {
       throw UserError.usage("bad --service-restarts: expected>=0 actual=" + serviceRestarts);
@@ -153,15 +157,37 @@ final class MasterCommand implements Callable<Integer> {
       Header.network(job.worker().managed() ? job.checkpoint().folder() : "none")
           .forEach(System.out::println);
     }
-    if (attached || serviceRestarts == 0) {
-      return RunningServices.master(folder, listen, attached, group);
+    if (attached) {
+      return RunningServices.master(folder, listen, true, group);
+    }
+    if (serviceRestarts == 0) {
+      return shown(folder, group);
     }
     if (auto.given()) {
-      auto.fly(folder, JobFile.of(folder.job(), Map.of()), System.out::println);
+      auto.fly(folder, JobFile.of(folder.job(), Map.of()), line -> say(System.out, line));
     }
-    var watch = new MasterSupervisor(folder, again(folder), serviceRestarts, System.err::println);
+    var watch =
+        new MasterSupervisor(folder, again(folder), serviceRestarts, line -> say(System.err, line));
     Signals.onEach(watch::passOn);
     return watch.run();
+  }
+
+  /** Runs the master in this process, with its progress on the console and its log in a file. */
+  private int shown(RunFolder folder, MasterGroup group) throws IOException, InterruptedException {
+    LogSetup.toFile(folder.masterLog());
+    boolean loopback =
+        group == null && RunningServices.listening(listen).getAddress().isLoopbackAddress();
+    return new MasterView(folder, JobFile.read(folder, Map.of()).spec(), loopback)
+        .during(() -> RunningServices.master(folder, listen, false, group));
+  }
+
+  /** On a terminal, overwrites the progress line of the master's process. */
+  private static void say(PrintStream stream, String line) {
+    if (Screen.standard().terminal()) {
+      System.out.print("\r\u001b[2K");
+      System.out.flush();
+    }
+    stream.println(line);
   }
 
   /**
@@ -188,7 +214,9 @@ final class MasterCommand implements Callable<Integer> {
     if (!masters.isEmpty()) {
       words.addAll(List.of("--masters", MasterAddressList.text(masters)));
     }
-    return JavaCommand.service(words.toArray(String[]::new));
+    var command = JavaCommand.service(words.toArray(String[]::new));
+    command.add(1, "-D" + Screen.COLUMNS + "=" + Integer.getInteger(Screen.COLUMNS, 0));
+    return command;
   }
 
   /** Whoever watches is gone: agents and workers go on as if the master had died with him. */

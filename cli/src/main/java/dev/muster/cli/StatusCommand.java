@@ -104,9 +104,18 @@ final class StatusCommand implements Callable<Integer> {
       print(new String(RunJson.bytes(result), StandardCharsets.UTF_8));
     } else {
       print("run " + folder.run() + " has ended");
-      Summary.lines(result, folder.root().toString()).stream()
+      Summary.lines(result, result.exitCode(), folder.root().toString(), managed(folder)).stream()
           .map(PlainText::printed)
           .forEach(this::print);
+    }
+  }
+
+  /** A result can be shown even if the job's file is gone or unreadable. */
+  private static boolean managed(RunFolder folder) {
+    try {
+      return JobFile.started(folder).spec().worker().managed();
+    } catch (RuntimeException unreadable) {
+      return true;
     }
   }
 

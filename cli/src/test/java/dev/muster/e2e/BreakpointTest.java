@@ -50,7 +50,7 @@ class BreakpointTest {
         .contains(
             "saved               step "
                 + result.checkpointStep()
-                + "; go on with: ./muster run"
+                + "; resume with: ./muster run"
                 + " --resume "
                 + run.folder().root());
     assertThat(run.processes()).isEmpty();

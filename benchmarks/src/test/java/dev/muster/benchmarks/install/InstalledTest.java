@@ -76,7 +76,7 @@ class InstalledTest {
               + "'";
       var first = Installation.stopped(folder, typed(folder, store.keys(), run));
       var saved =
-          Pattern.compile("step (\\d+); go on with: (muster run --resume .*)").matcher(first);
+          Pattern.compile("step (\\d+); resume with: (muster run --resume .*)").matcher(first);
       assertThat(saved.find()).as(first).isTrue();
       assertThat(first).doesNotContain("./muster");
       assertThat(store.objects()).anyMatch(key -> key.endsWith(".safetensors"));

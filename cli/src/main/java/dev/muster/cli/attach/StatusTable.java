@@ -5,6 +5,7 @@ import dev.muster.cli.process.ForkParents;
 import dev.muster.master.jmx.JobMXBean;
 import dev.muster.master.jmx.JobStatus;
 import dev.muster.master.jmx.MasterSnapshot;
+import dev.muster.master.page.EventText;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.stream.Collectors;
@@ -29,7 +30,7 @@ public final class StatusTable {
     }
     lines.add("");
     lines.add(
-        Figures.format(NODE, "NODE", "ST", "SLOTS", "RANKS", "BEAT AGE", "NOTE").stripTrailing());
+        Figures.format(NODE, "NODE", "ST", "SLOTS", "RANKS", "HEARTBEAT", "NOTE").stripTrailing());
     status.nodes().forEach(node -> lines.add(node(node, ranksOf(node, job))));
     if (job != null && !job.ranks().isEmpty()) {
       lines.add("");
@@ -54,23 +55,20 @@ public final class StatusTable {
             + job.generation()
             + "  step "
             + job.step()
-            + "/"
-            + job.totalSteps()
+            + (job.totalSteps() > 0 ? "/" + job.totalSteps() : "")
             + percent(job)
-            + "  left "
-            + Figures.duration(job.etaSeconds()));
+            + (Double.isFinite(job.etaSeconds())
+                ? "  left " + Figures.duration(job.etaSeconds())
+                : ""));
     if (!job.stateDetail().isEmpty()) {
-      lines.add(job.stateDetail());
+      lines.add(EventText.detail(job.stateDetail()));
     }
     lines.add(
-        "loss "
-            + Figures.loss(job.loss())
-            + "  "
-            + Figures.rate(job.unitsPerSecond())
-            + " "
-            + job.unit()
-            + "/s"
-            + "  workers "
+        (Double.isFinite(job.loss()) ? "loss " + Figures.loss(job.loss()) + "  " : "")
+            + (job.unitsPerSecond() > 0
+                ? Figures.rate(job.unitsPerSecond()) + " " + job.unit() + "/s  "
+                : "")
+            + "workers "
             + job.worldSize()
             + "/"
             + job.maxWorldSize()
@@ -85,7 +83,7 @@ public final class StatusTable {
             + (job.recoveries() > 0
                 ? " (last " + Figures.ms(job.lastRecoverySeconds() * 1e3) + " ms)"
                 : "")
-            + "  losses "
+            + "  failures "
             + causes(job)
             + "  user errors left "
             + job.restartsRemaining());
@@ -96,7 +94,7 @@ public final class StatusTable {
                 + ", "
                 + Figures.duration(job.checkpointAgeSeconds())
                 + " ago"
-            : "no checkpoint on storage yet");
+            : "no checkpoint yet");
     if (!job.slowRank().isEmpty()) {
       lines.add("slow  " + job.slowRank());
     }

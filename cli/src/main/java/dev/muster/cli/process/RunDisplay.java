@@ -1,14 +1,16 @@
 package dev.muster.cli.process;
 
-import dev.muster.cli.console.EventLine;
+import dev.muster.cli.console.EventLines;
 import dev.muster.cli.console.ProgressLine;
 import dev.muster.cli.console.Screen;
 import dev.muster.cli.torchrun.RankOutput;
+import dev.muster.master.budget.PeerLoss;
 import dev.muster.protocol.job.JobSpec;
 import dev.muster.protocol.run.Progress;
 import dev.muster.protocol.run.RunFolder;
 import java.io.IOException;
 import java.nio.file.NoSuchFileException;
+import java.time.ZoneId;
 import java.util.ArrayDeque;
 import java.util.List;
 import java.util.Queue;
@@ -30,11 +32,13 @@ final class RunDisplay {
   private final WorkerOutput output;
   private final AttemptFolders attempts;
   private final AgentNotes notes;
+  private final EventLines events;
 
   private final long startedNs = System.nanoTime();
   private long plainLineDueNs = startedNs + PLAIN_LINE_NS;
   private long firstStep = -1;
   private long firstStepNs;
+  private String awaited = ""; // by the start, as last printed
   private boolean closed;
 
   private final Queue<String> said = new ArrayDeque<>(); // this and what follows: guarded by this
@@ -57,19 +61,39 @@ final class RunDisplay {
       JobSpec.WorkerSpec worker,
       RankOutput choice,
       AttemptFolders attempts) {
+    this(folder, screen, worker, choice, attempts, !worker.managed() || worker.ownGroups());
+  }
+
+  private RunDisplay(
+      RunFolder folder,
+      Screen screen,
+      JobSpec.WorkerSpec worker,
+      RankOutput choice,
+      AttemptFolders attempts,
+      boolean showsOutput) {
     this.folder = folder;
     this.screen = screen;
     this.reportsSteps = worker.managed();
-    this.showsOutput = !worker.managed() || worker.ownGroups();
+    this.showsOutput = showsOutput;
     this.reader = new RunReader(folder);
     this.output = new WorkerOutput(folder, choice, screen);
     this.attempts = attempts;
     this.notes = new AgentNotes(folder);
+    this.events = new EventLines(worker.managed(), PeerLoss::in, ZoneId.systemDefault());
+  }
+
+  /** Shows events and progress, but not what the ranks print. */
+  static RunDisplay withoutOutput(RunFolder folder, Screen screen, JobSpec.WorkerSpec worker)
+      throws IOException {
+    return new RunDisplay(
+        folder, screen, worker, RankOutput.ALL, new AttemptFolders(folder, null), false);
   }
 
   /** Before the start: what was shown when the run was followed before is no news. */
   void skipOld() throws IOException {
-    reader.newEvents().forEach(output::members);
+    for (var old = reader.newEvents(); !old.isEmpty(); old = reader.newEvents()) {
+      old.forEach(output::members);
+    }
     output.skipOld();
     notes.skip();
   }
@@ -184,7 +208,7 @@ final class RunDisplay {
     for (var event : reader.newEvents()) {
       output.members(event);
       attempts.formed(event);
-      EventLine.text(event).ifPresent(screen::line);
+      events.of(event).forEach(screen::line);
     }
     notes.poll().forEach(screen::line);
     for (var line = next(); line != null; line = next()) {
@@ -219,8 +243,17 @@ final class RunDisplay {
     screen.live(line);
     if (!screen.terminal() && !screen.midLine() && System.nanoTime() - plainLineDueNs >= 0) {
       plainLineDueNs = System.nanoTime() + PLAIN_LINE_NS;
-      screen.line(line);
+      if (isNews(progress)) {
+        screen.line(line);
+      }
     }
+  }
+
+  /** A log says once what a start waits for, however long that takes. */
+  private boolean isNews(Progress progress) {
+    var before = awaited;
+    awaited = ProgressLine.starting(progress) ? ProgressLine.awaited(progress) : "";
+    return awaited.isEmpty() || !awaited.equals(before);
   }
 
   private String line(Progress progress) {

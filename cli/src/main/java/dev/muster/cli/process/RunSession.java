@@ -34,6 +34,7 @@ public final class RunSession {
   private final RunReader reader;
   private final RunDisplay display;
   private final FileCopies copies;
+  private final boolean managed;
   private long copiedNs = System.nanoTime() - COPY_NS;
   private FinalCheckpoint checkpoint; // null: not verified
   private int signal;
@@ -58,6 +59,7 @@ public final class RunSession {
     this.folder = folder;
     this.processes = processes;
     this.interrupts = interrupts;
+    this.managed = worker.managed();
     this.copies = FileCopies.of(folder);
     this.reader = new RunReader(folder);
     this.display = new RunDisplay(folder, screen, worker, choice, attempts);
@@ -176,7 +178,7 @@ public final class RunSession {
       return false;
     }
     display.say(
-        "the master died (exit value %d): another one goes on, workers step on meanwhile"
+        "the master died (exit value %d): restarting it while the workers keep training"
             .formatted(processes.masterExitValue()));
     processes.restartMaster();
     return true;
@@ -199,7 +201,7 @@ public final class RunSession {
         && processes.deserted()
         && reader.progress().state() != RunState.DRAINING) {
       deserted = true;
-      display.say("all agents of this run have left: it stops");
+      display.say("all agents of this run have left; stopping");
       processes.stop(0);
     }
   }
@@ -209,7 +211,7 @@ public final class RunSession {
     boolean taken = System.nanoTime() - signalledNs >= SignalBurst.TOGETHER_NS;
     if (signal != 0 && !offered && taken) {
       offered = true;
-      display.say("the last step is being saved; again to kill");
+      display.say("saving the last step; press Ctrl-C again to kill the run");
     }
   }
 
@@ -218,7 +220,7 @@ public final class RunSession {
     var result =
         checkpoint != null && processes.anyAgentHere() ? checkpoint.verify(written) : written;
     int exitCode = signal == 0 ? result.exitCode() : ExitCodes.signal(signal);
-    show(Summary.lines(result, exitCode, folder.root().toString()));
+    show(Summary.lines(result, exitCode, folder.root().toString(), managed));
     return exitCode;
   }
 
@@ -264,10 +266,11 @@ public final class RunSession {
             + ", log "
             + folder.masterLog());
     if (diskFull()) {
-      lines.add("the disk is full: folder=" + folder.root() + "; free some before you go on");
+      lines.add(
+          "the disk is full: folder=" + folder.root() + "; free some space before you resume");
     }
     lines.add(
-        "the agents keep the workers stepping for the lease; go on with: "
+        "the workers keep training until their lease expires; resume with: "
             + ShellLine.muster("run", "--resume", RunsDirectory.nameOf(folder)));
     show(lines);
     return signal == 0 ? ExitCodes.REQUEUE : ExitCodes.signal(signal);
@@ -279,7 +282,7 @@ public final class RunSession {
     var words = new ArrayList<>(List.of("killed; files " + folder.root()));
     kept.ifPresent(step ->
         words.add(
-            "step %d is kept; go on with: %s"
+            "step %d is kept; resume with: %s"
                 .formatted(
                     step, ShellLine.muster("run", "--resume", RunsDirectory.nameOf(folder)))));
     skipOutput(words);

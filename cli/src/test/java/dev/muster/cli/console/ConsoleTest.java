@@ -11,7 +11,6 @@ import dev.muster.master.jmx.JobMXBean;
 import dev.muster.master.jmx.JobSnapshot;
 import dev.muster.master.jmx.JobStatus;
 import dev.muster.master.jmx.MasterSnapshot;
-import dev.muster.protocol.run.Event;
 import dev.muster.protocol.run.FirstCause;
 import dev.muster.protocol.run.Progress;
 import dev.muster.protocol.run.Recovery;
@@ -19,7 +18,6 @@ import dev.muster.protocol.run.Result;
 import dev.muster.protocol.run.RunState;
 import java.io.ByteArrayOutputStream;
 import java.io.PrintStream;
-import java.time.ZoneOffset;
 import java.util.List;
 import java.util.Map;
 import java.util.stream.IntStream;
@@ -180,7 +178,7 @@ class ConsoleTest {
               first cause         trainer threw IllegalStateException: loss is NaN (rank 1, worker n0/1, step 50)
                 java.lang.IllegalStateException: loss is NaN
                   at x.Y.z(Y.java:1)
-              saved               step 48; go on with: ./muster run --resume runs/r1
+              saved               step 48; resume with: ./muster run --resume runs/r1
               files               runs/r1\
             """);
   }
@@ -233,12 +231,12 @@ class ConsoleTest {
             """
             run r1  RUNNING  generation 2  step 120/300 (40.0 %)  left 6:10
             loss 2.3142  52.1k tokens/s  workers 2/2 (at least 1)  spares 1
-            recoveries 1 (last 97 ms)  losses 1 infrastructure  user errors left 3
+            recoveries 1 (last 97 ms)  failures 1 infrastructure  user errors left 3
             checkpoint step 100, 12 s ago
             slow  rank 1 (worker n0/2) is slow
             last failure  rank 1 (n0/1) lost: SIGKILL
 
-            NODE         ST    SLOTS  RANKS         BEAT AGE  NOTE
+            NODE         ST    SLOTS  RANKS        HEARTBEAT  NOTE
             n0           UN      3/3  0,1              0.4 s
             n1           DN      0/3  -                    -  end of file
 
@@ -266,17 +264,6 @@ class ConsoleTest {
             "",
             "not ready: 1 failure");
     assertThat(CheckTable.lines(findings.subList(0, 2))).endsWith("ready, with 1 warning");
-  }
-
-  @Test
-  void givenAnEvent_whenRendered_thenTimeAndText() {
-    assertThat(
-            EventLine.text(
-                new Event(3_723_004, "worker.lost", "rank 2 lost", Map.of()), ZoneOffset.UTC))
-        .contains("01:02:03.004  rank 2 lost");
-    for (var quiet : List.of("job.detail", "checkpoint.interval")) {
-      assertThat(EventLine.text(new Event(0, quiet, "why", Map.of()), ZoneOffset.UTC)).isEmpty();
-    }
   }
 
   private static Progress progress(RunState state, String detail) {

@@ -34,8 +34,13 @@ public final class Header {
         .toList();
   }
 
+  /** Where a master that was started by itself listens, and where its files are. */
+  public static List<String> master(String address, String folder, String log) {
+    return List.of("master   " + address, "files    " + folder, "log      " + log);
+  }
+
   /**
-   * Of a run that starts no agents: what to type for one.
+   * For a run that starts no agents: what to type for one.
    *
    * @param master HOST:PORT
    * @param pass the flag by which one gets in
@@ -43,29 +48,31 @@ public final class Header {
    */
   public static List<String> joining(String master, String pass, int slots) {
     return List.of(
-        "agents   the run waits for them; "
+        "agents   start one "
             + (pass.startsWith("--token") ? "on any host" : "on this machine")
-            + " one joins with",
+            + " with",
         "         %s %s --slots %d --node n0"
             .formatted(ShellLine.muster("agent", "--join", master), pass, slots),
-        "         and each further one with another --node; together they need %d slots"
+        "         give each further agent its own --node; together they need %d slots"
             .formatted(slots));
   }
 
   /**
-   * Of a run over several hosts: what others on the network could read, and where it saves.
+   * For a run over several hosts: what others on the network could read, and where it saves.
    *
    * @param checkpoints as the job names it; empty: in the run folder, or it saves none
    */
   public static List<String> network(String checkpoints) {
     var encrypted =
-        "network  encrypted between hosts: control, collectives, snapshots; not: gloo, NCCL and the"
-            + " store of PyTorch scripts";
+        "network  control messages, collectives and snapshots are encrypted between"
+            + " hosts;"
+            + " PyTorch's gloo, NCCL and store traffic is not";
     return checkpoints.isEmpty()
         ? List.of(
             encrypted,
-            "storage  checkpoints need a place that all hosts see: --checkpoints; without it they"
-                + " go into the run folder of each")
+            "storage  set --checkpoints to storage that all hosts share; without it each"
+                + " host"
+                + " saves to its own run folder")
         : List.of(encrypted);
   }
 

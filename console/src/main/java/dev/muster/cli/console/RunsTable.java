@@ -24,7 +24,7 @@ public final class RunsTable {
   /** A head and a line for each run. */
   public static List<String> lines(List<Row> rows) {
     if (rows.isEmpty()) {
-      return List.of("no run yet; start one with muster run");
+      return List.of("no runs yet; start one with muster run");
     }
     var lines = new ArrayList<String>();
     lines.add(Figures.format(LINE, "RUN", "STARTED", "STATE", "STEP"));

@@ -9,6 +9,9 @@ import java.io.PrintStream;
  * print.
  */
 public final class Screen {
+  /** The system property with the width of the terminal; 0 or absent without one. */
+  public static final String COLUMNS = "muster.terminal.columns";
+
   private final PrintStream out;
   private final int columns;
   private final Terminal terminal; // one of the two
@@ -28,7 +31,7 @@ public final class Screen {
    * Standard output; the launcher script says in a property whether it is a terminal and how wide.
    */
   public static Screen standard() {
-    return new Screen(System.out, Integer.getInteger("muster.terminal.columns", 0));
+    return new Screen(System.out, Integer.getInteger(COLUMNS, 0));
   }
 
   public boolean terminal() {

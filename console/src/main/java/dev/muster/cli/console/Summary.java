@@ -27,6 +27,15 @@ public final class Summary {
    * @param exitCode of the command, which a signal may have decided
    */
   public static List<String> lines(Result result, int exitCode, String folder) {
+    return lines(result, exitCode, folder, true);
+  }
+
+  /**
+   * The same for any kind of workers.
+   *
+   * @param managed false: a command, whose ranks are restarted for each new generation
+   */
+  public static List<String> lines(Result result, int exitCode, String folder, boolean managed) {
     var lines = new ArrayList<String>();
     lines.add(headline(result, exitCode));
     if (Double.isFinite(result.finalLoss())) {
@@ -36,9 +45,13 @@ public final class Summary {
     if (result.samples() != null || result.steps() > 0) { // a plain command has none
       lines.add("  committed steps     " + result.steps());
     }
-    lines.add("  generations         " + result.generations());
-    samples(result, lines);
-    recoveries(result.recoveries(), lines);
+    if (managed) {
+      lines.add("  generations         " + result.generations());
+      samples(result, lines);
+      recoveries(result.recoveries(), lines);
+    } else {
+      lines.add("  restarts            " + Math.max(0, result.generations() - 1));
+    }
     firstCause(result.firstCause(), lines);
     checkpoint(result, folder, lines);
     lines.add("  files               " + folder);
@@ -79,7 +92,7 @@ public final class Summary {
                 recoveries.size(),
                 shown == recoveries.size()
                     ? ""
-                    : "; the newest %d of them, all are in result.json".formatted(shown)));
+                    : "; showing the last %d, result.json has all".formatted(shown)));
     lines.add(
         Figures.format(
             ROW,
@@ -118,7 +131,7 @@ public final class Summary {
   private static void checkpoint(Result result, String folder, List<String> lines) {
     if (result.state() != RunState.SUCCEEDED && result.checkpointStep() > 0) {
       lines.add(
-          "  saved               step %d; go on with: %s"
+          "  saved               step %d; resume with: %s"
               .formatted(result.checkpointStep(), ShellLine.muster("run", "--resume", folder)));
     }
   }

@@ -4,6 +4,7 @@ import dev.muster.cli.console.AlternateScreen.Size;
 import dev.muster.master.console.RunView;
 import dev.muster.master.jmx.JobMXBean;
 import dev.muster.master.jmx.JobStatus;
+import dev.muster.master.page.EventText;
 import dev.muster.master.page.PlainText;
 import java.time.Instant;
 import java.time.ZoneId;
@@ -25,7 +26,7 @@ public final class TopScreen {
   private static final DateTimeFormatter TIME =
       DateTimeFormatter.ofPattern("HH:mm:ss", Locale.ROOT).withZone(ZoneId.systemDefault());
   private static final String KEYS =
-      "↑↓ choose  Tab lists  t stack  k kill  d drain  s save  p pause  x stop  q quit";
+      "↑↓ select  Tab lists  t stack  k kill  d drain  s save  p pause  x stop  q quit";
   private static final int LOSSES_MAX = 4;
   private static final int PAGE = 10;
 
@@ -94,7 +95,7 @@ public final class TopScreen {
         if (paused) {
           return Optional.of(new Order("resume", ""));
         }
-        ask(new Order("pause", ""), "Pause the run after its step?");
+        ask(new Order("pause", ""), "Pause the run after the current step?");
       }
       case KILL -> kill(view);
       case DRAIN -> drain(view);
@@ -116,7 +117,7 @@ public final class TopScreen {
   private Optional<JobMXBean.RankRow> rank(RunView view) {
     var ranks = view.job() == null ? List.<JobMXBean.RankRow>of() : view.job().ranks();
     if (list != Shown.RANKS || !text.isEmpty() || chosen >= ranks.size()) {
-      said = "Choose a rank first.";
+      said = "Select a rank first.";
       return Optional.empty();
     }
     return Optional.of(ranks.get(Math.max(0, chosen)));
@@ -136,7 +137,7 @@ public final class TopScreen {
 
   private void drain(RunView view) {
     if (list != Shown.NODES || chosen >= view.nodes().size()) {
-      said = "Choose a node first (Tab).";
+      said = "Select a node first (Tab).";
       return;
     }
     var node = view.nodes().get(Math.max(0, chosen)).node();
@@ -180,7 +181,8 @@ public final class TopScreen {
     lines.add(
         "run %s  %s  generation %d  step %s  left %s"
             .formatted(view.run(), job.state(), job.generation(), steps(job), remaining(job)));
-    lines.add(job.slowRank().isEmpty() ? job.stateDetail() : "slow: " + job.slowRank());
+    lines.add(
+        job.slowRank().isEmpty() ? EventText.detail(job.stateDetail()) : "slow: " + job.slowRank());
     lines.add(
         "loss %s  %s %s/s  workers %d/%d  spares %d  recoveries %d%s"
             .formatted(
@@ -199,7 +201,7 @@ public final class TopScreen {
         job.checkpointStep() > 0
             ? "checkpoint step %d, %s ago"
                 .formatted(job.checkpointStep(), Figures.duration(job.checkpointAgeSeconds()))
-            : "no checkpoint on storage yet");
+            : "no checkpoint yet");
     if (job.lastFailure() != null) {
       lines.add("last failure  " + job.lastFailure().text());
     }
@@ -238,7 +240,7 @@ public final class TopScreen {
 
   private String title(RunView view) {
     if (!text.isEmpty()) {
-      return "  Where its threads are; q leads back";
+      return "  Thread stacks; q to go back";
     }
     return switch (list) {
       case RANKS ->
@@ -261,7 +263,9 @@ public final class TopScreen {
       case EVENTS ->
           view.events().reversed().stream()
               .map(event ->
-                  TIME.format(Instant.ofEpochMilli(event.atEpochMillis())) + "  " + event.text())
+                  TIME.format(Instant.ofEpochMilli(event.atEpochMillis()))
+                      + "  "
+                      + EventText.of(event))
               .toList();
     };
   }

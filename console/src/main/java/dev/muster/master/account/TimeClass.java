@@ -4,23 +4,23 @@ import java.util.Locale;
 
 /** What a GPU was doing, or waiting for. Every GPU-nanosecond has exactly one. */
 public enum TimeClass {
-  PRODUCTIVE("steps that count"),
-  REDONE("steps given up or cut short, and done again"),
-  SLOW("waiting for a slow member within steps"),
-  CHECKPOINT("standing still for a checkpoint (modelled)"),
-  DETECT("from the failure until somebody knows"),
-  DECIDE("until the master ends the group"),
-  REVOKE("until the old group can no longer commit"),
+  PRODUCTIVE("committed steps"),
+  REDONE("steps that were rolled back or interrupted"),
+  SLOW("waiting for a straggler"),
+  CHECKPOINT("stalled by a checkpoint (modelled)"),
+  DETECT("detecting a failure"),
+  DECIDE("the master decides how to recover"),
+  REVOKE("fencing the old group"),
   WAIT("waiting for enough workers"),
-  REGROUP("until the new group is connected"),
-  RESTORE("until every member holds the state"),
-  START("a process is starting"),
-  STRANDED("left out: the member of a group that is gone"),
-  SPARE("a warm spare, ready"),
-  IDLE("no process"),
-  DOWN("the node is down or being repaired"),
-  UNFINISHED("on the step that the horizon cut short"),
-  OVER("after the end of the job");
+  REGROUP("connecting the new group"),
+  RESTORE("restoring the state"),
+  START("starting a process"),
+  STRANDED("worker left out of the new group"),
+  SPARE("warm spare on standby"),
+  IDLE("empty slot"),
+  DOWN("node down or under repair"),
+  UNFINISHED("last step, still unfinished"),
+  OVER("after the job ended");
 
   private final String meaning;
 

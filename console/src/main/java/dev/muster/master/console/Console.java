@@ -166,12 +166,12 @@ public final class Console implements AutoCloseable {
   private Answer answer(HttpExchange exchange) throws IOException {
     var headers = exchange.getRequestHeaders();
     if (!HostHeaderCheck.here(headers.getFirst("Host"), headers.getFirst("Origin"))) {
-      return Answer.plain(403, "this address belongs to 127.0.0.1 and localhost alone");
+      return Answer.plain(403, "the dashboard is served only as 127.0.0.1 or localhost");
     }
     var path = exchange.getRequestURI().getPath();
     boolean post = exchange.getRequestMethod().equals("POST");
     if (post != path.equals("/act")) {
-      return Answer.plain(405, "only /act changes something, by POST");
+      return Answer.plain(405, "only /act accepts changes, and only by POST");
     }
     switch (path) {
       case "/" -> {
@@ -213,7 +213,7 @@ public final class Console implements AutoCloseable {
   private Answer told(String path, HttpExchange exchange) throws IOException {
     var shown = published.newest();
     if (shown == null) {
-      return Answer.plain(503, "the master has not told anything yet");
+      return Answer.plain(503, "the master has not reported anything yet");
     }
     return switch (path) {
       case "/parts" -> parts(shown, exchange.getRequestURI().getQuery());
@@ -225,7 +225,7 @@ public final class Console implements AutoCloseable {
         yield Answer.json(Map.of("text", stacks.of(query == null ? "" : query)));
       }
       case "/act" -> act(exchange);
-      default -> Answer.plain(404, "nothing here");
+      default -> Answer.plain(404, "not found");
     };
   }
 
@@ -272,7 +272,7 @@ public final class Console implements AutoCloseable {
     } catch (IOException notOne) {
       return Answer.plain(400, "expected JSON: {\"act\": …, \"target\": …, \"generation\": …}");
     }
-    return order == null ? Answer.plain(400, "no order") : Answer.json(actions.act(order));
+    return order == null ? Answer.plain(400, "no action given") : Answer.json(actions.act(order));
   }
 
   private static String shell() {

@@ -91,7 +91,7 @@ public final class ConsoleOutlet implements RunReport.Outlet, Console.Published 
       work.run();
     } catch (IOException | RuntimeException | Error failed) {
       if (!broken) {
-        LOG.warn("the run's page may lack something; the run goes on", failed);
+        LOG.warn("the dashboard may be incomplete; the run continues", failed);
       }
       broken = true;
     }

@@ -7,8 +7,7 @@ interface LostWorkerOutput {
   /** The page can ask for it. */
   LostWorkerOutput ASKED_FOR =
       (worker, page) ->
-          page.add(
-              " <button data-act=\"output\" data-target=\"{}\">Its last output</button>", worker);
+          page.add(" <button data-act=\"output\" data-target=\"{}\">Last output</button>", worker);
 
   /**
    * Adds them.
@@ -30,7 +29,7 @@ interface LostWorkerOutput {
       var text = outputs.lastOf(worker);
       if (!text.isEmpty()) {
         page.add(
-            "<details><summary>What worker {} printed last</summary><pre>{}</pre></details>",
+            "<details><summary>Last output of worker {}</summary><pre>{}</pre></details>",
             worker,
             text);
       }

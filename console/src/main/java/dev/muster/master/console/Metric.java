@@ -46,11 +46,11 @@ record Metric(
                           Collectors.toMap(
                               RunState::name,
                               state -> state.name().equals(view.job().state()) ? 1.0 : 0.0))),
-          gauge("muster_generation", "Number of the current group.", v -> v.job().generation()),
+          gauge("muster_generation", "Generation of the current group.", v -> v.job().generation()),
           gauge("muster_step", "Last committed step.", v -> v.job().step()),
           gauge(
               "muster_planned_steps",
-              "Steps to commit, 0 when only the trainer knows.",
+              "Total steps; 0 if only the trainer knows.",
               v -> v.job().totalSteps()),
           gauge(
               "muster_remaining_seconds",
@@ -60,12 +60,12 @@ record Metric(
           new Metric(
               "muster_throughput",
               "gauge",
-              "Units of training data a second, of the whole group; the label is the unit.",
+              "Throughput of the whole group per second; the label is the unit.",
               "unit",
               view -> Map.of(view.job().unit(), view.job().unitsPerSecond())),
-          gauge("muster_workers", "Members of the current group.", v -> v.job().worldSize()),
-          gauge("muster_workers_wanted", "World size aimed at.", v -> v.job().maxWorldSize()),
-          gauge("muster_spares", "Warm spares beside the group.", v -> v.job().spares()),
+          gauge("muster_workers", "Current world size.", v -> v.job().worldSize()),
+          gauge("muster_workers_wanted", "Target world size.", v -> v.job().maxWorldSize()),
+          gauge("muster_spares", "Warm spares that are ready.", v -> v.job().spares()),
           new Metric(
               "muster_recoveries_total",
               "counter",
@@ -74,7 +74,7 @@ record Metric(
               view -> Map.of("", (double) view.job().recoveries())),
           gauge(
               "muster_last_recovery_seconds",
-              "From the last failure to the next committed step.",
+              "Time from the last failure to the next committed step.",
               v -> v.job().lastRecoverySeconds()),
           new Metric(
               "muster_losses_total",
@@ -85,32 +85,32 @@ record Metric(
               view -> doubles(view.job().restartsByCause())),
           gauge(
               "muster_user_errors_left",
-              "User errors that the job may still have.",
+              "User errors left in the restart budget.",
               v -> v.job().restartsRemaining()),
           gauge(
               "muster_checkpoint_step",
-              "Newest step on storage, 0 before the first.",
+              "Step of the latest checkpoint; 0 before the first.",
               v -> v.job().checkpointStep()),
           gauge(
               "muster_checkpoint_age_seconds",
-              "Since that checkpoint was complete.",
+              "Age of the latest checkpoint.",
               v -> v.job().checkpointAgeSeconds()),
           new Metric(
               "muster_slot_seconds",
               "gauge",
-              "Time of all slots by what it went into; goes down where steps are given up later.",
+              "Time of all slots by class; a class decreases when steps are rolled back.",
               "class",
               RunView::slotSeconds),
           new Metric(
               "muster_node_up",
               "gauge",
-              "1 while the node has a link to the master.",
+              "1 while the node is connected to the master.",
               "node",
               view -> ofNodes(view, node -> node.state().startsWith("U") ? 1 : 0)),
           new Metric(
               "muster_node_beat_age_seconds",
               "gauge",
-              "Since the node was heard of.",
+              "Time since the node's last heartbeat.",
               "node",
               view -> ofNodes(view, node -> node.beatAgeSeconds())),
           new Metric(
@@ -122,13 +122,13 @@ record Metric(
           new Metric(
               "muster_node_lease_seconds",
               "gauge",
-              "For which the ranks of the node may go on without word from the master.",
+              "How long the node's ranks may keep training without the master.",
               "node",
               view -> ofHosts(view, HostRow::leaseLeftSeconds)),
           new Metric(
               "muster_node_clock_offset_seconds",
               "gauge",
-              "By which the clock of the node is ahead of the master's.",
+              "How far the node's clock is ahead of the master's.",
               "node",
               view -> ofHosts(view, HostRow::clockOffsetSeconds)),
           new Metric(
@@ -140,13 +140,13 @@ record Metric(
           new Metric(
               "muster_node_free_memory_bytes",
               "gauge",
-              "Memory of the node's host that programs could still take.",
+              "Available memory of the node's host.",
               "node",
               view -> ofHosts(view, host -> known(host.freeBytes()))),
           new Metric(
               "muster_worker_memory_bytes",
               "gauge",
-              "What a worker has in memory, shared pages included.",
+              "Resident memory of a worker, shared pages included.",
               "worker",
               view -> {
                 var values = new TreeMap<String, Double>();
@@ -156,7 +156,7 @@ record Metric(
           new Metric(
               "muster_gpu_busy_ratio",
               "gauge",
-              "Share of the time in which a GPU computes, 0 to 1; the label is NODE/INDEX.",
+              "GPU utilization, 0 to 1; the label is NODE/INDEX.",
               "gpu",
               view -> ofGpus(view, HostRow.GpuRow::busyRatio)),
           new Metric(
@@ -168,19 +168,19 @@ record Metric(
           new Metric(
               "muster_gpu_memory_used_bytes",
               "gauge",
-              "Memory of a GPU that is taken.",
+              "GPU memory in use.",
               "gpu",
               view -> ofGpus(view, gpu -> known(gpu.usedBytes()))),
           new Metric(
               "muster_gpu_ecc_errors",
               "gauge",
-              "Errors of its memory that a GPU could not correct, since its driver was loaded.",
+              "Uncorrected ECC errors of a GPU since its driver was loaded.",
               "gpu",
               view -> ofGpus(view, gpu -> known(gpu.eccErrors()))),
           new Metric(
               "muster_gpu_xid",
               "gauge",
-              "Newest error of a GPU that its driver has logged, 0: none.",
+              "Latest Xid error that the GPU's driver logged; 0 if none.",
               "gpu",
               view -> ofGpus(view, HostRow.GpuRow::xid)));
 

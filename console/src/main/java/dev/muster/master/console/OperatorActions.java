@@ -10,7 +10,7 @@ import java.util.concurrent.TimeUnit;
 /** What an operator can do to a run over its page. */
 final class OperatorActions {
   private static final int ANSWER_SECONDS = 10;
-  private static final String REASON = "asked for on the run's page";
+  private static final String REASON = "requested on the dashboard";
 
   private final Console.Published published;
   private final Operator operator;
@@ -60,21 +60,23 @@ final class OperatorActions {
     } catch (CompletionException e) {
       return new Answer(
           false,
-          "no answer from the master within %d s; it may be done or not".formatted(ANSWER_SECONDS));
+          "no answer from the master within %d s; the action may or may not have been applied"
+              .formatted(ANSWER_SECONDS));
     }
   }
 
   private Answer replace(String worker, long seen, long generation) {
     var job = published.newest().view().job();
     if (job.ranks().stream().noneMatch(rank -> rank.worker().equals(worker))) {
-      return new Answer(false, "no rank runs as worker " + worker + " now; look again");
+      return new Answer(false, "no rank runs as worker " + worker + " now; refresh and try again");
     }
     if (seen != generation) {
       return new Answer(
-          false, "you saw generation %d, it is %d now; look again".formatted(seen, generation));
+          false,
+          "you saw generation %d, it is %d now; refresh and try again".formatted(seen, generation));
     }
     operator.replace(WorkerId.parse(worker), REASON);
-    return new Answer(true, "Worker " + worker + " is killed; another one takes its rank.");
+    return new Answer(true, "Worker " + worker + " is killed; another worker takes its rank.");
   }
 
   private Answer drain(String node) {
@@ -82,6 +84,6 @@ final class OperatorActions {
       return new Answer(false, "no such node: " + node);
     }
     operator.drain(new NodeId(node), REASON);
-    return new Answer(true, "Node " + node + " leaves once what it holds is saved.");
+    return new Answer(true, "Node " + node + " leaves once its state is saved.");
   }
 }

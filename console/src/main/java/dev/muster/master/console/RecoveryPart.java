@@ -21,8 +21,10 @@ final class RecoveryPart {
     page.add(
         "<h2>{}{}</h2><p class=\"lead\">{}</p>",
         Words.plural(view.recoveries().size(), "recovery"),
-        longest.isPresent() ? ", the longest in " + Words.milliseconds(longest.getAsDouble()) : "",
-        "From the failure to the next committed step, newest first.");
+        longest.isPresent()
+            ? ", the longest took " + Words.milliseconds(longest.getAsDouble())
+            : "",
+        "Time from the failure to the next committed step, newest first.");
     page.raw("<div class=\"scroll\"><table class=\"figures\"><thead><tr><th>generation<th>total")
         .raw("<th>detect<th>decide<th>revoke<th>regroup<th>state<th>first step")
         .raw("<th class=\"note\">cause</tr></thead><tbody>");

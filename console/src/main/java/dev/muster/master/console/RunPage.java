@@ -4,6 +4,7 @@ import dev.muster.master.account.TimeClass;
 import dev.muster.master.jmx.HostRow;
 import dev.muster.master.jmx.JobMXBean;
 import dev.muster.master.jmx.JobStatus;
+import dev.muster.master.page.EventText;
 import dev.muster.master.page.Html;
 import dev.muster.master.page.PageTemplate;
 import dev.muster.master.page.Timeline;
@@ -114,7 +115,7 @@ public final class RunPage {
     var result = view.result();
     if (result != null && result.firstCause() != null && !result.firstCause().trace().isEmpty()) {
       page.add(
-          "<details><summary>Where it came from</summary><pre>{}</pre></details>",
+          "<details><summary>Stack trace</summary><pre>{}</pre></details>",
           result.firstCause().trace());
     }
     if (result != null && result.firstCause() != null) {
@@ -122,9 +123,9 @@ public final class RunPage {
     }
     if (acts && job != null) {
       page.raw("<p class=\"acts\">");
-      act("checkpoint", "", "Save now", page);
+      act("checkpoint", "", "Checkpoint now", page);
       if (paused(job)) {
-        act("resume", "", "Go on", page);
+        act("resume", "", "Resume", page);
       } else if (job.state().equals("RUNNING")) {
         act("pause", "", "Pause…", page);
       }
@@ -163,7 +164,7 @@ public final class RunPage {
       };
     }
     if (job == null) {
-      return "The run has not begun yet";
+      return "The run has not started yet";
     }
     var steps =
         job.totalSteps() > 0
@@ -188,15 +189,17 @@ public final class RunPage {
   private String held(JobStatus job) {
     var result = view.result();
     if (result != null && result.firstCause() != null) {
-      return "It began with: " + result.firstCause().text();
+      return "First cause: " + result.firstCause().text();
     }
     if (result != null || job == null) {
-      return "It lasted " + Words.duration(record.elapsedNs()) + ".";
+      return "Ran for " + Words.duration(record.elapsedNs()) + ".";
     }
     if (!job.slowRank().isEmpty()) {
       return job.slowRank();
     }
-    return job.state().equals("RUNNING") ? "Nothing holds it up." : job.stateDetail();
+    return job.state().equals("RUNNING")
+        ? "No straggler detected."
+        : EventText.detail(job.stateDetail());
   }
 
   // ---- where the time went
@@ -208,10 +211,10 @@ public final class RunPage {
     }
     var page = new Html();
     heading(
-        Words.percent(account.share(TimeClass.PRODUCTIVE))
-            + " of the time went into steps that count",
-        "Every nanosecond of every slot has one class, and the classes sum to the allocated time."
-            + " A slot is a place for one worker; times are those of all slots together.",
+        "Goodput: " + Words.percent(account.share(TimeClass.PRODUCTIVE)),
+        "The share of the allocated time that went into committed steps, and where"
+            + " the rest went. Times are summed over all slots; a slot runs one worker or"
+            + " spare.",
         page);
     page.raw("<div class=\"scroll\">").raw(Waterfall.svg(account)).raw("</div>");
     return page.toString();
@@ -228,7 +231,7 @@ public final class RunPage {
         String.format(Locale.ROOT, "Loss %.4f", last.loss()),
         String.format(
             Locale.ROOT,
-            "From %.4f at step %,d to step %,d.",
+            "It was %.4f at step %,d; the plot ends at step %,d.",
             first.loss(),
             first.step(),
             last.step()),
@@ -245,7 +248,7 @@ public final class RunPage {
     var page = new Html();
     long faults = history.events().size();
     heading(
-        faults == 0 ? "Nothing failed" : Words.plural(faults, "failure"),
+        faults == 0 ? "No failures" : Words.plural(faults, "failure"),
         "Since "
             + TIME.format(Instant.ofEpochMilli(view.beganEpochMillis()))
             + ", for "
@@ -268,8 +271,8 @@ public final class RunPage {
     }
     var page = new Html();
     heading(
-        "What a drill of the same failures had said",
-        "Drill %s in virtual time, with costs that were measured here before."
+        "Predicted and measured",
+        "Drill %s, simulated with the same failures and with costs measured on this machine."
             .formatted(told.drill()),
         page);
     page.raw("<div class=\"scroll\"><table class=\"figures\"><thead><tr><th>figure<th>predicted")
@@ -297,12 +300,13 @@ public final class RunPage {
     }
     var page = new Html();
     heading(
-        job.slowRank().isEmpty() ? "All ranks keep step" : "One rank holds up the others",
+        job.slowRank().isEmpty() ? "Ranks" : "Ranks: one is a straggler",
         job.ranks().size() > RANKS_MAX
             ? "The first " + RANKS_MAX + " of " + Words.count(job.ranks().size()) + "."
             : view.rankTimes().isEmpty()
-                ? "In the order of their ranks."
-                : "What a step goes on: own work, data, saving, and waiting for others.",
+                ? "Each rank's node, process and memory."
+                : "Step time of each rank: compute, data loading, checkpointing, and waiting"
+                    + " for other ranks.",
         page);
     var bars = new StepBars(view.rankTimes());
     var bytes = new HashMap<String, Long>();
@@ -345,17 +349,18 @@ public final class RunPage {
             ? trouble.get()
             : away.isEmpty()
                 ? view.nodes().size() == 1
-                    ? "The node is there"
-                    : "All " + Words.plural(view.nodes().size(), "node") + " are there"
+                    ? "1 node is up"
+                    : "All " + Words.plural(view.nodes().size(), "node") + " are up"
                 : away.stream().map(node -> node.node()).limit(5).collect(Collectors.joining(", "))
                     + (away.size() > 5 ? " and " + (away.size() - 5) + " more" : "")
-                    + (away.size() == 1 ? " is away" : " are away"),
+                    + (away.size() == 1 ? " is down" : " are down"),
         "",
         page);
     page.raw(
         "<div class=\"scroll\"><table"
-            + " class=\"figures\"><thead><tr><th>node<th>slots<th>workers<th>last word<th>lease"
-            + "<th>clock<th>memory<th class=\"note\">GPUs<th class=\"note\">note"
+            + " class=\"figures\"><thead><tr><th>node<th>slots<th>workers<th>last"
+            + " heartbeat<th>lease"
+            + "<th>clock offset<th>memory<th class=\"note\">GPUs<th class=\"note\">note"
             + "</tr></thead><tbody>");
     for (var node : view.nodes()) {
       var host = hosts.getOrDefault(node.node(), HostRow.silent(node.node(), Double.NaN));
@@ -370,7 +375,7 @@ public final class RunPage {
           HostHealthText.clock(host),
           HostHealthText.memory(host),
           HostHealthText.gpus(host.gpus()),
-          (node.state().startsWith("U") ? "" : "away; ") + node.note());
+          (node.state().startsWith("U") ? "" : "down; ") + node.note());
       if (acts && node.state().startsWith("U")) {
         page.raw(" ");
         act("drain", node.node(), "Drain…", page);
@@ -398,19 +403,19 @@ public final class RunPage {
     var page = new Html();
     long behind = job.step() - job.checkpointStep();
     heading(
-        "Step " + Words.count(job.checkpointStep()) + " is on storage",
+        "Latest checkpoint: step " + Words.count(job.checkpointStep()),
         behind <= 0
-            ? "It is the newest step."
+            ? "It has the last committed step."
             : view.result() != null
-                ? "muster run --resume goes on from there."
-                : "%s and %s ago; if all nodes were lost now, that is where training would go on."
+                ? "muster run --resume continues from this step."
+                : "%s and %s ago; if all nodes failed now, training would resume from this step."
                     .formatted(
                         Words.plural(behind, "step"),
                         Words.duration(1e9 * Math.rint(job.checkpointAgeSeconds()))),
         page);
     page.add(
-        "<p class=\"lead\">In {}. Its parts are compared with their checksums when they are loaded,"
-            + " and by <code>{}</code>.</p>",
+        "<p class=\"lead\">Stored in {}. Checksums are verified on load, and by"
+            + " <code>{}</code>.</p>",
         record.checkpoints().isEmpty() ? "the run folder" : record.checkpoints(),
         ShellLine.muster("checkpoints", "verify", view.run(), "--deep"));
     return page.toString();
@@ -423,9 +428,8 @@ public final class RunPage {
     }
     var page = new Html();
     heading(
-        events.getLast().text(),
-        "What the master told, newest first"
-            + (events.size() > EVENTS_MAX ? "; events.jsonl has all." : "."),
+        "Events",
+        "Newest first" + (events.size() > EVENTS_MAX ? "; events.jsonl has all of them." : "."),
         page);
     page.raw("<div class=\"scroll\"><table class=\"events\"><tbody>");
     for (var event : events.reversed().subList(0, Math.min(EVENTS_MAX, events.size()))) {
@@ -433,7 +437,7 @@ public final class RunPage {
           "<tr><td><time>{}</time><td>{}<td>{}</tr>",
           TIME.format(Instant.ofEpochMilli(event.atEpochMillis())),
           event.topic(),
-          event.text());
+          EventText.of(event));
     }
     return page.raw("</tbody></table></div>").toString();
   }

@@ -1,20 +1,20 @@
 package dev.muster.master.jmx;
 
 /** {@code dev.muster:type=Checkpoints,job=<name>}. */
-@Description("What of the training is on storage")
+@Description("Checkpoints of the job")
 public interface CheckpointsMXBean {
-  @Description("Newest step on storage, 0 before the first")
+  @Description("Step of the latest checkpoint; 0 before the first")
   long getLastStep();
 
-  @Description("Steps that were committed since, a number")
+  @Description("Number of steps committed since the latest checkpoint")
   long getStepsBehind();
 
-  @Description("Since that checkpoint was complete, in seconds; NaN before the first")
+  @Description("Age of the latest checkpoint, in seconds; NaN before the first")
   double getLastAgeSeconds();
 
-  @Description("Checkpoints that were completed since the master began to count, a number")
+  @Description("Number of checkpoints completed since the master started")
   long getCompletedTotal();
 
-  @Description("Brings a checkpoint to storage now; answers with its step, or why there is none")
-  OperationResult take(@Description("Why, for the log") String reason);
+  @Description("Saves a checkpoint now; returns its step, or why it cannot be saved")
+  OperationResult take(@Description("Reason, for the log") String reason);
 }

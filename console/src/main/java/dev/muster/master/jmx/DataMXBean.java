@@ -1,20 +1,20 @@
 package dev.muster.master.jmx;
 
 /** {@code dev.muster:type=Data,job=<name>}. */
-@Description("What the training reads")
+@Description("Training data and throughput")
 public interface DataMXBean {
   @Description("What the trainer counts, for example tokens")
   String getUnit();
 
-  @Description("Throughput of the whole group, in units a second; NaN when unknown")
+  @Description("Throughput of the whole group, in units per second; NaN when unknown")
   double getUnitsPerSecond();
 
-  @Description("Units that one step of the whole group uses, a number; NaN when unknown")
+  @Description("Number of units in one step of the whole group; NaN when unknown")
   double getUnitsPerStep();
 
-  @Description("Ranges that were asked for and refused, a number")
+  @Description("Number of data range requests that were refused")
   long getRefusedRangesTotal();
 
-  @Description("What went wrong last with data, in words; empty: nothing")
+  @Description("Description of the last data error; empty if none")
   String getLastProblem();
 }

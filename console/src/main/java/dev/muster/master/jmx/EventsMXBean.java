@@ -4,7 +4,7 @@ import java.util.List;
 import java.util.Map;
 
 /** {@code dev.muster:type=Events}. */
-@Description("What happened lately; the durable list is events.jsonl in the run folder")
+@Description("Recent events; the full list is events.jsonl in the run folder")
 public interface EventsMXBean {
   @Description("Number of the newest event, 0 before the first")
   long getSequence();

@@ -4,39 +4,39 @@ import java.util.List;
 import java.util.Map;
 
 /** {@code dev.muster:type=Group,job=<name>}. */
-@Description("The workers that train together, and how many there are to be")
+@Description("The group of workers that train together, and its target size")
 public interface GroupMXBean {
-  @Description("Its number; only grows")
+  @Description("Generation of the group; only increases")
   long getGeneration();
 
-  @Description("Members, a number of workers")
+  @Description("Current world size")
   int getWorldSize();
 
-  @Description("Members aimed at, a number of workers")
+  @Description("Target world size")
   int getWantedWorldSize();
 
-  @Description("Warm spares beside it, a number of workers")
+  @Description("Number of warm spares")
   int getSpares();
 
   @Description("Names of the nodes that have members, in the order of their first ranks")
   List<String> getNodes();
 
-  @Description("What a step of each rank goes on, in milliseconds by activity; those that say so")
+  @Description("Step time by activity, in milliseconds, for the ranks that report it")
   List<RankTimes> getRankTimes();
 
-  @Description("Lets the group rest after its step: workers and their state stay")
+  @Description("Pauses training after the current step; workers keep their state")
   OperationResult pause(
-      @Description("Why, for the log") String reason,
+      @Description("Reason, for the log") String reason,
       @Description("The job's name, to confirm") String confirm);
 
-  @Description("Ends a pause")
-  OperationResult resume(@Description("Why, for the log") String reason);
+  @Description("Resumes training after a pause")
+  OperationResult resume(@Description("Reason, for the log") String reason);
 
-  @Description("Changes the world size and the number of spares; the step in flight is made first")
+  @Description("Changes the world size and the number of spares; the current step finishes first")
   OperationResult resize(
-      @Description("World size aimed at") int workers,
+      @Description("Target world size") int workers,
       @Description("Warm spares") int spares,
-      @Description("Why, for the log") String reason,
+      @Description("Reason, for the log") String reason,
       @Description("The job's name, to confirm") String confirm);
 
   /** Of one rank. */

@@ -51,7 +51,7 @@ final class JmxNotifier extends NotificationBroadcasterSupport implements AutoCl
       new MBeanNotificationInfo(
           new String[] {FAILURE, RECOVERY, CHECKPOINT},
           Notification.class.getName(),
-          "A worker or a node was lost, training goes on, a checkpoint is on storage; the user data"
+          "A worker or node was lost, training recovered, or a checkpoint was saved; the user data"
               + " are the fields of the event, as text");
 
   /** To those who have subscribed, if it is of a kind that is told. */

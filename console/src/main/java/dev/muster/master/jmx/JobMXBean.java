@@ -12,31 +12,33 @@ public interface JobMXBean {
   @Description("One sentence on the state")
   String getStateDetail();
 
-  @Description("Number of the current group; only grows")
+  @Description("Generation of the current group; only increases")
   long getGeneration();
 
-  @Description("Members of the current group")
+  @Description("Current world size")
   int getWorldSize();
 
-  @Description("Fewest members that may go on, a number of workers")
+  @Description("Minimum world size")
   int getMinWorldSize();
 
-  @Description("World size aimed at")
+  @Description("Target world size")
   int getMaxWorldSize();
 
-  @Description("Warm spares ready beside the group")
+  @Description("Number of warm spares that are ready")
   int getSpares();
 
   @Description("Last committed step")
   long getStep();
 
-  @Description("Steps to commit, 0 when only the trainer knows")
+  @Description("Total steps; 0 if only the trainer knows")
   long getTotalSteps();
 
   @Description("Share of the steps that are committed, 0 to 1; NaN when unknown")
   double getProgressRatio();
 
-  @Description("Time to the last step by the median step, in seconds; NaN when unknown")
+  @Description(
+      "Estimated time to the last step, from the median step time, in seconds; NaN"
+          + " when unknown")
   double getEtaSeconds();
 
   @Description("Last global training loss, NaN when unknown")
@@ -45,7 +47,7 @@ public interface JobMXBean {
   @Description("Median duration of recent steps, in seconds")
   double getStepP50Seconds();
 
-  @Description("Duration that 99 of 100 recent steps kept below, in seconds")
+  @Description("99th percentile of the duration of recent steps, in seconds")
   double getStepP99Seconds();
 
   @Description("Throughput of the whole group, in Unit")
@@ -57,59 +59,59 @@ public interface JobMXBean {
   @Description("Completed recoveries")
   int getRecoveriesTotal();
 
-  @Description("Losses of workers, all causes")
+  @Description("Number of worker failures, all causes")
   long getRestartsTotal();
 
-  @Description("The same by cause: exit, hang, node or start")
+  @Description("Worker failures by cause: exit, hang, node or start")
   Map<String, Long> getRestartsByCause();
 
-  @Description("User errors the budget still tolerates")
+  @Description("User errors left in the restart budget")
   int getRestartsRemaining();
 
-  @Description("What was lost last, and in which step; null before the first")
+  @Description("The last failure and its step; null before the first")
   JobSnapshot.Failure getLastFailure();
 
-  @Description("From the last failure to the next committed step, in seconds")
+  @Description("Time from the last failure to the next committed step, in seconds")
   double getLastRecoverySeconds();
 
   @Description("Phases of the last recovery, null before the first")
   RecoveryRow getLastRecovery();
 
-  @Description(
-      "Time of all slots by what it went into, in seconds; a slot is a place for one worker")
+  @Description("Time of all slots by class, in seconds; a slot runs one worker")
   Map<String, Double> getSlotSeconds();
 
   @Description("Time of all slots, in seconds: the sum of SlotSeconds")
   double getAllocatedSlotSeconds();
 
-  @Description("Newest step on storage, 0 before the first")
+  @Description("Step of the latest checkpoint; 0 before the first")
   long getLastCheckpointStep();
 
-  @Description("Since that checkpoint was complete, NaN before the first")
+  @Description("Age of the latest checkpoint, in seconds; NaN before the first")
   double getLastCheckpointAgeSeconds();
 
-  @Description("What is known of the rank that all others wait for, empty when there is none")
+  @Description("Description of the straggler rank; empty if there is none")
   String getSlowRank();
 
   @Description("Members of the current group in rank order")
   List<RankRow> getRanks();
 
-  @Description("When these figures were made, in milliseconds since 1970")
+  @Description("When these values were updated, in milliseconds since 1970")
   long getUpdatedEpochMillis();
 
   @Description("Stops the job at a step boundary; the run ends with state CANCELLED")
   OperationResult stop(
       @Description("The job's name, to confirm") String confirm,
-      @Description("The generation you look at; another one refuses") long expectedGeneration);
+      @Description("The generation you expect; the call is refused if it differs")
+          long expectedGeneration);
 
-  @Description("Brings a checkpoint to storage now; answers with its step, or why there is none")
+  @Description("Saves a checkpoint now; returns its step, or why it cannot be saved")
   OperationResult checkpointNow();
 
-  @Description("What a worker printed on its host, a piece of it; empty: no more yet")
+  @Description("A chunk of a worker's output, read on its host; empty if there is no more yet")
   byte[] readOutput(
       @Description("NODE/NUMBER") String worker,
-      @Description("Of standard error instead of standard output") boolean errors,
-      @Description("First byte") long from);
+      @Description("Read standard error instead of standard output") boolean errors,
+      @Description("Offset of the first byte") long from);
 
   /** Phases in seconds, NaN when unknown. */
   record RecoveryRow(

@@ -44,7 +44,7 @@ final class JobOperations {
               + expectedGeneration
               + " actualGeneration="
               + generation
-              + "; look again, then repeat");
+              + "; refresh and try again");
     }
     operator.stop(seen.job(), generation, "stopped by operation " + id + " over JMX");
     return new OperationResult(true, id, generation, "stopping " + seen.job());
@@ -74,7 +74,7 @@ final class JobOperations {
         reason,
         why -> {
           operator.drain(new NodeId(node), why);
-          return done("node " + node + " leaves once what it holds is saved");
+          return done("node " + node + " leaves once its state is saved");
         });
   }
 
@@ -89,7 +89,7 @@ final class JobOperations {
         reason,
         why -> {
           operator.replace(WorkerId.parse(worker), why);
-          return done("worker " + worker + " is killed; another one takes its rank");
+          return done("worker " + worker + " is killed; another worker takes its rank");
         });
   }
 
@@ -119,7 +119,7 @@ final class JobOperations {
     }
     if (reason == null || reason.isBlank()) {
       return refused(
-          operations.incrementAndGet(), generation, "no reason given: the log is to say why");
+          operations.incrementAndGet(), generation, "no reason given: the log needs one");
     }
     return asked(id -> order.apply(reason.strip() + " (operation " + id + " over JMX)"));
   }
@@ -137,7 +137,7 @@ final class JobOperations {
           generation,
           "no answer from the master within "
               + ANSWER_SECONDS
-              + " s, it may be done or not: "
+              + " s, the operation may or may not have been applied: "
               + e.getCause());
     }
   }

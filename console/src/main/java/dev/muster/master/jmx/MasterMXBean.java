@@ -3,7 +3,7 @@ package dev.muster.master.jmx;
 import java.util.List;
 
 /** {@code dev.muster:type=Master}. */
-@Description("The master of a run: decides who works with whom")
+@Description("The master of a run: assigns ranks to workers and recovers from failures")
 public interface MasterMXBean {
   @Description("Run id; names the run folder")
   String getRun();
@@ -11,13 +11,13 @@ public interface MasterMXBean {
   @Description("ACTIVE or STANDBY")
   String getRole();
 
-  @Description("Grows with every start of the master")
+  @Description("Increases with every start of the master")
   long getIncarnation();
 
   @Description("host:port of the active master's agent link")
   String getActiveMaster();
 
-  @Description("Since when it leads, in milliseconds since 1970; 0 for a standby")
+  @Description("When it became the leader, in milliseconds since 1970; 0 for a standby")
   long getActiveSinceEpochMillis();
 
   @Description("When its process was started, in milliseconds since 1970")
@@ -32,13 +32,13 @@ public interface MasterMXBean {
   @Description("Agents of this run")
   List<MasterSnapshot.NodeRow> getNodes();
 
-  @Description("Makes a new token for hosts that join; the former is not taken any more")
+  @Description("Creates a new join token and revokes the previous one")
   OperationResult rotateToken(
-      @Description("Why, for the log") String reason,
+      @Description("Reason, for the log") String reason,
       @Description("The run's name, to confirm") String confirm);
 
-  @Description("Lets nobody new join until there is another token")
+  @Description("Revokes the join token; no new host can join until another is created")
   OperationResult withdrawToken(
-      @Description("Why, for the log") String reason,
+      @Description("Reason, for the log") String reason,
       @Description("The run's name, to confirm") String confirm);
 }

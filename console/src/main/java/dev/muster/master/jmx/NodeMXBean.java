@@ -5,7 +5,7 @@ import java.util.List;
 /** {@code dev.muster:type=Node,node=<name>}. */
 @Description("A host, or a part of one, that runs workers")
 public interface NodeMXBean {
-  @Description("As its agent calls it")
+  @Description("Node name, as set by its agent")
   String getNode();
 
   @Description("Host that its agent has registered")
@@ -14,45 +14,46 @@ public interface NodeMXBean {
   @Description("Two letters: U or D, up or down, then N for normal")
   String getState();
 
-  @Description("What is known of it besides, in words")
+  @Description("Further details on its state")
   String getNote();
 
-  @Description("Places for workers, a number")
+  @Description("Number of worker slots")
   int getSlots();
 
-  @Description("Workers on it, spares included, a number")
+  @Description("Number of workers, spares included")
   int getWorkers();
 
-  @Description("Since it was heard of, in seconds; NaN before the first word")
+  @Description("Time since its last heartbeat, in seconds; NaN before the first")
   double getBeatAgeSeconds();
 
-  @Description("For which its ranks may go on without word from the master, in seconds")
+  @Description("How long its ranks may keep training without the master, in seconds")
   double getLeaseLeftSeconds();
 
-  @Description("By which its clock is ahead of the master's, in seconds; NaN when unknown")
+  @Description("How far its clock is ahead of the master's, in seconds; NaN when unknown")
   double getClockOffsetSeconds();
 
   @Description("Memory of its host, in bytes; -1 when unknown")
   long getMemoryBytes();
 
-  @Description("Memory that programs could still take, in bytes; -1 when unknown")
+  @Description("Available memory of its host, in bytes; -1 when unknown")
   long getFreeMemoryBytes();
 
-  @Description("Its GPUs: busy share 0 to 1, degrees Celsius, bytes, errors; none without a driver")
+  @Description(
+      "Its GPUs: utilization 0 to 1, degrees Celsius, bytes, errors; none without" + " a driver")
   List<HostRow.GpuRow> getGpus();
 
-  @Description("Lets the node leave once what it holds is saved")
+  @Description("Drains the node: it leaves once its state is saved")
   OperationResult drain(
-      @Description("Why, for the log") String reason,
+      @Description("Reason, for the log") String reason,
       @Description("The node's name, to confirm") String confirm);
 
-  @Description("Lets the node stay in the run without ranks, until it is woken or needed")
+  @Description("Cordons the node: it stays in the run without ranks until it is woken or needed")
   OperationResult rest(
-      @Description("Why, for the log") String reason,
+      @Description("Reason, for the log") String reason,
       @Description("The node's name, to confirm") String confirm);
 
-  @Description("Lets a node that rests have ranks again")
+  @Description("Uncordons the node, so that it can have ranks again")
   OperationResult wake(
-      @Description("Why, for the log") String reason,
+      @Description("Reason, for the log") String reason,
       @Description("The node's name, to confirm") String confirm);
 }

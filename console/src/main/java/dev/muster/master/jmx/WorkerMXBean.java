@@ -12,10 +12,10 @@ public interface WorkerMXBean {
   @Description("Order of launch on its node")
   int getNumber();
 
-  @Description("Number of its process on that host")
+  @Description("Process id on that host")
   long getPid();
 
-  @Description("Place in the current group, -1 for a spare")
+  @Description("Rank in the current group, -1 for a spare")
   int getRank();
 
   @Description("MEMBER or SPARE")
@@ -24,17 +24,17 @@ public interface WorkerMXBean {
   @Description("Last step it applied")
   long getStep();
 
-  @Description("Since its last sign of progress, in seconds; NaN when unknown")
+  @Description("Time since its last progress, in seconds; NaN when unknown")
   double getProgressAgeSeconds();
 
-  @Description("In memory, shared pages included, in bytes; -1 when unknown")
+  @Description("Resident memory, shared pages included, in bytes; -1 when unknown")
   long getMemoryBytes();
 
   @Description("Kills its process; a spare or a new one takes its rank")
   OperationResult replace(
-      @Description("Why, for the log") String reason,
+      @Description("Reason, for the log") String reason,
       @Description("NODE/NUMBER of the worker, to confirm") String confirm);
 
-  @Description("Where its threads are, as Java or Python tells it; the process goes on")
+  @Description("Java or Python stacks of its threads; the process keeps running")
   String stack();
 }

@@ -117,7 +117,9 @@ public final class RunReport {
         action.accept(outlet);
       } catch (Exception failed) {
         LOG.error(
-            "cannot report: outlet={}; the job goes on", outlet.getClass().getSimpleName(), failed);
+            "cannot report: outlet={}; the job continues",
+            outlet.getClass().getSimpleName(),
+            failed);
       }
     }
   }

@@ -35,7 +35,7 @@ public record SampleCount(RunFolder folder) implements UnaryOperator<Result> {
         return result;
       }
       if (!SampleLogCoverage.complete(logs)) {
-        LOG.info("samples are not counted: ranks on other hosts keep their logs there");
+        LOG.info("samples are not counted: the sample logs of some ranks are on other hosts");
         return result;
       }
       return with(result, SampleAudit.of(logs));

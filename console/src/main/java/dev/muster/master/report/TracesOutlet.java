@@ -75,7 +75,7 @@ public final class TracesOutlet implements RunReport.Outlet {
   private synchronized void sent(String answer) {
     boolean taken = answer.equals("status 200");
     if (!taken && !refused) {
-      LOG.warn("a trace is lost: collector={} answer={}", collector.getHost(), answer);
+      LOG.warn("a trace was dropped: collector={} answer={}", collector.getHost(), answer);
     }
     refused = !taken;
   }

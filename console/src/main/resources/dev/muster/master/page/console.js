@@ -120,7 +120,7 @@ async function look() {
     }
   } catch (problem) {
     byId("away").textContent = problem instanceof TypeError
-      ? "The master does not answer. What you see is what it said last; when the run has ended, muster console shows its report."
+      ? "The master does not answer. This is the last known state. If the run has ended, muster console shows its report."
       : problem.message;
     byId("away").hidden = false;
     wait = 3 * EVERY_MS;
@@ -135,13 +135,13 @@ function show(title, text) {
   if (!box.open) box.showModal();
 }
 
-const READS = { output: "Last output of ", stack: "Where the threads are of " };
+const READS = { output: "Last output of ", stack: "Thread stacks of " };
 
 const SURE = {
-  pause: () => "Pause the run after its step? Its workers keep their state and wait.",
+  pause: () => "Pause the run after the current step? Its workers keep their state and wait.",
   stop: () => "Stop the run at its next step?",
-  replace: (target) => "Kill worker " + target + "? Another one takes its rank; the step in flight is done again.",
-  drain: (target) => "Drain node " + target + "? What it holds is saved, then its workers and its agent end.",
+  replace: (target) => "Kill worker " + target + "? Another worker takes its rank, and the current step is redone.",
+  drain: (target) => "Drain node " + target + "? Its state is saved, then its workers and its agent exit.",
 };
 
 document.addEventListener("click", async (event) => {
@@ -158,7 +158,7 @@ document.addEventListener("click", async (event) => {
       show(answer.accepted ? "Done" : "Not done", answer.message);
     }
   } catch (problem) {
-    show("That did not work", problem.message);
+    show("The request failed", problem.message);
   }
   button.disabled = false;
 });

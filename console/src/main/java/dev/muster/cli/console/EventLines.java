@@ -1,0 +1,159 @@
+package dev.muster.cli.console;
+
+import dev.muster.master.page.EventText;
+import dev.muster.master.page.Words;
+import dev.muster.protocol.run.Event;
+import dev.muster.protocol.run.GroupFormed;
+import java.time.Instant;
+import java.time.ZoneId;
+import java.time.format.DateTimeFormatter;
+import java.util.ArrayList;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Set;
+import java.util.function.Predicate;
+import java.util.regex.Pattern;
+
+/**
+ * Turns a run's events into terminal lines. A recovery is two lines: what failed, then how the run
+ * recovered and how long that took. Its phases, and events that only explain a decision, are left
+ * to {@code events.jsonl} and the dashboard. Single-threaded.
+ */
+public final class EventLines {
+  private static final DateTimeFormatter TIME = DateTimeFormatter.ofPattern("HH:mm:ss.SSS");
+  private static final Pattern SUCCESS = Pattern.compile("ended with exit code 0\\b");
+  private static final Pattern TERMINATED =
+      Pattern.compile("ended with (SIGTERM|exit code 143)\\b");
+  private static final Pattern REVOKED = Pattern.compile("^generation \\d+ ends: ");
+
+  private static final Set<String> QUIET =
+      Set.of(
+          "job.detail",
+          "job.ending",
+          "worker.launched",
+          "failure.charged",
+          "generation.fenced",
+          "message.refused",
+          "verdict.refused",
+          "snapshots.interval",
+          "copies.interval",
+          "checkpoint.interval",
+          "shutdown.overdue");
+
+  private final boolean managed;
+  private final Predicate<String> lostPeer;
+  private final ZoneId zone;
+  private final Set<Object> hung = new HashSet<>(); // workers whose kill needs no second line
+  private Event revoked; // what ended the last group; null while one trains
+  private GroupFormed next; // held back for the line that ends the recovery
+  private boolean failureShown;
+  private int restarts;
+
+  /**
+   * Starts before the first event.
+   *
+   * @param managed workers recover in place; otherwise all ranks of a command are restarted
+   * @param lostPeer whether an error only says that another rank is gone
+   */
+  public EventLines(boolean managed, Predicate<String> lostPeer, ZoneId zone) {
+    this.managed = managed;
+    this.lostPeer = lostPeer;
+    this.zone = zone;
+  }
+
+  /** The lines that this event adds, often none. */
+  public List<String> of(Event event) {
+    if (QUIET.contains(event.topic()) || event.text().isBlank()) {
+      return List.of();
+    }
+    return switch (event.topic()) {
+      case "worker.exited" -> exited(event);
+      case "worker.hung" -> {
+        hung.add(event.fields().get("worker"));
+        yield failure(event);
+      }
+      case "node.lost" -> failure(event);
+      case "generation.revoked" -> {
+        revoked = revoked == null ? event : revoked;
+        yield List.of();
+      }
+      case "generation.formed" -> managed ? formed(event) : started(event);
+      case "recovery.done" -> recovered(event, EventText.of(event) + nextGroup());
+      case "group.grown", "group.changed" -> {
+        trains();
+        yield List.of(line(event, event.text()));
+      }
+      default -> List.of(line(event, EventText.of(event)));
+    };
+  }
+
+  private List<String> exited(Event event) {
+    var text = event.text();
+    if (event.fields().containsKey("worker") && hung.remove(event.fields().get("worker"))) {
+      return List.of();
+    }
+    if (managed) {
+      return failure(event);
+    }
+    boolean consequence =
+        revoked != null && (TERMINATED.matcher(text).find() || lostPeer.test(text));
+    return consequence || SUCCESS.matcher(text).find() ? List.of() : failure(event);
+  }
+
+  private List<String> failure(Event event) {
+    failureShown |= !(event.fields().get("rank") instanceof Number rank && rank.intValue() < 0);
+    return List.of(line(event, event.text()));
+  }
+
+  private List<String> formed(Event event) {
+    if (revoked == null) {
+      trains();
+      return List.of(line(event, EventText.of(event)));
+    }
+    var lines = new ArrayList<String>();
+    if (next != null && next.lostSteps() > 0) { // it failed too, but its rollback stands
+      lines.add(line(event, EventText.group(next)));
+    }
+    next = GroupFormed.in(event).orElse(null);
+    return lines;
+  }
+
+  private List<String> started(Event event) {
+    if (revoked == null) {
+      trains();
+      return List.of(line(event, EventText.of(event)));
+    }
+    return recovered(
+        event,
+        "restarting %s after %s (restart %d)"
+            .formatted(
+                Words.plural(EventText.members(event), "rank"),
+                Words.milliseconds(Math.max(1, event.atEpochMillis() - revoked.atEpochMillis())),
+                ++restarts));
+  }
+
+  private String nextGroup() {
+    return next == null ? "" : "; " + EventText.group(next);
+  }
+
+  /** A group can end without a failed worker, such as by a broken collective: then say why. */
+  private List<String> recovered(Event event, String text) {
+    var lines = new ArrayList<String>();
+    if (revoked != null && !failureShown) {
+      lines.add(line(revoked, REVOKED.matcher(revoked.text()).replaceFirst("the group ended: ")));
+    }
+    lines.add(line(event, text));
+    trains();
+    return lines;
+  }
+
+  private void trains() {
+    revoked = null;
+    next = null;
+    failureShown = false;
+  }
+
+  private String line(Event event, String text) {
+    return TIME.withZone(zone).format(Instant.ofEpochMilli(event.atEpochMillis())) + "  " + text;
+  }
+}
