@@ -76,7 +76,7 @@ class ConsolePageTest {
 
   private static void replaces(Browser page, MusterProcess run) throws Exception {
     page.click("button[data-act=replace]");
-    page.await("#more pre", "is killed; another one takes its rank");
+    page.await("#more pre", "is killed; another worker takes its rank");
     page.click("#more form button");
     run.awaitRecoveries(1);
     page.await("#recoveries h2", "1 recovery");
@@ -88,9 +88,9 @@ class ConsolePageTest {
 
   private static void drains(Browser page, MusterProcess run) throws Exception {
     page.click("button[data-act=drain][data-target=n1]");
-    page.await("#more pre", "leaves once what it holds is saved");
+    page.await("#more pre", "leaves once its state is saved");
     page.click("#more form button");
-    page.await("#nodes h2", "n1 is away");
+    page.await("#nodes h2", "n1 is down");
     assertThat(Optional.of(run.alive())).contains(true);
     page.value(
         "(i => { i.value = 'node n1'; i.dispatchEvent(new Event('input')); })"

@@ -62,6 +62,6 @@ class LocalDrillTest {
     assertThat(out.resolve("calibration.json")).exists();
     assertThat(out.resolve(out.getFileName() + "-measured").resolve("report.html"))
         .content()
-        .contains("What a drill of the same failures had said", "hang, detect, median in ms");
+        .contains("Predicted and measured", "hang, detect, median in ms");
   }
 }

@@ -261,7 +261,7 @@ class ConsoleTest {
     assertThat(folder.report())
         .content()
         .contains("Failed: &lt;script&gt;", "at &lt;b&gt;here&lt;/b&gt;")
-        .contains("What worker n0/1 printed last", "\n 20 %\n&lt;script&gt;", "its last line<")
+        .contains("Last output of worker n0/1", "\n 20 %\n&lt;script&gt;", "its last line<")
         .doesNotContain("<script", "<button", "10 %", "\u001b");
     var again = RunRecord.of(folder, JobSpecReader.read(List.of(), Map.of()).job());
     assertThat(again.account().sum()).isEqualTo(again.account().allocated());
