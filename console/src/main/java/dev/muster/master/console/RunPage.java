@@ -123,7 +123,7 @@ public final class RunPage {
     }
     if (acts && job != null) {
       page.raw("<p class=\"acts\">");
-      act("checkpoint", "", "Checkpoint now", page);
+      act("checkpoint", "", "Save checkpoint", page);
       if (paused(job)) {
         act("resume", "", "Resume", page);
       } else if (job.state().equals("RUNNING")) {
