@@ -251,6 +251,9 @@ final class RunDisplay {
 
   /** A log says once what a start waits for, however long that takes. */
   private boolean isNews(Progress progress) {
+    if (ProgressLine.starting(progress) && progress.workers() > 0) {
+      return false; // the group's own line has been printed
+    }
     var before = awaited;
     awaited = ProgressLine.starting(progress) ? ProgressLine.awaited(progress) : "";
     return awaited.isEmpty() || !awaited.equals(before);

@@ -141,10 +141,11 @@ public final class Summary {
       return;
     }
     var where = new StringBuilder();
-    if (cause.rank() >= 0) {
+    boolean named = cause.text().contains("(worker " + cause.worker());
+    if (cause.rank() >= 0 && !named) {
       where.append("rank ").append(cause.rank());
     }
-    if (cause.worker() != null) {
+    if (cause.worker() != null && !named) {
       where.append(where.isEmpty() ? "worker " : ", worker ").append(cause.worker());
     }
     if (cause.step() >= 0) {

@@ -30,6 +30,10 @@ public final class EventText {
       case "generation.formed" -> formed(event);
       case "recovery.done" -> recovered(event);
       case "checkpoint.committed" -> saved(event);
+      case "salvage.begun" ->
+          event
+              .text()
+              .replaceFirst("^(step \\d+) of .* job ends$", "saving $1 before the job ends");
       case "failure.charged" -> charged(event);
       case "snapshots.interval", "copies.interval", "checkpoint.interval" ->
           event.text().replaceFirst(": .*=.*", "");
