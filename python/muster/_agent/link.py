@@ -1,5 +1,5 @@
 """The connection to the node agent: length-prefixed JSON over a Unix socket, see
-docs/worker-protocol.md."""
+docs/internals/worker-protocol.md."""
 
 import json
 import os

@@ -1,5 +1,5 @@
 """The control page: one page of memory that a worker shares with its agent, for what changes too
-often for a message. Layout: docs/worker-protocol.md and the Java class ControlPage."""
+often for a message. Layout: docs/internals/worker-protocol.md and the Java class ControlPage."""
 
 import enum
 import mmap

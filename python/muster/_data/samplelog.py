@@ -1,4 +1,4 @@
-"""What was delivered and what was committed, for the agent to count; see docs/worker-protocol.md."""
+"""What was delivered and what was committed, for the agent to count; see docs/internals/worker-protocol.md."""
 
 from __future__ import annotations
 
