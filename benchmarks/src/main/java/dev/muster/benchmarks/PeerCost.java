@@ -5,6 +5,7 @@ import dev.muster.collectives.DType;
 import dev.muster.collectives.bulk.AeronSettings;
 import dev.muster.collectives.bulk.BulkLimits;
 import dev.muster.collectives.bulk.BulkTransport;
+import dev.muster.protocol.Median;
 import dev.muster.worker.NamedTensor;
 import dev.muster.worker.checkpoint.peer.PeerStore;
 import dev.muster.worker.checkpoint.snapshot.SnapshotPlaces;
@@ -165,18 +166,12 @@ public final class PeerCost implements AutoCloseable {
         "%-12s %8.1f ms  %6.2f GB/s  %6.2f plain copies  (best %.1f ms, worst %.1f ms)  cpu %.1f"
             + " ms%n",
         what,
-        median(ms),
-        plain.byteSize() / median(ms) / 1e6,
-        median(ratios),
+        Median.upper(ms),
+        plain.byteSize() / Median.upper(ms) / 1e6,
+        Median.upper(ratios),
         Arrays.stream(ms).min().orElseThrow(),
         Arrays.stream(ms).max().orElseThrow(),
-        median(cpuTimes.get(what)));
-  }
-
-  private static double median(double[] values) {
-    double[] sorted = values.clone();
-    Arrays.sort(sorted);
-    return sorted[sorted.length / 2];
+        Median.upper(cpuTimes.get(what)));
   }
 
   @Override

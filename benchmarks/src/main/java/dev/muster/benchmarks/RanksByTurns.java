@@ -4,11 +4,11 @@ import com.sun.management.OperatingSystemMXBean;
 import dev.muster.collectives.Communicator;
 import dev.muster.collectives.Groups;
 import dev.muster.collectives.shared.SharedMemoryGroups;
+import dev.muster.protocol.Median;
 import java.io.IOException;
 import java.lang.management.ManagementFactory;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.util.Arrays;
 import java.util.List;
 import java.util.concurrent.Callable;
 import java.util.concurrent.Executors;
@@ -118,22 +118,16 @@ final class RanksByTurns {
       System.out.printf(
           "%-12s wall %7.2f ms, %5.2f of %s; CPU of all ranks %7.2f ms, %5.2f of %s%n",
           names.get(kind),
-          median(wallNs[kind]) / 1e6,
-          median(ratios(wallNs[kind], wallNs[0])),
+          Median.upper(wallNs[kind]) / 1e6,
+          Median.upper(ratios(wallNs[kind], wallNs[0])),
           names.getFirst(),
-          median(cpuNs[kind]) / 1e6,
-          median(ratios(cpuNs[kind], cpuNs[0])),
+          Median.upper(cpuNs[kind]) / 1e6,
+          Median.upper(ratios(cpuNs[kind], cpuNs[0])),
           names.getFirst());
     }
   }
 
   private static double[] ratios(double[] times, double[] baseline) {
     return IntStream.range(0, times.length).mapToDouble(i -> times[i] / baseline[i]).toArray();
-  }
-
-  private static double median(double[] values) {
-    double[] sorted = values.clone();
-    Arrays.sort(sorted);
-    return sorted[sorted.length / 2];
   }
 }

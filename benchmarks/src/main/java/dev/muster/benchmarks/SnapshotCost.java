@@ -1,6 +1,7 @@
 package dev.muster.benchmarks;
 
 import dev.muster.collectives.DType;
+import dev.muster.protocol.Median;
 import dev.muster.worker.NamedTensor;
 import dev.muster.worker.checkpoint.snapshot.SnapshotPlaces;
 import dev.muster.worker.checkpoint.snapshot.SnapshotPoint;
@@ -118,10 +119,9 @@ public final class SnapshotCost implements AutoCloseable {
   private static void print(String what, double[] times, double[] copies) {
     double[] ratios = new double[times.length];
     Arrays.setAll(ratios, i -> times[i] / copies[i]);
-    Arrays.sort(ratios);
     System.out.printf(
         "%-15s %6.2f of a plain copy (median of %d rounds; fastest by fastest %.2f)%n",
-        what, ratios[ratios.length / 2], ratios.length, min(times) / min(copies));
+        what, Median.upper(ratios), ratios.length, min(times) / min(copies));
   }
 
   private static double min(double[] values) {

@@ -1,5 +1,6 @@
 package dev.muster.benchmarks;
 
+import dev.muster.protocol.Median;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.Arrays;
@@ -38,7 +39,7 @@ public final class Timing {
   }
 
   public double medianNs(String name) {
-    return median(timesNs.get(name).stream().mapToDouble(d -> d).toArray());
+    return Median.of(timesNs.get(name).stream().mapToDouble(d -> d).toArray());
   }
 
   public double fastestNs(String name) {
@@ -54,13 +55,6 @@ public final class Timing {
     var below = timesNs.get(ofName);
     double[] ratios = new double[Math.min(above.size(), below.size())];
     Arrays.setAll(ratios, i -> above.get(i) / below.get(i));
-    return median(ratios);
-  }
-
-  public static double median(double[] values) {
-    double[] sorted = values.clone();
-    Arrays.sort(sorted);
-    int half = sorted.length / 2;
-    return sorted.length % 2 == 1 ? sorted[half] : (sorted[half - 1] + sorted[half]) / 2;
+    return Median.of(ratios);
   }
 }

@@ -1,6 +1,7 @@
 package dev.muster.planner;
 
 import dev.muster.planner.LayerFactors.Sizes;
+import dev.muster.protocol.Median;
 import java.util.Comparator;
 import java.util.HashMap;
 import java.util.List;
@@ -32,8 +33,7 @@ public record MeasuredSteps(List<Step> steps, ClusterSpec cluster, ProgramTraits
     steps.stream()
         .collect(Collectors.groupingBy(step -> Sizes.of(step.model(), step.layout())))
         .forEach((sizes, same) -> factors.put(sizes, factor(same, known)));
-    double median =
-        factors.values().stream().sorted().skip(factors.size() / 2).findFirst().orElse(1.0);
+    double median = factors.isEmpty() ? 1.0 : Median.upper(factors.values());
     return known.with(new LayerFactors(Map.copyOf(factors), median));
   }
 

@@ -1,6 +1,6 @@
 package dev.muster.benchmarks.collectives;
 
-import dev.muster.benchmarks.Timing;
+import dev.muster.protocol.Median;
 import java.util.ArrayList;
 import java.util.EnumMap;
 import java.util.List;
@@ -49,7 +49,7 @@ public final class CollectiveCell {
     for (int round = 0; round < ratios.length; round++) {
       ratios[round] = best(round) / own.get(round).seconds();
     }
-    return Timing.median(ratios);
+    return Median.of(ratios);
   }
 
   private double best(int round) {
@@ -119,7 +119,7 @@ public final class CollectiveCell {
   }
 
   private double median(CollectiveSide side, ToDoubleFunction<RankTeam.Answer> value) {
-    return Timing.median(calls.get(side).stream().mapToDouble(value).toArray());
+    return Median.of(calls.get(side).stream().mapToDouble(value).toArray());
   }
 
   public static String boundHeader() {
@@ -146,7 +146,7 @@ public final class CollectiveCell {
         size(bytes),
         moved / (1 << 20),
         moved / median(CollectiveSide.SHARED, RankTeam.Answer::seconds) / 1e9,
-        copied / Timing.median(copies.stream().mapToDouble(d -> d).toArray()) / 1e9,
-        100 * Timing.median(shares));
+        copied / Median.of(copies.stream().mapToDouble(d -> d).toArray()) / 1e9,
+        100 * Median.of(shares));
   }
 }

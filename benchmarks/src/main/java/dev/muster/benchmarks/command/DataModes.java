@@ -1,5 +1,6 @@
 package dev.muster.benchmarks.command;
 
+import dev.muster.protocol.Median;
 import java.util.List;
 import java.util.Locale;
 
@@ -21,23 +22,14 @@ public record DataModes(List<Pair> pairs) {
 
   /** Of the pairs' ratios; the machine may have other work in one pair, hardly in half of one. */
   public double medianRatio() {
-    return median(pairs.stream().map(Pair::ratio).toList());
+    return Median.of(pairs.stream().map(Pair::ratio).toList());
   }
 
   /** What a step lasts longer, in ms: the medians' difference. */
   public double addedMs() {
-    double step = median(pairs.stream().map(Pair::stepsPerSecond).toList());
-    double leased = median(pairs.stream().map(Pair::leasedPerSecond).toList());
+    double step = Median.of(pairs.stream().map(Pair::stepsPerSecond).toList());
+    double leased = Median.of(pairs.stream().map(Pair::leasedPerSecond).toList());
     return 1000 / leased - 1000 / step;
-  }
-
-  /** The middle one, of an even number the mean of both. */
-  static double median(List<Double> values) {
-    var sorted = values.stream().sorted().toList();
-    int middle = sorted.size() / 2;
-    return sorted.size() % 2 == 1
-        ? sorted.get(middle)
-        : (sorted.get(middle - 1) + sorted.get(middle)) / 2;
   }
 
   /** A line for each pair, then the medians. */
@@ -48,8 +40,8 @@ public record DataModes(List<Pair> pairs) {
     var medians =
         row(
             "median",
-            median(pairs.stream().map(Pair::stepsPerSecond).toList()),
-            median(pairs.stream().map(Pair::leasedPerSecond).toList()),
+            Median.of(pairs.stream().map(Pair::stepsPerSecond).toList()),
+            Median.of(pairs.stream().map(Pair::leasedPerSecond).toList()),
             medianRatio());
     return java.util.stream.Stream.concat(rows, java.util.stream.Stream.of(medians)).toList();
   }

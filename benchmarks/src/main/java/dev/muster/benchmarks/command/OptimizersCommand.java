@@ -5,6 +5,7 @@ import dev.muster.benchmarks.optimizers.LoneTraining;
 import dev.muster.cli.ExitCodes;
 import dev.muster.cli.HelpOption;
 import dev.muster.cli.UserError;
+import dev.muster.protocol.Median;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
@@ -110,7 +111,7 @@ final class OptimizersCommand implements Callable<Integer> {
         cores.shutdownNow();
       }
     }
-    double median = DataModes.median(ratios);
+    double median = Median.of(ratios);
     file.say(
         line(
             "in the middle AGD comes to the same held-out loss %.2f times as fast as AdamW; claimed"

@@ -5,6 +5,7 @@ import dev.muster.benchmarks.torchrun.MeshScript;
 import dev.muster.cli.ExitCodes;
 import dev.muster.cli.HelpOption;
 import dev.muster.cli.UserError;
+import dev.muster.protocol.Median;
 import dev.muster.protocol.run.Recovery;
 import dev.muster.protocol.run.Result;
 import java.io.IOException;
@@ -182,7 +183,7 @@ final class ScriptKillsCommand implements Callable<Integer> {
   }
 
   private static String line(String name, Result result) {
-    var times = result.recoveries().stream().mapToDouble(Recovery::totalMs).sorted().toArray();
+    var times = result.recoveries().stream().mapToDouble(Recovery::totalMs).toArray();
     return String.format(
         Locale.ROOT,
         "%s: %s, %d steps, %d recoveries, median %.0f ms, digest %s, samples each used once: %b",
@@ -190,7 +191,7 @@ final class ScriptKillsCommand implements Callable<Integer> {
         result.state(),
         result.steps(),
         times.length,
-        times.length == 0 ? 0 : times[times.length / 2],
+        times.length == 0 ? 0 : Median.upper(times),
         result.parametersDigest(),
         result.samples().exactlyOnce());
   }

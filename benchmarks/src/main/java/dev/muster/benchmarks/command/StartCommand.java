@@ -5,6 +5,7 @@ import dev.muster.benchmarks.start.Launcher.FirstStep;
 import dev.muster.cli.ExitCodes;
 import dev.muster.cli.HelpOption;
 import dev.muster.cli.UserError;
+import dev.muster.protocol.Median;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -117,9 +118,11 @@ final class StartCommand implements Callable<Integer> {
   }
 
   private static <T> String row(String name, List<Compared<T>> all, ToDoubleFunction<T> figure) {
-    double torchrun = median(all, each -> figure.applyAsDouble(each.torchrun()));
-    double first = median(all, each -> figure.applyAsDouble(each.first()));
-    double second = median(all, each -> figure.applyAsDouble(each.second()));
+    double torchrun =
+        Median.of(all.stream().map(each -> figure.applyAsDouble(each.torchrun())).toList());
+    double first = Median.of(all.stream().map(each -> figure.applyAsDouble(each.first())).toList());
+    double second =
+        Median.of(all.stream().map(each -> figure.applyAsDouble(each.second())).toList());
     return String.format(
         Locale.ROOT,
         "%-28s%8.2f %13.2f (%.2f) %10.2f (%.2f)",
@@ -129,10 +132,5 @@ final class StartCommand implements Callable<Integer> {
         first / torchrun,
         second,
         second / torchrun);
-  }
-
-  private static <T> double median(List<T> all, ToDoubleFunction<T> figure) {
-    var sorted = all.stream().mapToDouble(figure).sorted().toArray();
-    return (sorted[(sorted.length - 1) / 2] + sorted[sorted.length / 2]) / 2;
   }
 }

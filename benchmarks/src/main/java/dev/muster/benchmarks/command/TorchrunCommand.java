@@ -3,6 +3,7 @@ package dev.muster.benchmarks.command;
 import dev.muster.benchmarks.torchrun.KilledScript;
 import dev.muster.cli.ExitCodes;
 import dev.muster.cli.HelpOption;
+import dev.muster.protocol.Median;
 import java.io.IOException;
 import java.net.ServerSocket;
 import java.nio.file.Files;
@@ -109,7 +110,8 @@ final class TorchrunCommand implements Callable<Integer> {
     var ours = taken.get(side);
     if (!theirs.isEmpty() && !ours.isEmpty()) {
       file.say(
-          String.format(Locale.ROOT, "torchrun / %s: %.2f", side, median(theirs) / median(ours)));
+          String.format(
+              Locale.ROOT, "torchrun / %s: %.2f", side, Median.of(theirs) / Median.of(ours)));
     }
   }
 
@@ -172,13 +174,8 @@ final class TorchrunCommand implements Callable<Integer> {
                 side,
                 seconds.size(),
                 kills,
-                median(seconds),
+                Median.of(seconds),
                 Collections.min(seconds),
                 Collections.max(seconds)));
-  }
-
-  private static double median(List<Double> values) {
-    var sorted = values.stream().sorted().toList();
-    return (sorted.get((sorted.size() - 1) / 2) + sorted.get(sorted.size() / 2)) / 2;
   }
 }

@@ -4,6 +4,7 @@ import dev.muster.cli.ExitCodes;
 import dev.muster.cli.UserError;
 import dev.muster.cli.process.BenchRun;
 import dev.muster.cli.process.LiveWorkers;
+import dev.muster.protocol.Median;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -82,9 +83,8 @@ public record Trial(double stepMs, double workedMs, long rankBytes) {
       }
       LockSupport.parkNanos(LOOK_NS);
     }
-    times.sort(null);
     return new Trial(
-        times.isEmpty() ? Double.NaN : times.get(times.size() / 2) / 1e6,
+        times.isEmpty() ? Double.NaN : Median.upper(times) / 1e6,
         work.stepMs(),
         most.values().stream().mapToLong(Long::longValue).max().orElse(0));
   }

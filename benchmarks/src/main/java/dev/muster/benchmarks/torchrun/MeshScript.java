@@ -1,5 +1,6 @@
 package dev.muster.benchmarks.torchrun;
 
+import dev.muster.protocol.Median;
 import dev.muster.protocol.run.Recovery;
 import dev.muster.protocol.run.Result;
 import java.io.IOException;
@@ -59,8 +60,8 @@ public final class MeshScript {
   public record Outcome(List<Recovery> singly, Recovery last, long others, double difference) {
     /** Of the recoveries from the death of one rank. */
     public double medianMs() {
-      var times = singly.stream().mapToDouble(Recovery::totalMs).sorted().toArray();
-      return times.length == 0 ? 0 : times[times.length / 2];
+      var times = singly.stream().mapToDouble(Recovery::totalMs).toArray();
+      return times.length == 0 ? 0 : Median.upper(times);
     }
 
     /** Most steps that one of these did again. */

@@ -1,5 +1,6 @@
 package dev.muster.benchmarks.transport;
 
+import dev.muster.protocol.Median;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Locale;
@@ -50,16 +51,11 @@ public final class TransportRow {
         "%5d  %-17s %12.2f %8.2f %11.2f %8.2f %8.2f %10.2f",
         mebibytes,
         label,
-        gigabytes / median(samples.stream().map(Sample::seconds).toList()),
+        gigabytes / Median.lower(samples.stream().map(Sample::seconds).toList()),
         gigabytes / samples.stream().mapToDouble(Sample::seconds).min().orElse(Double.NaN),
-        median(samples.stream().map(s -> s.copySeconds() / s.seconds()).toList()),
-        median(samples.stream().map(s -> s.tcpSeconds() / s.seconds()).toList()),
-        median(samples.stream().map(s -> s.tlsSeconds() / s.seconds()).toList()),
+        Median.lower(samples.stream().map(s -> s.copySeconds() / s.seconds()).toList()),
+        Median.lower(samples.stream().map(s -> s.tcpSeconds() / s.seconds()).toList()),
+        Median.lower(samples.stream().map(s -> s.tlsSeconds() / s.seconds()).toList()),
         samples.stream().mapToDouble(Sample::cpuSeconds).sum() / gigabytes / samples.size());
-  }
-
-  /** The lower one of two. */
-  private static double median(List<Double> values) {
-    return values.stream().sorted().toList().get((values.size() - 1) / 2);
   }
 }

@@ -15,6 +15,5 @@ class DataModesTest {
     assertThat(modes.addedMs()).as("medians 100 and 90").isCloseTo(1000 / 90.0 - 10, within(1e-9));
     assertThat(modes.lines()).hasSize(4);
     assertThat(modes.lines().getLast()).startsWith("median").endsWith("ratio 0.800");
-    assertThat(DataModes.median(List.of(4.0, 1.0))).isEqualTo(2.5);
   }
 }

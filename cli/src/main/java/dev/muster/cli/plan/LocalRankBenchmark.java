@@ -6,6 +6,7 @@ import com.fasterxml.jackson.databind.node.JsonNodeFactory;
 import com.fasterxml.jackson.databind.node.ObjectNode;
 import dev.muster.cli.UserError;
 import dev.muster.cli.process.JavaCommand;
+import dev.muster.protocol.Median;
 import dev.muster.trainer.gpt.MachineBenchmarkRank;
 import java.io.File;
 import java.io.IOException;
@@ -78,12 +79,9 @@ final class LocalRankBenchmark {
   private static ObjectNode together(List<JsonNode> answers) throws IOException {
     var all = JsonNodeFactory.instance.objectNode();
     for (var figure : answers.getFirst().properties()) {
-      var sorted =
-          answers.stream()
-              .mapToDouble(of -> of.path(figure.getKey()).asDouble())
-              .sorted()
-              .toArray();
-      all.put(figure.getKey(), sorted[sorted.length / 2]);
+      var values =
+          answers.stream().mapToDouble(of -> of.path(figure.getKey()).asDouble()).toArray();
+      all.put(figure.getKey(), Median.upper(values));
     }
     var system =
         (com.sun.management.OperatingSystemMXBean) ManagementFactory.getOperatingSystemMXBean();

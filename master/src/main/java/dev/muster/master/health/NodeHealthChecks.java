@@ -1,5 +1,6 @@
 package dev.muster.master.health;
 
+import dev.muster.protocol.Median;
 import dev.muster.protocol.NodeId;
 import java.util.ArrayList;
 import java.util.Collection;
@@ -279,7 +280,7 @@ public final class NodeHealthChecks {
         others.add(ns);
       }
     }
-    return others.isEmpty() ? slow : new Slowness(slow.exchange(), slow.ns(), median(others));
+    return others.isEmpty() ? slow : new Slowness(slow.exchange(), slow.ns(), Median.upper(others));
   }
 
   /** With its best partner; 0: with none. */
@@ -307,11 +308,11 @@ public final class NodeHealthChecks {
 
   /** Medians of all trials; 0: none. */
   public Typical typical() {
-    return new Typical(median(workNs()), median(exchangesNs()));
+    return new Typical(medianOrZero(workNs()), medianOrZero(exchangesNs()));
   }
 
-  private static long median(List<Long> all) {
-    return all.stream().sorted().skip(all.size() / 2).findFirst().orElse(0L);
+  private static long medianOrZero(List<Long> all) {
+    return all.isEmpty() ? 0 : Median.upper(all);
   }
 
   private List<Long> exchangesNs() {

@@ -1,5 +1,6 @@
 package dev.muster.planner.run;
 
+import dev.muster.protocol.Median;
 import java.util.Comparator;
 import java.util.List;
 import java.util.stream.IntStream;
@@ -73,11 +74,7 @@ public record StepProfile(List<Rank> ranks, double exchangeSeconds, int places) 
 
   /** The one in the middle. */
   private Rank usual() {
-    return ranks.stream()
-        .sorted(Comparator.comparingDouble(Rank::seconds))
-        .skip(ranks.size() / 2)
-        .findFirst()
-        .orElseThrow();
+    return Median.upper(ranks, Comparator.comparingDouble(Rank::seconds));
   }
 
   /**

@@ -4,6 +4,7 @@ import dev.muster.collectives.Buffer;
 import dev.muster.collectives.Communicator;
 import dev.muster.collectives.Groups;
 import dev.muster.collectives.shared.SharedMemoryGroups;
+import dev.muster.protocol.Median;
 import dev.muster.trainer.Gradients;
 import dev.muster.trainer.optimizer.ModelState;
 import dev.muster.trainer.text.Windows;
@@ -21,7 +22,6 @@ import java.util.concurrent.TimeUnit;
 import java.util.function.ToDoubleFunction;
 import java.util.stream.Collectors;
 import java.util.stream.LongStream;
-import java.util.stream.Stream;
 import org.bytedeco.javacpp.PointerScope;
 import org.bytedeco.pytorch.global.torch;
 
@@ -188,18 +188,13 @@ public final class MachineBenchmarkRank {
       communicator.allReduce(Buffer.float32(small));
       times.add((System.nanoTime() - begin) / 1e9);
     }
-    return median(times.stream());
-  }
-
-  private static double median(Stream<Double> values) {
-    var sorted = values.sorted().toList();
-    return sorted.get(sorted.size() / 2);
+    return Median.upper(times);
   }
 
   private static String json(List<Map<String, Double>> rounds) {
     var found = new LinkedHashMap<String, Object>();
     for (var figure : rounds.getFirst().keySet()) {
-      found.put(figure, median(rounds.stream().map(round -> round.get(figure))));
+      found.put(figure, Median.upper(rounds.stream().map(round -> round.get(figure)).toList()));
     }
     found.put("layerHidden", NARROW.width());
     found.put("layerHeads", NARROW.heads());

@@ -3,6 +3,7 @@ package dev.muster.master.job.state;
 import dev.muster.master.job.fleet.RollCall;
 import dev.muster.protocol.Generation;
 import dev.muster.protocol.Group;
+import dev.muster.protocol.Median;
 import dev.muster.protocol.core.Effects;
 import dev.muster.protocol.local.Activity;
 import dev.muster.protocol.message.ToMaster;
@@ -96,12 +97,8 @@ public final class Stragglers {
 
   /** The one in the middle of the others. */
   private static RankTime middle(List<RankTime> ranks, RankTime slowest) {
-    var others =
-        ranks.stream()
-            .filter(rank -> rank != slowest)
-            .sorted(Comparator.comparingDouble(Stragglers::ownNs))
-            .toList();
-    return others.get(others.size() / 2);
+    var others = ranks.stream().filter(rank -> rank != slowest).toList();
+    return Median.upper(others, Comparator.comparingDouble(Stragglers::ownNs));
   }
 
   /** Of a step, without waiting for others. */
