@@ -7,6 +7,8 @@
   <description>Moves bytes between ranks; knows no actors</description>
 
   <dependencies>
+    <!-- only for protocol.auth; ArchitectureTest checks that -->
+    <dependency><groupId>dev.muster</groupId><artifactId>muster-protocol</artifactId></dependency>
     <dependency><groupId>io.aeron</groupId><artifactId>aeron-client</artifactId></dependency>
     <dependency><groupId>io.aeron</groupId><artifactId>aeron-driver</artifactId></dependency>
     <dependency><groupId>org.agrona</groupId><artifactId>agrona</artifactId></dependency>

@@ -52,18 +52,19 @@ class ArchitectureTest {
   }
 
   @Test
-  void givenCollectives_thenTheyKnowNoActorsAndNoProtocol() {
+  void givenCollectives_thenTheyKnowNoActorsAndOnlyAuthOfProtocol() {
     noClasses()
         .that()
         .resideInAPackage("dev.muster.collectives..")
         .should()
-        .dependOnClassesThat()
-        .resideInAnyPackage(
-            "org.apache.pekko..",
-            "dev.muster.protocol..",
-            "dev.muster.worker..",
-            "dev.muster.master..",
-            "dev.muster.cli..")
+        .dependOnClassesThat(
+            resideInAnyPackage(
+                    "org.apache.pekko..",
+                    "dev.muster.protocol..",
+                    "dev.muster.worker..",
+                    "dev.muster.master..",
+                    "dev.muster.cli..")
+                .and(DescribedPredicate.not(resideInAnyPackage("dev.muster.protocol.auth"))))
         .check(MUSTER);
   }
 

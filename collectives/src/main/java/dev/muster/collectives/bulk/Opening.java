@@ -1,54 +1,41 @@
 package dev.muster.collectives.bulk;
 
+import static dev.muster.protocol.auth.MutualAuth.NONCE_BYTES;
+import static dev.muster.protocol.auth.MutualAuth.PROOF_BYTES;
 import static java.nio.charset.StandardCharsets.US_ASCII;
 
 import dev.muster.collectives.bulk.TransferException.Kind;
+import dev.muster.protocol.auth.MutualAuth;
 import java.nio.ByteBuffer;
-import java.security.GeneralSecurityException;
 import java.security.MessageDigest;
-import java.security.SecureRandom;
-import javax.crypto.Mac;
-import javax.crypto.spec.SecretKeySpec;
 
 /**
- * The mutual proof that opens every connection, by HMAC-SHA256 over fresh nonces; the key itself is
- * never sent.
+ * The framing of {@link MutualAuth} on a bulk connection. Thread-safe.
  *
  * <pre>
  *   client → server   magic and version (8), client nonce (32)
- *   server → client   magic and version (8), server nonce (32), HMAC("server" | client nonce | server nonce)
- *   client → server   HMAC("client" | client nonce | server nonce)
+ *   server → client   magic and version (8), server nonce (32), server proof (32)
+ *   client → server   client proof (32)
  *   server → client   1: proved, 0: not
  * </pre>
- *
- * The roles keep an end from passing by sending back what it received; the magic inside keeps
- * proofs of other protocols with the same key from passing. Thread-safe.
  */
 final class Opening {
   private static final byte[] MAGIC = "MSTRBLK1".getBytes(US_ASCII);
-  private static final int NONCE_BYTES = 32;
-  private static final int PROOF_BYTES = 32;
   private static final int HELLO_BYTES = MAGIC.length + NONCE_BYTES;
-  private static final String ALGORITHM = "HmacSHA256";
-  private static final SecureRandom RANDOM = new SecureRandom();
 
-  private final SecretKeySpec key;
+  private final MutualAuth auth;
 
   Opening(byte[] key) {
-    if (key.length < BulkTransport.KEY_BYTES_MIN) {
-      throw new IllegalArgumentException(
-          "key too short: minBytes=" + BulkTransport.KEY_BYTES_MIN + " actualBytes=" + key.length);
-    }
-    this.key = new SecretKeySpec(key, ALGORITHM);
+    this.auth = new MutualAuth(key, BulkTransport.KEY_BYTES_MIN, MAGIC, new byte[0]);
   }
 
   /** Returns when the server has proved itself and accepted this end's proof. */
   void client(Link link) throws TransferException {
-    byte[] mine = nonce();
+    byte[] mine = MutualAuth.nonce();
     link.sendRaw(ByteBuffer.allocate(HELLO_BYTES).put(MAGIC).put(mine).flip());
-    byte[] theirs = hello(link);
-    requireProof(link, "server", mine, theirs);
-    link.sendRaw(ByteBuffer.wrap(proof("client", mine, theirs)));
+    var proofs = auth.asClient(mine, hello(link));
+    requireProof(link, proofs);
+    link.sendRaw(ByteBuffer.wrap(proofs.own()));
     if (take(link, 1)[0] != 1) {
       throw untrusted(link);
     }
@@ -57,11 +44,12 @@ final class Opening {
   /** Returns when the client has proved itself. */
   void server(Link link) throws TransferException {
     byte[] theirs = hello(link);
-    byte[] mine = nonce();
+    byte[] mine = MutualAuth.nonce();
+    var proofs = auth.asServer(mine, theirs);
     var reply = ByteBuffer.allocate(HELLO_BYTES + PROOF_BYTES);
-    link.sendRaw(reply.put(MAGIC).put(mine).put(proof("server", theirs, mine)).flip());
+    link.sendRaw(reply.put(MAGIC).put(mine).put(proofs.own()).flip());
     try {
-      requireProof(link, "client", theirs, mine);
+      requireProof(link, proofs);
     } catch (TransferException e) {
       link.sendRaw(ByteBuffer.wrap(new byte[] {0}));
       throw e;
@@ -76,9 +64,8 @@ final class Opening {
     return take(link, NONCE_BYTES);
   }
 
-  private void requireProof(Link link, String role, byte[] clientNonce, byte[] serverNonce)
-      throws TransferException {
-    if (!MessageDigest.isEqual(proof(role, clientNonce, serverNonce), take(link, PROOF_BYTES))) {
+  private void requireProof(Link link, MutualAuth.Proofs proofs) throws TransferException {
+    if (!proofs.accepts(take(link, PROOF_BYTES))) {
       throw untrusted(link);
     }
   }
@@ -87,26 +74,6 @@ final class Opening {
     return TransferException.of(
         Kind.UNTRUSTED,
         "the ends do not know the same key: peer=" + link.peer() + "; use the secret of this run");
-  }
-
-  private byte[] proof(String role, byte[] clientNonce, byte[] serverNonce) {
-    try {
-      var mac = Mac.getInstance(ALGORITHM);
-      mac.init(key);
-      mac.update(MAGIC);
-      mac.update(role.getBytes(US_ASCII));
-      mac.update(clientNonce);
-      mac.update(serverNonce);
-      return mac.doFinal();
-    } catch (GeneralSecurityException e) {
-      throw new IllegalStateException("every JDK has " + ALGORITHM, e);
-    }
-  }
-
-  private static byte[] nonce() {
-    var nonce = new byte[NONCE_BYTES];
-    RANDOM.nextBytes(nonce);
-    return nonce;
   }
 
   private static byte[] take(Link link, int count) throws TransferException {

@@ -1,61 +1,54 @@
 package dev.muster.collectives.hosts;
 
+import static dev.muster.protocol.auth.MutualAuth.NONCE_BYTES;
+import static dev.muster.protocol.auth.MutualAuth.PROOF_BYTES;
 import static java.nio.charset.StandardCharsets.US_ASCII;
 
 import dev.muster.collectives.line.PeerSocket;
+import dev.muster.protocol.auth.MutualAuth;
 import java.io.DataInputStream;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.channels.Channels;
-import java.security.GeneralSecurityException;
 import java.security.MessageDigest;
-import java.security.SecureRandom;
-import javax.crypto.Mac;
-import javax.crypto.spec.SecretKeySpec;
 
 /**
- * The mutual proof that opens every connection between ranks, by HMAC-SHA256 over fresh nonces and
- * what the connection is for; the key is never sent.
+ * The framing of {@link MutualAuth} on a connection between ranks. The proofs cover the hello,
+ * which says what the connection is for and is decoded only after them.
  *
  * <pre>
  *   client → server   magic and version (8), client nonce (32), size of hello (4), hello
- *   server → client   server nonce (32), HMAC("server" | client nonce | server nonce | hello)
- *   client → server   HMAC("client" | client nonce | server nonce | hello)
+ *   server → client   server nonce (32), server proof (32)
+ *   client → server   client proof (32)
  *   server → client   1
  * </pre>
  *
  * Thread-safe; on blocking channels.
  */
 final class Handshake {
-  static final int KEY_BYTES_MIN = 16;
+  private static final int KEY_BYTES_MIN = 16;
   private static final byte[] MAGIC = "MSTRGRP1".getBytes(US_ASCII);
-  private static final int NONCE_BYTES = 32;
-  private static final int PROOF_BYTES = 32;
-  private static final String ALGORITHM = "HmacSHA256";
-  private static final SecureRandom RANDOM = new SecureRandom();
 
-  private final SecretKeySpec key;
+  private final MutualAuth auth;
   private final int limitMs;
 
   Handshake(byte[] key, int limitMs) {
-    if (key.length < KEY_BYTES_MIN) {
-      throw new IllegalArgumentException(
-          "key too short: minBytes=" + KEY_BYTES_MIN + " actualBytes=" + key.length);
-    }
-    this.key = new SecretKeySpec(key, ALGORITHM);
+    this.auth = new MutualAuth(key, KEY_BYTES_MIN, MAGIC, new byte[0]);
     this.limitMs = limitMs;
   }
 
   void client(PeerSocket line, Hello hello) throws IOException {
     var in = input(line);
     byte[] said = hello.bytes();
-    byte[] mine = nonce();
+    byte[] mine = MutualAuth.nonce();
     send(
         line,
         ByteBuffer.allocate(44 + said.length).put(MAGIC).put(mine).putInt(said.length).put(said));
-    byte[] theirs = in.readNBytes(NONCE_BYTES);
-    require(in.readNBytes(PROOF_BYTES), proof("server", mine, theirs, said), line);
-    send(line, ByteBuffer.allocate(PROOF_BYTES).put(proof("client", mine, theirs, said)));
+    var proofs = auth.asClient(mine, in.readNBytes(NONCE_BYTES), said);
+    if (!proofs.accepts(in.readNBytes(PROOF_BYTES))) {
+      throw untrusted(line);
+    }
+    send(line, ByteBuffer.allocate(PROOF_BYTES).put(proofs.own()));
     if (in.read() != 1) {
       throw untrusted(line);
     }
@@ -70,10 +63,12 @@ final class Handshake {
     }
     byte[] theirs = in.readNBytes(NONCE_BYTES);
     byte[] said = in.readNBytes(Math.clamp(in.readInt(), 0, Hello.BYTES_MAX));
-    byte[] mine = nonce();
-    byte[] proof = proof("server", theirs, mine, said);
-    send(line, ByteBuffer.allocate(NONCE_BYTES + PROOF_BYTES).put(mine).put(proof));
-    require(in.readNBytes(PROOF_BYTES), proof("client", theirs, mine, said), line);
+    byte[] mine = MutualAuth.nonce();
+    var proofs = auth.asServer(mine, theirs, said);
+    send(line, ByteBuffer.allocate(NONCE_BYTES + PROOF_BYTES).put(mine).put(proofs.own()));
+    if (!proofs.accepts(in.readNBytes(PROOF_BYTES))) {
+      throw untrusted(line);
+    }
     send(line, ByteBuffer.allocate(1).put((byte) 1));
     line.limitReads(0);
     return Hello.of(said);
@@ -92,37 +87,10 @@ final class Handshake {
     }
   }
 
-  private static void require(byte[] actual, byte[] expected, PeerSocket line) throws IOException {
-    if (!MessageDigest.isEqual(expected, actual)) {
-      throw untrusted(line);
-    }
-  }
-
   private static IOException untrusted(PeerSocket line) throws IOException {
     return new IOException(
         "the ends do not know the same key: peer="
             + line.socket().getRemoteAddress()
             + "; use the secret of this run");
-  }
-
-  private byte[] proof(String role, byte[] clientNonce, byte[] serverNonce, byte[] hello) {
-    try {
-      var mac = Mac.getInstance(ALGORITHM);
-      mac.init(key);
-      mac.update(MAGIC);
-      mac.update(role.getBytes(US_ASCII));
-      mac.update(clientNonce);
-      mac.update(serverNonce);
-      mac.update(hello);
-      return mac.doFinal();
-    } catch (GeneralSecurityException e) {
-      throw new IllegalStateException("every JDK has " + ALGORITHM, e);
-    }
-  }
-
-  private static byte[] nonce() {
-    var nonce = new byte[NONCE_BYTES];
-    RANDOM.nextBytes(nonce);
-    return nonce;
   }
 }

@@ -1,13 +1,15 @@
 package dev.muster.protocol.wire;
 
 import dev.muster.protocol.RunId;
+import dev.muster.protocol.auth.MutualAuth;
 import dev.muster.protocol.wire.HandshakeException.Mismatch;
 import dev.muster.protocol.wire.HandshakeFrames.Challenge;
 import dev.muster.protocol.wire.HandshakeFrames.Hello;
 import dev.muster.protocol.wire.HandshakeFrames.Ok;
 import dev.muster.protocol.wire.HandshakeFrames.Proof;
 import dev.muster.protocol.wire.HandshakeFrames.Refusal;
-import java.security.MessageDigest;
+import java.nio.ByteBuffer;
+import java.nio.charset.StandardCharsets;
 import java.util.Optional;
 
 /**
@@ -23,15 +25,14 @@ import java.util.Optional;
  *   server → client   ok         or a refusal with the server's version and a code, at any point
  * </pre>
  *
- * The roles inside the HMACs keep an end from passing by sending back what it received; fresh
- * nonces keep old proofs from passing again. It proves who opened the stream, not what follows: on
- * a network that others can write to, the link needs TLS.
+ * {@link MutualAuth} computes and checks the HMACs. It proves who opened the stream, not what
+ * follows: on a network that others can write to, the link needs TLS.
  */
 public sealed interface Handshake {
   /** Frame limit until {@link Step#done}. */
   int MAX_BYTES = 256;
 
-  int NONCE_BYTES = 32;
+  int NONCE_BYTES = MutualAuth.NONCE_BYTES;
 
   /** First frame of this end; only a client has one. Call it once, before any {@link #onFrame}. */
   Optional<byte[]> start();
@@ -104,6 +105,22 @@ public sealed interface Handshake {
     }
   }
 
+  /** Binds the proofs to this version and run. Only this protocol has an empty magic. */
+  private static MutualAuth auth(RunId run, byte[] secret) {
+    var name = run.name().getBytes(StandardCharsets.US_ASCII);
+    var context = ByteBuffer.allocate(Integer.BYTES + 1 + name.length);
+    context.putInt(WireCodec.VERSION).put((byte) name.length).put(name);
+    return new MutualAuth(Secret.of(secret).bytes(), Secret.BYTES, new byte[0], context.array());
+  }
+
+  private static byte[] checkedNonce(byte[] nonce) {
+    if (nonce.length != NONCE_BYTES) {
+      throw new IllegalArgumentException(
+          "bad nonce: expectedBytes=" + NONCE_BYTES + " actualBytes=" + nonce.length);
+    }
+    return nonce.clone();
+  }
+
   /** The end that connects: an agent. */
   final class Client implements Handshake {
     private enum State {
@@ -112,7 +129,7 @@ public sealed interface Handshake {
       OVER
     }
 
-    private final Proofs proofs;
+    private final MutualAuth auth;
     private final Hello hello;
     private State state = State.EXPECTS_CHALLENGE;
 
@@ -122,8 +139,8 @@ public sealed interface Handshake {
      * @param nonce fresh for every connection, {@link Secret#nonce()}
      */
     public Client(RunId run, byte[] secret, byte[] nonce) {
-      this.proofs = new Proofs(secret);
-      this.hello = new Hello(WireCodec.VERSION, run, Proofs.checkedNonce(nonce));
+      this.auth = auth(run, secret);
+      this.hello = new Hello(WireCodec.VERSION, run, checkedNonce(nonce));
     }
 
     @Override
@@ -154,12 +171,13 @@ public sealed interface Handshake {
         throw new HandshakeException(
             HandshakeFrames.versions(challenge.version()), Mismatch.VERSION);
       }
-      if (!MessageDigest.isEqual(proofs.server(hello, challenge.nonce()), challenge.proof())) {
+      var proofs = auth.asClient(hello.nonce(), challenge.nonce());
+      if (!proofs.accepts(challenge.proof())) {
         throw new HandshakeException(
             "the master does not know the secret of this run: run=" + hello.run(), Mismatch.SECRET);
       }
       state = State.EXPECTS_OK;
-      var mine = new Proof(proofs.client(hello, challenge.nonce()));
+      var mine = new Proof(proofs.own());
       return new Step(Optional.of(HandshakeFrames.encode(mine)), false);
     }
   }
@@ -173,10 +191,10 @@ public sealed interface Handshake {
     }
 
     private final RunId run;
-    private final Proofs proofs;
+    private final MutualAuth auth;
     private final byte[] nonce;
     private State state = State.EXPECTS_HELLO;
-    private Hello hello;
+    private MutualAuth.Proofs proofs;
 
     /**
      * Both arrays are copied.
@@ -185,8 +203,8 @@ public sealed interface Handshake {
      */
     public Server(RunId run, byte[] secret, byte[] nonce) {
       this.run = run;
-      this.proofs = new Proofs(secret);
-      this.nonce = Proofs.checkedNonce(nonce);
+      this.auth = auth(run, secret);
+      this.nonce = checkedNonce(nonce);
     }
 
     @Override
@@ -216,14 +234,14 @@ public sealed interface Handshake {
         throw refused(
             Refusal.RUN, "another run: expected=" + run + " actual=" + first.run(), first.run());
       }
-      hello = first;
+      proofs = auth.asServer(nonce, first.nonce());
       state = State.EXPECTS_PROOF;
-      var challenge = new Challenge(WireCodec.VERSION, nonce, proofs.server(hello, nonce));
+      var challenge = new Challenge(WireCodec.VERSION, nonce, proofs.own());
       return new Step(Optional.of(HandshakeFrames.encode(challenge)), false);
     }
 
     private Step ok(Proof proof) throws HandshakeException {
-      if (!MessageDigest.isEqual(proofs.client(hello, nonce), proof.proof())) {
+      if (!proofs.accepts(proof.proof())) {
         throw refused(Refusal.PROOF, "the agent does not know the secret of this run: run=" + run);
       }
       return new Step(Optional.of(HandshakeFrames.encode(new Ok())), true);

@@ -3,6 +3,7 @@ package dev.muster.protocol.wire;
 import static java.nio.charset.StandardCharsets.ISO_8859_1;
 
 import dev.muster.protocol.RunId;
+import dev.muster.protocol.auth.MutualAuth;
 import java.nio.ByteBuffer;
 
 /**
@@ -113,11 +114,13 @@ final class HandshakeFrames {
     return switch (in.get()) {
       case 1 -> hello(in);
       case 2 ->
-          in.remaining() < 4 + nonce + Proofs.PROOF_BYTES
+          in.remaining() < 4 + nonce + MutualAuth.PROOF_BYTES
               ? null
-              : new Challenge(in.getInt(), take(in, nonce), take(in, Proofs.PROOF_BYTES));
+              : new Challenge(in.getInt(), take(in, nonce), take(in, MutualAuth.PROOF_BYTES));
       case 3 ->
-          in.remaining() < Proofs.PROOF_BYTES ? null : new Proof(take(in, Proofs.PROOF_BYTES));
+          in.remaining() < MutualAuth.PROOF_BYTES
+              ? null
+              : new Proof(take(in, MutualAuth.PROOF_BYTES));
       case 4 -> new Ok();
       case 5 -> in.remaining() < 5 ? null : new Refusal(in.getInt(), in.get());
       case 6 -> join(in);

@@ -2,6 +2,7 @@ package dev.muster.protocol.wire;
 
 import static java.nio.charset.StandardCharsets.US_ASCII;
 
+import dev.muster.protocol.auth.MutualAuth;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.channels.FileChannel;
@@ -37,7 +38,9 @@ public final class Secret {
 
   /** A fresh one from the operating system's randomness. */
   public static Secret random() {
-    return new Secret(randomBytes(BYTES));
+    var bytes = new byte[BYTES];
+    RANDOM.nextBytes(bytes);
+    return new Secret(bytes);
   }
 
   /**
@@ -55,13 +58,7 @@ public final class Secret {
 
   /** A fresh nonce for one {@link Handshake}. */
   public static byte[] nonce() {
-    return randomBytes(Handshake.NONCE_BYTES);
-  }
-
-  private static byte[] randomBytes(int length) {
-    var bytes = new byte[length];
-    RANDOM.nextBytes(bytes);
-    return bytes;
+    return MutualAuth.nonce();
   }
 
   /**

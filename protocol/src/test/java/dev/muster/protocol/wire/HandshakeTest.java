@@ -56,10 +56,12 @@ class HandshakeTest {
   void givenClientWithoutTheSecret_whenItProves_thenServerRefusesAndSaysSo() throws Exception {
     var stranger = filled(Secret.BYTES, 0x11);
     var challenge = server.onFrame(client.start().orElseThrow()).reply().orElseThrow();
-    var serverProof = new HandshakeFrames.Hello(WireCodec.VERSION, RUN, CLIENT_NONCE);
-    var forged = new HandshakeFrames.Proof(new Proofs(stranger).client(serverProof, SERVER_NONCE));
+    var strangers = new Handshake.Server(RUN, stranger, SERVER_NONCE);
+    var other = new Handshake.Client(RUN, stranger, CLIENT_NONCE);
+    var theirChallenge = strangers.onFrame(other.start().orElseThrow()).reply().orElseThrow();
+    var forged = other.onFrame(theirChallenge).reply().orElseThrow();
     assertThat(challenge).isNotEmpty();
-    var refusal = refusal(() -> server.onFrame(HandshakeFrames.encode(forged)));
+    var refusal = refusal(() -> server.onFrame(forged));
     assertThat(refusal)
         .hasMessageContaining("does not know the secret")
         .hasMessageNotContaining("5e5e");
