@@ -1,11 +1,13 @@
 package dev.muster.collectives.bulk;
 
+import io.aeron.Aeron;
 import io.aeron.ChannelUri;
 import io.aeron.ExclusivePublication;
 import io.aeron.Subscription;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.security.SecureRandom;
+import java.util.function.Function;
 import org.agrona.CloseHelper;
 
 /**
@@ -40,7 +42,7 @@ final class AeronCarrier implements Carrier {
     int stream = RANDOM.nextInt();
     int session = RANDOM.nextInt();
     var wanted = "aeron:udp?endpoint=%s:0|session-id=%d".formatted(host(), session);
-    subscription = added(() -> media.client().addSubscription(wanted, stream));
+    subscription = added(client -> client.addSubscription(wanted, stream));
     receiver = new AeronReceiver(link, subscription);
     var idle = new Patience(link, this::watch);
     var channel = subscription.tryResolveChannelEndpointPort();
@@ -69,19 +71,15 @@ final class AeronCarrier implements Carrier {
                   wanted.session(),
                   media.unitBytes(datagram),
                   media.settings().termBytes());
-      publication = added(() -> media.client().addExclusivePublication(channel, wanted.stream()));
+      publication = added(client -> client.addExclusivePublication(channel, wanted.stream()));
       sender = new AeronSender(link, publication, datagram);
     }
   }
 
-  private interface Adding<T> {
-    T run();
-  }
-
   /** Throws when the driver has no room for another log, or is gone. */
-  private <T> T added(Adding<T> adding) throws TransferException {
+  private <T> T added(Function<Aeron, T> adding) throws TransferException {
     try {
-      return adding.run();
+      return media.add(adding);
     } catch (RuntimeException e) {
       throw Blocks.failed(link, "cannot add a stream: error=" + e.getMessage(), e);
     }

@@ -10,7 +10,10 @@ import io.aeron.driver.ThreadingMode;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
 import java.util.concurrent.TimeUnit;
+import java.util.function.Function;
 import java.util.function.UnaryOperator;
 import org.agrona.concurrent.BackoffIdleStrategy;
 import org.agrona.concurrent.IdleStrategy;
@@ -161,6 +164,21 @@ final class AeronMedia implements AutoCloseable {
   /** What the driver sends at once, when datagrams have so many bytes. */
   int unitBytes(int datagramBytes) {
     return joined ? UdpOffloadChannels.unitBytes(datagramBytes) : datagramBytes;
+  }
+
+  /**
+   * Adds a publication or subscription, on a thread of its own. Aeron closes the client, which all
+   * connections share, if a thread is interrupted while it waits for the driver, and closing a
+   * server interrupts its connections. The caller keeps its interrupt status.
+   */
+  <T> T add(Function<Aeron, T> adding) {
+    try {
+      return CompletableFuture.supplyAsync(
+              () -> adding.apply(client), Thread.ofPlatform().name("aeron-add").daemon()::start)
+          .join();
+    } catch (CompletionException e) {
+      throw e.getCause() instanceof RuntimeException cause ? cause : e;
+    }
   }
 
   Aeron client() {

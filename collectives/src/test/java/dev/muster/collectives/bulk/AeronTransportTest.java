@@ -106,6 +106,23 @@ class AeronTransportTest extends BulkTransportContract {
     assertThat(network.joined.get()).as("joined, seed=%d", seed).isPositive();
   }
 
+  @Test
+  void givenAnInterruptedThread_whenItAddsAStream_thenTheClientStaysOpen(@TempDir Path own)
+      throws Exception {
+    try (var started = AeronMedia.start(AeronSettings.in(own))) {
+      boolean stillInterrupted;
+      Thread.currentThread().interrupt();
+      try {
+        started.add(client -> client.addSubscription("aeron:udp?endpoint=127.0.0.1:0", 1));
+      } finally {
+        stillInterrupted = Thread.interrupted();
+      }
+      assertThat(stillInterrupted).isTrue();
+      started.add(client -> client.addSubscription("aeron:udp?endpoint=127.0.0.1:0", 2));
+      assertThat(started.client().isClosed()).isFalse();
+    }
+  }
+
   /** As with a kernel that does not join, or an end that is not ours. */
   @Test
   void givenAReceiverThatJoinsNothing_whenOnePacketOfAHundredIsLost_thenAllArrives(
