@@ -54,8 +54,8 @@ final class FileRecords implements Records {
       } else if (actual != FORMAT) {
         store.closeImmediately();
         throw new IOException(
-            ("the masters' log has another format: file=%s expected=%d actual=%d; go on with the"
-                    + " Muster that wrote it")
+            ("the masters' log has another format: file=%s expected=%d actual=%d; resume"
+                    + " with the version of Muster that wrote it")
                 .formatted(file, FORMAT, actual));
       }
       return opened;

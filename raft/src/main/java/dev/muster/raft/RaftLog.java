@@ -157,7 +157,7 @@ final class RaftLog implements SharedLog {
               + String.join(",", former)
               + " actual="
               + String.join(",", members)
-              + "; type the line with which it was started");
+              + "; use the command line with which it was started");
     }
   }
 
@@ -235,8 +235,8 @@ final class RaftLog implements SharedLog {
       return;
     }
     var reason =
-        ("the masters were started with different jobs: other=%s differences=%s; type the same"
-                + " line on each, in a new folder")
+        ("the masters were started with different jobs: other=%s differences=%s; use the"
+                + " same command line on each, in a new folder")
             .formatted(other, String.join(",", differences(terms, hello.terms())));
     LOG.warn("{}", reason);
     host.schedule(
@@ -274,7 +274,7 @@ final class RaftLog implements SharedLog {
         now.getMembers().stream()
             .filter(each -> ((Master) each).address().equals(newcomer.address()))
             .findFirst();
-    LOG.info("a master has lost its disk, and gets the log anew: master={}", newcomer);
+    LOG.info("a master has lost its disk and receives the log again: master={}", newcomer);
     changing = true;
     var change =
         former.isPresent()
@@ -370,7 +370,7 @@ final class RaftLog implements SharedLog {
           take(message);
         }
       } catch (IOException strange) {
-        LOG.warn("a master's message is left out: {}", strange.getMessage());
+        LOG.warn("ignored a message from another master: {}", strange.getMessage());
       }
     });
   }

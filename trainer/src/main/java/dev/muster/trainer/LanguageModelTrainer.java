@@ -76,7 +76,8 @@ final class LanguageModelTrainer implements Trainer {
       var report = new ArrayList<>(report(loss, entropy));
       if (!entropy.whole()) {
         report.add(
-            ("the text is long: %d of %d held-out windows were evaluated, and bytes were counted on"
+            ("the text is long: %d of %d held-out sequences were evaluated, and bytes"
+                    + " were counted on"
                     + " pieces of it")
                 .formatted(evaluated(count), count));
       }

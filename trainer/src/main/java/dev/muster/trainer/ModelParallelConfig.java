@@ -120,7 +120,12 @@ record ModelParallelConfig(
         .filter(ModelParallelConfig::cuts)
         .ifPresent(axes -> {
           throw new InvalidSettingException(
-              "a model in parts does not go with " + what + ": mesh=" + axes.mesh() + "; " + cure);
+              "model parallelism cannot be combined with "
+                  + what
+                  + ": mesh="
+                  + axes.mesh()
+                  + "; "
+                  + cure);
         });
   }
 
@@ -159,7 +164,7 @@ record ModelParallelConfig(
     }
     if (seat.window().cut() && model.experts().any()) {
       throw new InvalidSettingException(
-          "a window is routed to experts as a whole: mesh="
+          "context parallelism cannot be combined with experts, which route whole sequences: mesh="
               + mesh
               + " experts="
               + model.experts().count()
@@ -168,7 +173,8 @@ record ModelParallelConfig(
     int sharers = seat.window().of() * (sequenceParallel ? seat.parts() : 1);
     if (model.context() % sharers != 0) {
       throw new InvalidSettingException(
-          ("windows of %d bytes cannot be cut equally: mesh=%s; choose a context that is a multiple"
+          ("sequences of %d tokens cannot be split evenly: mesh=%s; choose a context that"
+                  + " is a multiple"
                   + " of %d")
               .formatted(model.context(), mesh, sharers));
     }
@@ -225,10 +231,10 @@ record ModelParallelConfig(
       text.append(", experts on ").append(seat.experts().of()).append(" ranks");
     }
     if (seat.window().cut()) {
-      text.append(", each window on ").append(seat.window().of()).append(" ranks");
+      text.append(", each sequence on ").append(seat.window().of()).append(" ranks");
     }
     if (deviceBytes < GptStage.ALL) {
-      text.append(", blocks come and go within ")
+      text.append(", blocks offloaded to stay within ")
           .append(mib(deviceBytes, RoundingMode.HALF_UP))
           .append(" MiB");
     }

@@ -126,7 +126,7 @@ public final class ReferenceTrainers {
   private static Recipe gpt(Settings settings) {
     if (!hasGpt()) {
       throw new InvalidSettingException(
-          "the shipped GPT is not installed: model=gpt; unpack muster-VERSION-linux-ARCH-gpt.tar"
+          "the built-in GPT is not installed: model=gpt; unpack muster-VERSION-linux-ARCH-gpt.tar"
               + " over the installation, or take model=mlp");
     }
     GptConfig config = GptConfig.from(settings);
@@ -178,10 +178,10 @@ public final class ReferenceTrainers {
     int pass = settings.integer("pass", 0, 0, 1 << 20);
     if (pass > 0 && ModelParallelConfig.read(settings).isPresent()) {
       throw new InvalidSettingException(
-          "a model in parts computes its whole share at once, or in micro-batches of its stages:"
+          "gradient accumulation cannot be combined with model parallelism:"
               + " pass="
               + pass
-              + "; leave pass out, or set micro-batches where there are stages");
+              + "; leave pass out, or set micro-batches if there are pipeline stages");
     }
     return pass;
   }

@@ -95,7 +95,7 @@ class LanguageModelTrainerTest {
     var settings = tiny("gpt");
     settings.putAll(Map.of("zero", "3", "pass", "2"));
     assertThatThrownBy(() -> ReferenceTrainers.describe(settings))
-        .hasMessageContaining("a model in parts computes its whole share at once");
+        .hasMessageContaining("gradient accumulation cannot be combined with model parallelism");
   }
 
   @ParameterizedTest

@@ -324,7 +324,7 @@ class PartTrainingTest {
         .hasMessageContaining("choose a context that is a multiple of 4");
     assertThatThrownBy(
             () -> ReferenceTrainers.describe(settings("mesh", "dp,cp=2", "sparse-attention", "1")))
-        .hasMessageContaining("2 ranks share each window: context=16; set context=32 or")
+        .hasMessageContaining("2 ranks share each sequence: context=16; set context=32 or")
         .hasMessageContaining("sparse-block=8");
     assertThatThrownBy(() -> ReferenceTrainers.describe(settings("mesh", "dp,ep=2")))
         .hasMessageContaining("add -Dmuster.worker.settings.experts=4");

@@ -20,7 +20,8 @@ public record Connection(Path socket, String worker, String token) {
     if (environment.containsKey("MUSTER_PLAIN")
         && environment.get("MUSTER_PLAIN").equals(environment.get("MUSTER_TOKEN"))) {
       throw new IllegalStateException(
-          "this program is a Muster worker and was started as a plain command, for which no group"
+          "this program is a Muster worker and was started as an unmanaged command, for"
+              + " which no group"
               + " is formed; start it with muster run --managed -- COMMAND");
     }
     return new Connection(

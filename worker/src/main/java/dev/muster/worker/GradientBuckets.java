@@ -158,7 +158,7 @@ public final class GradientBuckets {
               + parameter
               + " bucket="
               + bucket
-              + "; tell of each once after zero");
+              + "; report each gradient once after zero");
     }
     while (started.size() < buckets.size() - 1 && incomplete[started.size()] == 0) {
       started.add(reduce(started.size(), Stream.OWN));

@@ -34,7 +34,7 @@ public record LentRange(
   public LentRange part(long newFrom, long newTo) {
     if (newFrom < from || newTo > to) {
       throw new IllegalArgumentException(
-          "no part of the range: range=%s from=%d to=%d".formatted(this, newFrom, newTo));
+          "outside the range: range=%s from=%d to=%d".formatted(this, newFrom, newTo));
     }
     return new LentRange(dataset, generation, holder, partition, newFrom, newTo);
   }
@@ -67,7 +67,7 @@ public record LentRange(
   public static LentRange parse(String text) {
     String[] words = text.split(" ", 6);
     if (words.length < 6) {
-      throw new IllegalArgumentException("no lent range: text=" + text);
+      throw new IllegalArgumentException("not a leased range: text=" + text);
     }
     return new LentRange(
         NamedDataset.parse(words[5]),

@@ -122,7 +122,10 @@ public final class Agent implements Core<AgentEvent> {
   }
 
   private void linkDown(String reason, Effects<AgentEvent> fx) {
-    fx.note("link.down", "lost the master, workers go on until the lease ends: reason=" + reason);
+    fx.note(
+        "link.down",
+        "lost the connection to the master; workers continue until their lease expires: reason="
+            + reason);
     link.down(fx);
   }
 
@@ -327,7 +330,7 @@ public final class Agent implements Core<AgentEvent> {
 
   private void alone(WorkerId id, Effects<AgentEvent> fx) {
     if (!stopping && !leaving && !revoking.jobEnds() && crew.find(id).isPresent()) {
-      kill(new ToAgent.Kill(id, 0, "somebody asked it to end"), fx);
+      kill(new ToAgent.Kill(id, 0, "it received a termination request"), fx);
     }
   }
 

@@ -177,7 +177,7 @@ final class CheckpointDuty {
           Medium.STORAGE,
           order.generation(),
           order.step(),
-          "the last step is on its way there",
+          "the last step is being written to storage",
           true,
           fx);
     } else {

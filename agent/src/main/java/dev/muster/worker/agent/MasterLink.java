@@ -153,7 +153,12 @@ final class MasterLink {
   void refuse(Generation generation, String what, Effects<AgentEvent> fx) {
     fx.note(
         "agent.refused",
-        "refused an order: generation=" + generation + " seen=" + seen + " order=" + what);
+        "refused a command from the master: generation="
+            + generation
+            + " seen="
+            + seen
+            + " order="
+            + what);
     if (up) {
       fx.send(PeerId.MASTER, new ToMaster.Refused(settings.node(), generation, seen, what));
     }

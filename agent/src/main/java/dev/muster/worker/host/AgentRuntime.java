@@ -317,7 +317,8 @@ public final class AgentRuntime implements AutoCloseable {
       Files.deleteIfExists(settings.shared());
     } catch (DirectoryNotEmptyException inUse) {
       LOG.info(
-          "the shared folder stays, somebody else has files in it: folder={}", settings.shared());
+          "the shared folder was not removed because another process has files in it: folder={}",
+          settings.shared());
     }
   }
 }

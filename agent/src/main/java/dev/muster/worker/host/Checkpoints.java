@@ -147,7 +147,7 @@ final class Checkpoints implements AutoCloseable {
           return newest.run();
         }
       } catch (IOException unreadable) {
-        LOG.debug("whoever writes there says why", unreadable);
+        LOG.debug("cannot read the checkpoints; the next write reports the cause", unreadable);
       }
     }
     return run;

@@ -48,7 +48,7 @@ final class FlightLog {
         Files.writeString(file, text, StandardOpenOption.CREATE, StandardOpenOption.APPEND);
       }
     } catch (IOException e) {
-      LOG.warn("cannot keep what flight recorders say: file={}", file, e);
+      LOG.warn("cannot write the flight recorder log: file={}", file, e);
     }
   }
 }

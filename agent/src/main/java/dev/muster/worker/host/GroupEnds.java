@@ -53,7 +53,9 @@ final class GroupEnds {
     try {
       looks.schedule(() -> end(a), VOTES_POLL_MS, TimeUnit.MILLISECONDS);
     } catch (RejectedExecutionException closing) {
-      LOG.debug("closing, the end of a group is not told: generation={}", a.group().generation());
+      LOG.debug(
+          "shutting down, the end of a group is not reported: generation={}",
+          a.group().generation());
     }
   }
 

@@ -55,7 +55,7 @@ final class HostHealthReporter {
       master.accept(figures());
     } catch (IOException | RuntimeException failed) {
       if (!broken) {
-        LOG.info("this host's figures are not told: cause={}", failed.toString());
+        LOG.info("cannot report this host's health metrics: cause={}", failed.toString());
       }
       broken = true;
     }

@@ -39,7 +39,7 @@ final class Leftovers {
         }
         deleted += here;
       } catch (IOException | UncheckedIOException | SecurityException e) {
-        LOG.debug("left as it is: folder={}", folder, e);
+        LOG.debug("cannot clean up: folder={}", folder, e);
       }
     }
     return deleted;
@@ -51,7 +51,7 @@ final class Leftovers {
     try (var beside = Files.newDirectoryStream(shared.toAbsolutePath().getParent(), RUNS)) {
       beside.forEach(folders::add);
     } catch (IOException unreadable) {
-      LOG.debug("cannot look for killed runs beside: folder={}", shared, unreadable);
+      LOG.debug("cannot look for leftovers of killed runs: folder={}", shared, unreadable);
     }
     return folders.stream().distinct().toList();
   }

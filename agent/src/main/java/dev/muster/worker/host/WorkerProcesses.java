@@ -520,7 +520,7 @@ final class WorkerProcesses implements AutoCloseable {
       try {
         looks.schedule(() -> tellEnd(of), LAST_WORDS_MS, TimeUnit.MILLISECONDS);
       } catch (RejectedExecutionException closing) {
-        LOG.debug("closing, the end of a worker is not told: worker={}", id);
+        LOG.debug("shutting down, the exit of a worker is not reported: worker={}", id);
       }
     }
 

@@ -122,7 +122,7 @@ final class ForkParent implements AutoCloseable {
         Thread.ofVirtual().name("fork-parent-link").start(() -> hear(caller));
       }
     } catch (IOException closing) {
-      LOG.debug("a parent is over: socket={}", socket);
+      LOG.debug("a preloading parent has ended: socket={}", socket);
     }
   }
 
@@ -136,10 +136,10 @@ final class ForkParent implements AutoCloseable {
         default -> caller.close();
       }
     } catch (ClosedChannelException dismissed) {
-      LOG.debug("a parent is over: socket={}", socket);
+      LOG.debug("a preloading parent has ended: socket={}", socket);
     } catch (IOException | RuntimeException e) {
       caller.close();
-      LOG.info("a parent of ranks says what cannot be understood: cause={}", "" + e);
+      LOG.info("malformed message from the preloading parent: cause={}", "" + e);
       news.accept(new News.Gone("its answer cannot be understood"));
     }
   }

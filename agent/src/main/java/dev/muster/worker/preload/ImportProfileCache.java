@@ -55,7 +55,7 @@ final class ImportProfileCache {
           .filter(learnt -> learnt.format() == ImportProfile.FORMAT)
           .orElse(ImportProfile.NOTHING);
     } catch (IOException | RuntimeException damaged) {
-      LOG.info("what was learnt of imports is not readable: file={} cause={}", file, "" + damaged);
+      LOG.info("cannot read the cached import profile: file={} cause={}", file, "" + damaged);
       return ImportProfile.NOTHING;
     }
   }
@@ -71,7 +71,7 @@ final class ImportProfileCache {
       RunFiles.write(file(key), learnt);
       sweep();
     } catch (IOException | RuntimeException e) {
-      LOG.info("what was learnt of imports is not kept: folder={} cause={}", folder, "" + e);
+      LOG.info("cannot save the import profile: folder={} cause={}", folder, "" + e);
     }
   }
 

@@ -98,7 +98,9 @@ final class ImportTracker {
             .filter(file -> !file.getValue().equals(importLines(file.getKey())))
             .findFirst();
     edited.ifPresent(file -> {
-      LOG.info("imports are learnt anew, a file has others: file={}", file.getKey());
+      LOG.info(
+          "recording the import profile again because a file's imports changed: file={}",
+          file.getKey());
       learnt = ImportProfile.NOTHING;
     });
     boolean installed =
@@ -137,7 +139,7 @@ final class ImportTracker {
     try {
       learner = new ImportRecordingRank(Path.of(files + ".imports" + ++learners));
     } catch (IOException e) {
-      LOG.info("imports are not learnt: cause={}", "" + e);
+      LOG.info("cannot record the import profile: cause={}", "" + e);
     }
     return learner;
   }
@@ -164,7 +166,7 @@ final class ImportTracker {
       }
       return anything;
     } catch (IOException e) {
-      LOG.info("imports are not learnt: cause={}", "" + e);
+      LOG.info("cannot record the import profile: cause={}", "" + e);
       return false;
     } finally {
       if (from.ended()) {

@@ -300,7 +300,7 @@ public final class PreloadingLauncher implements WorkerLauncher {
     dismiss();
     startAll();
     if (!served && ++failures >= FAILURES_MAX) {
-      turnOff("it has failed %d times, the last time since %s".formatted(failures, reason));
+      turnOff("it has failed %d times, most recently because %s".formatted(failures, reason));
     }
   }
 
@@ -375,7 +375,7 @@ public final class PreloadingLauncher implements WorkerLauncher {
             BIRTH_SECONDS * 1000,
             () -> {
               if (ordered.containsKey(mark)) {
-                failed("it has not obeyed within " + BIRTH_SECONDS + " s");
+                failed("it did not respond within " + BIRTH_SECONDS + " s");
               }
             });
       } catch (IOException e) {
@@ -450,7 +450,7 @@ public final class PreloadingLauncher implements WorkerLauncher {
     } catch (RejectedExecutionException closed) {
       LOG.debug("closed already");
     } catch (ExecutionException | TimeoutException e) {
-      LOG.warn("the parent of the ranks is not ended in order", e);
+      LOG.warn("the preloading parent did not shut down cleanly", e);
     }
     desk.shutdownNow();
     processes.close();

@@ -99,7 +99,7 @@ public final class WardenLink implements AutoCloseable {
       groups.forEach((group, known) -> write("add " + group + " " + known));
     } catch (IOException e) {
       LOG.error(
-          "no warden guards the workers any more, only the leases in their control pages do", e);
+          "the warden process is gone; if this agent dies, only lease expiry stops its workers", e);
     }
   }
 

@@ -224,7 +224,8 @@ final class Link implements AutoCloseable {
           TransferException.refused("refused by the peer: peer=" + peer + " reason=" + text(frame));
       case FAILED ->
           TransferException.of(
-              Kind.FAILED, "the peer gave up: peer=" + peer + " reason=" + text(frame));
+              Kind.FAILED,
+              "the peer aborted the transfer: peer=" + peer + " reason=" + text(frame));
       default -> Frame.malformed(peer, "frame out of order: kind=" + frame.kind());
     };
   }

@@ -76,7 +76,8 @@ final class GsoSender extends SendChannelEndpoint {
     if (++refusals == REFUSALS_MAX) {
       UdpOffloadOptions.cut(sendDatagramChannel, 0);
       LOG.warn(
-          "the kernel does not cut datagrams on the way to {}, sending is slower: datagramBytes={}"
+          "UDP segmentation offload is not available on the route to {}, sending is"
+              + " slower: datagramBytes={}"
               + " cause={}",
           connectAddress,
           datagram,

@@ -166,7 +166,7 @@ public record Diagnosis(Cause cause, List<Integer> suspects, String text) {
       return new Diagnosis(
           Cause.NOT_HEARD,
           List.of(),
-          "%s of other hosts %s not been heard since %s %s to wait%s"
+          "%s on other hosts %s not reported since %s %s to wait%s"
               .formatted(
                   RankList.of(ends),
                   ends.size() == 1 ? "has" : "have",
@@ -207,14 +207,14 @@ public record Diagnosis(Cause cause, List<Integer> suspects, String text) {
         return " calls are not known: it has not joined, or runs on another host";
       }
       return standing.newest() == null
-          ? " first call has not come" + heard(standing)
+          ? " first call has not started" + heard(standing)
           : last(standing, standing.newest()) + heard(standing);
     }
 
     private String heard(Standing standing) {
       return standing.here()
           ? ""
-          : " (on another host, which told it " + ago(standing.seenNs()) + ")";
+          : " (on another host, last reported " + ago(standing.seenNs()) + ")";
     }
 
     private String last(Standing standing, RecordedCall newest) {
@@ -222,7 +222,7 @@ public record Diagnosis(Cause cause, List<Integer> suspects, String text) {
         return " last was " + newest.describe(group) + ", begun " + ago(newest.startNs());
       }
       return standing.inside()
-          ? " call goes on: " + since(newest)
+          ? " call is still running: " + since(newest)
           : " last was " + newest.describe(group) + ", ended " + ago(newest.endNs());
     }
 

@@ -38,7 +38,7 @@ public final class FlightReport {
 
   private static String end(RecordedCall call) {
     if (call.endNs() == 0) {
-      return "goes on";
+      return "still running";
     }
     if (call.died()) {
       return "never ended: its process did";

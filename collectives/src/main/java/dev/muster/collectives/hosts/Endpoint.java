@@ -74,7 +74,7 @@ public final class Endpoint implements AutoCloseable {
     for (int i = 0; i < REHEARSALS && !closed; i++) {
       var hello = new Hello(run, "", i, 0, 0, Hello.Kind.DATA);
       try (var line = connect(address, hello)) {
-        LOG.debug("rehearsed: address={} open={}", address, line.isOpen());
+        LOG.debug("warmed up: address={} open={}", address, line.isOpen());
       } catch (IOException | RuntimeException e) {
         LOG.warn("cannot reach myself: address={} cause={}", address, e.toString());
       }

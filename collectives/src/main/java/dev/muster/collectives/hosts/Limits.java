@@ -18,7 +18,10 @@ public record Limits(Duration beat, Duration silence, Duration doubt) {
   public Limits {
     if (beat.multipliedBy(3).compareTo(silence) > 0) {
       throw new IllegalArgumentException(
-          "silence must be three beats at least: beat=" + beat + " silence=" + silence);
+          "the silence timeout must be at least three heartbeats: beat="
+              + beat
+              + " silence="
+              + silence);
     }
   }
 }

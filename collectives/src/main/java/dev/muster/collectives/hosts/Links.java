@@ -279,8 +279,8 @@ final class Links implements AutoCloseable {
   /** Between hosts it is mostly not the rank. */
   private IOException blocked(int peer, IOException cause) {
     return new IOException(
-        ("address=%s:%d error=%s; is there a firewall between these hosts? if they have other"
-                + " cards, name them with muster agent --address")
+        ("address=%s:%d error=%s; is there a firewall between these hosts? to use another"
+                + " network interface, set muster agent --address")
             .formatted(
                 addresses[peer].getAddress().getHostAddress(),
                 addresses[peer].getPort(),

@@ -187,7 +187,7 @@ final class TlsEngine {
             var status = decrypt().getStatus();
             int count = status == SSLEngineResult.Status.BUFFER_UNDERFLOW ? receive(in) : 1;
             if (count < 0 || status == SSLEngineResult.Status.CLOSED) {
-              throw new SSLException("the other end left before it proved who it is");
+              throw new SSLException("the peer closed the connection before it authenticated");
             }
             if (count == 0) {
               return false;

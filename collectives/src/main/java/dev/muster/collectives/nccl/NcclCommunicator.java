@@ -174,7 +174,7 @@ public final class NcclCommunicator extends ForwardingCommunicator implements De
   }
 
   private GroupRevokedException revoked() {
-    String reason = over == null ? "its ranks went on in a smaller group, shrunk from it" : over;
+    String reason = over == null ? "its ranks continued in a smaller group, shrunk from it" : over;
     return new GroupRevokedException(group(), generation(), reason);
   }
 

@@ -112,7 +112,7 @@ public final class NcclLibrary {
     try (var arena = Arena.ofConfined()) {
       if (SymbolLookup.libraryLookup("libnccl.so.2", arena).find(what.function).isEmpty()) {
         throw new NcclException(
-            "%s needs NCCL %s: version=%s; install a newer one, or build the group anew"
+            "%s needs NCCL %s: version=%s; install a newer one, or create a new group"
                 .formatted(what.function, what.version, words(version())));
       }
     }

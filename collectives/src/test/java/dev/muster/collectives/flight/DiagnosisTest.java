@@ -55,7 +55,7 @@ class DiagnosisTest {
     return Diagnosis.decide("dp", ranks, arrivals, NOW);
   }
 
-  /** Of another host, which told it so long ago. */
+  /** Of another host, last reported so long ago. */
   private DiagnosisTest heard(double agoS) {
     var last = ranks.removeLast();
     ranks.add(
@@ -69,7 +69,7 @@ class DiagnosisTest {
     in(118, REDUCE, 2.1).in(118, REDUCE, 0.5).after(117, GATHER, 2.3).heard(0.2);
     assertThat(decide().cause()).isEqualTo(Diagnosis.Cause.NOT_ARRIVED);
     assertThat(decide().suspects()).containsExactly(2);
-    assertThat(decide().text()).endsWith("(on another host, which told it 0.2 s ago)");
+    assertThat(decide().text()).endsWith("(on another host, last reported 0.2 s ago)");
   }
 
   @Test
@@ -78,7 +78,7 @@ class DiagnosisTest {
     assertThat(decide().cause()).isEqualTo(Diagnosis.Cause.NOT_HEARD);
     assertThat(decide().suspects()).isEmpty();
     assertThat(decide().text())
-        .startsWith("rank 2 of other hosts has not been heard since ranks 0, 1 have begun to wait");
+        .startsWith("rank 2 on other hosts has not reported since ranks 0, 1 have begun to wait");
   }
 
   @Test
@@ -113,7 +113,8 @@ class DiagnosisTest {
     assertThat(decide().text())
         .isEqualTo(
             "rank 1 did not arrive at allReduce #5 of dp (FLOAT32, 4 MiB); rank 0 waits in it since"
-                + " 1.0 s; its call goes on: allGather #4 of dp (FLOAT32, 4 KiB) since 1.5 s");
+                + " 1.0 s; its call is still running: allGather #4 of dp (FLOAT32, 4"
+                + " KiB) since 1.5 s");
   }
 
   @Test
@@ -157,7 +158,7 @@ class DiagnosisTest {
     var sender = ranks.getFirst();
     ranks.set(0, new Standing(0, true, sender.newest(), sender.collective(), List.of()));
     assertThat(decide().suspects()).containsExactly(0);
-    assertThat(decide().text()).contains("its call goes on: send #1");
+    assertThat(decide().text()).contains("its call is still running: send #1");
   }
 
   @Test
@@ -173,7 +174,7 @@ class DiagnosisTest {
     assertThat(decide().text())
         .isEqualTo(
             "rank 1 did not answer; rank 0 waits in send #1 of dp (UINT8, 100 bytes) to rank 1 and"
-                + " from rank 1 since 3.0 s; its first call has not come");
+                + " from rank 1 since 3.0 s; its first call has not started");
   }
 
   @Test

@@ -134,7 +134,7 @@ class HostFlightsTest {
         () -> diagnose(agents.get(0)).text().contains("its last was barrier #1 of dp"));
     assertThat(diagnose(agents.get(0)).text())
         .contains("rank 3 did not arrive at allReduce #2 of dp (FLOAT32, 1 MiB); ranks 0-2 wait")
-        .contains("on another host, which told it");
+        .contains("on another host, last reported");
     assertThat(diagnose(agents.get(1)).text()).doesNotContain("another host");
     agents.get(0).revoke("seen");
     waiting.forEach(

@@ -152,7 +152,7 @@ class FlightRecorderTest {
       assertThat(diagnose(monitor).suspects()).containsExactly(1);
       received.complete(null);
       RankThreads.await(
-          "rank 0 goes on",
+          "rank 0 still running",
           () ->
               monitor.standings().get(0).unanswered().isEmpty()
                   && !monitor.standings().get(0).newest().unfinished());

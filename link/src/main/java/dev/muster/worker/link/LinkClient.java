@@ -215,7 +215,7 @@ public final class LinkClient implements Transport {
         if (silent && !there) {
           of.close("the master's host does not answer");
         } else if (silent && ++questions == (of.proved() ? PATIENCE : HANDSHAKE_PATIENCE)) {
-          of.close("the master's host answers, and the master does not speak");
+          of.close("the master's host is reachable, but the master does not respond");
         } else {
           doubtLater(of, limits.doubt());
         }
@@ -227,17 +227,17 @@ public final class LinkClient implements Transport {
       synchronized (lock) {
         if (message instanceof ToAgent.Elsewhere(var leader)) {
           if (address.asked(leader)) { // it has begun to lead, and knows nothing of this agent
-            handler.down("the master leads now: address=" + leader);
+            handler.down("the master became the leader: address=" + leader);
             handler.up();
           } else if (address.named(leader)) {
             leads = false;
-            from.close("another master leads: address=" + leader);
+            from.close("another master is the leader: address=" + leader);
           }
         } else if (message instanceof ToAgent order) {
           leads = true;
           handler.received(order);
         } else {
-          from.close("not an order: actual=" + message.getClass().getSimpleName());
+          from.close("not a command from the master: actual=" + message.getClass().getSimpleName());
         }
       }
     }

@@ -68,8 +68,8 @@ public final class OwnAddress {
             new IllegalArgumentException(
                 cards.isEmpty()
                     ? "no network: host=%s has loopback addresses only".formatted(host)
-                    : ("%s does not say at which address of this host the others reach it; name"
-                            + " one: %s")
+                    : ("%s does not identify an address at which other hosts can reach"
+                            + " this one; specify one: %s")
                         .formatted(
                             host,
                             cards.entrySet().stream()

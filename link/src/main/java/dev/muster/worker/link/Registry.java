@@ -178,7 +178,7 @@ final class Registry {
     if (link.served()) {
       LOG.info("certificate given: peer={}", peer);
     } else if (link.knocked()) {
-      LOG.debug("asked whether this host is there: peer={}", peer);
+      LOG.debug("received a liveness probe: peer={}", peer);
     } else if (node == null && link.ofMaster()) {
       if (link.refused()) {
         otherRun = link.refusal().otherRun().orElse(otherRun);

@@ -131,7 +131,7 @@ class EncryptedLinkTest {
     var elsewhere = Token.of(Authority.of(Secret.random()));
     assertThatThrownBy(() -> HostEnrollment.with(elsewhere, master()))
         .isInstanceOf(HostEnrollment.RefusedException.class)
-        .hasMessageContaining("this master has another authority than the token says");
+        .hasMessageContaining("this master's certificate authority does not match the token");
   }
 
   /** It may be one of several, and learn which are in force from the others. */

@@ -145,7 +145,7 @@ class LinkTest {
             Duration.ofSeconds(20), Duration.ofSeconds(60), Duration.ofMillis(20), 64, 1 << 20, 8);
     var agent = links.agent("n0", doubting);
     expect(agent.told, "up");
-    expect(agent.told, "down the master's host answers, and the master does not speak");
+    expect(agent.told, "down the master's host is reachable, but the master does not respond");
   }
 
   @Test

@@ -129,7 +129,7 @@ class MasterLinksTest {
     agent.register(1);
     expect(links.atMaster, "n0 Register");
     links.server.send(PeerId.agent(agent.node), new ToAgent.Elsewhere("127.0.0.1:1"));
-    expect(agent.told, "down another master leads");
+    expect(agent.told, "down another master is the leader");
     expect(agent.told, "up"); // nobody is at the other address
     agent.client.close("end");
   }
@@ -143,7 +143,7 @@ class MasterLinksTest {
     agent.register(1);
     expect(links.atMaster, "n0 Register");
     links.server.send(PeerId.agent(agent.node), new ToAgent.Elsewhere(address()));
-    expect(agent.told, "down the master leads now");
+    expect(agent.told, "down the master became the leader");
     expect(agent.told, "up");
     agent.register(1);
     expect(links.atMaster, "n0 Register"); // and not that it was gone

@@ -31,7 +31,7 @@ class OwnAddressTest {
     assertThat(chosen(two, "eth0")).isEqualTo("10.0.0.1");
     assertThatThrownBy(() -> chosen(two, null))
         .isInstanceOf(IllegalArgumentException.class)
-        .hasMessageContaining("box does not say at which address")
+        .hasMessageContaining("box does not identify an address")
         .hasMessageContaining("10.0.0.1:7400 (eth0), 192.168.7.1:7400 (ib0)");
     assertThatThrownBy(() -> chosen(cards(), null)).hasMessageContaining("no network: host=box");
   }

@@ -53,7 +53,7 @@ final class OperatorChanges {
     answer(
         request.request(),
         true,
-        pauses ? "the job pauses after the step that it is at" : "the job goes on",
+        pauses ? "the job pauses after the current step" : "the job resumes",
         fx);
     if (pauses) {
       regroup("paused: " + request.reason(), fx);
@@ -83,7 +83,7 @@ final class OperatorChanges {
     answer(
         request.request(),
         true,
-        "the job goes on with %d workers and %d spares"
+        "the job continues with %d workers and %d spares"
             .formatted(request.workers(), request.spares()),
         fx);
     boolean waits = state.phase() == Phase.GATHERING;
@@ -116,7 +116,7 @@ final class OperatorChanges {
     }
     return state.spec().worker().managed()
         ? Optional.empty()
-        : Optional.of("a plain command would lose its state: stop the run, then resume it");
+        : Optional.of("an unmanaged command would lose its state: stop the run, then resume it");
   }
 
   private Optional<String> impossible(JobEvent.ResizeRequested wanted) {
@@ -132,7 +132,7 @@ final class OperatorChanges {
     }
     return wanted.workers() + wanted.spares() > places
         ? Optional.of(
-            "the nodes have places for %d workers, spares included; wanted=%d; start an agent more"
+            "the nodes have slots for %d workers, spares included; wanted=%d; start another agent"
                 .formatted(places, wanted.workers() + wanted.spares()))
         : Optional.empty();
   }

@@ -54,7 +54,7 @@ public final class EmbeddedMaster {
             false,
             report,
             link,
-            node -> link.disconnect(node, "given up by the master"),
+            node -> link.disconnect(node, "declared dead by the master"),
             answer -> {}, // nobody can ask
             master::fail);
     var hosted = host.start((entry, durable) -> durable.run()); // nobody outlives it

@@ -36,9 +36,9 @@ final class IsolationTimeout {
     return Optional.of(
         (allGone
                 ? "no other master of this run runs any more"
-                : "no other master of this run was heard for %d minutes"
+                : "no other master of this run has been seen for %d minutes"
                     .formatted(TimeUnit.NANOSECONDS.toMinutes(SILENT_NS)))
-            + ": the run has ended meanwhile, and its result is on their hosts, or it goes on"
-            + " without this master; the same line starts it again");
+            + ": the run has ended meanwhile, and its result is on their hosts, or it"
+            + " continues without this master; run the same command to start this master again");
   }
 }

@@ -50,7 +50,7 @@ final class JobJournalReplay {
       inShort = null;
     } catch (ObjectGraph.ChangedException other) {
       LOG.info(
-          "another version wrote the state of the job; what the journal says in short is enough:"
+          "another version wrote the job's state snapshot; using the journal's summary instead:"
               + " {}",
           other.getMessage());
       inShort = (JobEvent.Carried) balance.carried().event();
@@ -67,7 +67,7 @@ final class JobJournalReplay {
       inShort = JournalSummary.with(inShort, entry.event());
     } else if (!job.replay(entry).same() && different++ == 0) {
       LOG.warn(
-          "replay decided otherwise than the journal says: event={} journal={}",
+          "a replayed decision differs from the journal: event={} journal={}",
           entry.event(),
           entry.decisions());
     }
@@ -86,7 +86,7 @@ final class JobJournalReplay {
   /** The core; all entries have been read. */
   Job job() {
     if (different > 1) {
-      LOG.warn("and so it did for {} other entries", different - 1);
+      LOG.warn("the decisions of {} more entries differ too", different - 1);
     }
     if (inShort != null) {
       job = new Job(config);

@@ -129,7 +129,7 @@ public final class LeaderTracker implements SharedLog.Listener, LinkHandler {
       leading = null;
     }
     if (former != null) {
-      LOG.warn("this master does not lead any more: leader={}", other);
+      LOG.warn("this master is no longer the leader: leader={}", other);
       former.end();
     }
     List<NodeId> all;
@@ -195,7 +195,7 @@ public final class LeaderTracker implements SharedLog.Listener, LinkHandler {
     synchronized (this) {
       all = List.copyOf(linked);
     }
-    all.forEach(node -> server.disconnect(node, "this master knows of none that leads"));
+    all.forEach(node -> server.disconnect(node, "this master knows of no leader"));
   }
 
   /** To agents that wait here: this master lives, and they hear of another leader at once. */

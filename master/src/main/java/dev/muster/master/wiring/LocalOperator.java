@@ -64,7 +64,8 @@ record LocalOperator(
       return answer;
     } catch (IOException | JobSpecException e) {
       LOG.warn("the size is not kept: file={}", folder.resized(), e);
-      return new Answer(true, answer.text() + "; another master would go back to the former size");
+      return new Answer(
+          true, answer.text() + "; a restarted master would revert to the previous size");
     }
   }
 
@@ -103,7 +104,7 @@ record LocalOperator(
 
   @Override
   public CompletionStage<Answer> withdrawToken(String reason) {
-    return tokens(Admissions::withdraw, "nobody new can join", reason);
+    return tokens(Admissions::withdraw, "no new host can join", reason);
   }
 
   private interface Change {

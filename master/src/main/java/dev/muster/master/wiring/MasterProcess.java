@@ -118,7 +118,7 @@ public final class MasterProcess implements RunningMaster {
               reopen,
               report,
               server,
-              node -> server.disconnect(node, "given up by the master"),
+              node -> server.disconnect(node, "declared dead by the master"),
               answers::told,
               fatal);
       wiring.host(new JobCodec(), host.reading(entries, reached), fatal);

@@ -91,7 +91,10 @@ final class MasterRelay implements Operator, RunReport.Outlet {
         default -> {} // it lives
       }
     } catch (IOException strange) {
-      LOG.warn("what a master says is left out: subject={} cause={}", subject, strange.toString());
+      LOG.warn(
+          "ignored an unreadable message from another master: subject={} cause={}",
+          subject,
+          strange.toString());
     }
   }
 
@@ -173,7 +176,7 @@ final class MasterRelay implements Operator, RunReport.Outlet {
     var whom = text.substring(0, text.indexOf('\n'));
     var reason = text.substring(whom.length() + 1);
     if (!who.here()) {
-      LOG.warn("not done, this master does not lead: what={} whom={}", subject, whom);
+      LOG.warn("request dropped, this master is not the leader: what={} whom={}", subject, whom);
     } else if (subject == Subject.REPLACE) {
       var worker = WorkerId.parse(whom);
       who.order(worker.node(), new ToAgent.Kill(worker, 0, reason));
@@ -271,7 +274,8 @@ final class MasterRelay implements Operator, RunReport.Outlet {
     var to = who.leader();
     if (to.isEmpty()) {
       return CompletableFuture.completedFuture(
-          new Answer(false, "no master leads now, the tokens stay as they are; try again"));
+          new Answer(
+              false, "there is no leader at the moment, so the tokens are unchanged; try again"));
     }
     LOG.info("other tokens for hosts that join: tokens={} reason={}", next.size(), reason);
     return tokens.replace(
@@ -287,7 +291,7 @@ final class MasterRelay implements Operator, RunReport.Outlet {
 
   private CompletionStage<Answer> elsewhere() {
     return CompletableFuture.completedFuture(
-        new Answer(false, "this master does not lead; ask the one that does: " + who.leader()));
+        new Answer(false, "this master is not the leader; ask the leader: " + who.leader()));
   }
 
   @Override
@@ -299,6 +303,7 @@ final class MasterRelay implements Operator, RunReport.Outlet {
     links.say(to, Subject.CHECKPOINT, bytes(reason));
     return CompletableFuture.completedFuture(
         new Answer(
-            !to.isEmpty(), to.isEmpty() ? "no master leads now" : "passed on to master " + to));
+            !to.isEmpty(),
+            to.isEmpty() ? "there is no leader at the moment" : "passed on to master " + to));
   }
 }

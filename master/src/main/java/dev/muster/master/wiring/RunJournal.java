@@ -76,7 +76,7 @@ public final class RunJournal {
               + folder.journal()
               + " reason="
               + unreadable.getMessage()
-              + "; a living master keeps it locked, else it is damaged",
+              + "; either a running master has locked it, or it is damaged",
           unreadable);
     }
   }

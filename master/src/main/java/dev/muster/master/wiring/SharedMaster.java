@@ -173,7 +173,9 @@ public final class SharedMaster implements RunningMaster {
     var maker =
         ServiceLoader.load(SharedLog.Maker.class)
             .findFirst()
-            .orElseThrow(() -> new IOException("this installation has no log for several masters"));
+            .orElseThrow(() ->
+                new IOException(
+                    "this installation lacks the Raft module, which several masters need"));
     log =
         maker.open(
             folder.journalOfMasters(),
@@ -240,7 +242,7 @@ public final class SharedMaster implements RunningMaster {
             false,
             report,
             new LeaderFence(term, server),
-            node -> server.disconnect(node, "given up by the master"),
+            node -> server.disconnect(node, "declared dead by the master"),
             answers::told,
             fatal);
     return TermShell.start(system, term, host, entries);

@@ -70,13 +70,13 @@ final class SharedTokens implements Handshake.Desk {
       fulfil();
     } catch (IOException | IllegalArgumentException e) {
       inForce = null;
-      LOG.error("nobody new can join here: the tokens in force cannot be kept", e);
+      LOG.error("no new host can join through this master: cannot save the current tokens", e);
     }
   }
 
   private void fulfil() {
     if (wish != null && wish.tokens().equals(inForce)) {
-      wish.done().complete(new Answer(true, "done: all masters of the run go by it"));
+      wish.done().complete(new Answer(true, "done: it applies to all masters of the run"));
       wish = null;
     }
   }

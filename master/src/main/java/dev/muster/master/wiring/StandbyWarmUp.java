@@ -52,9 +52,9 @@ final class StandbyWarmUp {
       var codec = new JobCodec();
       entries.forEach(entry -> reading.read(codec.decode(entry)));
       reading.job();
-      LOG.debug("rehearsed to lead: entries={}", entries.size());
+      LOG.debug("warmed up for failover: entries={}", entries.size());
     } catch (RuntimeException broken) { // whoever leads has read them before
-      LOG.warn("cannot read what the masters' log has: entries={}", entries.size(), broken);
+      LOG.warn("cannot read the entries of the Raft log: entries={}", entries.size(), broken);
     }
   }
 }

@@ -83,7 +83,7 @@ class OperatorChangesTest {
   void givenASizeThatCannotBe_whenWanted_thenTheAnswerSaysWhyAndNothingChanges() {
     var job = trains(new DrivenJob(2, 2, 1));
     assertThat(job.resized(0, 0).text()).contains("impossible size: workers=0");
-    assertThat(job.resized(5, 0).text()).contains("places for 4 workers");
+    assertThat(job.resized(5, 0).text()).contains("slots for 4 workers");
     job.passes(10 * SECOND);
     assertThat(job.groups()).isEqualTo(1);
   }
@@ -103,7 +103,7 @@ class OperatorChangesTest {
   void givenPlainCommands_whenPausedOrResized_thenRefused() {
     var job = new DrivenJob(DrivenJob.plain(2, 1));
     job.registers(NODE, 1);
-    assertThat(job.paused(true).text()).contains("a plain command would lose its state");
+    assertThat(job.paused(true).text()).contains("an unmanaged command would lose its state");
     assertThat(job.resized(1, 0).accepted()).isFalse();
   }
 }

@@ -47,7 +47,7 @@ class RestTest {
     job.trains(STEP + 5);
     job.passes(SECOND);
     assertThat(job.revoked(A)).isEqualTo(new Generation(1));
-    assertThat(job.rested(B, true).text()).isEqualTo("node b rests already");
+    assertThat(job.rested(B, true).text()).isEqualTo("node b is already cordoned");
     assertThat(job.rested(B, false).accepted()).isTrue();
     leaves(job, A, 2, STEP + 5);
     assertThat(job.latestForm().group().nodes()).as(job.notes()).containsExactly(A, B);
@@ -102,7 +102,7 @@ class RestTest {
     var job = trains(2);
     assertThat(job.rested(B, true).text()).contains("ready=1 min-workers=2");
     assertThat(job.rested(new NodeId("c"), true).text()).contains("no such node");
-    assertThat(job.rested(B, false).text()).isEqualTo("node b does not rest");
+    assertThat(job.rested(B, false).text()).isEqualTo("node b is not cordoned");
     assertThat(job.notes()).doesNotContain("generation 1 ends");
   }
 }

@@ -64,8 +64,8 @@ public final class Admissions implements Handshake.Desk {
                 .founds()
                 .orElseThrow(() ->
                     new IOException(
-                        "this token is for joining a run that there is; one for a new run is"
-                            + " made by muster token"));
+                        "this token is for joining an existing run; create one for a new"
+                            + " run with muster token"));
       }
       seed.write(folder.authority());
     }
@@ -136,7 +136,7 @@ public final class Admissions implements Handshake.Desk {
       var chain = authority.certify(Authority.Role.AGENT, publicKey, Instant.now());
       return Optional.of(new Admission(run(), secret, chain).bytes());
     } catch (IOException | GeneralSecurityException | IllegalArgumentException e) {
-      LOG.warn("nobody can join: file={} cause={}", folder.tokens(), e.toString());
+      LOG.warn("no host can join: file={} cause={}", folder.tokens(), e.toString());
       return Optional.empty();
     }
   }

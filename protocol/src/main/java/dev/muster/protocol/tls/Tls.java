@@ -158,7 +158,7 @@ public final class Tls {
     @Override
     public void checkClientTrusted(X509Certificate[] chain, String kind)
         throws CertificateException {
-      throw new CertificateException("nobody connects here");
+      throw new CertificateException("this endpoint accepts no client connections");
     }
 
     @Override
@@ -204,7 +204,7 @@ public final class Tls {
     @Override
     public void checkClientTrusted(X509Certificate[] chain, String kind)
         throws CertificateException {
-      throw new CertificateException("nobody connects here");
+      throw new CertificateException("this endpoint accepts no client connections");
     }
 
     @Override
@@ -216,8 +216,8 @@ public final class Tls {
               .findFirst()
               .orElseThrow(() ->
                   new CertificateException(
-                      "this master has another authority than the token says: it is not the one"
-                          + " that gave the token, or the run folder is a new one"));
+                      "this master's certificate authority does not match the token:"
+                          + " another master issued the token, or the run folder is new"));
       new OfMaster(trusting(authority)).checkServerTrusted(chain, kind);
     }
 

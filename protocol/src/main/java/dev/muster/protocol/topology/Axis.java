@@ -20,7 +20,7 @@ public record Axis(String name, int size) {
     }
     if (size < 1) {
       throw new IllegalArgumentException(
-          "an axis has at least one part: axis=" + name + " size=" + size);
+          "the size of an axis must be at least 1: axis=" + name + " size=" + size);
     }
   }
 

@@ -83,7 +83,7 @@ public record MegatronLayout(Topology dense, Topology experts) {
                 degrees.pp));
     if (!dense.groups("pp").equals(experts.groups("pp"))) {
       throw new IllegalArgumentException(
-          "with the order %s the stages of experts and of other layers lie on different ranks; "
+          "with the order %s the stages of experts and of other layers are on different ranks; "
                   .formatted(order)
               + "put pp last, or choose degrees with the same data parallelism: dp=%d expert dp=%d"
                   .formatted(dp, expertDp));
@@ -103,7 +103,7 @@ public record MegatronLayout(Topology dense, Topology experts) {
     for (String axis : ORDER.split("-")) {
       if (!names.contains(axis) && sizes.get(axis) > 1) {
         throw new IllegalArgumentException(
-            "the order %s leaves out %s, which has %d parts"
+            "the order %s leaves out %s, which has size %d"
                 .formatted(order, axis, sizes.get(axis)));
       }
       if (!names.contains(axis)) {

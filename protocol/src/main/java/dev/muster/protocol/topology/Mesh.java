@@ -128,7 +128,7 @@ public final class Mesh {
     int unit = unit();
     if (!elastic() && ranks != unit) {
       throw new IllegalArgumentException(
-          "the layout %s has %d ranks, not %d; an axis without a size takes what there is: %s"
+          "the layout %s has %d ranks, not %d; an axis without a size takes the remaining ranks: %s"
               .formatted(this, unit, ranks, open()));
     }
     int rest = Divisibility.of(ranks, unit, toString());

@@ -72,7 +72,7 @@ public final class SmallerMeshes {
         || Integer.parseInt(fewest) < 1
         || Integer.parseInt(fewest) > parts) {
       throw new IllegalArgumentException(
-          "expected 1 to %d, the parts that %s cuts the model into: %s"
+          "expected 1 to %d, the number of shards that %s splits the model into: %s"
               .formatted(parts, mesh, fewest));
     }
     return new SmallerMeshes(

@@ -113,7 +113,7 @@ class LayoutsTest {
     assertThatThrownBy(() -> MegatronLayout.of(8, Degrees.dense(4, 1, 4)))
         .hasMessageEndingWith("which takes a multiple of 16; 16 would do");
     assertThatThrownBy(() -> MegatronLayout.of(8, Degrees.dense(2, 2, 1), "tp-dp-pp"))
-        .hasMessage("the order tp-dp-pp leaves out cp, which has 2 parts");
+        .hasMessage("the order tp-dp-pp leaves out cp, which has size 2");
     assertThatThrownBy(() -> MegatronLayout.of(8, Degrees.dense(2, 1, 1), "tp-zp-pp"))
         .hasMessage("no such axis in the order tp-zp-pp: zp; there are tp, cp, ep, dp and pp");
     assertThatThrownBy(() -> MegatronLayout.of(8, Degrees.dense(8, 1, 1)).stage(0, 1))

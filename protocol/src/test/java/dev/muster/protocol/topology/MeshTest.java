@@ -27,8 +27,8 @@ class MeshTest {
     assertThat(mesh.of(4)).isEqualTo(Topology.slowestFirst(new Axis("dp", 2), new Axis("tp", 2)));
     assertThatThrownBy(() -> mesh.of(6))
         .hasMessage(
-            "the layout dp=2,tp=2 has 4 ranks, not 6; an axis without a size takes what there is: "
-                + "dp,tp=2");
+            "the layout dp=2,tp=2 has 4 ranks, not 6; an axis without a size takes the remaining "
+                + "ranks: dp,tp=2");
   }
 
   @ParameterizedTest

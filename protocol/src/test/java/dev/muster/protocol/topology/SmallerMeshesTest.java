@@ -63,7 +63,7 @@ class SmallerMeshesTest {
   @Test
   void givenSettingsThatMakeNoSense_whenRead_thenItSaysWhatWouldDo() {
     assertThatThrownBy(() -> of("dp,tp=4", 5, ""))
-        .hasMessage("expected 1 to 4, the parts that dp,tp=4 cuts the model into: 5");
+        .hasMessage("expected 1 to 4, the number of shards that dp,tp=4 splits the model into: 5");
     assertThatThrownBy(() -> SmallerMeshes.of(Map.of(SmallerMeshes.SETTING, "1")))
         .hasMessageContaining("names no layout");
   }

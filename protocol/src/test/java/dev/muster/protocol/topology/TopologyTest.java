@@ -121,7 +121,7 @@ class TopologyTest {
     assertThatThrownBy(() -> CUBE.rankAt(Map.of("a", 1, "b", 0)))
         .hasMessage("no such place: axis=c size=2 place=null");
     assertThatThrownBy(() -> new Axis("tp", 0))
-        .hasMessage("an axis has at least one part: axis=tp size=0");
+        .hasMessage("the size of an axis must be at least 1: axis=tp size=0");
     assertThatThrownBy(() -> Topology.fastestFirst(new Axis("a", 2), new Axis("a", 2)))
         .hasMessage("an axis is named twice: a");
     assertThatThrownBy(() -> Topology.fastestFirst(new Axis("a", 100_000), new Axis("b", 100_000)))

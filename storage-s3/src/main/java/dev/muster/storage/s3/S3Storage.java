@@ -100,7 +100,7 @@ final class S3Storage extends StepStorage {
     var bucket = requests.place().bucket();
     try {
       requests.run(
-          "give up checkpoint file",
+          "abort the upload of checkpoint file",
           key,
           () -> client.abortMultipartUpload(r -> r.bucket(bucket).key(key).uploadId(id)));
     } catch (NoSuchFileException over) {

@@ -173,7 +173,8 @@ final class S3Upload implements PendingFile {
     return (S3Exception)
         S3Exception.builder()
             .message(
-                "the upload is over: writtenBytes=%d; a later attempt took the file, or its step was given up or committed (%s)"
+                ("the upload has ended: writtenBytes=%d; a later attempt took the file, or"
+                        + " its step was abandoned or committed (%s)")
                     .formatted(writtenBytes, e.getMessage()))
             .statusCode(409)
             .cause(e)

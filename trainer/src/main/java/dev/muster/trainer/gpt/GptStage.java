@@ -194,7 +194,7 @@ public final class GptStage implements AutoCloseable {
       }
       case Task.Backward(int chunk, _) -> backward(visit, chunk, batch);
       case Task.Weights _ ->
-          throw new IllegalStateException("the way back is one task here: " + task);
+          throw new IllegalStateException("the backward pass is a single task here: " + task);
       case Task.Take(_, _, int from, boolean gradient) -> {
         var memory = taken(batch, from);
         if (gradient) {

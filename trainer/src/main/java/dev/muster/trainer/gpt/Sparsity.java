@@ -67,7 +67,7 @@ public record Sparsity(int near, int block, int first) {
             .formatted(
                 NEAR,
                 block,
-                ranks == 1 ? "" : ", and %d ranks share each window".formatted(ranks),
+                ranks == 1 ? "" : ", and %d ranks share each sequence".formatted(ranks),
                 context,
                 Math.ceilDiv(context, least) * least,
                 BLOCK,

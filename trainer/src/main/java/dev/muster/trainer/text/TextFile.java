@@ -70,7 +70,7 @@ final class TextFile implements Text, AutoCloseable {
     private ChangedTextException(String what) {
       super(
           what
-              + "; put the former text back and go on with muster run --resume RUN, or start a"
+              + "; restore the original text and resume with muster run --resume RUN, or start a"
               + " new run");
     }
   }
@@ -93,7 +93,7 @@ final class TextFile implements Text, AutoCloseable {
       fill(from, into);
     } catch (EOFException e) {
       throw new ChangedTextException(
-          "the data file was cut short while it was trained on: file=%s wanted=%d-%d"
+          "the data file was truncated during training: file=%s wanted=%d-%d"
               .formatted(path, from, from + into.length));
     } catch (IOException e) {
       throw new UncheckedIOException("cannot read the data file: file=" + path, e);

@@ -69,7 +69,8 @@ final class UnsuitableText {
         .or(() ->
             encoding(head)
                 .map(encoding ->
-                    ("is in %s, and the models read bytes, many of which say nothing then; convert"
+                    ("is in %s, and the models read bytes, many of which carry no"
+                            + " information in that encoding; convert"
                             + " it first: iconv -f %s -t UTF-8 %s > text.txt")
                         .formatted(encoding, encoding, file)));
   }

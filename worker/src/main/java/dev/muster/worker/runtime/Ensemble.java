@@ -116,7 +116,7 @@ final class Ensemble implements Communicator {
   /** Removes the group: an echo may still wait in a call that its caller has left. */
   @Override
   public void close() {
-    own.abort("the rehearsal of this group is over");
+    own.abort("the warm-up of this group has ended");
     others.forEach(Echo::close);
     own.close();
     monitor.close();

@@ -73,7 +73,7 @@ final class Gpus {
   Runnable instead(Runnable rehearsal) {
     return mode == JobSpec.Gpus.OFF || !missing.isEmpty()
         ? rehearsal
-        : () -> LOG.info("no rehearsal: a worker has no GPU before its first group");
+        : () -> LOG.info("warm-up skipped: a worker has no GPU before its first group");
   }
 
   /**

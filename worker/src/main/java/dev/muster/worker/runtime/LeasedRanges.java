@@ -56,7 +56,7 @@ final class LeasedRanges implements SampleSource {
             && range.from() + range.count() <= batch.from() + batch.count();
     if (!within) {
       throw new IllegalStateException(
-          "a range of another step was lent: step=" + step + " batch=" + batch + " " + range);
+          "received a range of another step: step=" + step + " batch=" + batch + " " + range);
     }
   }
 

@@ -92,7 +92,7 @@ final class LifeSign implements AutoCloseable {
       try {
         call("pthread_mutex_unlock", mutex);
       } catch (Throwable e) {
-        throw new IllegalStateException("cannot unlock the life sign", e);
+        throw new IllegalStateException("cannot unlock the liveness futex", e);
       }
     }
   }

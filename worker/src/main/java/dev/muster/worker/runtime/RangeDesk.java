@@ -174,7 +174,8 @@ final class RangeDesk {
       long generation = master.communicator().generation();
       if (range.generation() != generation) {
         throw new StaleLeaseException(
-            "stale lease: range=%s was lent within generation=%d, now generation=%d; throw its data away, it is lent again"
+            ("stale lease: range=%s was leased in generation=%d, now generation=%d; discard"
+                    + " its data, the range will be reassigned")
                 .formatted(range, range.generation(), generation));
       }
       var reply =
@@ -186,7 +187,7 @@ final class RangeDesk {
               range.holder().toString());
       if (!reply.problem().isEmpty()) {
         throw new StaleLeaseException(
-            "stale lease: range=%s: %s; throw its data away, it is lent again"
+            "stale lease: range=%s: %s; discard its data, the range will be reassigned"
                 .formatted(range, reply.problem()));
       }
       used.add(use(range.partition(), range.from(), range.to()));

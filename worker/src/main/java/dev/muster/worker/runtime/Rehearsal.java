@@ -49,7 +49,7 @@ final class Rehearsal {
         play(arena.allocate(keeps ? bytes : 0, 64), keeps, bytes <= TRANSFERRED_BYTES_MAX);
       }
     } catch (Exception | OutOfMemoryError | LinkageError e) {
-      LOG.info("no rehearsal: cause={}", e.toString());
+      LOG.info("warm-up skipped: cause={}", e.toString());
     }
   }
 
@@ -71,7 +71,7 @@ final class Rehearsal {
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt(); // found again at the next wait
     } catch (Exception | Error e) {
-      LOG.info("rehearsal ended: cause={}", e.toString());
+      LOG.info("warm-up ended: cause={}", e.toString());
     } finally {
       new StateBytes(replica.trainer().state()).writeFrom(fresh);
     }

@@ -55,7 +55,7 @@ record RehearsedTrainer(Trainer trainer, boolean applies, BooleanSupplier begins
   public double compute(Step step) {
     if (!begins.getAsBoolean()) {
       var c = step.communicator();
-      throw new GroupRevokedException(c.group(), c.generation(), "the rehearsal is over");
+      throw new GroupRevokedException(c.group(), c.generation(), "the warm-up has ended");
     }
     return trainer.compute(rehearsal(step));
   }

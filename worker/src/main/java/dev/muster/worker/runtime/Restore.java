@@ -107,7 +107,7 @@ final class Restore {
       long expected = checksum(header, actual);
       if (takes() && expected != actual) {
         throw new IllegalStateException(
-            "the state was damaged on its way: expectedCrc32c="
+            "the state was corrupted in transit: expectedCrc32c="
                 + Long.toHexString(expected)
                 + " actualCrc32c="
                 + Long.toHexString(actual)

@@ -49,7 +49,7 @@ record RoundTrip(AgentContact agent, Communicator communicator) {
     mailbox.requireUnfenced();
     long generation = communicator.generation();
     if (mailbox.stop() != null) {
-      communicator.abort("a rank was told to stop: rank=" + communicator.rank());
+      communicator.abort("a rank received a stop request: rank=" + communicator.rank());
     }
     if (mailbox.stop() != null
         || mailbox.supersedes(generation)

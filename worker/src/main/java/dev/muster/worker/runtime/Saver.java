@@ -240,7 +240,7 @@ final class Saver implements AutoCloseable {
       tell(step, String.valueOf(e.getMessage()));
       if (!failing) { // said once
         LOG.warn(
-            "no snapshot, later ones are tried again: step={} generation={} reason={}",
+            "snapshot failed, later ones will still be attempted: step={} generation={} reason={}",
             step,
             form.generation(),
             e.getMessage());

@@ -93,7 +93,7 @@ final class ShardReplicas {
     for (int rank = 0; rank < held.length; rank++) {
       if (!held[rank] && giver(rank) == NONE) {
         throw new UnreadableStateException(
-            "no living rank has the part of rank " + rank + ": step=" + step, null);
+            "no surviving rank has the shard of rank " + rank + ": step=" + step, null);
       }
     }
     for (int rank = 0; rank < held.length; rank++) {
@@ -136,7 +136,8 @@ final class ShardReplicas {
       long expected = memory.get(JAVA_LONG, 0);
       if (expected != actual) {
         throw new IllegalStateException(
-            "a part of the state was damaged on its way: from=%d expectedCrc32c=%x actualCrc32c=%x"
+            ("a shard of the state was corrupted in transit: from=%d expectedCrc32c=%x"
+                    + " actualCrc32c=%x")
                 .formatted(from, expected, actual));
       }
     }

@@ -78,7 +78,7 @@ final class Stage implements AgentSink, AutoCloseable {
     steps++;
     boolean over = over();
     if (over || steps % STEPS_PER_GROUP == 0) {
-      order(new ToWorker.Revoke(generation, "rehearsal: a member is lost"));
+      order(new ToWorker.Revoke(generation, "warm-up: simulated loss of a member"));
     }
     return !over;
   }
@@ -97,7 +97,7 @@ final class Stage implements AgentSink, AutoCloseable {
   /** The rehearsed worker is the source of a state that nobody keeps. */
   private void nextGroup(long startStep) {
     if (over()) {
-      order(new ToWorker.Stop("the rehearsal is over"));
+      order(new ToWorker.Stop("the warm-up has ended"));
     } else {
       List<Integer> needState = transfers ? List.of(Ensemble.WORLD_SIZE - 1) : List.of();
       order(

@@ -144,7 +144,10 @@ final class StepLoop {
     var stop = agent.mailbox().stop();
     if (stop != null) {
       communicator.abort(
-          "a rank was told to stop: rank=" + communicator.rank() + " reason=" + stop.reason());
+          "a rank received a stop request: rank="
+              + communicator.rank()
+              + " reason="
+              + stop.reason());
     }
     return stop != null;
   }

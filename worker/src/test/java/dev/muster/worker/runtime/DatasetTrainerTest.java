@@ -172,7 +172,7 @@ class DatasetTrainerTest {
           assertThatThrownBy(() -> ranges.claim(good))
               .isInstanceOf(StaleLeaseException.class)
               .hasMessageContaining("does not hold")
-              .hasMessageContaining("throw its data away");
+              .hasMessageContaining("discard its data");
           assertThatThrownBy(() -> ranges.claim(older))
               .isInstanceOf(StaleLeaseException.class)
               .hasMessageContaining("generation=2, now generation=1");

@@ -76,6 +76,7 @@ class ShardReplicasTest {
   @Test
   void givenAPartThatNobodyHolds_whenAsked_thenAllRanksSaySoAndNothingIsOverwritten()
       throws Exception {
-    assertThat(ask(Set.of(1, 3))).containsOnly("no living rank has the part of rank 1: step=7 []");
+    assertThat(ask(Set.of(1, 3)))
+        .containsOnly("no surviving rank has the shard of rank 1: step=7 []");
   }
 }

@@ -290,9 +290,9 @@ class WorkerRuntimeTest {
     agent.tell("n/0", new ToWorker.Form(1, 0, 2, 0, 0, 0, List.of(1)));
     agent.tell("n/1", new ToWorker.Form(1, 1, 2, 1, 0, 0, List.of(1)));
     var failed = (FromWorker.Failed) until(FromWorker.Failed.class).getLast();
-    assertThat(failed.error()).contains("the state was damaged on its way: expectedCrc32c=");
+    assertThat(failed.error()).contains("the state was corrupted in transit: expectedCrc32c=");
     assertThat(agent.page("n/1").appliedStep()).isEqualTo(Replica.NO_STATE);
-    assertThat(thrownBy(other)).hasMessageContaining("damaged");
+    assertThat(thrownBy(other)).hasMessageContaining("corrupted");
   }
 
   private static void flipABitOfAChunk(Buffer buffer) {

@@ -45,7 +45,7 @@ final class HostProcess implements HostPool.Host {
     line.completeExceptionally(
         new IllegalStateException(
             ("a host's process ended before it could compute: host=%s pid=%d exit=%d;"
-                    + " what it printed says why")
+                    + " see its output for the cause")
                 .formatted(place, its.pid(), its.exitValue())));
   }
 

@@ -112,7 +112,7 @@ final class ProcessHostPool implements HostPool {
         result.complete(program.last(values));
       } catch (IOException | RuntimeException | Error e) {
         result.completeExceptionally(
-            new ProgramLostException("what it computed cannot be read: " + e.getMessage()));
+            new ProgramLostException("cannot read its result: " + e.getMessage()));
       } finally {
         program.uses().leave();
       }

@@ -66,7 +66,7 @@ public final class Datasets {
     } else if (current(ask.generation()) && job.group().contains(ask.asker())) {
       repeatOr(ask, fx, () -> wellFormed(ask, () -> member(ask)));
     } else {
-      fx.note("range.refused", "refused: a dataset for a group that is over: " + ask);
+      fx.note("range.refused", "refused: a dataset request from a group that has ended: " + ask);
     }
   }
 
@@ -195,7 +195,8 @@ public final class Datasets {
   }
 
   private String stale(ToMaster.DatasetRequest ask) {
-    return "stale lease: consumer=%s generation=%s, now generation=%s, leaseMs=%d; what it held is lent to others, take again"
+    return ("stale lease: consumer=%s generation=%s, now generation=%s, leaseMs=%d; its"
+            + " ranges were reassigned, take a new one")
         .formatted(
             ask.asker(),
             ask.generation(),
@@ -246,7 +247,7 @@ public final class Datasets {
       lost(consumer);
       fx.note(
           "consumer.expired",
-          "consumer %s said nothing for %d ms: what it held is lent to others"
+          "consumer %s was silent for %d ms: its ranges are reassigned"
               .formatted(consumer, job.config().leaseNs() / 1_000_000));
     }
   }

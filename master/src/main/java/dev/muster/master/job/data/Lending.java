@@ -41,7 +41,7 @@ public final class Lending {
             && take.generation().equals(job.group().generation())
             && job.group().contains(take.worker());
     if (!current) {
-      fx.note("range.refused", "refused: a range for a group that is over: " + take);
+      fx.note("range.refused", "refused: a range request from a group that has ended: " + take);
       return;
     }
     var problem = problem(take);
@@ -61,7 +61,7 @@ public final class Lending {
   private String problem(ToMaster.TakeRange take) {
     var data = job.spec().data();
     if (!data.leased()) {
-      return "no ranges are lent: expected muster.data.mode = leased actual=step";
+      return "ranges are not leased in this mode: expected muster.data.mode = leased actual=step";
     }
     var sampler = new Sampler(job.spec().seed(), take.samples(), take.globalBatch());
     if (ranges == null) {

@@ -38,7 +38,7 @@ public final class CordonedNodes {
       return Optional.of("the run has no such node now: node=" + id);
     }
     if (asked.contains(id) || resting.containsKey(id)) {
-      return Optional.of("node %s rests already".formatted(id));
+      return Optional.of("node %s is already cordoned".formatted(id));
     }
     if (!job.spec().replace()) {
       return Optional.of("with --no-replace node %s could never come back; drain it".formatted(id));
@@ -68,7 +68,7 @@ public final class CordonedNodes {
   /** Returns why nothing changes; empty: its workers can take ranks again. */
   Optional<String> end(NodeId id, String reason, Effects<JobEvent> fx) {
     if (!asked.remove(id) && resting.remove(id) == null) {
-      return Optional.of("node %s does not rest".formatted(id));
+      return Optional.of("node %s is not cordoned".formatted(id));
     }
     fleet.rests(fleet.node(id), false);
     fx.note("node.woken", "node %s takes part again: %s".formatted(id, reason));

@@ -101,6 +101,6 @@ public interface GroupLife {
    * @return why that cannot be; empty: it is under way
    */
   default Optional<String> rest(JobEvent.RestRequested request, Effects<JobEvent> fx) {
-    return Optional.of("only nodes of managed workers can rest");
+    return Optional.of("only nodes of managed workers can be cordoned");
   }
 }

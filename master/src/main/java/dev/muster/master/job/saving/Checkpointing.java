@@ -22,7 +22,7 @@ public interface Checkpointing {
   default void requested(JobEvent.CheckpointRequested request, Effects<JobEvent> fx) {
     fx.perform(
         new JobAction.Answer(
-            request.request(), false, "a plain command holds no state that could be saved"));
+            request.request(), false, "an unmanaged command has no state that Muster can save"));
   }
 
   /** The checkpoints on storage were deleted. */

@@ -117,7 +117,8 @@ public final class Stragglers {
         EnumSet.complementOf(EnumSet.of(Activity.WAIT)).stream()
             .max(Comparator.comparingDouble(a -> ofStepNs(slow, a) - ofStepNs(middle, a)))
             .orElseThrow();
-    return "rank %d (worker %s) is slow: a step takes %.0f ms of its own time and %.0f ms of the others', who wait for it; it loses most in %s (%.0f ms, others %.0f)"
+    return ("rank %d (worker %s) is slow: it works %.0f ms per step, while the other ranks"
+            + " work %.0f ms and then wait for it; the largest gap is in %s (%.0f ms, others %.0f)")
         .formatted(
             slow.rank(),
             group.members().get(slow.rank()).worker(),

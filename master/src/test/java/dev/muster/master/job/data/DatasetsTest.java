@@ -149,7 +149,7 @@ class DatasetsTest {
     assertThat(takes(A, FIRST, 1)).isEqualTo("- 0-0");
     assertThat(asks(READER, FIRST, 0, DatasetVerb.RENEW, "p", 0, 10, "").problem())
         .contains("stale lease");
-    assertThat(job.notes()).contains("said nothing for");
+    assertThat(job.notes()).contains("was silent for");
   }
 
   private ToMaster beat() {

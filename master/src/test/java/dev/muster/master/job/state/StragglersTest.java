@@ -55,8 +55,9 @@ class StragglersTest {
     assertThat(job.notes()).doesNotContain("is slow");
     tellAll(rank(3, 50, 20));
     assertThat(job.notes())
-        .contains("rank 3 (worker b/1) is slow: a step takes 91 ms of its own time and 42 ms")
-        .contains("it loses most in data (50 ms, others 1)");
+        .contains("rank 3 (worker b/1) is slow: it works 91 ms per step")
+        .contains("91 ms per step, while the other ranks work 42 ms")
+        .contains("the largest gap is in data (50 ms, others 1)");
     tellAll(rank(3, 50, 20));
     assertThat(job.notes().split("is slow")).hasSize(2);
   }

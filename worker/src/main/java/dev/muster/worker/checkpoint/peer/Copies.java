@@ -90,7 +90,8 @@ final class Copies {
               + sizeBytes);
     }
     if (underWay.containsKey(name)) {
-      throw Refusal.IN_USE.because("another copy of it is on its way: " + shipment.describe());
+      throw Refusal.IN_USE.because(
+          "another copy of it is being transferred: " + shipment.describe());
     }
     var arrival = new Arrival(this, name, begin(name, shipment));
     underWay.put(name, arrival);

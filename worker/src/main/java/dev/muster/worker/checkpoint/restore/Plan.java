@@ -112,7 +112,7 @@ record Plan(List<Copy> copies) {
       throws UnusableStateException {
     if (!missing.isEmpty()) {
       throw new UnusableStateException(
-          "a part of a tensor is nowhere: tensor="
+          "no source has this slice of a tensor: tensor="
               + target.name()
               + " box="
               + box

@@ -68,7 +68,9 @@ public final class SnapshotSource implements StateSource {
 
   private void add(SnapshotReader reader, String name) {
     readers.add(reader);
-    reader.of(generation, step).ifPresentOrElse(this::add, () -> miss(name, "of other steps only"));
+    reader
+        .of(generation, step)
+        .ifPresentOrElse(this::add, () -> miss(name, "has only other steps"));
   }
 
   private void add(PinnedSnapshot snapshot) {

@@ -197,11 +197,11 @@ public final class CheckpointWriter {
     try {
       var removed = storage.removeUncommitted(step);
       if (!removed.isEmpty()) {
-        LOG.info("removed what unfinished checkpoints left: steps={}", removed);
+        LOG.info("removed the files of incomplete checkpoints: steps={}", removed);
       }
     } catch (IOException e) {
       LOG.warn(
-          "cannot remove what unfinished checkpoints left: beforeStep={} reason={}",
+          "cannot remove the files of incomplete checkpoints: beforeStep={} reason={}",
           step,
           e.toString());
     }

@@ -81,7 +81,8 @@ final class Parts {
       require(file.name(), rank, part);
       return part;
     } catch (NoSuchFileException gone) {
-      throw new DamagedCheckpointException("a part went away: " + gone.getMessage(), gone);
+      throw new DamagedCheckpointException(
+          "a part of the shard has disappeared: " + gone.getMessage(), gone);
     }
   }
 

@@ -141,7 +141,7 @@ class RestoreFailureTest {
     damage(snapshotFile(2), saved(2), "rows/adamw.m");
     assertUnusable(
         memory(),
-        "a part of a tensor is nowhere: tensor=rows/adamw.m box=[0:101] missing=[[50:75]]",
+        "no source has this slice of a tensor: tensor=rows/adamw.m box=[0:101] missing=[[50:75]]",
         "tensor=rows/adamw.m box=[50:75]: snapshot is damaged: file=" + snapshotFile(2),
         "block=0 of 1");
   }
@@ -167,7 +167,7 @@ class RestoreFailureTest {
     places.remove("rank-1");
     snapshot("rank-1", new SnapshotPoint(9, 1, 1, RANKS), saved(1));
     snapshot("rank-1", new SnapshotPoint(8, 2, 1, RANKS), saved(1));
-    assertUnusable(memory(), "missing=[[7:14, 0:16]]", "snapshot=rank-1 (of other steps only)");
+    assertUnusable(memory(), "missing=[[7:14, 0:16]]", "snapshot=rank-1 (has only other steps)");
   }
 
   @Test
