@@ -206,6 +206,8 @@
             <groups>${test.units}</groups>
             <!-- tests of processes and sockets are in every module; one that passes the second time is named as flaky at the end -->
             <rerunFailingTestsCount>1</rerunFailingTestsCount>
+            <!-- without a region or credentials the AWS SDK would ask the cloud's metadata service -->
+            <environmentVariables><AWS_EC2_METADATA_DISABLED>true</AWS_EC2_METADATA_DISABLED></environmentVariables>
             <trimStackTrace>false</trimStackTrace>
           </configuration>
         </plugin>

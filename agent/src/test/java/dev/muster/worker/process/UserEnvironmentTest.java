@@ -35,7 +35,11 @@ class UserEnvironmentTest {
         List.of(
             "protocol",
             "collectives",
+            "link",
+            "gangs",
             "worker",
+            "agent",
+            "console",
             "storage-s3",
             "master",
             "raft",
