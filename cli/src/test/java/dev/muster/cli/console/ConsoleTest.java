@@ -138,7 +138,7 @@ class ConsoleTest {
             RunState.SUCCEEDED, 0, "", 9, 10_001, 1, "ab", List.of(), null, null, recoveries);
     assertThat(Summary.lines(result, "runs/r1"))
         .hasSizeLessThan(100)
-        .anyMatch(line -> line.contains("10000 (times in ms); the newest 50"))
+        .anyMatch(line -> line.contains("10000 (times in ms); showing the last 50"))
         .anyMatch(line -> line.endsWith(" c10000"))
         .noneMatch(line -> line.endsWith(" c1"));
   }

@@ -32,7 +32,7 @@ final class HostHealthText {
       return UNKNOWN;
     }
     return Math.abs(offset) < CLOCK_SECONDS
-        ? "right"
+        ? "in sync"
         : Words.duration(1e9 * Math.abs(offset)) + (offset > 0 ? " ahead" : " behind");
   }
 

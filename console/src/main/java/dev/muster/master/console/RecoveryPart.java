@@ -18,12 +18,11 @@ final class RecoveryPart {
     var page = new Html();
     var longest =
         view.recoveries().stream().mapToDouble(Recovery::totalMs).filter(Double::isFinite).max();
+    var took = view.recoveries().size() == 1 ? " in " : ", the longest took ";
     page.add(
         "<h2>{}{}</h2><p class=\"lead\">{}</p>",
         Words.plural(view.recoveries().size(), "recovery"),
-        longest.isPresent()
-            ? ", the longest took " + Words.milliseconds(longest.getAsDouble())
-            : "",
+        longest.isPresent() ? took + Words.milliseconds(longest.getAsDouble()) : "",
         "Time from the failure to the next committed step, newest first.");
     page.raw("<div class=\"scroll\"><table class=\"figures\"><thead><tr><th>generation<th>total")
         .raw("<th>detect<th>decide<th>revoke<th>regroup<th>state<th>first step")

@@ -35,8 +35,9 @@ public final class EventText {
               .text()
               .replaceFirst("^(step \\d+) of .* job ends$", "saving $1 before the job ends");
       case "failure.charged" -> charged(event);
-      case "snapshots.interval", "copies.interval", "checkpoint.interval" ->
-          event.text().replaceFirst(": .*=.*", "");
+      case "checkpoint.interval", "copies.interval" ->
+          event.text().replaceFirst("^(\\w+): a round (every [^:]+): .*", "$1 $2");
+      case "snapshots.interval" -> event.text().replaceFirst(": .*=.*", "");
       default -> event.text();
     };
   }
