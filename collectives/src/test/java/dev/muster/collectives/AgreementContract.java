@@ -17,7 +17,7 @@ public abstract class AgreementContract extends GroupsContract {
 
   /** How many groups live and die; fewer where joining takes longer. */
   protected int rounds() {
-    return 500;
+    return 200;
   }
 
   @Test

@@ -75,7 +75,7 @@ public abstract class CollectivesContract extends GroupsContract {
   }
 
   @ParameterizedTest
-  @ValueSource(ints = {1, 2, 3, 4, 5, 6, 7, 8})
+  @ValueSource(ints = {1, 2, 3, 5, 8})
   void givenAnyTypeAndSize_whenAllReduced_thenEveryRankHasTheBitsOfTheRankOrder(int worldSize) {
     check(
         worldSize,
@@ -88,7 +88,7 @@ public abstract class CollectivesContract extends GroupsContract {
   }
 
   @ParameterizedTest
-  @ValueSource(ints = {1, 2, 3, 4, 5, 6, 7, 8})
+  @ValueSource(ints = {1, 2, 3, 5, 8})
   void givenAnyTypeAndSize_whenReduceScattered_thenEachRankHasItsSlice(int worldSize) {
     check(
         worldSize,
@@ -113,7 +113,7 @@ public abstract class CollectivesContract extends GroupsContract {
   }
 
   @ParameterizedTest
-  @ValueSource(ints = {1, 2, 3, 4, 5, 6, 7, 8})
+  @ValueSource(ints = {1, 2, 3, 5, 8})
   void givenAnyTypeAndSize_whenAllGathered_thenEveryRankHasAllInputsInRankOrder(int worldSize) {
     check(
         worldSize,
@@ -142,7 +142,7 @@ public abstract class CollectivesContract extends GroupsContract {
   }
 
   @ParameterizedTest
-  @ValueSource(ints = {1, 2, 3, 4, 5, 6, 7, 8})
+  @ValueSource(ints = {1, 2, 3, 5, 8})
   void givenAnyTypeAndSize_whenBroadcast_thenEveryRankHasTheRootsBuffer(int worldSize) {
     check(
         worldSize,

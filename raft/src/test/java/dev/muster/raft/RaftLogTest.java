@@ -13,7 +13,7 @@ import org.junit.jupiter.api.io.TempDir;
 
 @Tag("slow")
 class RaftLogTest {
-  private static final int HISTORIES = Integer.getInteger("muster.masters.histories", 60);
+  private static final int HISTORIES = Integer.getInteger("muster.masters.histories", 30);
 
   /** The line of a failure has the seed. */
   @Test

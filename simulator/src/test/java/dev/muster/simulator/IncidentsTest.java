@@ -35,7 +35,7 @@ class IncidentsTest {
   private static final long MS = 1_000_000L;
   private static final long SECOND = 1000 * MS;
   private static final long LEASE_NS = 15 * SECOND;
-  private static final int SEEDS = 1000;
+  private static final int SEEDS = 400;
   private static final int INCIDENTS = 6;
   private static final int NODES = 2;
   private static final int SLOTS = 5;

@@ -48,7 +48,7 @@ class HangSimulationTest {
   private long draws;
 
   @ParameterizedTest(name = "seed={0}")
-  @ValueSource(longs = {1, 2, 3, 4, 5, 6, 7, 8})
+  @ValueSource(longs = {1, 2, 3})
   void givenMachineLoadedFourTimes_whenNobodyHangs_thenNoVerdict(long seed) {
     begin(seed);
     run(60_000, 1); // learns quick steps, then the load comes

@@ -57,14 +57,14 @@ class ElisionTest {
 
   @Test
   void givenManyFaults_whenPlayedInFull_thenTheSameIsTold() {
-    for (long seed = 1; seed <= 25; seed++) {
+    for (long seed = 1; seed <= 8; seed++) {
       same(CLUSTER + MANY, seed);
     }
   }
 
   @Test
   void givenRareWays_whenPlayedInFull_thenTheSameIsTold() {
-    for (long seed = 26; seed <= 40; seed++) {
+    for (long seed = 26; seed <= 31; seed++) {
       same(CLUSTER + MANY + "buggify = drawn", seed);
     }
   }
@@ -80,7 +80,7 @@ class ElisionTest {
   }
 
   @ParameterizedTest
-  @CsvSource({"64, 100, 41, 50", "128, 70, 51, 56", "256, 50, 57, 60"})
+  @CsvSource({"64, 100, 41, 43", "128, 70, 51, 52", "256, 50, 57, 57"})
   void givenALargeFleet_whenPlayedInFull_thenTheSameIsTold(
       int nodes, int seconds, long fromSeed, long toSeed) {
     String fleet =

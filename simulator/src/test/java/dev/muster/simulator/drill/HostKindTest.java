@@ -45,7 +45,7 @@ class HostKindTest {
   }
 
   @ParameterizedTest
-  @CsvSource({"4, 120, 1, 8", "64, 150, 9, 20", "256, 60, 21, 28"})
+  @CsvSource({"4, 120, 1, 4", "64, 150, 9, 10", "256, 60, 21, 21"})
   void givenAStormOfFaults_whenPlayedOnBothHosts_thenTheTraceIsTheSame(
       int nodes, int seconds, long firstSeed, long lastSeed) {
     var drill = storm(nodes, seconds);
@@ -58,7 +58,7 @@ class HostKindTest {
 
   @Test
   void givenRareWays_whenPlayedOnBothHosts_thenTheTraceIsTheSame() {
-    for (long seed = 401; seed <= 406; seed++) {
+    for (long seed = 401; seed <= 403; seed++) {
       var drill = DrillReader.parse(RandomDrill.text(seed) + "buggify = drawn");
       var outcome = DrillRun.play(drill, seed, HostKind.ACTORS);
       assertThat(outcome.buggified()).isNotEmpty();

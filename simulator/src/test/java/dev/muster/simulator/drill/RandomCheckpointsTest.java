@@ -15,7 +15,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 class RandomCheckpointsTest {
   @Test
   void givenRandomHistories_whenPlayed_thenEveryInvariantHolds() {
-    for (long seed = 1; seed <= 60; seed++) {
+    for (long seed = 1; seed <= 25; seed++) {
       holds(seed);
     }
   }

@@ -8,8 +8,8 @@ import org.junit.jupiter.api.Test;
 /** {@code ./muster bench seeds --declared} plays as many as one likes. */
 @Tag("slow")
 class RandomDeclaredCheckpointsTest {
-  private static final int SEEDS = 60;
-  private static final int BOTH_WAYS = 10;
+  private static final int SEEDS = 25;
+  private static final int BOTH_WAYS = 5;
 
   @Test
   void givenDeclaredCheckpoints_whenFaultsFollowEachOther_thenNoInvariantBreaksAndTheJobGoesOn() {

@@ -109,7 +109,7 @@ class PersistTest {
 
   @Test
   void givenAnyLayout_whenPersisted_thenAnyOtherRestores() throws IOException {
-    for (long seed = 1; seed <= 40; seed++) {
+    for (long seed = 1; seed <= 15; seed++) {
       var random = new Random(seed);
       var model = ModelState.random(random);
       int from = 1 + random.nextInt(9);

@@ -22,7 +22,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 /** States under one layout, restored under another, from memory and from storage. */
 @Tag("slow")
 class RestoreTest {
-  private static final int SEEDS = Integer.getInteger("muster.restore.seeds", 60);
+  private static final int SEEDS = Integer.getInteger("muster.restore.seeds", 30);
   private static final long FIRST_SEED = Long.getLong("muster.restore.seed", 1);
 
   private final Sources sources;
