@@ -154,6 +154,10 @@
         <test.note>Only the tests that ./mvnw verify leaves out were selected.</test.note>
       </properties>
     </profile>
+    <profile><!-- only the tests of modules that have this profile too; "foreground" selects the others, and .ci/run runs both at once -->
+      <id>background</id>
+      <properties><skipTests>true</skipTests></properties>
+    </profile>
     <profile><!-- ./muster package maven: what others depend on, with sources and Javadoc -->
       <id>release</id>
       <build>

@@ -64,6 +64,7 @@
             <configuration>
               <includes><include>${of.runs}</include><include>${of.worlds}</include><include>${of.ends}</include><include>${of.installations}</include><include>${of.gpus}</include></includes>
               <groups>${test.runs}</groups>
+              <runOrder>reversealphabetical</runOrder><!-- InstalledTest, the longest, starts at once -->
               <reportsDirectory>${project.build.directory}/surefire-runs</reportsDirectory>
               <systemPropertyVariables>
                 <muster.class.path>${maven.multiModuleProjectDirectory}/cli/target/muster.jar${path.separator}${project.build.outputDirectory}${path.separator}${project.build.testOutputDirectory}</muster.class.path>

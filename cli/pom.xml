@@ -57,6 +57,8 @@
               <includes><include>${of.runs}</include></includes>
               <groups>${test.runs}</groups>
               <forkCount>3</forkCount><!-- on two cores: runs also wait -->
+              <runOrder>reversealphabetical</runOrder><!-- the last classes are short ones, so the forks end together -->
+              <argLine>${jvm.flags} ${test.jvm.flags} -Xmx1g -XX:+UseSerialGC -XX:TieredStopAtLevel=1</argLine><!-- these JVMs only watch processes -->
               <reportsDirectory>${project.build.directory}/surefire-runs</reportsDirectory>
               <classesDirectory>${project.build.directory}/muster.jar</classesDirectory>
               <systemPropertyVariables>
