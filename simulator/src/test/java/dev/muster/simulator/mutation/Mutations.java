@@ -97,8 +97,8 @@ final class Mutations {
           new Mutation(
               "deadlines are not in the journal",
               JOB + "Job.java",
-              "case HealthCheck() -> false;",
-              "case HealthCheck() -> false;\n      case Overdue _ -> false;"),
+              "if (JournaledEvents.includes(event)) {",
+              "if (JournaledEvents.includes(event) && !(event instanceof JobEvent.Overdue)) {"),
           new Mutation(
               "what beats changed is not in the journal",
               JOB + "journal/Entries.java",
