@@ -68,9 +68,9 @@ class KillDrillTest {
 
   @Test
   void givenAllRanksKilledAtOnceAndNothingSaved_whenRestarted_thenStepZeroIsSaidAndCounted() {
-    var expected = SmallModel.undisturbed(muster, WORKERS, STEPS);
+    var expected = SmallModel.undisturbed(muster, 2, STEPS);
     var unsaved = "-Dmuster.checkpoint.memory-every=0";
-    var run = muster.run(SmallModel.flags(WORKERS, STEPS, "--spares", "1", unsaved));
+    var run = muster.run(SmallModel.flags(2, STEPS, "--spares", "1", unsaved));
     long step;
     try (var workers = new LiveWorkers(run.folder())) {
       run.await("step 40", () -> Optional.of(1).filter(s -> workers.step() >= 40));

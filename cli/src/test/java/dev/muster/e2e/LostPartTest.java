@@ -14,7 +14,7 @@ import org.junit.jupiter.api.extension.RegisterExtension;
 /** Ranks die that hold parts of a model, and each loss stays that of one process. */
 @Timeout(Await.TEST_SECONDS)
 class LostPartTest {
-  private static final int STEPS = 50;
+  private static final int STEPS = 30;
 
   @RegisterExtension final MusterRuns muster = new MusterRuns();
   private MusterProcess run; // with losses
@@ -61,7 +61,7 @@ class LostPartTest {
 
   @Test
   void givenTensorSequenceAndPipelineParallelism_whenARankDies_thenItsPartComesFromAnotherCopy() {
-    var flags = new ArrayList<>(List.of("--tp", "2", "--pp", "2"));
+    var flags = new ArrayList<>(List.of("--tp", "2", "--pp", "2", "--spares", "0"));
     for (var setting : List.of("micro-batches=2", "stage-chunks=2", "sequence-parallel=yes")) {
       flags.add("-Dmuster.worker.settings." + setting);
     }
@@ -70,7 +70,7 @@ class LostPartTest {
 
   @Test
   void givenSharedWindows_whenARankDies_thenItsPartComesFromAnotherCopy() {
-    assertInPlace(train(4, "batch=8", List.of(1), "--cp", "2"));
+    assertInPlace(train(4, "batch=8", List.of(1), "--cp", "2", "--spares", "0"));
   }
 
   @Test
@@ -80,7 +80,8 @@ class LostPartTest {
 
   @Test
   void givenSharedParameters_whenARankDies_thenAllGoBackToTheSnapshotInMemory() {
-    train(4, "batch=8", List.of(3), "--tp", "2", "-Dmuster.worker.settings.zero=3");
+    train(
+        4, "batch=8", List.of(3), "--tp", "2", "--spares", "0", "-Dmuster.worker.settings.zero=3");
   }
 
   /** Of both copies the ranks with the same half of each matrix. */

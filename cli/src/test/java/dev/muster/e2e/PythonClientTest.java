@@ -31,7 +31,13 @@ class PythonClientTest {
 
   @Test
   void givenTheOldestPyTorch_whenTheQuickTestsRun_thenAllPassThatItCanRun() throws Exception {
-    pytest(Torch.oldest(), "-m", "not slow");
+    // These two files use no PyTorch.
+    pytest(
+        Torch.oldest(),
+        "-m",
+        "not slow",
+        "--ignore=tests/test_preload.py",
+        "--ignore=tests/test_wheel.py");
   }
 
   private static void pytest(String python, String... flags) throws Exception {

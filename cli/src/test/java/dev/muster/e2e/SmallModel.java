@@ -23,9 +23,14 @@ final class SmallModel {
   /** A state whose transfer lasts long enough to be interrupted. */
   static final String LARGE = "-Dmuster.worker.settings.hidden=256";
 
-  /** These workers live for seconds: the optimizing compiler would be 40 % of their work. */
+  /**
+   * These workers live for seconds: the optimizing compiler would be 40 % of their work. The other
+   * options shorten their start, as they do that of masters and agents.
+   */
   static final String QUICK_JIT =
-      "-Dmuster.worker.environment.JAVA_TOOL_OPTIONS=-XX:TieredStopAtLevel=1";
+      "-Dmuster.worker.environment.JAVA_TOOL_OPTIONS=-XX:TieredStopAtLevel=1"
+          + " -XX:+UnlockDiagnosticVMOptions -XX:ArchiveRelocationMode=0"
+          + " -XX:-BytecodeVerificationRemote -Djdk.reflect.useNativeAccessorOnly=true";
 
   private static final Map<List<String>, Outcome> OUTCOMES = new HashMap<>();
 

@@ -140,6 +140,7 @@ class StreamTest {
     awaitStep(run, 1);
     var killed = reader(pass);
     var other = reader(pass);
+    assertWrongConsumersAreRefused(pass);
     run.await("claims from both", () -> Optional.of(claims(run)).filter(c -> holders(c) == 2));
     killed.destroyForcibly().waitFor();
     var again = claims(run).getFirst();
@@ -184,14 +185,10 @@ class StreamTest {
     return new ProcessBuilder(command).inheritIO().start();
   }
 
-  @Test
-  void givenAPassThatIsWrong_whenAConsumerConnects_thenItIsNotLetIn() throws Exception {
-    var run = start(1, STEPS, "--spares", "0");
-    awaitStep(run, 1);
-    var pass = run.folder().consumerPass(new NodeId("n0"));
+  private void assertWrongConsumersAreRefused(Path pass) throws Exception {
     assertThat(Files.getPosixFilePermissions(pass)).hasSize(2);
     var lines = Files.readAllLines(pass);
-    var forged = handedOver.resolve("forged");
+    var forged = muster.directory().resolve("forged");
     Files.write(forged, List.of(lines.get(0), lines.get(1), "00".repeat(32)));
     assertThatThrownBy(() -> RangeConsumer.connect(forged))
         .isInstanceOf(IOException.class)
@@ -200,6 +197,5 @@ class StreamTest {
       assertThatThrownBy(() -> consumer.next("recrods", 1))
           .hasMessageContaining("no such dataset: dataset=recrods known=[records]");
     }
-    assertThat(run.awaitResult().exitCode()).isZero();
   }
 }

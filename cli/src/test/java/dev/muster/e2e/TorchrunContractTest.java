@@ -146,11 +146,8 @@ class TorchrunContractTest {
   }
 
   @Test
-  void givenScriptsThatTrain_whenRun_thenSameOutputAndExitCode() throws Exception {
-    for (var script : List.of("reduce.py", "loader.py")) {
-      same(script);
-      forget();
-    }
+  void givenAScriptThatTrainsAndPrintsMuch_whenRun_thenSameOutputAndExitCode() throws Exception {
+    same("trains.py");
   }
 
   @Test
@@ -158,11 +155,6 @@ class TorchrunContractTest {
     same("recorded.py");
     forget();
     same("exits.py");
-  }
-
-  @Test
-  void givenMuchOutput_whenRun_thenAllOfItIsInTheFiles() throws Exception {
-    same("noisy.py");
   }
 
   @Test
