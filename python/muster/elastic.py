@@ -13,14 +13,15 @@ from typing import Any, Callable, Optional
 import torch
 import torch.distributed as dist
 
-from ._agent import script
+from ._agent import nccl, script
 from ._agent.agent import Agent, fence
 from ._agent.page import Phase
 from ._agent.signals import Signals
 from ._data import loader_tuning
 from ._data.micro_batch import TooLargeError
+from ._groups import completion
 from ._groups.groups import ProcessGroup, default_backend, forget_meshes
-from ._groups.hang_detection import StuckWatch
+from ._groups.hang_detection import GpuStuckWatch, StuckWatch
 from ._groups.store_client import own_endpoint
 from ._saving.saver import Saver
 from ._state import warmup
@@ -91,8 +92,8 @@ def elastic(train: Callable[[Run], Any], backend: Optional[str] = None, sharded:
     """
     script.require_main_process("muster.elastic")
     backend = backend or default_backend()
-    os.environ.setdefault("TORCH_NCCL_ASYNC_ERROR_HANDLING", "2")  # a lost peer ends no process
     if script.in_groups():
+        nccl.configure_watchdog()
         Worker(backend, sharded).work(train)
     else:
         _once(train, backend, sharded)
@@ -121,6 +122,7 @@ class Worker:
         self._generators = None  # their state at the first entry into the training function
         self._ranks = set()  # that this process has had
         self._step_thread = threading.get_ident(), threading.get_native_id()
+        self._giving_up = threading.Lock()
         self._agent = Agent.connect(os.environ, self._ended)
         self._saver = Saver(self._agent)
         self._agent.link.send(
@@ -159,7 +161,7 @@ class Worker:
         """Whether this process was through when the group ended."""
         _export(run)
         self._run = run
-        self._group = ProcessGroup(run.form, self._backend)
+        self._group = ProcessGroup(run.form, self._backend, self._agent.folder)
         finished = False
         try:
             self._join(run)
@@ -205,6 +207,8 @@ class Worker:
         if run.device.type == "cuda":
             torch.cuda.set_device(run.device)
         self._group.join()
+        if nccl.backend_class() and run.device.type == "cuda":
+            threading.Thread(target=self._guard, args=(self._group,), daemon=True, name="muster-guard").start()
         if run.micro:
             run.micro.joined()
         self._agent.link.send("joined", generation=run.generation)
@@ -228,12 +232,19 @@ class Worker:
         if group and not group.was_left() and group.form["generation"] <= generation:
             threading.Thread(target=self._cut, args=(group,), daemon=True, name="muster-cut").start()
 
+    def _guard(self, group):
+        """After an NCCL error the GPU waits for ever, and no process need have died. This rank then leaves the group,
+        which ends it for all."""
+        if group.fails():
+            self._cut(group)
+
     def _cut(self, group):
         """Ends this process if PyTorch never returns: a successor is there sooner than it would be."""
-        watch = StuckWatch(*self._step_thread)
-        group.keep_cut(lambda: self._backend == "gloo" and watch.look())
-        if not group.was_left():
-            self._saver.keep_held(self._run)  # nobody else may hold it
+        sleeping, spinning = StuckWatch(*self._step_thread), GpuStuckWatch(self._step_thread[0], self._run.device)
+        group.keep_cut(lambda: spinning.look() if group.life.had_nccl else sleeping.look())
+        if not group.was_left() and self._giving_up.acquire(blocking=False):
+            if not (group.life.had_nccl and spinning.gpu_is_busy()):  # a copy would wait behind that work
+                self._saver.keep_held(self._run)  # nobody else may hold it
             fence(f"PyTorch hangs in a process group that has ended (generation {group.form['generation']})")
 
     def _goes_on(self, error, run):
@@ -251,7 +262,7 @@ class Worker:
         sys.exit(NEVER_RESTART)
 
     def _peer_lost(self, error, run):
-        return _mentions(error, PEER_LOST) or self._agent.wait_for_end(run.generation, DOUBT_SECONDS)
+        return _mentions(error, PEER_LOST) or completion.ended() is not None or self._agent.wait_for_end(run.generation, DOUBT_SECONDS)
 
     def _failed(self, error, run):
         self._saver.keep_held(run)  # nobody else may hold it

@@ -13,7 +13,7 @@ from ._agent.page import Phase
 from ._data.layout import BATCH_VARIABLE, VARIABLE, Batch, evenly, share, sizes
 from ._data.micro_batch import MicroBatch
 from ._data.nonfinite_loss import LossWatch
-from ._groups import replicas
+from ._groups import completion, replicas
 from ._groups.update_barrier import Agreement
 from ._state import perrank, records, validation
 from ._state.rankplan import LostError
@@ -88,7 +88,7 @@ class Run:
         self._parts = None  # numbers of those that the ranks hold, as they were told
         self._in_parts = bool(agent and sharded and self.world_size > 1)
         # of a host that is silent nobody could say otherwise which step it holds
-        apart = agent and len(form.get("hosts") or []) > 1
+        self._apart = apart = bool(agent and len(form.get("hosts") or []) > 1)
         self._agreement = Agreement(agent, self.generation) if self._in_parts or apart else None
         self.asked: Optional[int] = None  # newest step that others may hold; known once it was left
 
@@ -128,6 +128,7 @@ class Run:
                 self._cannot_restore(lost)
         for cached in self._cached:
             cached.apply()
+        self._all_arrived()
         self.own = own
         self._watch_backward()
         self._tell_restored()
@@ -291,6 +292,8 @@ class Run:
         """Report the step's loss and number of samples, both over all ranks."""
         if loss is not None:
             self.loss = float(loss.detach() if isinstance(loss, torch.Tensor) else loss)
+            if not completion.trusted():  # raising here, after the update, would cost this rank its state
+                self.loss = None
         self._units = units
 
     def uses(self, samples):
@@ -348,11 +351,16 @@ class Run:
 
     def _commit(self):
         if not self.state.updated():
+            completion.arrived()
             self._agree()  # others may wait with their updates
+        elif completion.unchecked():  # the update has communicated, as ZeRO's does
+            completion.arrived()
         self._in_step = False
         self.state.ends()
         for cached in self._cached if self._agent else ():
             cached.refresh()
+        if self._cached and completion.unchecked():
+            completion.arrived()
         self.step_ns = time.monotonic_ns() - self._started_ns
         if self.own:
             self.own.commit(self.step + 1)
@@ -381,13 +389,19 @@ class Run:
             self._agent.samples.committed(self.generation, self.step, self.loss)
 
     def _before_update(self):
-        """On a GPU the gradients are only on their way; of a group that ended they are garbage."""
-        if torch.cuda.is_initialized():
-            torch.cuda.current_stream().synchronize()
-            if self._agent and self._agent.over(self.generation):
-                raise GroupEnded()
+        completion.arrived()
         if self._restored and not self.state.updated():
             self._agree()
+
+    def arrived(self):
+        """For the packages below `_groups`."""
+        completion.arrived()
+
+    def _all_arrived(self):
+        """Called by all ranks."""
+        completion.arrived()
+        if self._apart and torch.distributed.get_backend() == "nccl":
+            completion.confirm()
 
     def _agree(self):
         self._note_own()
@@ -398,6 +412,8 @@ class Run:
         """The training function has returned, perhaps out of the middle of `steps`."""
         if self.state.updated():
             self._commit()
+        elif completion.unchecked():  # an evaluation, or parameters gathered for an export
+            completion.arrived()
         self._tell_restored()
         self._through()
         self.state.finished()

@@ -6,12 +6,13 @@ import sys
 import time
 
 from .page import Phase
+from .pending import collective_pending
 
 # How often; 15 looks a second cost no measurable CPU.
 LOOK_SECONDS = 0.065
 
 # Where Python code ends that waits for peers: DDP reduces within the backward pass.
-WAITS = ("/torch/autograd/", "/torch/distributed/", "/torch/nn/parallel/")
+WAITS = ("/torch/autograd/", "/torch/distributed/", "/torch/nn/parallel/", "/muster/_groups/connecting.py")
 
 
 class Activity(enum.IntEnum):
@@ -43,6 +44,9 @@ PLACES = (
 # either without end is given as long as PyTorch would wait for it.
 MOVES_SECONDS = 1800
 
+# Any call can wait for the GPU, and the GPU for a peer. PyTorch is asked once the thread has not moved for this long.
+STANDS_SECONDS = 0.5
+
 
 class PhaseWatch:
     """Called again and again by one thread. A rank that is stuck in code of its own says COMPUTING
@@ -54,6 +58,7 @@ class PhaseWatch:
         self._state = f"/proc/self/task/{native_id}/stat"
         self._looked_ns = time.monotonic_ns()
         self._place = None
+        self._moved_ns = self._looked_ns
         self._step = None
         self._step_began_ns = 0
 
@@ -62,8 +67,9 @@ class PhaseWatch:
         file = frame.f_code.co_filename if frame else ""
         activity = activity_in(frame)
         self._note_moves(frame, activity)
-        waits = activity == Activity.SAVE or any(part in file for part in WAITS)
         now_ns = time.monotonic_ns()
+        waits = activity == Activity.SAVE or any(part in file for part in WAITS)
+        waits = waits or (now_ns - self._moved_ns > STANDS_SECONDS * 1e9 and collective_pending())
         if self._page.seen(Phase.WAITING if waits else Phase.COMPUTING):
             self._page.spent(self._refined(activity), now_ns - self._looked_ns)
         self._looked_ns = now_ns
@@ -76,6 +82,8 @@ class PhaseWatch:
         moves = place != self._place or activity == Activity.SAVE
         if moves and now_ns - self._step_began_ns < MOVES_SECONDS * 1e9:
             self._page.progressed()
+        if moves:
+            self._moved_ns = now_ns
         self._place = place
 
     def _refined(self, activity):

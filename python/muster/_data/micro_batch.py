@@ -167,4 +167,5 @@ class MicroBatch:
         there = torch.device("cuda" if dist.get_backend() == "nccl" else "cpu")
         told = torch.tensor(values, dtype=torch.float64, device=there)
         dist.all_reduce(told, op=dist.ReduceOp.MAX)
+        self._run.arrived()
         return told.tolist()

@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import contextlib
 import gc
+import os
 import sys
 import threading
 from collections.abc import Callable, Iterator
@@ -13,36 +14,52 @@ from typing import Any
 import torch
 import torch.distributed as dist
 
-from . import store_client
+from .._agent import nccl
+from . import completion, connecting, store_client
 from .sockets import Sockets
 
 LOOK_SECONDS = 0.05
 
 
 class ProcessGroup:
-    """The default group of one generation, and all that a script makes beside it: sub-groups, meshes."""
+    """The default group of one generation, and all that a script makes beside it: sub-groups, meshes.
 
-    def __init__(self, form: dict[str, Any], backend: str) -> None:
+    folder: shared by the ranks of this host
+    """
+
+    def __init__(self, form: dict[str, Any], backend: str, folder: str | None = None) -> None:
         self.form = form
+        self.life = completion.Life(folder and os.path.join(folder, f"ended-{form['generation']}"))
+        self._aborts = nccl.Aborts()
         self._backend = backend
         self._sockets = Sockets()
         self._cutting = threading.Lock()
         self._unwound = threading.Event()
         self._left = threading.Event()
-        self._was_cut = self._aborted = False
+        self._was_cut = False
 
     def join(self, connect: Callable[..., Any] = store_client.connect) -> None:
         """Makes it; an error when it is cut meanwhile.
 
         connect: returns the store at which the ranks meet"""
         rank, size = self.form["rank"], self.form["worldSize"]
+        completion.follow(self.life)
         dist.init_process_group(
             self._backend, store=connect(self.form, self._sockets), rank=rank, world_size=size
         )
+        connecting.begin(self.life)
 
     def was_left(self) -> bool:
         """Whether nobody is in it any more."""
         return self._left.is_set()
+
+    def fails(self) -> bool:
+        """Waits until it ends, and returns True, or until the step thread has unwound; any thread."""
+        while not self._unwound.wait(LOOK_SECONDS):
+            with self._cutting:
+                if not self._unwound.is_set() and self.life.ended():
+                    return True
+        return False
 
     def keep_cut(self, is_stuck: Callable[[], bool] = lambda: False) -> None:
         """Until it is left: a connection, or a group, may be made only now. Returns then, or once
@@ -58,12 +75,12 @@ class ProcessGroup:
 
     def cut(self) -> None:
         """Whoever waits for a peer in one of its groups gets an error now; any thread."""
+        self.life.end("the group has ended")
         self._sockets.cut()
         if self._was_cut:  # and somebody is still in it
             self._sockets.answer(self.form["worldSize"])
         self._was_cut = True
-        if "nccl" in self._backend and not self._aborted:
-            self._aborted = _abort()
+        self._aborts.start()
 
     def leave(self) -> None:
         """After the step thread has unwound."""
@@ -72,7 +89,13 @@ class ProcessGroup:
         groups = _groups()
         if dist.is_initialized():
             self.cut()
-            dist.destroy_process_group()
+        aborted = self._aborts.join()
+        if dist.is_initialized():
+            _destroy(aborted)
+        if self.life.had_nccl:
+            _drain()
+        connecting.end()
+        completion.follow(None)
         forget_groups()
         gc.collect()  # wrappers such as DDP hold the group in cycles
         # Whoever lets go of a group last waits for its threads, and these may wait for the interpreter. Python
@@ -82,20 +105,25 @@ class ProcessGroup:
         self._left.set()
 
 
-def _abort() -> bool:
-    """NCCL's connections are not all sockets; PyTorch ends them from 2.6 on, those of all groups. Whether
-    there were any."""
+def _destroy(aborted: bool) -> None:
+    """An orderly shutdown would flush communicators, which aborted ones do not allow."""
     abort = getattr(dist.distributed_c10d, "_abort_process_group", None)
-    begun = dist.is_initialized()
-    if abort and begun:
+    if aborted and abort:
         abort()
-    return begun
+    else:
+        dist.destroy_process_group()
+
+
+def _drain() -> None:
+    """Work of the group that has ended must not write into tensors during the next. A rank whose own kernel never ends
+    stays here, and is found."""
+    if torch.cuda.is_initialized():
+        torch.cuda.synchronize()
 
 
 def _groups() -> list[Any]:
     """All that there are, each behind what it is made of."""
-    module = dist.distributed_c10d
-    groups = list(module._world.pg_map if hasattr(module, "_world") else module._pg_map)
+    groups = nccl.groups()
     return [backend for group in groups for backend in _backends(group)] + groups
 
 

@@ -4,11 +4,16 @@ from __future__ import annotations
 
 import sys
 import time
+from types import FrameType
+
+import torch
 
 from .._agent.watch import WAITS
 
 LEAVES = "/muster/_groups/groups.py"  # and waits for the threads of the group
 PATIENCE_SECONDS = 5.0
+ABORTS = "/muster/_agent/nccl.py"
+GPU_PATIENCE_SECONDS = 20.0  # aborting many communicators takes seconds
 
 
 class StuckWatch:
@@ -39,3 +44,35 @@ class StuckWatch:
         with open(self._stat, encoding="utf-8", errors="replace") as file:
             fields = file.read().rpartition(")")[2].split()
         return fields[0] == "S", fields[11:13]
+
+
+class GpuStuckWatch:
+    """The same for NCCL: an abort that does not return, a communicator that is being set up where `connecting` does not
+    reach, or a kernel that never ends. CUDA and NCCL spin while they wait, so only the thread's place counts."""
+
+    def __init__(self, thread_id: int, device: torch.device) -> None:
+        self._thread_id = thread_id
+        self._device = device
+        self._place: tuple[object, ...] | None = None
+        self._since = time.monotonic()
+
+    def look(self) -> bool:
+        """Called again and again by another thread."""
+        frame = sys._current_frames().get(self._thread_id)
+        place = (id(frame), frame and frame.f_lasti)
+        if place != self._place:
+            self._place, self._since = place, time.monotonic()
+        return time.monotonic() - self._since > GPU_PATIENCE_SECONDS and (_in_group(frame) or self.gpu_is_busy())
+
+    def gpu_is_busy(self) -> bool:
+        """Or has failed."""
+        try:
+            return not torch.cuda.default_stream(self._device).query()
+        except RuntimeError:
+            return True
+
+
+def _in_group(frame: FrameType | None) -> bool:
+    while frame and frame.f_code.co_filename.endswith("/threading.py"):
+        frame = frame.f_back
+    return frame is not None and any(part in frame.f_code.co_filename for part in (*WAITS, LEAVES, ABORTS, "/torch/cuda/"))

@@ -11,6 +11,7 @@ import torch
 import torch.distributed as dist
 
 from .._agent.agent import Agent
+from . import completion
 
 DECISION = struct.Struct("<q?")  # newest step, and whether it is updated
 DOUBT_SECONDS = 0.5
@@ -35,13 +36,14 @@ class Agreement:
         self.asked = 0
 
     def reach(self, step: int) -> None:
-        """Raises an error of the group when no rank of this host is to update in this step."""
+        """Raises an error of the group when no rank of this host is to update in this step. This rank's gradients
+        must have arrived."""
         self.asked = step
         try:
-            there = torch.device("cuda" if dist.get_backend() == "nccl" else "cpu")
-            ready = torch.ones(1, device=there)
-            dist.all_reduce(ready)
-            ready.item()  # on a GPU it is only under way
+            if dist.get_backend() == "nccl":
+                completion.confirm()
+            else:
+                dist.all_reduce(torch.ones(1))
         except RuntimeError:
             self._agent.wait_for_end(self._generation, DOUBT_SECONDS)  # others are quicker to go on
             if not self._decided(step, False):

@@ -1,0 +1,92 @@
+"""PyTorch's NCCL backend, as far as Muster watches and aborts it."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import threading
+from typing import Any
+
+import torch
+import torch.distributed as dist
+
+ERROR_HANDLING = "TORCH_NCCL_ASYNC_ERROR_HANDLING"
+
+# The watchdog only notes errors, and Muster acts on them. By default it would sleep for four times the dump timeout (a
+# minute) for each failed collective, leave a key in the store that ends the processes that read it, and end its own.
+WATCHDOG = {
+    ERROR_HANDLING: "0",
+    "TORCH_NCCL_DUMP_ON_TIMEOUT": "0",
+    "TORCH_NCCL_WAIT_TIMEOUT_DUMP_MILSEC": "5",
+}
+ABORT_ONLY = "2"
+
+
+def configure_watchdog() -> None:
+    """Before the first group. The user's settings stay, except one that would abort collectives unnoticed."""
+    for name, value in WATCHDOG.items():
+        os.environ.setdefault(name, value)
+    if os.environ[ERROR_HANDLING] == ABORT_ONLY and not hasattr(backend_class(), "get_error"):
+        os.environ[ERROR_HANDLING] = WATCHDOG[ERROR_HANDLING]
+
+
+def backend_class() -> Any:
+    """None in a build without NCCL."""
+    return getattr(dist, "ProcessGroupNCCL", None)
+
+
+def backend_of(group: Any) -> Any:
+    """The NCCL backend of a process group, or None."""
+    if not hasattr(group, "_get_backend"):  # before PyTorch 2 a group is its backend
+        return group if "NCCL" in type(group).__name__ else None
+    with contextlib.suppress(RuntimeError):  # it has no backend for GPUs
+        backend = group._get_backend(torch.device("cuda"))
+        backend = getattr(backend, "wrapped_pg", backend)  # TORCH_DISTRIBUTED_DEBUG=DETAIL
+        if "NCCL" in type(backend).__name__:
+            return backend
+    return None
+
+
+def groups() -> list[Any]:
+    """All process groups of this process, of any backend."""
+    module = dist.distributed_c10d
+    return list(module._world.pg_map if hasattr(module, "_world") else module._pg_map)
+
+
+def backends() -> list[Any]:
+    """The NCCL backends of all process groups."""
+    if backend_class() is None:
+        return []
+    return [backend for backend in map(backend_of, groups()) if backend is not None]
+
+
+def error() -> str | None:
+    """What a watchdog has noted. It does so before it aborts anything."""
+    for backend in backends():
+        noted = backend.get_error().name if hasattr(backend, "get_error") else "SUCCESS"
+        if noted != "SUCCESS":
+            return f"PyTorch's NCCL watchdog reported {noted}"
+    return None
+
+
+class Aborts:
+    """Aborts each group on a thread of its own. An abort frees device memory, so it can wait for the kernels of another
+    group; and the caller must stay free to notice an abort that never returns."""
+
+    def __init__(self) -> None:
+        self._threads: dict[Any, threading.Thread] = {}
+
+    def start(self) -> None:
+        """May be called repeatedly: a communicator that was being set up is only reached by a later abort."""
+        for group in groups():
+            busy = group in self._threads and self._threads[group].is_alive()
+            if not busy and hasattr(group, "abort") and backend_of(group) is not None:  # PyTorch 2.6 or later
+                self._threads[group] = threading.Thread(target=group.abort, daemon=True, name="muster-abort")
+                self._threads[group].start()
+
+    def join(self) -> bool:
+        """Waits for them, and returns whether there were any."""
+        threads, self._threads = self._threads, {}
+        for thread in threads.values():
+            thread.join()
+        return bool(threads)

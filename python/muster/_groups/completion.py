@@ -1,0 +1,164 @@
+"""Whether the results of NCCL operations can be used.
+
+NCCL only queues an operation on a stream. If the communicator is aborted, the operation ends without an error and leaves
+garbage in its output. So nothing that came through NCCL is used before `arrived` has returned.
+
+Every abort is recorded before it begins: by `Life.end` if it comes from Python, by the backend's error if it comes from
+PyTorch's watchdog. A check after the stream has finished therefore sees each abort that can have affected it.
+
+An aborted kernel also releases the kernels of its neighbors, with garbage. The ranks of a host see each other's record
+through a file; between hosts, `confirm` checks a sum to which every rank has to contribute.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import functools
+import os
+from collections.abc import Callable
+from typing import Any
+
+import torch
+import torch.distributed as dist
+
+from .._agent import nccl, script
+
+MODULUS = 2**31 - 1
+MULTIPLIER = 48271
+
+
+class AbortedError(RuntimeError):
+    """The group has ended, and results of its collectives may be garbage."""
+
+    def __init__(self, reason: str) -> None:
+        super().__init__(f"NCCL communicator was aborted: {reason}")
+
+
+class Life:
+    """Records the end of one generation's groups.
+
+    marker: path of the file by which the ranks of this host tell each other
+
+    checked: `_issued()` when results last arrived
+    confirmations: calls of `confirm`, the same number on all ranks
+    had_nccl: there were NCCL groups when it ended; PyTorch forgets the groups that a script aborts
+    """
+
+    def __init__(self, marker: str | None = None) -> None:
+        self._marker = marker
+        self._stale = _size(marker)  # an earlier start of the run may have left one
+        self._reason: str | None = None
+        self.checked: int | None = None
+        self.confirmations = 0
+        self.had_nccl = False
+
+    def end(self, reason: str) -> None:
+        """Call it before an abort, from any thread."""
+        self.had_nccl = self.had_nccl or bool(nccl.backends())
+        self._reason = self._reason or reason
+        if self._marker and self.had_nccl and _size(self._marker) <= self._stale:
+            with contextlib.suppress(OSError):  # the folder was deleted
+                open(self._marker, "ab").close()
+                os.truncate(self._marker, self._stale + 1)  # needs no room
+
+    def ended(self) -> str | None:
+        """Why the groups have ended, or None."""
+        if self._reason is None and _size(self._marker) > self._stale:
+            self._reason = "another rank of this host has left the group"
+        self._reason = self._reason or nccl.error()
+        return self._reason
+
+
+def _size(path: str | None) -> int:
+    try:
+        return os.path.getsize(path) if path else 0
+    except OSError:
+        return 0
+
+
+_life: Life | None = None
+
+
+def follow(life: Life | None) -> None:
+    """Makes it the record of the current group; None between groups."""
+    global _life
+    _life = life
+    _record_aborts()
+
+
+def arrived() -> None:
+    """Waits for the work on the current stream, and raises `AbortedError` unless all groups were alive until then.
+
+    The stream includes every operation that was called synchronously or whose `wait()` was called. Other streams are
+    not waited for: a receive that was posted for the next step would never finish. It does nothing without NCCL or
+    outside Muster.
+    """
+    if not _applies():
+        return
+    issued = _issued()
+    torch.cuda.current_stream().synchronize()
+    reason = ended()
+    if reason:
+        raise AbortedError(reason)
+    if _life:
+        _life.checked = issued
+
+
+def unchecked() -> bool:
+    """Whether a collective was called since `arrived` last returned. PyTorch does not count sends and receives."""
+    return _applies() and (_life is None or _life.checked is None or _life.checked != _issued())
+
+
+def trusted() -> bool:
+    """Whether a value that has already been read from the GPU is valid. It does not wait."""
+    return not (unchecked() and ended())
+
+
+def confirm() -> None:
+    """Called by all ranks after `arrived`: returns only if all of them got that far. Needs the default group on NCCL."""
+    life = _life or Life()
+    life.confirmations += 1
+    token = pow(MULTIPLIER, life.confirmations, MODULUS)  # NCCL's buffers may still hold an earlier sum
+    total = torch.full((1,), token, dtype=torch.int64, device="cuda")
+    dist.all_reduce(total)
+    arrived()
+    if total.item() != token * dist.get_world_size():
+        raise AbortedError("a rank on another host has left the group")
+
+
+def ended() -> str | None:
+    """Why the current groups have ended, or None."""
+    return _life.ended() if _life else nccl.error()
+
+
+def _applies() -> bool:
+    if not torch.cuda.is_initialized() or not (_life or script.started_by_muster()):
+        return False
+    return bool(nccl.backends()) or (_life is not None and _life.had_nccl)
+
+
+def _issued() -> int | None:
+    """The number of collectives so far; None if this PyTorch does not tell."""
+    try:
+        return sum(backend._get_sequence_number_for_group() for backend in nccl.backends())
+    except (AttributeError, RuntimeError):
+        return None
+
+
+@functools.lru_cache(maxsize=None)
+def _record_aborts() -> None:
+    """PyTorch keeps no trace of an abort that Python code asks for, as `_abort_process_group` does."""
+    if nccl.backend_class() is None:
+        return
+    for owner in (dist.ProcessGroup, nccl.backend_class()):
+        if hasattr(owner, "abort"):
+            owner.abort = _recorded(owner.abort)
+
+
+def _recorded(plain: Callable[..., Any]) -> Callable[..., Any]:
+    def abort(*arguments: Any, **named: Any) -> Any:
+        if _life:
+            _life.end("the script has aborted a process group")
+        return plain(*arguments, **named)
+
+    return abort

@@ -1,0 +1,118 @@
+"""Sets up NCCL communicators on threads that can be left behind.
+
+PyTorch sets one up in the first collective of a group, and in the first send or receive between two ranks. That call waits
+for all peers, and no abort ends it: a blocking communicator has no handle yet, and PyTorch holds the lock of a non-blocking
+one while it waits. So each group is connected when it is made, and the first message to or from each peer is posted, by
+another thread. The step thread waits for that thread only while the group lives.
+"""
+
+from __future__ import annotations
+
+import functools
+import threading
+from collections.abc import Callable
+from typing import Any
+
+import torch
+import torch.distributed as dist
+
+from .._agent import nccl
+from .completion import AbortedError, Life
+
+LOOK_SECONDS = 0.05
+
+_life: Life | None = None
+_pairs: set[tuple[Any, int]] = set()  # group and peer that have a communicator
+
+
+def begin(life: Life) -> None:
+    """Connects the default group, and from now on each new one. Called by all ranks."""
+    global _life
+    if nccl.backend_class() is not None:
+        _life = life
+        _intercept()
+        _connect(dist.group.WORLD)
+
+
+def end() -> None:
+    """The groups have been left."""
+    global _life
+    _life = None
+    _pairs.clear()
+
+
+def leavable(call: Callable[[], Any], life: Life) -> Any:
+    """Returns what `call` returns on another thread, or raises `AbortedError` once the group has ended."""
+    results: list[Any] = []
+    errors: list[Exception] = []
+    done = threading.Lock()  # waiting for a lock adds no frame, so the hang detection sees this file
+    done.acquire()
+
+    def work() -> None:
+        try:
+            results.append(call())
+        except Exception as error:  # noqa: BLE001 - raised in the caller
+            errors.append(error)
+        finally:
+            done.release()
+
+    threading.Thread(target=work, daemon=True, name="muster-connect").start()
+    while not done.acquire(timeout=LOOK_SECONDS):
+        reason = life.ended()
+        if reason:
+            raise AbortedError(reason)
+    if errors:
+        raise errors.pop()
+    return results.pop()
+
+
+def _on_this_stream(call: Callable[[], Any], life: Life) -> Any:
+    stream = torch.cuda.current_stream()
+
+    def there() -> Any:
+        torch.cuda.set_device(stream.device)
+        torch.cuda.set_stream(stream)
+        return call()
+
+    return leavable(there, life)
+
+
+def _connect(group: Any) -> None:
+    """By a collective. Binding the group to a device would connect it too, but would serialize its sends and receives."""
+    if _life and nccl.backend_of(group) is not None and group.size() > 1:
+        _on_this_stream(lambda: dist.all_reduce(torch.zeros(1, device="cuda"), group=group), _life)
+
+
+@functools.lru_cache(maxsize=None)
+def _intercept() -> None:
+    """At places that PyTorch looks up in each call, so that it does not matter how a script has imported its functions."""
+    module = dist.distributed_c10d
+    if hasattr(module, "_new_group_with_tag"):  # behind new_group, new_subgroups and device meshes
+        module._new_group_with_tag = _connected(module._new_group_with_tag)
+    if hasattr(getattr(module, "_world", None), "pg_coalesce_state"):
+        for name in ("send", "recv"):
+            setattr(dist.ProcessGroup, name, _first_leavable(getattr(dist.ProcessGroup, name)))
+
+
+def _connected(plain: Callable[..., Any]) -> Callable[..., Any]:
+    @functools.wraps(plain)
+    def new_group(*arguments: Any, **named: Any) -> Any:
+        group = plain(*arguments, **named)
+        _connect(group)
+        return group
+
+    return new_group
+
+
+def _first_leavable(plain: Callable[..., Any]) -> Callable[..., Any]:
+    def post(group: Any, *arguments: Any, **named: Any) -> Any:
+        pair = (group, arguments[1]) if len(arguments) > 1 else None
+        # A batch belongs to its thread, and uses the communicator of the group.
+        batched = group in dist.distributed_c10d._world.pg_coalesce_state
+        if not _life or not pair or pair in _pairs or batched or nccl.backend_of(group) is None or not arguments[0][0].is_cuda:
+            return plain(group, *arguments, **named)
+        work = _on_this_stream(lambda: plain(group, *arguments, **named), _life)
+        _pairs.add(pair)
+        return work
+
+    return post
