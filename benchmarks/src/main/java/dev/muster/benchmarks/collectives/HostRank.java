@@ -54,20 +54,15 @@ public final class HostRank {
   }
 
   /**
-   * FOLDER, RANK, BYTES_MAX, the four fields of {@link Crossovers}, ADDRESS and PORT of each host;
+   * FOLDER, RANK, BYTES_MAX, the two fields of {@link Crossovers}, ADDRESS and PORT of each host;
    * the next port of the second is for the socket.
    */
   public static void main(String[] args) throws IOException {
     int rank = Integer.parseInt(args[1]);
     int host = rank / EACH;
     long bytes = Long.parseLong(args[2]);
-    var crossovers =
-        new Crossovers(
-            Long.parseLong(args[3]),
-            Long.parseLong(args[4]),
-            Long.parseLong(args[5]),
-            Long.parseLong(args[6]));
-    var placement = placement(args, 7);
+    var crossovers = new Crossovers(Long.parseLong(args[3]), Long.parseLong(args[4]));
+    var placement = placement(args, 5);
     var own = placement.hosts().get(host).address();
     int port = rank % EACH == 0 ? own.getPort() : 0;
     try (var endpoint =

@@ -71,12 +71,7 @@ public final class HostsBench implements AutoCloseable {
     for (int rank = 0; rank < worldSize(); rank++) {
       var command = JavaCommand.trainer(HostRank.class.getName());
       command.addAll(List.of(own.toString(), "" + rank, "" + bytesMax));
-      command.addAll(
-          List.of(
-              "" + crossovers.gatheredBytes(),
-              "" + crossovers.directFromBytes(),
-              "" + crossovers.directBytes(),
-              "" + crossovers.treeBytes()));
+      command.addAll(List.of("" + crossovers.gatheredBytes(), "" + crossovers.treeBytes()));
       for (int host = 0; host < network.hosts(); host++) {
         command.addAll(List.of(network.address(host), "" + port));
       }

@@ -89,8 +89,8 @@ final class HostsCommand implements Callable<Integer> {
       paramLabel = "KIB",
       description =
           "Size thresholds between algorithms: the largest call whose data is sent"
-              + " with its consistency check; the smallest and largest direct reduction"
-              + " (summed over a host's ranks); the largest tree broadcast. Default: the"
+              + " with its consistency check; two numbers that are ignored;"
+              + " the largest tree broadcast. Default: the"
               + " measured best.")
   private List<Integer> crossovers;
 
@@ -168,11 +168,7 @@ final class HostsCommand implements Callable<Integer> {
     }
     return crossovers == null
         ? Crossovers.DEFAULT
-        : new Crossovers(
-            1024L * crossovers.get(0),
-            1024L * crossovers.get(1),
-            1024L * crossovers.get(2),
-            1024L * crossovers.get(3));
+        : new Crossovers(1024L * crossovers.get(0), 1024L * crossovers.get(3));
   }
 
   private HostNetwork network() {

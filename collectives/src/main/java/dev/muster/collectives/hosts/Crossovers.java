@@ -6,20 +6,15 @@ package dev.muster.collectives.hosts;
  *
  * @param gatheredBytes the input of a rank, if it travels with the comparison of calls: all ranks
  *     get all inputs; half of that where nothing is reduced
- * @param directFromBytes the smallest input of a rank of reductions that go straight from every
- *     rank to every other one; between those and the gathered ones, they go along the hosts
- * @param directBytes the inputs of all ranks of a host, of the largest that go directly; what
- *     leaves a host is twice that, so larger ones go along the hosts again
  * @param treeBytes buffers that are broadcast from host to host along a binomial tree, from four
  *     hosts on; larger ones go along a line, piece by piece
  */
-public record Crossovers(
-    long gatheredBytes, long directFromBytes, long directBytes, long treeBytes) {
+public record Crossovers(long gatheredBytes, long treeBytes) {
   /** Along the line of hosts but for those that are gathered. */
-  public static final Crossovers LINE = new Crossovers(32 << 10, 0, 0, 0);
+  public static final Crossovers LINE = new Crossovers(32 << 10, 0);
 
-  /** As measured (decision 24): no reduction goes directly. */
-  public static final Crossovers DEFAULT = new Crossovers(32 << 10, 0, 0, 2 << 20);
+  /** As measured (decision 24). */
+  public static final Crossovers DEFAULT = new Crossovers(32 << 10, 2 << 20);
 
   /** What all ranks together give along at most, for each byte that one may. */
   private static final long WORLD = 8;
@@ -29,13 +24,6 @@ public record Crossovers(
   boolean gathered(long inputBytes, int worldSize, boolean reduces) {
     long most = reduces ? gatheredBytes : gatheredBytes / 2;
     return inputBytes <= most && inputBytes * worldSize <= WORLD * most;
-  }
-
-  /**
-   * @param ranks of the largest host
-   */
-  boolean direct(long inputBytes, int ranks) {
-    return inputBytes >= directFromBytes && inputBytes * ranks <= directBytes;
   }
 
   boolean tree(long bytes, int hosts) {

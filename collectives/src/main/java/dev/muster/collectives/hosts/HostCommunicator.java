@@ -44,7 +44,6 @@ final class HostCommunicator implements Communicator {
   private final Gathered gathered;
   private final Crossovers crossovers;
   private final Moves moves;
-  private final Direct direct;
   private final Reduction reduction;
   private final Chain.Memory chains;
   private final MemorySegment counts;
@@ -92,7 +91,6 @@ final class HostCommunicator implements Communicator {
     this.gathered = new Gathered(place.rank(), place.order(), reduction);
     this.crossovers = crossovers;
     this.moves = new Moves(place, handles.data(), links, crossovers, arena);
-    this.direct = new Direct(place, moves, reduction, arena);
     this.recorder = FlightRecorder.create(spec, place.rank(), arena);
     this.counts = arena.allocate((long) Long.BYTES * place.worldSize(), 64);
     this.turns = new Turns(spec.group(), spec.generation(), place.rank(), words::committedStep);
@@ -218,10 +216,6 @@ final class HostCommunicator implements Communicator {
   }
 
   private void reduce(Buffer input, Buffer output, ReduceOp op, Chain.Results results) {
-    if (crossovers.direct(input.memory().byteSize(), place.largestHost())) {
-      direct.run(input, output, op, results);
-      return;
-    }
     new Chain(place, handles.data(), links, reduction, chains, input, output, op, results).run();
   }
 

@@ -59,7 +59,7 @@ class HostGroupsTest {
     /** Between the sizes that are drawn, so that all ways are taken. */
     @Override
     protected Groups groups() {
-      hosts = new HostsInOneProcess(5, new Crossovers(16 << 10, 50_000, 800_000, 200_000));
+      hosts = new HostsInOneProcess(5, new Crossovers(16 << 10, 200_000));
       return hosts;
     }
   }
