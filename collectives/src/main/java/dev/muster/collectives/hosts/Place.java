@@ -88,10 +88,6 @@ final class Place {
     return order;
   }
 
-  int largestHost() {
-    return hosts.stream().mapToInt(host -> host.ranks().size()).max().orElseThrow();
-  }
-
   /** Ranks of each host that exchange large buffers with their counterparts. */
   int lanes() {
     return hosts.stream().mapToInt(host -> host.ranks().size()).min().orElseThrow();
