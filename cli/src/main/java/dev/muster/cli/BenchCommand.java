@@ -36,6 +36,7 @@ import picocli.CommandLine.Spec;
       "  muster bench start",
       "  muster bench torchrun",
       "  muster bench script-kills",
+      "  muster bench gpu-kills",
       "  muster bench ends"
     })
 final class BenchCommand implements Runnable {

@@ -1,0 +1,153 @@
+package dev.muster.benchmarks.command;
+
+import dev.muster.benchmarks.gpukills.EmulatedRuns;
+import dev.muster.benchmarks.gpukills.EmulatedRuns.Outcome;
+import dev.muster.benchmarks.gpukills.KillPlan;
+import dev.muster.benchmarks.gpukills.KillPlan.Moment;
+import dev.muster.benchmarks.gpukills.Layout;
+import dev.muster.benchmarks.gpukills.PeerLoss;
+import dev.muster.cli.ExitCodes;
+import dev.muster.cli.HelpOption;
+import dev.muster.cli.UserError;
+import dev.muster.cli.process.Programs;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Optional;
+import java.util.Random;
+import java.util.concurrent.Callable;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
+import picocli.CommandLine.Model.CommandSpec;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Spec;
+
+/** {@code muster bench gpu-kills}. */
+@Command(
+    name = "gpu-kills",
+    description =
+        "Kill ranks of a PyTorch script on emulated GPUs at random moments, with a silent and"
+            + " with a reported loss of the NCCL peer. The final parameters must match an"
+            + " undisturbed run bit for bit, and no other rank may be lost. Measures no speed.",
+    footer = {
+      "",
+      "Needs a clone of the repository in which emulator/install.sh has run.",
+      "",
+      "Examples:",
+      "  muster bench gpu-kills",
+      "  muster bench gpu-kills --layouts hsdp --kills 20 --seed 2"
+    })
+final class GpuKillsCommand implements Callable<Integer> {
+  private static final String ROW = "%-7s %5s  %-9s %6s %8s %9s %7s %9s %10s %12s  %s";
+  private static final String VERSIONS =
+      "import importlib.metadata as m; print('PyTorch', m.version('torch'))";
+
+  @Mixin private HelpOption help;
+  @Spec private CommandSpec spec;
+
+  @Option(names = "--kills", paramLabel = "N", description = "Kills in all runs. Default: 100.")
+  private int kills = 100;
+
+  @Option(
+      names = "--layouts",
+      paramLabel = "ddp|fsdp2|hsdp|tp",
+      split = ",",
+      description = "Default: all.")
+  private List<Layout> layouts = List.of(Layout.values());
+
+  @Option(
+      names = "--seed",
+      paramLabel = "K",
+      description = "Seed for choosing ranks and moments. Default: 1.")
+  private long seed = 1;
+
+  @Option(
+      names = "--results",
+      paramLabel = "DIR",
+      description = "Also save the output in this folder.")
+  private Path results;
+
+  @Override
+  public Integer call() throws IOException {
+    var chosen = layouts.stream().distinct().toList();
+    int runs = chosen.size() * PeerLoss.values().length;
+    if (kills < runs) {
+      throw UserError.usage("--kills must be at least " + runs + ", one for each run");
+    }
+    var emulator = Path.of(System.getProperty("muster.home", "."), "emulator", "run");
+    var version = pyTorchOn(emulator);
+    var file = new ResultFile(spec);
+    file.sayCommand();
+    Machine.lines().forEach(file::say);
+    file.say("GPUs and NCCL are emulated, under the CUDA build of " + version);
+    var scratch = ScratchFolder.in(Files.createDirectories(Path.of("runs")).toAbsolutePath());
+    boolean good =
+        campaign(new EmulatedRuns(emulator.toAbsolutePath(), scratch.path()), chosen, runs, file);
+    if (good) {
+      scratch.close();
+      file.say(kills + " kills: parameters as undisturbed, no other rank lost");
+    } else {
+      file.say("FAILED; the files of the runs are in " + scratch.path());
+    }
+    file.keep(results);
+    return good ? ExitCodes.SUCCESS : ExitCodes.FAILED;
+  }
+
+  private static String pyTorchOn(Path emulator) {
+    var command = List.of(emulator.toString(), "python", "-c", VERSIONS);
+    var missing = "the GPU emulator is not built: run emulator/install.sh in a clone of Muster";
+    return Optional.of(emulator)
+        .filter(Files::isExecutable)
+        .flatMap(found -> Programs.output(command, Duration.ofMinutes(1)))
+        .orElseThrow(() -> UserError.usage(missing))
+        .strip();
+  }
+
+  private boolean campaign(EmulatedRuns emulated, List<Layout> chosen, int runs, ResultFile file)
+      throws IOException {
+    var heads = new ArrayList<Object>(List.of("layout", "ranks", "peer loss"));
+    heads.addAll(List.of(Moment.values()));
+    heads.addAll(List.of("others lost", "parameters"));
+    file.say(ROW.formatted(heads.toArray()));
+    var random = new Random(seed);
+    int steps = KillPlan.stepsFor(Math.ceilDiv(kills, runs));
+    int number = 0;
+    boolean good = true;
+    for (var layout : chosen) {
+      var calm = new KillPlan(layout, steps, List.of());
+      var undisturbed = emulated.run(layout + "-undisturbed", calm, PeerLoss.SILENT);
+      if (!complete(calm, undisturbed) || undisturbed.othersLost() > 0) {
+        file.say("the undisturbed run of " + layout + " failed");
+        return false;
+      }
+      for (var loss : PeerLoss.values()) {
+        int share = kills / runs + (number++ < kills % runs ? 1 : 0);
+        var plan = KillPlan.random(layout, steps, share, random);
+        var outcome = emulated.run(layout + "-" + loss, plan, loss);
+        boolean equal = outcome.parameters().equals(undisturbed.parameters());
+        var verdict = !complete(plan, outcome) ? "RUN INCOMPLETE" : equal ? "equal" : "DIFFER";
+        file.say(row(layout, loss, outcome, verdict));
+        good &= complete(plan, outcome) && equal && outcome.othersLost() == 0;
+      }
+    }
+    return good;
+  }
+
+  private static boolean complete(KillPlan plan, Outcome outcome) {
+    return outcome.succeeded()
+        && outcome.kills().equals(plan.kills())
+        && outcome.parameters().size() == plan.layout().ranks();
+  }
+
+  private static String row(Layout layout, PeerLoss loss, Outcome outcome, String verdict) {
+    var cells = new ArrayList<Object>(List.of(layout, layout.ranks(), loss));
+    for (var moment : Moment.values()) {
+      cells.add(outcome.kills().stream().filter(kill -> kill.moment() == moment).count());
+    }
+    cells.addAll(List.of(outcome.othersLost(), verdict));
+    return ROW.formatted(cells.toArray());
+  }
+}
