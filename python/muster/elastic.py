@@ -182,6 +182,7 @@ class Worker:
                 self._failed(error, run)
                 raise
             _report_interruption(error, cause, run)
+            del cause  # its frames hold the script's variables, such as DDP with its buckets
         held = run.leaves()
         kept = f"has the state of step {held}" if held >= 0 else "has no usable state"
         _debug(f"rank {run.rank} left generation {run.generation} and {kept}")

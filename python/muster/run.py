@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gc
 import os
 import time
 from typing import Any, Iterator, Optional
@@ -14,13 +15,15 @@ from ._data.layout import BATCH_VARIABLE, VARIABLE, Batch, evenly, share, sizes
 from ._data.micro_batch import MicroBatch
 from ._data.nonfinite_loss import LossWatch
 from ._groups import completion, replicas
+from ._groups.spread import gather
 from ._groups.update_barrier import Agreement
-from ._state import perrank, records, validation
+from ._state import ddp_sync, initial_values, perrank, records, validation
 from ._state.rankplan import LostError
 from ._state.rankstate import RankState
 from ._state.state import State
 
 LOOKS_UNTIL = 1024  # steps; ranks that hold the same show it sooner
+COLLECTED_ELEMENTS_MIN = 1 << 20  # a smaller former model can wait for Python's next garbage collection
 UNREADABLE = "[unreadable]"  # as in the Java class RestoreProblem
 
 
@@ -78,6 +81,7 @@ class Run:
         self._agent = agent
         self._saver = saver
         self._former = former
+        self._undo_ddp_sync = lambda: None
         self._restored = self._stepped = self._in_step = False
         self.step_ns = 0  # what the newest step took
         self._units = 0
@@ -91,6 +95,26 @@ class Run:
         self._apart = apart = bool(agent and len(form.get("hosts") or []) > 1)
         self._agreement = Agreement(agent, self.generation) if self._in_parts or apart else None
         self.asked: Optional[int] = None  # newest step that others may hold; known once it was left
+        if former and not self._continues(former):
+            former._discard()
+
+    def _continues(self, former):
+        """Whether this group has a use for the state that the process holds."""
+        replaced = not self.sharded and self.rank in (self.form.get("needState") or ())
+        return former.holds(self.step) and not self.form.get("restoreFrom") and not replaced
+
+    def _discard(self):
+        """Frees the state of a run that was left."""
+        large = self._is_large()
+        self.held, self.state, self._cached = -1, self.state.emptied(), []
+        if self.own:
+            self.own.release()
+        if large:
+            gc.collect()  # models and optimizers are in cycles
+
+    def _is_large(self):
+        elements = sum(p.numel() for layer in self.state.layers() for p in layer._parameters.values() if p is not None)
+        return elements >= COLLECTED_ELEMENTS_MIN
 
     def restore(self, **objects: Any) -> None:
         """Register the training state, and restore it to `run.step`.
@@ -129,14 +153,28 @@ class Run:
         for cached in self._cached:
             cached.apply()
         self._all_arrived()
+        if not self.step:
+            initial_values.regain(self.state.trained())
         self.own = own
         self._watch_backward()
         self._tell_restored()
+        if self._agent and self.step and self.world_size > 1 and not self.sharded:
+            self._undo_ddp_sync()
+            self._undo_ddp_sync = ddp_sync.skip_equal_parameters(list(self.state.models().values()))
 
     def _restore_shared(self, own):
         """Returns the records of ranks in the snapshot that this rank has read."""
         saved = []
-        if self._in_parts and self.step:
+        holds = bool(self._former and self._former.holds(self.step))
+        if holds and self.step and not self._former.state.is_intact():
+            raise validation.overwritten()
+        if self.step:
+            initial_values.lose(self.state.trained())
+        elif (self.sharded or self.world_size == 1) and not initial_values.are_kept(self.state.trained()):
+            raise initial_values.lost()
+        if self.sharded and self.step:
+            if holds:
+                self.state.borrow(self._former.state)
             self.state.settle()
         if self.form.get("restoreFrom"):
             if self._in_parts and self.step:
@@ -144,16 +182,30 @@ class Run:
             saved = self._recall()
         elif self.sharded:
             self._complete()
-        elif self._former and self._former.holds(self.step):
+        elif holds:
             self.state.take(self._former.state)
         if self.world_size > 1 and not self.sharded:
             if self.step == 0:
-                self.state.spread(0, without=own)
+                self._spread_initial(own)
             elif self.form["needState"]:
-                self.state.spread(self.form["sourceRank"])
+                source = self.form["sourceRank"]
+                self.state.spread(source, holds or self.rank == source)
         if self._in_parts and self.step and self._parts is None:
             self._number_parts()
         return saved
+
+    def _spread_initial(self, own):
+        """From rank 0, unless its model has outlived the training function and was trained."""
+        trained = self.state.trained()
+        kept = gather(initial_values.are_kept(trained))
+        if not any(kept):
+            raise initial_values.lost()
+        source = kept.index(True)
+        if self.rank != source:
+            initial_values.lose(trained)
+            if self._former:
+                self._former._discard()  # it shares the tensors that are overwritten
+        self.state.spread(source, self.rank == source, without=own)
 
     def _recall(self):
         """Nobody holds the state any more: the source reads it for all."""
@@ -221,7 +273,8 @@ class Run:
     def _exchanged(self):
         former = self._former
         held = self.state.of_former(former.state) if former and former.holds(self.step) else {}
-        return replicas.complete(self.state.tensors(), held, self.state.whole()[0])
+        wanted = self.state.tensors()
+        return replicas.complete(wanted, held, self.state.whole()[0], self.state.striped(wanted))
 
     def _tell_parts(self):
         """Called by all ranks: layers may have got names since."""
@@ -243,9 +296,12 @@ class Run:
     def leaves(self):
         """The training function was cut short: which step does this process hold?"""
         self.left = True
+        self._undo_ddp_sync()
         for hook in self._hooks:
             hook.remove()
         self.held = self.state.held(self.step) if self._restored else self._held_before()
+        if self._restored and self.held != 0:
+            initial_values.lose(self.state.trained())
         if self.micro:
             self.micro.leaves()
         if self._agreement:
@@ -262,7 +318,8 @@ class Run:
         if former is None:
             return -1
         self.state, self.own = former.state, former.own
-        return former.held
+        former.state, former._cached = State({}), []  # `own` refers to that run, and outlives this state
+        return former.held if self.state.is_intact() else -1
 
     def steps(self, total: Optional[int] = None) -> Iterator[int]:
         """Yield the remaining step numbers, counted from 0, below `total`.
@@ -277,6 +334,7 @@ class Run:
         if self.step and not self._restored:
             raise RuntimeError(f"call run.restore before run.steps: training resumes from step {self.step}")
         self._tell_restored()
+        self._undo_ddp_sync()
         if self._agent and total is not None and self.rank == 0:
             self._agent.link.send("planned", steps=total)
         if self.own and (total is None or self.step <= total):  # not for the loops of epochs that are over
@@ -426,7 +484,9 @@ class Run:
             self._saver.last(self)
 
     def _tell_restored(self):
-        self._former = None  # its memory is free
+        former, self._former = self._former, None
+        if former:
+            former._discard()
         if self._agent and not self._restored:
             self._agent.link.send("restored", generation=self.generation, step=self.step)
         self._restored = True

@@ -8,10 +8,10 @@ import unittest
 from unittest import mock
 
 import torch
-from muster._groups import spread
 from muster._state import loading
 from muster._state.state import State
 from muster._tensors import coalescing, tensors
+from processes import ranks
 
 LAYERS = 300
 
@@ -27,32 +27,6 @@ def built() -> State:
     return State({"model": model, "optimizer": optimizer})
 
 
-class Wire:
-    """Stands for torch.distributed: the first rank is heard by the second, one after the other."""
-
-    def __init__(self) -> None:
-        self.rank = 0
-        self.sent: list = []
-
-    def get_rank(self) -> int:
-        return self.rank
-
-    def get_backend(self) -> str:
-        return "gloo"
-
-    def broadcast_object_list(self, objects: list, src: int) -> None:
-        if self.rank == src:
-            self.sent.append(list(objects))
-        else:
-            objects[:] = self.sent.pop(0)
-
-    def broadcast(self, tensor: torch.Tensor, src: int) -> None:
-        if self.rank == src:
-            self.sent.append(tensor.clone())
-        else:
-            tensor.copy_(self.sent.pop(0))
-
-
 class ManyTensorsTest(unittest.TestCase):
     def assert_same(self, one: State, other: State) -> None:
         own, others = one.tensors(), other.tensors()
@@ -61,14 +35,15 @@ class ManyTensorsTest(unittest.TestCase):
             self.assertTrue(torch.equal(own[name], others[name]), name)
 
     def test_they_go_to_other_ranks_in_a_few_pieces(self) -> None:
-        source, target, wire = built(), built(), Wire()
-        with mock.patch.object(spread, "dist", wire), mock.patch("muster._state.state.dist", wire):
-            source.spread(0)
-            self.assertLess(len(wire.sent), 20)
-            wire.rank = 1
-            target.spread(0)
-        self.assertEqual([], wire.sent)
-        self.assert_same(source, target)
+        source, target = built(), built()
+
+        def work(rank: int) -> None:
+            with mock.patch.object(torch.distributed, "isend", wraps=torch.distributed.isend) as sent:
+                (target if rank else source).spread(0, holds=not rank)
+            self.assertLess(sent.call_count, 20)
+            self.assert_same(source, target if rank else source)
+
+        self.assertEqual([0, 0], ranks(2, work))
 
     def test_they_go_into_a_file_in_a_few_pieces_and_its_head_is_made_once(self) -> None:
         with tempfile.TemporaryDirectory() as folder:

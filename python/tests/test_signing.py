@@ -43,8 +43,8 @@ def broadcast(_: int) -> Any:
 
 def from_replica(rank: int) -> Any:
     if rank == 0:
-        return replicas._send(pack({"rate": 0.5}), [torch.ones(3)], 1)
-    return unpack(replicas._receive([torch.zeros(3)], 0))
+        return replicas._send(pack({"rate": 0.5}), 1)
+    return unpack(replicas._receive(0))
 
 
 class SigningTest(unittest.TestCase):

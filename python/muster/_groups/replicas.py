@@ -8,17 +8,18 @@ from __future__ import annotations
 
 import ctypes
 import hashlib
-from collections.abc import Iterator
+from collections.abc import Callable, Collection
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 import torch
 import torch.distributed as dist
 
-from .._tensors.coalescing import batches, elements, join_into, split_into
+from .._tensors.coalescing import batches, elements, join_into
 from .._tensors.parts import Part
 from .._tensors.skeleton import REST
 from .._tensors.tensors import as_bytes
 from .spread import gather, signed, verified
+from .transfer import Route, move, received, routes_to, there
 
 if TYPE_CHECKING:  # Python 3.8 cannot evaluate these
     Found = dict[str, Any]  # what a rank holds, by name: tensors, and parts of some
@@ -92,13 +93,14 @@ def _digest(plain: dict[str, tuple[tuple[int, ...], str]]) -> bytes:
     return hashlib.blake2b(repr(sorted(plain.items())).encode(), digest_size=16).digest()
 
 
-def complete(wanted: Found, held: Found, rest: str) -> tuple[Found, list[int] | None]:
+def complete(wanted: Found, held: Found, rest: str, striped: Collection[str] = ()) -> tuple[Found, list[int] | None]:
     """Called by all ranks: each gets what it wants, from its own part or those of others. Also returns what
     `numbers` would tell then, where that is known.
 
     wanted: tells which tensors, of which places; they may be written
     held: of the state that is to go on; empty: nothing
     rest: name under which this rank looks for what is no tensor
+    striped: names of tensors that are equal in all replicas, so that several ranks may send a share of them
 
     Unlike, on all of them: look for what is `lonely` first
     OSError, on all of them: some of it is nowhere
@@ -128,7 +130,16 @@ def complete(wanted: Found, held: Found, rest: str) -> tuple[Found, list[int] | 
         sources.append(rank if rank in same else same[rank % len(same)])
     parts = _numbered([(each.wants, told[source].begins) for each, source in zip(told, sources)])
     orders: list[Asks] = [{} if rank == source else {source: None} for rank, source in enumerate(sources)]
-    return _exchange(orders, wanted, held, rest), parts
+
+    def replicas_of(source: int) -> list[int]:
+        return [rank for rank in holders[told[source].has] if told[rank].begins == told[source].begins]
+
+    return _exchange(orders, wanted, held, rest, striped, replicas_of), parts
+
+
+def fits(wanted: Found, held: Found) -> bool:
+    """Whether a rank holds the very part that it wants, so that `complete` writes to none of its tensors."""
+    return _kind(wanted) == _kind(held)
 
 
 def _orders(wanted: Found, held: Found, holders: dict[str, list[int]], wants: list[str]) -> list[Asks]:
@@ -155,20 +166,39 @@ def _orders(wanted: Found, held: Found, holders: dict[str, list[int]], wants: li
 
 
 @torch.no_grad()
-def _exchange(orders: list[Asks], wanted: Found, held: Found, rest: str) -> Found:
-    """One pair of ranks after the other, in the same order everywhere."""
+def _exchange(
+    orders: list[Asks],
+    wanted: Found,
+    held: Found,
+    rest: str,
+    striped: Collection[str] = (),
+    replicas_of: Callable[[int], list[int]] = lambda _: [],
+) -> Found:
+    """What is no tensor goes between one pair of ranks after the other, in the same order everywhere."""
     here = dist.get_rank()
     others = held.get(rest)
+    routes: list[Route] = []
     for to, asks in enumerate(orders):
         for source in sorted(asks):
+            if source != to:
+                routes += routes_to(to, source, replicas_of(source))
             if here == source == to:
-                for own, there in zip(_cut(wanted, asks[source]), _cut(held, asks[source])):
-                    own.copy_(there)
+                for own, former in zip(_cut(wanted, asks[source]), _cut(held, asks[source])):
+                    own.copy_(former)
             elif here == source:
-                _send(held[rest], _cut(held, asks[source]), to)
+                _send(held[rest], to)
             elif here == to:
-                told = _receive(_cut(wanted, asks[source]), source)
+                told = _receive(source)
                 others = told if others is None else others
+
+    def chunks_of(route: Route) -> list[list[torch.Tensor]]:
+        found, pieces = wanted if here == route.to else held, orders[route.to].get(route.source)
+        if pieces is not None:
+            return route.chunks(_cut(found, pieces), [])
+        names = _names(found)
+        return route.chunks([_own(found[n]) for n in names if n not in striped], [_own(found[n]) for n in names if n in striped])
+
+    move(routes, chunks_of)
     own = wanted if orders[here] else held
     return {**{name: own[name] for name in _names(own)}, rest: others}
 
@@ -265,31 +295,18 @@ def _view(value: Any, box: Box | None) -> torch.Tensor:
     return _own(value)[tuple(slice(at, at + size) for at, size in zip(begins, box[1]))]
 
 
-def _there() -> torch.device:
-    """NCCL takes tensors of GPUs only."""
-    return torch.device("cuda" if dist.get_backend() == "nccl" else "cpu")
-
-
-def _send(rest: torch.Tensor, tensors: list[torch.Tensor], to: int) -> None:
+def _send(rest: torch.Tensor, to: int) -> None:
     rest = signed(rest)
-    dist.send(torch.tensor([rest.numel()], device=_there()), to)
-    for flat, batch in _flat([rest, *tensors]):
-        join_into(flat, batch)
-        dist.send(as_bytes(flat), to)
+    dist.send(torch.tensor([rest.numel()], device=there()), to)
+    dist.send(rest.to(there()), to)
 
 
-def _receive(into: list[torch.Tensor], source: int) -> torch.Tensor:
+def _receive(source: int) -> torch.Tensor:
     """What is no tensor."""
-    length = torch.empty(1, dtype=torch.int64, device=_there())
+    length = torch.empty(1, dtype=torch.int64, device=there())
     dist.recv(length, source)
-    rest = torch.empty(int(length), dtype=torch.uint8)
-    for flat, batch in _flat([rest, *into]):
-        dist.recv(as_bytes(flat), source)
-        split_into(batch, flat)
+    received()
+    rest = torch.empty(int(length), dtype=torch.uint8, device=there())
+    dist.recv(rest, source)
+    received()
     return verified(rest)
-
-
-def _flat(tensors: list[torch.Tensor]) -> Iterator[tuple[torch.Tensor, list[torch.Tensor]]]:
-    for batch in batches(tensors):
-        if elements(batch):
-            yield torch.empty(elements(batch), dtype=batch[0].dtype, device=_there()), batch

@@ -9,10 +9,9 @@ from typing import Any
 import torch
 import torch.distributed as dist
 
-from .._tensors.coalescing import batches, elements, join_into, split_into
 from .._tensors.skeleton import leaves
-from .._tensors.tensors import as_bytes
 from .signing import sign, verify
+from .transfer import broadcast, received, there
 
 SHORT = 1024  # bytes
 
@@ -20,18 +19,12 @@ SHORT = 1024  # bytes
 def spread(rest: Any, found: Any, source: int) -> tuple[Any, dict[str, torch.Tensor]]:
     """Called by all ranks; rest and found count on that of `source` only, and are returned by all."""
     sends = dist.get_rank() == source
-    rest = _broadcast_object(rest, source)
+    rest = spread_object(rest, source)
     places = [place for _, place in leaves(rest)]  # in the same order everywhere
     if not sends:
         found = {place.name: place.empty() for place in places}
-    for batch in batches([found[place.name] for place in places]):
-        _broadcast(batch, source)
+    broadcast([found[place.name] for place in places], source)
     return rest, found
-
-
-def _there() -> torch.device:
-    """NCCL takes tensors of GPUs only."""
-    return torch.device("cuda" if dist.get_backend() == "nccl" else "cpu")
 
 
 def _bytes(told: Any) -> torch.Tensor:
@@ -62,24 +55,16 @@ def _content(raw: torch.Tensor) -> bytes:
     return ctypes.string_at(raw.data_ptr(), raw.numel())
 
 
-def _broadcast_object(told: Any, source: int) -> Any:
-    own = _bytes(told if dist.get_rank() == source else None).to(_there())
-    size = torch.tensor([own.numel()], device=_there())
+def spread_object(told: Any, source: int) -> Any:
+    """Called by all ranks: what `source` tells."""
+    own = _bytes(told if dist.get_rank() == source else None).to(there())
+    size = torch.tensor([own.numel()], device=there())
     dist.broadcast(size, source)
+    received()
     raw = own if dist.get_rank() == source else own.new_empty(int(size))
     dist.broadcast(raw, source)
+    received()
     return _object(raw)
-
-
-def _broadcast(batch: list[torch.Tensor], source: int) -> None:
-    there = _there()
-    alone = len(batch) == 1 and batch[0].device.type == there.type and batch[0].is_contiguous()
-    flat = batch[0] if alone else torch.empty(elements(batch), dtype=batch[0].dtype, device=there)
-    if dist.get_rank() == source and not alone:
-        join_into(flat, batch)
-    dist.broadcast(as_bytes(flat), source)  # whatever its type: networks know few
-    if dist.get_rank() != source and not alone:
-        split_into(batch, flat)
 
 
 def gather(told: Any) -> list[Any]:
@@ -98,8 +83,9 @@ def gather(told: Any) -> list[Any]:
 
 
 def _gather_bytes(own: torch.Tensor, room: int) -> list[torch.Tensor]:
-    padded = own.new_zeros(room, device=_there())
+    padded = own.new_zeros(room, device=there())
     padded[: own.numel()] = own
     heard = [torch.empty_like(padded) for _ in range(dist.get_world_size())]
     dist.all_gather(heard, padded)
+    received()
     return [raw.cpu() for raw in heard]

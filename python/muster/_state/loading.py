@@ -9,7 +9,9 @@ from torch.nn import Module
 from torch.nn.modules.batchnorm import _NormBase
 from torch.optim import Optimizer
 
+from .._tensors.memory import adopt, is_same
 from .._tensors.parts import DTensor
+from .sharded_optimizer import BY_ELEMENT
 
 # What a module may do of its own while it is loaded or asked for its state.
 _METHODS = ("state_dict", "_save_to_state_dict", "get_extra_state", "set_extra_state")
@@ -36,9 +38,41 @@ def load(own: Any, state: Any) -> None:
         if _alike(mine, state):
             with torch.no_grad():
                 for name, tensor in mine.items():
-                    _own(tensor).copy_(_own(state[name]))
+                    write(_own(tensor), _own(state[name]))
             return
     own.load_state_dict(state)
+
+
+@torch.no_grad()
+def write(tensor: torch.Tensor, value: torch.Tensor) -> None:
+    """As `tensor.copy_(value)`; nothing if the value is there already."""
+    if not is_same(tensor, value):
+        tensor.copy_(value)
+
+
+def loads_in_place(own: Any) -> bool:
+    """Whether writing into the tensors of its `state_dict`, and loading these, is the same as loading other tensors."""
+    if isinstance(own, Module):
+        return _is_plain(own)
+    hooks = ("state_dict_pre", "state_dict_post", "load_state_dict_pre", "load_state_dict_post")
+    return type(own) in BY_ELEMENT and not any(getattr(own, f"_optimizer_{name}_hooks", None) for name in hooks)
+
+
+def adopt_from(own: Any, former: Any) -> None:
+    """Parameters and buffers take over the memory of those in `former` where they can, so that `load` need not copy them."""
+    if not (isinstance(own, Module) and isinstance(former, Module) and _is_plain(own) and _is_plain(former)):
+        return
+    mine, theirs = own.state_dict(keep_vars=True), former.state_dict(keep_vars=True)
+    pairs = [(_stored(mine[name]), _stored(theirs[name])) for name in mine if name in theirs]
+    taken = set()  # two tensors must not come to share one memory
+    for tensor, before in pairs:
+        if before.layout == torch.strided and type(before) in (torch.Tensor, torch.nn.Parameter) and before.data_ptr() not in taken:
+            taken.add(before.data_ptr())
+            adopt(tensor, before)
+
+
+def _stored(tensor: Any) -> Any:
+    return tensor._local_tensor if isinstance(tensor, DTensor) else tensor
 
 
 class _Given(dict):

@@ -177,6 +177,10 @@ class RankState:
             self._own[name].value.load_state_dict(pickle.loads(value))
         self._pending = {}
 
+    def release(self) -> None:
+        """After the training function was left: keeps the records, and lets go of the objects."""
+        self._own = {}
+
     # ---- steps
 
     def note(self) -> None:

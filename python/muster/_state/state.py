@@ -10,19 +10,23 @@ from collections.abc import Callable, Collection, Iterator
 from typing import Any
 
 import torch
-import torch.distributed as dist
 
-from .._groups.replicas import lonely
-from .._groups.spread import gather, spread
+from .._groups import handover
+from .._groups.replicas import fits, lonely
+from .._groups.spread import gather
 from .._tensors.garbage_collection import without_collector
+from .._tensors.memory import size_of
 from .._tensors.parts import Part, like, local
 from .._tensors.skeleton import REST, join, leaves, pack, split, unpack
 from .._tensors.tensors import as_bytes
 from . import validation, zero
 from .collective_state_dict import Cached
+from .loading import adopt_from, loads_in_place, write
 from .rollback import Rollback
-from .updates import Updates, settle
+from .updates import Updates, borrow_state, parameters_of, settle
 from .wrappers import state_dict_of
+
+STRIPED_BYTES_MIN = 64 << 10  # smaller tensors all come from one rank
 
 
 class State:
@@ -60,6 +64,7 @@ class State:
         self._updates = Updates(self.optimizers, self._update_begins, self._rollback.update_undone)
         self._notes: dict[str, Any] = {}
         self._lonely: set[str] = set()  # names of whole tensors that other ranks lack
+        self._left_with: list[tuple[torch.Tensor, int]] = []  # trained parameters, and their versions when training was left
 
     def follows(self, former: State) -> None:
         """Keeps what the former entry has learned about the script's steps."""
@@ -95,7 +100,12 @@ class State:
             return -1
         for name, note in self._notes.items():
             self._others[name].load_state_dict(note)
+        self._left_with = [(parameter, parameter._version) for parameter in self.trained()]
         return committed
+
+    def is_intact(self) -> bool:
+        """Since `held`. The next entry into the training function can write to a model that was built outside it."""
+        return all(parameter._version == version for parameter, version in self._left_with)
 
     def updated(self) -> bool:
         """Within this step."""
@@ -109,14 +119,40 @@ class State:
         """Gradients are of no use any more."""
         for module in self._modules:
             module.zero_grad(set_to_none=True)
+        for parameter in self.trained():
+            parameter.grad = None
+
+    def trained(self) -> list[torch.Tensor]:
+        """The parameters of all optimizers."""
+        return [parameter for optimizer in self.optimizers for parameter in parameters_of(optimizer)]
+
+    def emptied(self) -> State:
+        """A state without objects that knows what this one has learned about the script's steps."""
+        empty = State({})
+        empty.follows(self)
+        return empty
 
     def take(self, former: State) -> None:
-        """Of the same process, before it entered the training function again."""
+        """Of the same process, before it entered the training function again. Both share tensors afterwards, so
+        `former` is whole until the first step."""
         for name, own in self.objects.items():
             if name not in former.objects:
                 self._say(validation.fresh(name))
             elif own is not former.objects[name]:
+                adopt_from(own, former.objects[name])
                 validation.load(name, own, former.objects[name].state_dict())
+
+    @without_collector()
+    def borrow(self, former: State) -> None:
+        """Ahead of `settle`, for a state in parts: if this rank has the same part as before, the new objects take over its tensors."""
+        pairs = [(own, former.objects.get(name)) for name, own in self.objects.items() if own is not former.objects.get(name)]
+        optimizers = [(own, before) for own, before in pairs if isinstance(own, torch.optim.Optimizer) and not own.state]
+        if all(borrow_state(own, before) for own, before in optimizers) and fits(self.tensors(), self.of_former(former)):
+            for own, before in pairs:
+                adopt_from(own, before)
+        else:
+            for own, _ in optimizers:
+                own.state.clear()
 
     def settle(self) -> None:
         """Before parts are read: objects tell which ones they have."""
@@ -193,15 +229,19 @@ class State:
 
     @without_collector()
     def load(self, found: dict[str, Any]) -> None:
-        """The inverse of `tensors`; some optimizers keep the very tensors they are given."""
+        """The inverse of `tensors`. What cannot be written in place is cloned: some objects keep the very tensors they are given."""
         rest = self._rest(found)
         self._check(rest)
-        own = {
-            name: (value.tensor if isinstance(value, Part) else value).clone()
-            for name, value in found.items()
-        }
-        if self._rank is not None:
-            own.update({name: like(mine, own[name]) for name, mine in self._leaves() if name in own})
+        targets = self._targets(self.objects if self._rank is not None else self.models())
+        leaves_now = dict(self._leaves()) if self._rank is not None else {}
+        own = {}
+        for name, value in found.items():
+            tensor, target = _tensor(value), targets.get(name)
+            if target is not None and (target.shape, target.dtype) == (tensor.shape, tensor.dtype):
+                write(target, tensor)
+                own[name] = leaves_now.get(name, target)
+            else:
+                own[name] = like(leaves_now.get(name), tensor.clone())
         self._join(rest, own)
         for name in rest.keys() & set(self._apart or ()):
             if all(place.name in own for _, place in leaves(rest[name])):
@@ -218,15 +258,36 @@ class State:
                 validation.check_new(name, own.state_dict(), unused)
 
     @without_collector()
-    def spread(self, source: int, without: Collection[str] = ()) -> None:
-        """From one rank to all others; called by all.
+    def spread(self, source: int, holds: bool, without: Collection[str] = ()) -> None:
+        """Called by all ranks: those that lack the state get that of `source`. After an error theirs is partly written.
 
+        holds: whether this rank has the state already
         without: names of objects that each rank keeps"""
         found: dict[str, Any] = {}
-        sent = self._split(found, without) if dist.get_rank() == source else None
-        rest, found = spread(sent, found, source)
-        if dist.get_rank() != source:
+        if holds:
+            rest = self._split(found, without)
+            handover.give(source, rest, found, self.striped(found))
+        else:
+            rest, found = handover.take(source, self._targets(self.objects.keys() - set(without)))
             self._join(rest, found, without)
+
+    def striped(self, found: dict[str, Any]) -> set[str]:
+        """Names of large parameters and optimizer states. Unlike buffers, these are equal in all replicas."""
+        models = self.models().items()
+        parameters = {f"{name}/{key}" for name, model in models for key, _ in model.named_parameters()}
+        optimizers = tuple(f"{name}/" for name, own in self.objects.items() if isinstance(own, torch.optim.Optimizer))
+        trained = [name for name in found if name in parameters or name.startswith(optimizers)]
+        return {name for name in trained if size_of(_tensor(found[name])) >= STRIPED_BYTES_MIN}
+
+    def models(self) -> dict[str, Any]:
+        """The objects that are modules, by name."""
+        return {name: own for name, own in self.objects.items() if isinstance(own, torch.nn.Module)}
+
+    def _targets(self, names: Collection[str]) -> dict[str, torch.Tensor]:
+        """The tensors of these objects that a state can be written straight into, as `tensors` names them."""
+        direct = [name for name in names if loads_in_place(self.objects[name])]
+        own = {key: _tensor(local(each)) for name in direct for key, each in leaves(self.objects[name].state_dict(), name)}
+        return {key: each.detach() for key, each in own.items() if type(each) is torch.Tensor and each.layout == torch.strided}
 
     def _split(self, found: dict[str, Any], without: Collection[str] = ()) -> dict[str, Any]:
         return {
@@ -270,6 +331,10 @@ class State:
         if self._rank is not None:
             hashed = hashlib.blake2b("".join(gather(hashed.hexdigest())).encode(), digest_size=16)
         return hashed.hexdigest()
+
+
+def _tensor(value: Any) -> Any:
+    return value.tensor if isinstance(value, Part) else value
 
 
 def _rest_of(rank: int) -> str:

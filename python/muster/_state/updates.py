@@ -10,8 +10,14 @@ from typing import Any
 
 import torch
 
-from .sharded_optimizer import as_whole, zeros
+from .._tensors.memory import size_of
+from .._tensors.parts import DTensor, Part, like, local
+from .sharded_optimizer import BY_ELEMENT, as_whole, zeros
 from .zero import is_zero
+
+# `settle` makes gradients for this many shares of the parameters, one share after the other.
+SHARES = 8
+SHARE_BYTES_MIN = 16 << 20
 
 
 class Updates:
@@ -35,6 +41,7 @@ class Updates:
     def close(self) -> None:
         """Optimizers may outlive the entry into the training function."""
         self._before = None
+        self._undone, self._optimizers = lambda: None, []  # the wrappers of one that does must not keep a model alive
 
     def _watch(self, optimizer: Any) -> None:
         plain = optimizer.step
@@ -123,9 +130,65 @@ def settle(optimizer: Any) -> None:
     rates = [group["lr"] for group in optimizer.param_groups]
     for group in optimizer.param_groups:
         group["lr"] = torch.zeros_like(group["lr"]) if torch.is_tensor(group["lr"]) else 0.0
-        for parameter in group["params"]:
-            parameter.grad = zeros(parameter) if parameter.requires_grad else None
-    optimizer.step()
-    for group, rate in zip(optimizer.param_groups, rates):
-        group["lr"] = rate
     optimizer.zero_grad(set_to_none=True)
+    try:
+        for share in _shares(optimizer):
+            for parameter in share:
+                parameter.grad = zeros(parameter)
+            optimizer.step()
+            optimizer.zero_grad(set_to_none=True)
+    except BaseException:
+        optimizer.state.clear()  # a part of it would pass for all
+        raise
+    finally:
+        for group, rate in zip(optimizer.param_groups, rates):
+            group["lr"] = rate
+
+
+def _shares(optimizer: Any) -> list[list[torch.Tensor]]:
+    """One share for an optimizer that may need all gradients at once."""
+    trained = [p for p in parameters_of(optimizer) if p.requires_grad]
+    if type(optimizer) not in BY_ELEMENT:
+        return [trained]
+    sizes = [size_of(p._local_tensor if isinstance(p, DTensor) else p) for p in trained]
+    limit = max(SHARE_BYTES_MIN, sum(sizes) // SHARES)
+    shares: list[list[torch.Tensor]] = [[]]
+    filled = 0
+    for parameter, size in zip(trained, sizes):
+        if filled and filled + size > limit:
+            shares.append([])
+            filled = 0
+        shares[-1].append(parameter)
+        filled += size
+    return shares
+
+
+def borrow_state(optimizer: Any, former: Any) -> bool:
+    """Instead of `settle`: gives a new optimizer the state tensors of the former one, on the mesh of its own parameters.
+    Returns whether they are what `settle` would make; if not, the optimizer stays without a state."""
+    if type(optimizer) not in BY_ELEMENT or type(former) is not type(optimizer) or optimizer.state:
+        return False
+    mine, theirs = parameters_of(optimizer), parameters_of(former)
+    if len(mine) != len(theirs):
+        return False
+    state = {}
+    for parameter, before in zip(mine, theirs):
+        entry = former.state.get(before, {})
+        spread = [value for value in entry.values() if isinstance(value, DTensor)]
+        if bool(entry) != parameter.requires_grad or any(_layout(each) != _layout(parameter) for each in (before, *spread)):
+            return False
+        if entry:
+            state[parameter] = {key: like(parameter, v.to_local()) if isinstance(v, DTensor) else v for key, v in entry.items()}
+    optimizer.state.update(state)
+    return True
+
+
+def _layout(tensor: Any) -> tuple[Any, ...]:
+    """Equal for tensors of which this rank has the same part."""
+    own = local(tensor)
+    place = (own.offset, own.tensor.shape) if isinstance(own, Part) else None
+    return isinstance(tensor, DTensor), tensor.shape, tensor.dtype, tensor.device, place
+
+
+def parameters_of(optimizer: Any) -> list[torch.Tensor]:
+    return [parameter for group in optimizer.param_groups for parameter in group["params"]]

@@ -40,6 +40,14 @@ def removed(name: str) -> StateError:
     )
 
 
+def overwritten() -> StateError:
+    return StateError(
+        "the training function wrote to the parameters of a model that outlives it before it called run.restore, which destroyed"
+        " the trained values. The run stops and its checkpoints are kept. Initialize the model where it is built, wrap it in DDP"
+        " after run.restore, and resume"
+    )
+
+
 def fresh(name: str) -> str:
     return f"`{name}` is not in the saved state and starts fresh"
 

@@ -23,8 +23,8 @@ class Place:
         self.shape = tuple(tensor.shape)
         self.dtype = tensor.dtype
 
-    def empty(self):
-        return plain(torch.empty(self.shape, dtype=self.dtype))
+    def empty(self, device="cpu"):
+        return plain(torch.empty(self.shape, dtype=self.dtype, device=device))
 
     def fill(self, found):
         tensor = found[self.name]

@@ -1,0 +1,67 @@
+"""The memory behind tensors: taking over that of another tensor, and getting fresh memory cheaply."""
+
+from __future__ import annotations
+
+import contextlib
+import ctypes
+import mmap
+from typing import Any
+
+import torch
+from torch.multiprocessing.reductions import StorageWeakRef
+
+HUGE_PAGE_BYTES = 2 << 20
+
+
+def size_of(tensor: torch.Tensor) -> int:
+    """In bytes."""
+    return int(tensor.numel() * tensor.element_size())
+
+
+def is_same(one: torch.Tensor, other: torch.Tensor) -> bool:
+    """Whether both are the same elements in the same memory."""
+    return one.layout == other.layout == torch.strided and _is_alike(one, other) and one.data_ptr() == other.data_ptr()
+
+
+def adopt(tensor: torch.Tensor, former: torch.Tensor) -> bool:
+    """Makes `tensor` use the memory of `former` and frees its own, if nothing else can refer to that. Returns whether it did.
+
+    A view or a flat buffer would keep the old values, so a tensor that shares its storage is left alone. So is one on a
+    GPU: a CUDA graph may have recorded its address.
+    """
+    if not (_owns_storage(tensor) and _owns_storage(former) and _is_alike(tensor, former)):
+        return False
+    own = StorageWeakRef(_storage(tensor))
+    tensor.data = former.detach()
+    shared = torch.UntypedStorage._new_with_weak_ptr(own.cdata)
+    if shared is not None:
+        tensor.data = tensor.new_empty(0).set_(shared, 0, tensor.shape, tensor.stride())
+    return shared is None
+
+
+def prefer_huge_pages(tensor: torch.Tensor) -> None:
+    """For memory that is about to be written for the first time: page faults would take longer than the copy."""
+    if tensor.device.type != "cpu" or not tensor.is_contiguous() or size_of(tensor) < 2 * HUGE_PAGE_BYTES:
+        return
+    begin = tensor.data_ptr() + -tensor.data_ptr() % mmap.PAGESIZE
+    length = (tensor.data_ptr() + size_of(tensor) - begin) // mmap.PAGESIZE * mmap.PAGESIZE
+    with contextlib.suppress(AttributeError):  # only Linux has them
+        ctypes.CDLL(None).madvise(ctypes.c_void_p(begin), ctypes.c_size_t(length), mmap.MADV_HUGEPAGE)
+
+
+def _is_alike(one: torch.Tensor, other: torch.Tensor) -> bool:
+    return (one.device, one.dtype, one.shape, one.stride()) == (other.device, other.dtype, other.shape, other.stride())
+
+
+def _owns_storage(tensor: torch.Tensor) -> bool:
+    """Whether it fills a storage in ordinary host memory."""
+    if type(tensor) not in (torch.Tensor, torch.nn.Parameter) or tensor.layout != torch.strided or tensor.device.type != "cpu":
+        return False
+    if tensor.is_quantized or tensor.is_conj() or tensor.grad_fn is not None or tensor.is_shared():
+        return False
+    pinned = torch.cuda.is_initialized() and tensor.is_pinned()
+    return not pinned and 0 < size_of(tensor) == _storage(tensor).nbytes()
+
+
+def _storage(tensor: torch.Tensor) -> Any:
+    return tensor.untyped_storage() if hasattr(tensor, "untyped_storage") else tensor.storage().untyped()

@@ -1,0 +1,291 @@
+"""What a recovery moves: nothing on a survivor, and bounded chunks from several holders to a rank that lacks the state."""
+
+from __future__ import annotations
+
+import collections
+import contextlib
+import gc
+import os
+import weakref
+from typing import TYPE_CHECKING, Any
+from unittest import mock
+
+import pytest
+import torch
+import torch.distributed as dist
+from muster._groups import replicas, shared_slots, transfer
+from muster._state import ddp_sync, updates
+from muster._state.state import State
+from muster._state.validation import StateError
+from muster.run import Run
+from processes import ranks
+from torch import nn
+from torch.nn.parallel import DistributedDataParallel
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+WIDTH = 160  # a weight is large enough to come from several holders
+CHUNK_BYTES = 30_000
+
+
+@pytest.fixture(autouse=True)
+def small_chunks() -> Iterator[None]:
+    threads = torch.get_num_threads()
+    torch.set_num_threads(1)  # a fork has no OpenMP threads
+    with mock.patch.object(transfer, "CHUNK_BYTES", CHUNK_BYTES), mock.patch.object(transfer, "SHARED_BYTES_MIN", 1):
+        yield
+    torch.set_num_threads(threads)
+
+
+def built(seed: int, steps: int = 0) -> dict[str, Any]:
+    """The first two layers are tied."""
+    torch.manual_seed(seed)
+    model = nn.Sequential(*(nn.Linear(WIDTH, WIDTH) for _ in range(3)), nn.BatchNorm1d(WIDTH))
+    model[1].weight = model[0].weight
+    objects = {"model": model, "optimizer": torch.optim.AdamW(model.parameters())}
+    for _ in range(steps):
+        step(objects)
+    return objects
+
+
+def step(objects: dict[str, Any]) -> None:
+    objects["optimizer"].zero_grad()
+    objects["model"](torch.arange(4.0 * WIDTH).reshape(4, WIDTH).sin()).pow(3).sum().backward()
+    objects["optimizer"].step()
+
+
+def addresses(objects: dict[str, Any]) -> dict[str, int]:
+    return {name: tensor.data_ptr() for name, tensor in State(objects).tensors().items() if name != "muster.rest"}
+
+
+def assert_equal(one: dict[str, Any], other: dict[str, Any]) -> None:
+    own, others = State(one).tensors(), State(other).tensors()
+    assert own.keys() == others.keys()
+    assert [name for name in own if name != "muster.rest" and not torch.equal(own[name], others[name])] == []
+
+
+def entered(step: int, former: Run | None = None, rank: int = 0, size: int = 1, **form: Any) -> Run:
+    form = {"rank": rank, "worldSize": size, "localRank": rank, "generation": 1, "startStep": step, **form}
+    return Run(form, former=former)
+
+
+def left_at(steps: int, objects: dict[str, Any]) -> Run:
+    run = entered(0)
+    run.restore(**objects)
+    for _ in run.steps(steps):
+        step(objects)
+    assert run.leaves() == steps
+    return run
+
+
+def test_a_survivor_keeps_its_memory_and_its_tied_weights() -> None:
+    former, new, undisturbed = built(1, steps=2), built(2), built(1, steps=3)
+    State(new).take(State(former))
+    assert addresses(new) == addresses(former)
+    assert new["model"][0].weight is new["model"][1].weight
+    step(new)
+    assert_equal(new, undisturbed)
+
+
+def test_views_and_flat_buffers_see_the_restored_values() -> None:
+    former, new = nn.Linear(4, 4), nn.Linear(4, 4)
+    flat = torch.zeros(8)
+    new.bias.data = flat[4:]
+    transposed = new.weight.detach().t()
+    State({"model": new}).take(State({"model": former}))
+    assert torch.equal(new.weight, former.weight)
+    with torch.no_grad():
+        new.weight += 1
+    assert torch.equal(transposed, new.weight.t())
+    assert torch.equal(flat[4:], former.bias)
+
+
+def test_a_load_hook_runs_and_leaves_the_former_model_alone() -> None:
+    former, new = nn.Linear(4, 4), nn.Linear(4, 4)
+    before = former.weight.detach().clone()
+
+    def double(module: nn.Linear, _: Any) -> None:
+        module.weight.data.mul_(2)
+
+    new.register_load_state_dict_post_hook(double)
+    State({"model": new}).take(State({"model": former}))
+    assert torch.equal(new.weight, 2 * before)
+    assert torch.equal(former.weight, before)
+
+
+def test_a_survivor_that_is_interrupted_in_a_restore_still_holds_its_state() -> None:
+    interrupted = entered(2, left_at(2, built(1)), size=2, needState=[1], sourceRank=0)
+    with mock.patch.object(State, "spread", side_effect=RuntimeError("connection closed by peer")), pytest.raises(RuntimeError):
+        interrupted.restore(**built(2))
+    assert interrupted.leaves() == 2
+    new = built(3)
+    entered(2, interrupted).restore(**new)
+    assert_equal(new, built(1, steps=2))
+
+
+def test_a_state_that_the_group_cannot_use_is_freed_before_the_script_builds_another() -> None:
+    objects = built(1)
+    former, weight = left_at(2, objects), weakref.ref(objects["model"][0].weight)
+    del objects
+    run = entered(1, former, restoreFrom="memory")
+    gc.collect()
+    assert weight() is None
+    assert run.leaves() == -1
+
+
+def test_objects_that_outlive_the_training_function_are_kept() -> None:
+    objects = built(1)
+    former = left_at(2, objects)
+    before = addresses(objects)
+    entered(2, former).restore(**objects)
+    assert addresses(objects) == before
+    assert_equal(objects, built(1, steps=2))
+
+
+def test_such_objects_are_not_taken_for_the_state_once_they_were_overwritten() -> None:
+    objects = built(1)
+    run = entered(2, left_at(2, objects))
+    objects["model"][2].reset_parameters()
+    with pytest.raises(StateError, match="before it called run.restore"):
+        run.restore(**objects)
+    assert run.leaves() == -1
+
+
+def test_such_objects_are_not_taken_for_new_at_step_0() -> None:
+    def work(rank: int) -> None:
+        objects = built(1 + rank)
+        entered(0, None if rank else left_at(2, objects), rank, 2).restore(**objects)
+        assert_equal(objects, built(2))
+
+    assert ranks(2, work) == [0, 0]
+    objects = built(1)
+    with pytest.raises(RuntimeError, match="no longer has its initial values"):
+        entered(0, left_at(2, objects)).restore(**objects)
+
+
+@contextlib.contextmanager
+def counted() -> Iterator[collections.Counter[int]]:
+    """Bytes that this rank receives, by peer."""
+    sizes: collections.Counter[int] = collections.Counter()
+    finish = transfer._End.finish
+
+    def count(end: Any, index: int) -> None:
+        assert transfer._size(end.chunks[index]) <= CHUNK_BYTES
+        sizes[end._peer] += 0 if end._sends else transfer._size(end.chunks[index])
+        finish(end, index)
+
+    with mock.patch.object(transfer._End, "finish", count):
+        yield sizes
+
+
+def over(shared: bool) -> Any:
+    """Without shared memory, the ranks seem to be on different hosts."""
+    return contextlib.nullcontext() if shared else mock.patch.object(shared_slots, "_network", os.getpid)
+
+
+@pytest.mark.parametrize("shared", [True, False])
+def test_chunks_come_from_all_holders_straight_into_the_model(shared: bool) -> None:
+    def work(rank: int) -> None:
+        objects = built(2) if rank == 1 else built(1, steps=2)
+        if rank > 1:
+            objects["model"][3].running_mean += rank  # buffers differ between replicas
+        before = addresses(objects)
+        with over(shared), counted() as sizes, mock.patch.object(dist, "irecv", wraps=dist.irecv) as irecv:
+            State(objects).spread(0, holds=rank != 1)
+        assert before.items() <= addresses(objects).items()
+        assert set(+sizes) == ({0, 2, 3} if rank == 1 else set())
+        if rank == 1:
+            assert_equal(objects, built(1, steps=2))
+            assert shared == all(call.args[0].numel() == 1 for call in irecv.call_args_list)
+
+    assert ranks(4, work) == [0] * 4
+
+
+def test_a_replica_that_has_drifted_sends_nothing() -> None:
+    def work(rank: int) -> None:
+        objects = built(1, steps=[2, 0, 3][rank])
+        State(objects).spread(0, holds=rank != 1)
+        assert_equal(objects, built(1, steps=[2, 2, 3][rank]))
+
+    assert ranks(3, work) == [0] * 3
+
+
+def test_a_broadcast_to_most_ranks_leaves_other_holders_alone() -> None:
+    def work(rank: int) -> None:
+        objects = built(1, steps=[2, 3, 0, 0, 0][rank])
+        State(objects).spread(0, holds=rank < 2)
+        assert_equal(objects, built(1, steps=3 if rank == 1 else 2))
+
+    assert ranks(5, work) == [0] * 5
+
+
+def test_a_shard_comes_from_all_of_its_replicas() -> None:
+    def work(rank: int) -> None:
+        objects = built(2) if rank == 0 else built(1, steps=2)
+        state = State(objects, rank=rank)
+        state.settle()
+        wanted = state.tensors()
+        with counted() as sizes:
+            state.load(replicas.complete(wanted, wanted if rank else {}, f"muster.rest.{rank}", state.striped(wanted))[0])
+        assert set(+sizes) == (set() if rank else {1, 2})
+        assert_equal(objects, built(1, steps=2))
+
+    assert ranks(3, work) == [0] * 3
+
+
+@pytest.mark.parametrize("shared", [True, False])
+def test_the_death_of_a_holder_is_an_error_and_the_receiver_holds_nothing(shared: bool) -> None:
+    def work(rank: int) -> None:
+        start = transfer._End.start
+
+        def die(end: Any, index: int) -> Any:
+            return os._exit(7) if rank == 0 and index == 5 else start(end, index)
+
+        run = entered(2, None if rank else left_at(2, built(1)), rank, 2, needState=[1], sourceRank=0)
+        with over(shared), mock.patch.object(transfer._End, "start", die), pytest.raises(RuntimeError, match="gloo|peer"):
+            run.restore(**built(2))
+        assert run.leaves() == -1
+
+    assert ranks(2, work) == [7, 0]
+
+
+def test_strides_need_not_be_alike_and_no_rank_has_many_peers_at_once() -> None:
+    whole = torch.arange(3 * 200 * 100.0).reshape(3, 200, 100)
+
+    def work(rank: int) -> None:
+        own = torch.zeros(100, 200, 3).permute(2, 1, 0) if rank else whole
+        transfer.move([transfer.Route(0, 1)], lambda route: route.chunks([own], []))
+        assert torch.equal(own, whole)
+
+    assert ranks(2, work) == [0, 0]
+    assert [len(wave) for wave in transfer._waves([transfer.Route(0, to) for to in range(1, 10)])] == [4, 4, 1]
+
+
+def test_an_optimizer_is_settled_without_all_gradients_at_once() -> None:
+    objects = built(1)
+    model, optimizer = objects["model"], objects["optimizer"]
+    plain, alive = optimizer.step, []
+    optimizer.step = lambda: (alive.append(sum(p.grad.numel() for p in model.parameters() if p.grad is not None)), plain())
+    with mock.patch.object(updates, "SHARE_BYTES_MIN", 1):
+        updates.settle(optimizer)
+    assert max(alive) == WIDTH * WIDTH
+    assert [int(optimizer.state[p]["step"]) for p in model.parameters()] == [1] * 7
+    assert_equal({"model": model}, {"model": built(1)["model"]})
+
+
+@pytest.mark.parametrize("changed", [False, True])
+def test_ddp_broadcasts_parameters_only_if_they_differ(changed: bool) -> None:
+    def work(rank: int) -> None:
+        model = built(1)["model"]
+        undo = ddp_sync.skip_equal_parameters([model])
+        model[3].running_mean += rank
+        model[2].weight.data[5, 5] += rank * changed
+        with mock.patch.object(dist, "_broadcast_coalesced", wraps=dist._broadcast_coalesced) as sent:
+            DistributedDataParallel(model)
+        undo()
+        assert len(sent.call_args.args[1]) == (10 if changed else 3)
+        assert_equal({"model": model}, {"model": built(1)["model"]})
+
+    with mock.patch.object(ddp_sync, "BYTES_MIN", 1):
+        assert ranks(2, work) == [0, 0]
