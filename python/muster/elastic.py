@@ -171,7 +171,7 @@ class Worker:
             finished = True
             self._agent.wait_for_end(run.generation, None)
         except GroupEnded:
-            pass
+            run.interrupted()
         except TooLargeError as error:  # as others have found out
             self._failed_for_good(error, run)
         except Exception as error:
@@ -181,6 +181,7 @@ class Worker:
                     self._failed_for_good(error, run)
                 self._failed(error, run)
                 raise
+            run.interrupted()
             _report_interruption(error, cause, run)
             del cause  # its frames hold the script's variables, such as DDP with its buckets
         held = run.leaves()

@@ -21,6 +21,7 @@ from ._state import ddp_sync, initial_values, perrank, records, validation
 from ._state.rankplan import LostError
 from ._state.rankstate import RankState
 from ._state.state import State
+from ._tensors.heap import Heap
 
 LOOKS_UNTIL = 1024  # steps; ranks that hold the same show it sooner
 COLLECTED_ELEMENTS_MIN = 1 << 20  # a smaller former model can wait for Python's next garbage collection
@@ -97,6 +98,9 @@ class Run:
         self.asked: Optional[int] = None  # newest step that others may hold; known once it was left
         if former and not self._continues(former):
             former._discard()
+        self._heap = former._heap if former else agent and Heap(agent.folder)
+        if self._heap and self.step:
+            self._heap.recovers()
 
     def _continues(self, former):
         """Whether this group has a use for the state that the process holds."""
@@ -139,6 +143,8 @@ class Run:
         rank = self.rank if self.sharded else None
         self.state = State(given.shared, self._before_update, rank, given.trained, own_only + given.dropped, self._fresh)
         self._cached = given.cached
+        if self._heap:
+            self._heap.note(self.state.trained())
         if self._former:
             self.state.follows(self._former.state)
         own = RankState(self, self._agent, given.own) if self._agent else None
@@ -293,6 +299,11 @@ class Run:
     def holds(self, step):
         return self.held == step
 
+    def interrupted(self):
+        """The group has ended; the variables of the training function are about to be freed."""
+        if self._heap:
+            self._heap.recovers()
+
     def leaves(self):
         """The training function was cut short: which step does this process hold?"""
         self.left = True
@@ -430,6 +441,7 @@ class Run:
             rate = self._units * 1e9 / self.step_ns
             loss = float("nan") if self.loss is None else self.loss
             self._agent.page.applied(self.step, self.step_ns, loss, rate)
+            self._heap.stepped()
             self._note_committed()
             self._note_loss()
             if self._in_parts and self.step <= LOOKS_UNTIL and self.step & (self.step - 1) == 0:

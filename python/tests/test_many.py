@@ -38,6 +38,7 @@ class ManyTensorsTest(unittest.TestCase):
         source, target = built(), built()
 
         def work(rank: int) -> None:
+            torch.set_num_threads(1)  # a fork has no OpenMP threads
             with mock.patch.object(torch.distributed, "isend", wraps=torch.distributed.isend) as sent:
                 (target if rank else source).spread(0, holds=not rank)
             self.assertLess(sent.call_count, 20)

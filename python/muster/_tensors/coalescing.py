@@ -9,14 +9,14 @@ import torch
 BYTES = 64 << 20
 
 
-def batches(tensors: Iterable[torch.Tensor], limit: int = BYTES) -> Iterator[list[torch.Tensor]]:
+def batches(tensors: Iterable[torch.Tensor], limit: int | None = None) -> Iterator[list[torch.Tensor]]:
     """Neighbours of one type, as many as fit into a batch; a larger one is alone. The same for the same
     types and sizes, wherever the tensors are."""
     batch: list[torch.Tensor] = []
     size = 0
     for tensor in tensors:
         own = tensor.numel() * tensor.element_size()
-        if batch and (size + own > limit or tensor.dtype != batch[0].dtype):
+        if batch and (size + own > (limit or BYTES) or tensor.dtype != batch[0].dtype):
             yield batch
             batch, size = [], 0
         batch.append(tensor)

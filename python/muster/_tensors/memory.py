@@ -41,10 +41,14 @@ def adopt(tensor: torch.Tensor, former: torch.Tensor) -> bool:
 
 def prefer_huge_pages(tensor: torch.Tensor) -> None:
     """For memory that is about to be written for the first time: page faults would take longer than the copy."""
-    if tensor.device.type != "cpu" or not tensor.is_contiguous() or size_of(tensor) < 2 * HUGE_PAGE_BYTES:
-        return
-    begin = tensor.data_ptr() + -tensor.data_ptr() % mmap.PAGESIZE
-    length = (tensor.data_ptr() + size_of(tensor) - begin) // mmap.PAGESIZE * mmap.PAGESIZE
+    if tensor.device.type == "cpu" and tensor.is_contiguous() and size_of(tensor) >= 2 * HUGE_PAGE_BYTES:
+        advise_huge_pages(tensor.data_ptr(), size_of(tensor))
+
+
+def advise_huge_pages(address: int, size: int) -> None:
+    """For the whole pages in this range of bytes."""
+    begin = address + -address % mmap.PAGESIZE
+    length = (address + size - begin) // mmap.PAGESIZE * mmap.PAGESIZE
     with contextlib.suppress(AttributeError):  # only Linux has them
         ctypes.CDLL(None).madvise(ctypes.c_void_p(begin), ctypes.c_size_t(length), mmap.MADV_HUGEPAGE)
 
