@@ -1,5 +1,6 @@
 package dev.muster.simulator.replay;
 
+import dev.muster.master.job.journal.ReplayedEntry;
 import dev.muster.master.job.state.JobEvent;
 import dev.muster.protocol.Generation;
 import java.util.List;
@@ -23,7 +24,7 @@ public record Replayed(
     Generation generation) {
 
   public boolean same() {
-    return recorded.equals(decided);
+    return ReplayedEntry.same(recorded, decided);
   }
 
   /** The event's name; what an agent said goes by the name of its message. */

@@ -68,7 +68,7 @@ class JournalReplayTest {
     for (int index : deciding()) {
       var entry = JOURNAL.get(index);
       var decisions = new ArrayList<>(entry.decisions());
-      decisions.set(decisions.size() - 1, decisions.getLast() + "!");
+      decisions.set(decisions.size() - 1, decisions.getLast() + " step=1");
       var verdict = replay(with(index, new JournalEntry(entry.atNs(), entry.event(), decisions)));
       assertThat(verdict.different()).isEqualTo(1);
       assertThat(verdict.firstDifference())
