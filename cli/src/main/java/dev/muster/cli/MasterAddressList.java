@@ -63,7 +63,7 @@ final class MasterAddressList {
                             + " muster token"));
     if (secret == null) {
       throw UserError.usage(
-          "the masters of a run need the same token: make one with muster token > FILE, and set"
+          "the masters of a run need the same token: create one with muster token > FILE, and set"
               + " MUSTER_TOKEN=FILE on each host");
     }
     return NewRun.create(root, job, secret);

@@ -174,7 +174,7 @@ class CheckpointTest {
       awaitStep(run, workers, 20);
     }
     var root = run.folder().root().toString();
-    assertThat(command(run, "checkpoints", "now", root)).contains("goes to storage");
+    assertThat(command(run, "checkpoints", "now", root)).contains("will be saved to storage");
     var committed = run.awaitEvent("checkpoint.committed");
     assertThat(run.events("checkpoint.requested")).hasSize(1);
     assertThat(command(run, "checkpoints", "list", root)).contains("complete");

@@ -55,7 +55,7 @@ class MasterLossTest {
                 WORKERS, steps, "--spares", "0", SmallModel.SLOW, "-Dmuster.master.lease=2m"));
     try (var workers = new LiveWorkers(run.folder())) {
       killMaster(run, workers, 50);
-      assertThat(run.awaitEvent("master.resumed").text()).contains("goes on as it is");
+      assertThat(run.awaitEvent("master.resumed").text()).contains("continues unchanged");
       long later = workers.step();
       run.await("more steps", () -> Optional.of(later).filter(s -> workers.step() > s));
     }
@@ -90,7 +90,7 @@ class MasterLossTest {
           .as("steps without a master")
           .isTrue();
       var again = resumed(run);
-      assertThat(again.awaitEvent("master.resumed").text()).contains("goes on as it is");
+      assertThat(again.awaitEvent("master.resumed").text()).contains("continues unchanged");
       var result = again.awaitResult();
       assertSameModel(result, expected);
       assertThat(result.generations()).isEqualTo(1);

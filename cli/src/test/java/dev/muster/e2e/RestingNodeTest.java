@@ -19,7 +19,7 @@ class RestingNodeTest {
     var run = muster.run(SmallModel.flags(2, 1_000_000, more.split(" ")));
     final var slow = run.awaitStep(20).ranks().getFirst();
     try (var master = MasterConnection.attach(run.masterPid())) {
-      assertThat(master.rest(slow.node(), true, "a test").message()).endsWith(" rests");
+      assertThat(master.rest(slow.node(), true, "a test").message()).endsWith(" is cordoned");
       var without =
           run.awaitProgress(
               "a group without " + slow.node(),
@@ -29,7 +29,7 @@ class RestingNodeTest {
       run.awaitStep(without.step() + 20);
       assertThat(master.rest(slow.node(), false, "a test").accepted()).isTrue();
       var other = without.ranks().getFirst().node();
-      assertThat(master.rest(other, true, "a test").message()).endsWith(" rests");
+      assertThat(master.rest(other, true, "a test").message()).endsWith(" is cordoned");
       var again =
           run.awaitProgress(
               "the former worker of " + slow.node(),

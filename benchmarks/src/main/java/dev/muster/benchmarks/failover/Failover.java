@@ -163,7 +163,7 @@ public final class Failover implements AutoCloseable {
 
   private static boolean awaitsLease(Event event) {
     return event.topic().equals("generation.waiting")
-        || event.text().contains("until its lease has ended");
+        || event.text().contains("until its lease expires");
   }
 
   /** All ranks train, all spares are warm, and all masters hear of it. */

@@ -90,7 +90,7 @@ public record RestartBudget(
     if (first && !isSecondary(failure) && cannotBegin(failure)) {
       return new Verdict.Failed(
           counted(failure),
-          describe(failure) + "; it cannot begin, and is not started again: mend it first");
+          describe(failure) + "; it cannot start and is not restarted: fix it first");
     }
     if (isSecondary(failure)) {
       return new Verdict.Secondary(
@@ -173,7 +173,7 @@ public record RestartBudget(
           new Verdict.DoNotRequeue(
               this,
               describe(failure)
-                  + "; no progress: the same failure met step="
+                  + "; no progress: the same failure occurred at step="
                   + repeat.step()
                   + " times="
                   + repeat.times()

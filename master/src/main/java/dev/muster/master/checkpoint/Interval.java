@@ -105,7 +105,9 @@ public record Interval(long steps, double ettr, String reason) {
     if (free == best) {
       return "";
     }
-    return free < best ? " (floor, best would be " + free + ")" : " (ceiling, best " + free + ")";
+    return free < best
+        ? " (at the minimum, best would be " + free + ")"
+        : " (at the maximum, best would be " + free + ")";
   }
 
   private static String describe(

@@ -66,7 +66,9 @@ public final class Placement {
     check(policy, sites);
     if (copies(policy, sites) != arrangement.copies()) {
       return new Placement(
-          policy, Spread.deal(sites, copies(policy, sites)), "; dealt anew, other copies");
+          policy,
+          Spread.deal(sites, copies(policy, sites)),
+          "; reassigned, as the number of copies changed");
     }
     var next = Succession.of(arrangement, sites);
     return new Placement(policy, next, "; " + Succession.describe(arrangement, next));

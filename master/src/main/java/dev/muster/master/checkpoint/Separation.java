@@ -62,7 +62,7 @@ public record Separation(String layer, long snapshots, long apart, long atRisk, 
   /** In words, for the reason of a placement. */
   String describe() {
     if (complete()) {
-      return layer + ": all apart";
+      return layer + ": all in separate domains";
     }
     return layer
         + ": apart="

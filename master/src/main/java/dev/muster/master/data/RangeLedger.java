@@ -228,7 +228,7 @@ public record RangeLedger(
     var next = books.commit(revoked.committed()).revoke();
     return new Ruling.Noted(
         new RangeLedger(dataset, maxFailures, revoked.next(), revoked.committed(), cursor, next),
-        "generation=" + revoked.next() + " does again what follows step=" + revoked.committed());
+        "generation=" + revoked.next() + " redoes the steps after step=" + revoked.committed());
   }
 
   private Ruling offer(RangeEvent.Offered offered) {

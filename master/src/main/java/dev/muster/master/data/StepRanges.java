@@ -97,6 +97,6 @@ public final class StepRanges {
       ledger = leased.ledger();
       return leased.range();
     }
-    throw new IllegalStateException("a step has samples left and none are lent: " + ruling);
+    throw new IllegalStateException("a step has samples left and none are leased: " + ruling);
   }
 }

@@ -152,7 +152,7 @@ public final class NodeHealth {
       return judged(
           NodeState.DEAD,
           sighting.leasedNs() + policy.fencedAfterNs(),
-          "no beat: timeoutNs=" + allowedNs + " silentNs=" + silentNs);
+          "no heartbeat: timeoutNs=" + allowedNs + " silentNs=" + silentNs);
     }
     if (silentNs <= policy.forgottenAfterNs()) {
       return judged(

@@ -322,7 +322,7 @@ final class JobEventRouter {
 
   private void reopened(JobEvent.Reopened reopened, Effects<JobEvent> fx) {
     ending.reopen(fx);
-    fx.note("job.reopened", "the job had ended without its last step, and goes on");
+    fx.note("job.reopened", "the job had ended before its last step, and resumes");
     started(new JobEvent.Started(reopened.incarnation(), true, reopened.lastStep(), false), fx);
   }
 
@@ -359,7 +359,10 @@ final class JobEventRouter {
   private void refuse(NodeId from, ToMaster message, Effects<JobEvent> fx) {
     fx.note(
         "message.refused",
-        "refused: node=" + from + " is given up; message=" + message.getClass().getSimpleName());
+        "refused: node="
+            + from
+            + " was declared dead; message="
+            + message.getClass().getSimpleName());
     if (message instanceof ToMaster.WorkerExited exited) {
       hung.remove(exited.worker());
       if (lostHolders.ended(exited.worker())) {
@@ -445,7 +448,7 @@ final class JobEventRouter {
       case ToMaster.Refused refused ->
           fx.note(
               "order.refused",
-              "node %s refused an order: %s (generation %s, newest seen %s)"
+              "node %s refused a command: %s (generation %s, newest seen %s)"
                   .formatted(refused.node(), refused.what(), refused.generation(), refused.seen()));
       case ToMaster.FilesLost lost -> {
         fx.note("files.lost", "node %s: %s".formatted(lost.node(), lost.text()));

@@ -52,7 +52,7 @@ final class LeavingNodes {
     boolean again = drain.leaves(node.id);
     boolean holds = job.group().spans(node.id);
     if (holds && job.saving()) {
-      fx.note("node.draining", "node %s goes with the job (%s)".formatted(node.id, reason));
+      fx.note("node.draining", "node %s leaves when the job ends (%s)".formatted(node.id, reason));
     } else if (!again && holds && waits(node, fx)) {
       drain.awaitLeave(node.id, reason, fx);
     } else {

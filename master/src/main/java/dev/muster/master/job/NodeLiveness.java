@@ -128,7 +128,7 @@ final class NodeLiveness {
     }
     fx.note(
         "node.suspect",
-        "node %s is suspect: its link ended (%s); it has %.1f s to come back"
+        "node %s is suspect: it disconnected (%s); it has %.1f s to reconnect"
             .formatted(id, reason, job.config().reconnectNs() / 1e9));
   }
 
@@ -197,7 +197,8 @@ final class NodeLiveness {
       if (told.add(node.id)) {
         fx.note(
             "node.awaited",
-            "node %s has no link yet; its group makes steps, so it lives".formatted(node.id));
+            "node %s has not reconnected yet; its group is making progress, so it is alive"
+                .formatted(node.id));
       }
       return;
     }
@@ -205,7 +206,7 @@ final class NodeLiveness {
         node.linked()
             ? "silent for %.1f s".formatted(silent.silentNs() / 1e9)
                 + (silent.others().isEmpty() ? "" : ", " + silent.others())
-            : "its link ended and it did not come back" + (gone ? ", " + silent.others() : "");
+            : "it disconnected and did not reconnect" + (gone ? ", " + silent.others() : "");
     if (node.linked()) {
       fx.perform(new JobAction.Disconnect(node.id));
     }
@@ -271,7 +272,7 @@ final class NodeLiveness {
     fx.note(
         new Observation(
             "node.lost",
-            "node %s is lost: %s; its %d workers are given up"
+            "node %s is lost: %s; its %d workers are declared dead"
                 .formatted(node.id, reason, lost.size()),
             Map.of(
                 "node", node.id.name(),

@@ -42,7 +42,7 @@ final class OperatorChanges {
     boolean pauses = request.pause();
     var refusal =
         state.paused() == pauses
-            ? Optional.of(pauses ? "the job is paused already" : "the job is not paused")
+            ? Optional.of(pauses ? "the job is already paused" : "the job is not paused")
             : refusal();
     if (refusal.isPresent()) {
       answer(request.request(), false, refusal.get(), fx);
@@ -98,7 +98,7 @@ final class OperatorChanges {
   /** The group of a node that is to rest ends; one that is too small grows by a node that wakes. */
   void rest(JobEvent.RestRequested request, Effects<JobEvent> fx) {
     var refusal = refusal().or(() -> groupLife.rest(request, fx));
-    var done = "node " + request.node() + (request.rest() ? " rests" : " takes part again");
+    var done = "node " + request.node() + (request.rest() ? " is cordoned" : " is uncordoned");
     answer(request.request(), refusal.isEmpty(), refusal.orElse(done), fx);
     if (refusal.isPresent()) {
       return;
@@ -149,7 +149,8 @@ final class OperatorChanges {
     int missing = wanted.workers() - fleet.count().survivors();
     int kept = Math.clamp((long) wanted.spares() + missing, 0, spares.size());
     for (var spare : spares.subList(kept, spares.size())) {
-      var kill = new ToAgent.Kill(spare.id, state.spec().graceNs(), "one spare less is wanted");
+      var kill =
+          new ToAgent.Kill(spare.id, state.spec().graceNs(), "the number of spares was reduced");
       orders.send(spare.id.node(), kill, fx);
     }
   }

@@ -97,7 +97,7 @@ final class Registration {
   }
 
   private static Observation registered(Node node, boolean givenUp, int workers) {
-    String again = givenUp ? " again after it was given up, its ranks have lost their places" : "";
+    String again = givenUp ? " again after it was declared dead; its ranks were reassigned" : "";
     return new Observation(
         "node.registered",
         "node %s registered%s: slots=%d workers=%d"

@@ -72,7 +72,7 @@ final class WorkerLifecycle {
     } else if (worker.isEmpty() && !ending.explained(exited, fx)) {
       fx.note(
           "message.refused",
-          "worker %s was given up before, its end (%s) is ignored"
+          "worker %s was already declared dead; its exit (%s) is ignored"
               .formatted(exited.worker(), exited.exit()));
     } else if (worker.isPresent() && !worker.get().finished()) {
       groupLife.exited(exited, worker.get(), fx);
@@ -88,7 +88,7 @@ final class WorkerLifecycle {
   /** Its agent, which is there again, has had time to tell how it ended. */
   void endUntold(WorkerId worker, Effects<JobEvent> fx) {
     if (fleet.worker(worker).isPresent()) {
-      lost(worker, "worker " + worker + " ended while its link was down", 0, fx);
+      lost(worker, "worker " + worker + " ended while its node was disconnected", 0, fx);
     }
   }
 

@@ -66,7 +66,7 @@ final class WorkerReconciler {
       if (worker.condemned()) { // the order was lost with the former link
         orders.send(
             worker.id.node(),
-            new ToAgent.Kill(worker.id, 0, "was to be killed before its link ended"),
+            new ToAgent.Kill(worker.id, 0, "was to be killed before its node disconnected"),
             fx);
       }
     }
@@ -96,7 +96,7 @@ final class WorkerReconciler {
       } else if (!has(register, worker.id)) {
         String how =
             sameProcess
-                ? "ended while its link was down"
+                ? "ended while its node was disconnected"
                 : "was lost with the former agent of its node";
         if (sameProcess) { // it kept the news
           blame.awaitCause(worker.id);

@@ -84,11 +84,11 @@ final class IntervalTest {
     var failures = new FailureRate(3, HOUR, HOUR);
     var floor = Interval.decide(Tier.MEMORY, new Policy(20, 100, 0), cheap, failures, 50);
     assertThat(floor.steps()).isEqualTo(20);
-    assertThat(floor.reason()).contains("(floor, best would be 1)");
+    assertThat(floor.reason()).contains("(at the minimum, best would be 1)");
     var dear = new Cost(HOUR, SECOND, 2 * SECOND);
     var ceiling = Interval.decide(Tier.STORAGE, new Policy(20, 100, 0), dear, failures, 0);
     assertThat(ceiling.steps()).isEqualTo(100);
-    assertThat(ceiling.reason()).contains("(ceiling, best ");
+    assertThat(ceiling.reason()).contains("(at the maximum, best would be ");
     assertThat(Interval.decide(Tier.MEMORY, new Policy(20, 100, 9), cheap, failures, 500).steps())
         .as("outside of the bounds nothing is kept")
         .isEqualTo(20);

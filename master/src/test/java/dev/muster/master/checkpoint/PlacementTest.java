@@ -39,7 +39,9 @@ final class PlacementTest {
     var placement = start(2, racks(8, 2, 4));
     assertThat(placement.separation()).allMatch(Separation::complete);
     assertThat(placement.reason())
-        .isEqualTo("copies=2 groups=4 ring=0; power: all apart; rack: all apart");
+        .isEqualTo(
+            "copies=2 groups=4 ring=0; power: all in separate domains; rack: all in"
+                + " separate domains");
   }
 
   @Test
@@ -161,7 +163,8 @@ final class PlacementTest {
     }
     assertThat(before.next(after).reason())
         .isEqualTo(
-            "copies=2 groups=6250 ring=0; power: all apart; rack: all apart; nodes with other"
+            "copies=2 groups=6250 ring=0; power: all in separate domains; rack: all in"
+                + " separate domains; nodes with other"
                 + " peers: 16 of 12484");
   }
 

@@ -93,9 +93,8 @@ class AnotherLayoutTest {
     assertThat(form().needState()).containsExactly(0, 1);
     assertThat(job.notes())
         .contains(
-            "nobody is known to come for the workers that are lost:"
-                + " continue with 2 of 4 ranks in the"
-                + " layout tp=2, which makes ");
+            "no replacements are expected for the lost workers: continue with 2 of 4"
+                + " ranks in the layout tp=2, which makes ");
     assertThat(job.differentInReplay()).isEmpty();
   }
 

@@ -78,8 +78,8 @@ class FitnessTest {
     assertThat(nodes()).containsExactlyInAnyOrder(A, B, C);
     assertThat(job.tried().asked()).containsOnly(A, B, C);
     assertThat(job.notes())
-        .contains("3 machines were tried in 0.30 s: a matrix product takes 1.0 ms")
-        .doesNotContain("is slow", "left out");
+        .contains("3 machines were health-checked in 0.30 s: a matmul takes 1.0 ms")
+        .doesNotContain("is slow", "excluded");
     assertThat(job.differentInReplay()).isEmpty();
   }
 
@@ -103,9 +103,9 @@ class FitnessTest {
     assertThat(nodes()).containsExactlyInAnyOrder(A, C);
     job.trains(5);
     assertThat(job.notes())
-        .contains("node b is left out: a matrix product was wrong")
+        .contains("node b is excluded: a matmul gave a wrong result")
         .contains("test both, then start its agent again")
-        .contains("training without [b]: a matrix product was wrong");
+        .contains("training without [b]: a matmul gave a wrong result");
     int asked = job.tried().asked().size();
     job.passes(400 * SECOND);
     assertThat(job.tried().asked()).as("nobody repairs it").hasSize(asked);
@@ -114,7 +114,7 @@ class FitnessTest {
     job.registers(B, 2);
     ready(B, 1);
     job.passes(SECOND);
-    assertThat(job.notes()).contains("node b has passed its trial: it can take part");
+    assertThat(job.notes()).contains("node b passed its health check and can join the group");
     assertThat(job.revoked(A)).as("the group grows").isEqualTo(new Generation(1));
     assertThat(job.differentInReplay()).isEmpty();
   }
@@ -129,8 +129,8 @@ class FitnessTest {
     job.passes(2 * SECOND);
     assertThat(nodes()).containsExactlyInAnyOrder(A, B, C);
     assertThat(job.notes())
-        .contains("node b did not end its trial within 5 s, and takes part untried")
-        .doesNotContain("is left out");
+        .contains("node b did not finish its health check within 5 s and is used unchecked")
+        .doesNotContain("is excluded");
   }
 
   @Test
@@ -141,7 +141,7 @@ class FitnessTest {
     job.loses(B);
     job.passes(3 * SECOND);
     assertThat(nodes()).containsExactlyInAnyOrder(A, C);
-    assertThat(job.notes()).doesNotContain("node b is left out");
+    assertThat(job.notes()).doesNotContain("node b is excluded");
   }
 
   @Test
@@ -153,7 +153,7 @@ class FitnessTest {
     job.passes(2 * SECOND);
     assertThat(nodes()).containsExactlyInAnyOrder(B, C);
     assertThat(job.notes())
-        .contains("node a is slow: a matrix product takes 3.0 ms there, 1.0 ms elsewhere (median)");
+        .contains("node a is slow: a matmul takes 3.0 ms there, 1.0 ms elsewhere (median)");
   }
 
   @Test
@@ -166,7 +166,7 @@ class FitnessTest {
     assertThat(nodes()).containsExactlyInAnyOrder(A, B);
     assertThat(job.notes()).contains("node a is slow").contains("node c is slow");
     job.trains(5);
-    assertThat(job.notes()).contains("training; node a is slow: a matrix product takes 3.0 ms");
+    assertThat(job.notes()).contains("training; node a is slow: a matmul takes 3.0 ms");
   }
 
   private static DrivenJob withSpare(DrivenJob before) {
@@ -194,9 +194,9 @@ class FitnessTest {
     job.passes(2 * SECOND);
     assertThat(nodes()).hasSize(1);
     assertThat(job.notes())
-        .contains("the job goes on without node b: node b cannot reach node a at 127.0.0.1:4097")
+        .contains("the job continues without node b: node b cannot reach node a at 127.0.0.1:4097")
         .contains("(Connect timed out)")
-        .doesNotContain("is left out");
+        .doesNotContain("is excluded");
   }
 
   @Test
@@ -251,7 +251,7 @@ class FitnessTest {
     job.passes(SECOND);
     job.trains(6);
     job.passes(SECOND);
-    assertThat(job.notes()).contains("node b is lost: a matrix product was wrong");
+    assertThat(job.notes()).contains("node b is lost: a matmul gave a wrong result");
     assertThat(job.shutDown()).containsExactly(B);
     assertThat(job.differentInReplay()).isEmpty();
   }
@@ -314,7 +314,7 @@ class FitnessTest {
     job.tried().wrong.add(D);
     come(D);
     job.passes(10 * SECOND);
-    assertThat(job.notes()).contains("node d is left out: a matrix product was wrong");
+    assertThat(job.notes()).contains("node d is excluded: a matmul gave a wrong result");
     assertThat(job.groups()).isEqualTo(1);
   }
 }

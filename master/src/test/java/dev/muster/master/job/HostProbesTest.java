@@ -127,7 +127,7 @@ class HostProbesTest {
     othersEnd(false);
     job.registers(LOST, 2);
     job.passes(SECOND);
-    assertThat(job.notes()).contains("node n1 registered again after it was given up");
+    assertThat(job.notes()).contains("node n1 registered again after it was declared dead");
     assertThat(job.groups()).isEqualTo(2);
   }
 }

@@ -38,7 +38,7 @@ class LinkEndsTest {
       job.passes(SECOND / 2);
     }
     assertThat(job.revoked(OTHER)).as(job.notes()).isNull();
-    assertThat(job.notes()).containsOnlyOnce("node n1 has no link yet");
+    assertThat(job.notes()).containsOnlyOnce("node n1 has not reconnected yet");
     job.passes(3 * SECOND);
     assertThat(job.revoked(OTHER)).as("no step any more\n" + job.notes()).isEqualTo(FIRST);
     assertThat(job.differentInReplay()).isEmpty();
@@ -54,7 +54,7 @@ class LinkEndsTest {
   @Test
   void givenItsSilenceIsToldJustAfterItHasComeBack_thenItStays() {
     job.registers(AWAY, 1, new ToMaster.WorkerReport(new WorkerId(AWAY, 0), 1, true, FIRST, 10));
-    job.happens(new JobEvent.NodeSilent(AWAY, "no beat", SECOND, ""));
+    job.happens(new JobEvent.NodeSilent(AWAY, "no heartbeat", SECOND, ""));
     assertThat(job.revoked(OTHER)).as(job.notes()).isNull();
     assertThat(job.notes()).doesNotContain("is lost");
   }

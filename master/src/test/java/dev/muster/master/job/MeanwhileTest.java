@@ -47,7 +47,7 @@ class MeanwhileTest {
     assertThat(job.latestForm().group().worldSize()).as(job.notes()).isEqualTo(1);
     assertThat(job.notes())
         .contains(
-            "others take the place of lost workers in about 20.0 s:"
+            "lost workers are replaced in about 20.0 s:"
                 + " continue with 1 of 2 ranks, which"
                 + " makes ");
     job.trains(101);
@@ -63,7 +63,7 @@ class MeanwhileTest {
     var job = trains(true, SECOND / 2, 100);
     dies(job, 100);
     assertThat(job.groups()).as(job.notes()).isEqualTo(1);
-    assertThat(job.notes()).contains("in about 0.5 s: wait for others, which makes ");
+    assertThat(job.notes()).contains("in about 0.5 s: wait for replacements, which makes ");
     job.ready(job.launched().getLast());
     assertThat(job.latestForm().group().worldSize()).as(job.notes()).isEqualTo(2);
   }
@@ -87,7 +87,7 @@ class MeanwhileTest {
     job.passes(2 * SECOND);
     job.ready(job.launched().getLast());
     assertThat(job.revoked(NODE)).as(job.notes()).isEqualTo(new Generation(1));
-    assertThat(job.notes()).contains("1 workers make the last 4 steps");
+    assertThat(job.notes()).contains("1 workers run the last 4 steps");
     assertThat(job.differentInReplay()).isEmpty();
   }
 
@@ -117,7 +117,7 @@ class MeanwhileTest {
     var left = List.of(new ToMaster.Survivor(STAYS, 100));
     job.says(NODE, new ToMaster.Revoked(NODE, new Generation(1), left));
     assertThat(job.latestForm().group().worldSize()).as(job.notes()).isEqualTo(1);
-    assertThat(job.notes()).contains("nobody is known to come for the workers that are lost: go");
+    assertThat(job.notes()).contains("no replacements are expected for the lost workers: continue");
     job.trains(101);
     job.registers(OTHER, 2);
     job.passes(20 * SECOND);

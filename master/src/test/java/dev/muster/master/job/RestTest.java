@@ -62,7 +62,7 @@ class RestTest {
     var second = new Generation(2);
     job.says(A, new ToMaster.WorkerExited(new WorkerId(A, 0), second, Exit.signal(9), STEP, 0, ""));
     job.says(A, new ToMaster.Revoked(A, second, List.of()));
-    assertThat(job.notes()).contains("node b takes part again: the others are too few");
+    assertThat(job.notes()).contains("node b is uncordoned: the other nodes have too few workers");
     job.ready(job.launched().getLast());
     assertThat(job.latestForm().group().nodes()).contains(B);
     assertThat(job.latestForm().startStep()).isEqualTo(STEP);
@@ -74,7 +74,7 @@ class RestTest {
     var job = withoutB();
     job.trains(STEP + 5);
     job.registers(B, 2);
-    assertThat(job.notes()).contains("node b takes part again: its agent is a new one");
+    assertThat(job.notes()).contains("node b is uncordoned: its agent was restarted");
     job.ready(job.launched().getLast());
     leaves(job, A, 2, STEP + 5);
     assertThat(job.latestForm().group().nodes()).as(job.notes()).containsExactly(A, B);

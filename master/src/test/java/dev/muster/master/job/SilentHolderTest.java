@@ -76,10 +76,10 @@ class SilentHolderTest {
     over.says(B, new ToMaster.Revoked(B, second.generation(), List.of()));
     over.passes(DrivenJob.SECOND);
     assertThat(over.notes())
-        .contains("generation 2 is taken over into a new one")
+        .contains("generation 2 is replaced by a new one")
         .endsWith(
             "waiting for node a, which may hold a later step than all others,"
-                + " until its lease has ended");
+                + " until its lease expires");
   }
 
   @Test

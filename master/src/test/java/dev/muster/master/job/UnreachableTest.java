@@ -63,7 +63,7 @@ class UnreachableTest {
 
     assertThat(nodes()).hasSize(2).contains(A);
     assertThat(job.notes())
-        .contains("the job goes on without node c")
+        .contains("the job continues without node c")
         .contains("node b cannot reach node c at " + DrivenJob.bulk(C) + " (timed out)");
     assertThat(job.killed()).isEmpty();
     job.trains(5);
@@ -119,7 +119,8 @@ class UnreachableTest {
     }
     left(5);
     assertThat(nodes()).containsExactlyInAnyOrder(A, B, C);
-    assertThat(job.notes()).contains("node c and the others reach each other: it can take part");
+    assertThat(job.notes())
+        .contains("node c and the other nodes can reach each other: it can join the group");
   }
 
   @Test
@@ -151,7 +152,8 @@ class UnreachableTest {
     job.unblocks();
     job.registers(C, 2);
     job.passes(4 * SECOND);
-    assertThat(job.notes()).contains("node c and the others reach each other: it can take part");
+    assertThat(job.notes())
+        .contains("node c and the other nodes can reach each other: it can join the group");
   }
 
   @Test

@@ -106,7 +106,7 @@ public record WorldSizeAfterFailure(
     var ways = ways();
     var best = ways.getFirst();
     var kinds = new HashSet<>(List.of(kind(best, layout)));
-    var text = new StringBuilder(best.ranks() == 0 ? "wait for others" : goOn(best, layout));
+    var text = new StringBuilder(best.ranks() == 0 ? "wait for replacements" : goOn(best, layout));
     text.append(", which makes ").append(number(best.steps())).append(" steps in the next hour");
     for (var way : ways) { // the best of each kind
       if (kinds.add(kind(way, layout))) {
@@ -127,7 +127,7 @@ public record WorldSizeAfterFailure(
 
   private String goOn(Way way, IntFunction<String> layout) {
     return way.ranks() == all
-        ? "spares take the place"
+        ? "spares take over"
         : "continue with %d of %d ranks%s".formatted(way.ranks(), all, in(way, layout));
   }
 

@@ -23,7 +23,7 @@ class WorldSizeAfterFailureTest {
   void givenSpares_whenANodeIsLost_thenTheyTakeItsPlace() {
     var loss = WorldSizeAfterFailure.of(StepProfileTest.of(4), "n3", 2, _ -> true, 1, 600);
     assertThat(loss.ways().getFirst().ranks()).isEqualTo(8);
-    assertThat(loss.words()).contains("spares take the place");
+    assertThat(loss.words()).contains("spares take over");
   }
 
   /** Copies of a model that four ranks hold. */

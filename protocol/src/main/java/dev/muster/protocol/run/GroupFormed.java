@@ -71,10 +71,10 @@ public record GroupFormed(
       text += ", %d of its shards from peers".formatted(fetched);
     }
     if (goesBack) {
-      text += "; it goes back %d steps, and on with other data".formatted(lostSteps);
+      text += "; it rolls back %d steps and continues with other data".formatted(lostSteps);
     } else if (lostSteps > 0) {
       text +=
-          "; nobody is left who holds step %d: %d committed steps are redone"
+          "; no remaining worker holds step %d: %d committed steps are redone"
               .formatted(startStep + lostSteps, lostSteps);
     }
     return text;

@@ -28,7 +28,8 @@ class GroupFormedTest {
     assertThat(text)
         .isEqualTo(
             "generation 3: 2 workers from step 40: full: workers=2; the state is read from memory,"
-                + " 1 of its shards from peers; nobody is left who holds step 45: 5 committed steps"
+                + " 1 of its shards from peers; no remaining worker holds step 45: 5"
+                + " committed steps"
                 + " are redone");
     assertThat(GroupFormed.decided("generation.formed: " + text + "; ranks=0000abcd"))
         .contains(new GroupFormed.Start(3, 2, 40));

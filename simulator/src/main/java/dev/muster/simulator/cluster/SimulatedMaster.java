@@ -142,7 +142,7 @@ public final class SimulatedMaster implements Masters {
   @Override
   public void reconnect(SimulatedNode node) {
     lost(node.id(), "replaced by a newer link");
-    node.disconnect("nothing heard");
+    node.disconnect("nothing received");
     node.connect();
   }
 

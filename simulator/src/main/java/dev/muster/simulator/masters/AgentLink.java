@@ -159,7 +159,7 @@ final class AgentLink {
         () -> {
           if (connection == of && lives()) {
             if (heardNs + SILENCE_NS <= world.nowNs()) {
-              close("nothing heard");
+              close("nothing received");
             } else if (heardNs + DOUBT_NS <= world.nowNs()
                 && !of.server().machine().reached(node.peer())) {
               world.after(KNOCKS_NS, () -> gone(of, world.nowNs() - KNOCKS_NS));

@@ -124,7 +124,7 @@ final class LeaderJob {
     if (action instanceof JobAction.Finish finish) {
       masters.finished(finish.result());
     } else if (action instanceof JobAction.Disconnect(var node)) {
-      process.disconnect(node, "given up by the master");
+      process.disconnect(node, "declared dead by the master");
     }
   }
 

@@ -72,7 +72,8 @@ class RandomDrillTest {
   void givenHangsWithoutEnd_whenPlayed_thenAJobThatMakesNoProgressEndsAsItShould() {
     var drill = DrillReader.parse(HANGS);
     var ends = LongStream.rangeClosed(1, 20).mapToObj(seed -> holds(drill, seed).end()).toList();
-    assertThat(ends).anyMatch(end -> end.contains("no progress: the same failure met step="));
+    assertThat(ends)
+        .anyMatch(end -> end.contains("no progress: the same failure occurred at step="));
   }
 
   /** Without rare ways, which came later and would make another history of it. */

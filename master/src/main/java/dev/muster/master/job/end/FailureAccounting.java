@@ -173,7 +173,7 @@ public final class FailureAccounting {
     countAsFailure(actual);
     blame(
         actual,
-        "rank %d (worker %s) ended with %s while its node had no link"
+        "rank %d (worker %s) ended with %s while its node was disconnected"
             .formatted(actual.rank(), actual.worker(), actual.exit()));
     return verdict;
   }

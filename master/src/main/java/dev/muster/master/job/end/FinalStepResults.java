@@ -111,7 +111,7 @@ public final class FinalStepResults {
       return false;
     }
     awaitsCheckpoint = true;
-    status.says(Doing.FINISHING, "the last step is on its way to storage", fx);
+    status.says(Doing.FINISHING, "the last step is being saved to storage", fx);
     limitCheckpoint(fx);
     return true;
   }

@@ -178,7 +178,7 @@ public final class JobEndDecision {
         fx.note("job.draining", text.formatted(why, seconds(stop)));
       }
     } else if (state.phase() == Phase.SAVING && first) { // after a failure, which has more time
-      fx.note("job.draining", "what is being saved has %s: %s".formatted(seconds(stop), why));
+      fx.note("job.draining", "the save in progress may take %s: %s".formatted(seconds(stop), why));
       salvage.limit(stop.savingNs(), fx);
     } else if (state.phase() == Phase.SAVING && again) {
       fx.note("job.draining", "nothing more is saved: " + why);
@@ -208,8 +208,8 @@ public final class JobEndDecision {
   public void unsaved(String why, String problem, Effects<JobEvent> fx) {
     closing.keepSnapshots();
     var text =
-        "%s, but the result is not on storage: %s; it stays in the memory of its hosts: make room,"
-            + " and --resume saves it";
+        "%s, but the result is not on storage: %s; it stays in the memory of its"
+            + " hosts: free some space, then --resume saves it";
     end(Outcome.failed(ExitCode.REQUEUE, text.formatted(why, problem)), SAVES_NOTHING, fx);
   }
 

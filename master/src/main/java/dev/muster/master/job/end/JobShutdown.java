@@ -157,7 +157,7 @@ public final class JobShutdown {
 
   /** Somebody does not want to wait for them. */
   void endProcesses(String why, Effects<JobEvent> fx) {
-    String text = "%s; the last step was made, %s still worked behind it";
+    String text = "%s; the last step was completed, %s was still running after it";
     decide(Outcome.cancelled(text.formatted(why, living())));
     begin("", fx);
   }
@@ -177,7 +177,7 @@ public final class JobShutdown {
     if (awaitsProcesses() && worker.finished() && !exit.success()) {
       var kind = FailureKind.classify(exit, error, false).orElse(FailureKind.USER_ERROR);
       String how = error.isEmpty() ? exit.toString() : Failure.headline(error);
-      String text = "rank %s failed behind the last step: %s".formatted(rank(worker.id), how);
+      String text = "rank %s failed after the last step: %s".formatted(rank(worker.id), how);
       fx.note("worker.exited", text);
       if (outcome.success()) {
         boolean theirs = kind == FailureKind.USER_ERROR;
@@ -206,14 +206,15 @@ public final class JobShutdown {
     if (awaitsProcesses()) {
       fx.note(
           "job.awaits",
-          "the last step is made; waiting for %s, which still works; a stop ends it"
+          ("the last step is complete; waiting for %s, which is still running; stop"
+                  + " the run to end it")
               .formatted(living()));
     } else if (state.phase() == Phase.ENDING) {
       fx.note(
           "shutdown.overdue",
           "workers that did not report their end: "
               + fleet.workers(w -> true).stream().map(w -> w.id.toString()).toList()
-              + "; their agents' lease ends them");
+              + "; they are killed when their agents' leases expire");
       over(fx);
     }
   }

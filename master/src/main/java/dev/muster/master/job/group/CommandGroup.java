@@ -504,12 +504,12 @@ public final class CommandGroup implements GroupLife {
     if (groupStays && state.phase() == Phase.TRAINING) {
       fx.note(
           "master.resumed",
-          "master resumed: generation %s goes on as it is, waiting for news of its nodes"
+          "master resumed: generation %s continues unchanged, waiting for its nodes to report"
               .formatted(state.group().generation()));
     } else if (!state.group().isEmpty() && !state.ending()) {
       fx.note(
           "master.resumed",
-          "master resumed: plain commands have no state to take over; they are restarted");
+          "master resumed: unmanaged commands have no state to take over; they are restarted");
       state.enter(Phase.REVOKING);
     }
   }

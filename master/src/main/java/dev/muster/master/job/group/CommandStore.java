@@ -113,7 +113,7 @@ final class CommandStore {
     nextNs = nowNs + (RETRY_NS << Math.min(failures, DOUBLINGS_MAX));
     failures++;
     return ("generation %s cannot begin: node %s did not open the store at which its %d ranks meet:"
-            + " %s; another generation tries again; should it go on, let rank 0 serve the store:"
+            + " %s; retrying in a new generation; if this persists, let rank 0 serve the store:"
             + " --store trainer")
         .formatted(job.group().generation(), node(), job.group().worldSize(), problem);
   }
@@ -134,7 +134,7 @@ final class CommandStore {
 
   private String text(ToMaster.RanksMissing told) {
     String who =
-        told.missing().isEmpty() ? "which are missing cannot be told" : "missing " + byNode(told);
+        told.missing().isEmpty() ? "the missing ranks are unknown" : "missing " + byNode(told);
     String waiting = told.waiting().isEmpty() ? "" : "; connections wait: " + told.waiting();
     return "generation %s: %d of %d ranks joined, %s, %d s%s"
         .formatted(

@@ -35,8 +35,7 @@ public final class ConnectivityChecks {
   private static final int PEERS_TRIED = 16; // of a node that is apart from hundreds
   private static final String TIMER = "reach";
   private static final String CURE =
-      "let TCP connections between the two through, or name another address: muster agent"
-          + " --address";
+      "allow TCP connections between the two, or set another address: muster agent" + " --address";
 
   private final JobView job;
   private final Fleet fleet;
@@ -168,11 +167,13 @@ public final class ConnectivityChecks {
       patience.put(node.id, next);
       long waitS = (next.dueNs() - fx.nowNs()) / 1_000_000_000L;
       String text =
-          "the job goes on without node %s: %s; %s; they are tried again in %d s"
+          "the job continues without node %s: %s; %s; connectivity is checked again in %d s"
               .formatted(node.id, fact(change.why()), CURE, waitS);
       fx.note(new Observation("node.unreachable", text, Map.of("node", node.id.name())));
     } else {
-      String text = "node %s and the others reach each other: it can take part".formatted(node.id);
+      String text =
+          "node %s and the other nodes can reach each other: it can join the group"
+              .formatted(node.id);
       fx.note(new Observation("node.reachable", text, Map.of("node", node.id.name())));
     }
   }

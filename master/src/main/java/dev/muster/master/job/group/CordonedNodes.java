@@ -58,10 +58,11 @@ public final class CordonedNodes {
     }
     var staying = job.group().nodes().stream().filter(node -> !asked.contains(node)).toList();
     if (staying.equals(List.of(id))) {
-      return Optional.of("node %s has all ranks: no other holds their newest step".formatted(id));
+      return Optional.of(
+          "node %s has all ranks: no other node holds their newest step".formatted(id));
     }
     asked.add(id);
-    fx.note("node.rests", "node %s rests: %s".formatted(id, reason));
+    fx.note("node.rests", "node %s is cordoned: %s".formatted(id, reason));
     return Optional.empty();
   }
 
@@ -71,7 +72,7 @@ public final class CordonedNodes {
       return Optional.of("node %s is not cordoned".formatted(id));
     }
     fleet.rests(fleet.node(id), false);
-    fx.note("node.woken", "node %s takes part again: %s".formatted(id, reason));
+    fx.note("node.woken", "node %s is uncordoned: %s".formatted(id, reason));
     return Optional.empty();
   }
 
@@ -92,7 +93,7 @@ public final class CordonedNodes {
         return false;
       }
       if (parts && !handover.safe()) {
-        end(id, "its parts of the state could not be saved", fx);
+        end(id, "its shards of the state could not be saved", fx);
       } else {
         asked.remove(id);
         resting.put(id, fleet.node(id).incarnation());
@@ -101,7 +102,7 @@ public final class CordonedNodes {
     }
     for (var id : List.copyOf(resting.keySet())) {
       if (fleet.node(id).incarnation() != resting.get(id)) {
-        end(id, "its agent is a new one", fx);
+        end(id, "its agent was restarted", fx);
       } else if (between) {
         need(id).ifPresent(why -> end(id, why, fx));
       }
@@ -111,7 +112,7 @@ public final class CordonedNodes {
 
   private Optional<String> need(NodeId id) {
     if (!enough(fleet.count().survivors() + fleet.count().spares())) {
-      return Optional.of("the others are too few");
+      return Optional.of("the other nodes have too few workers");
     }
     long newest = Math.max(0, fleet.newestStep());
     return fleet.on(fleet.node(id)).stream().anyMatch(worker -> worker.appliedStep() > newest)

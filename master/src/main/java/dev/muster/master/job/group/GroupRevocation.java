@@ -168,7 +168,7 @@ public final class GroupRevocation {
     if (fenced || revocation.holds(steps.committed())) {
       fx.note(
           "generation.fenced",
-          "generation %s is over: acknowledged=%s; the others are left out"
+          "generation %s is over: acknowledged=%s; the others are excluded"
               .formatted(state.group().generation(), revocation.acknowledged()));
       leftOut.add(revocation.acknowledged());
       return true;
@@ -177,8 +177,8 @@ public final class GroupRevocation {
     long leftNs = leaseLeftNs(fx.nowNs());
     fx.note(
         "generation.waiting",
-        ("nobody that holds step %d acknowledged the end of generation %s:"
-                + " waiting %.1f s for its lease to run out")
+        ("no worker that holds step %d acknowledged the end of generation %s:"
+                + " waiting %.1f s for its lease to expire")
             .formatted(steps.committed(), state.group().generation(), leftNs / 1e9));
     limit(Buggify.WAIT_EARLY, leftNs, JobEvent.Wait.LEASE, fx);
     return false;

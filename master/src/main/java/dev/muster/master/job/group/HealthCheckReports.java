@@ -14,7 +14,7 @@ import java.util.Map;
 /** Tells people what the trial of a node has shown, and what they can do. */
 final class HealthCheckReports {
   private static final String WRONG =
-      "a matrix product was wrong, so its processor or its memory is broken";
+      "a matmul gave a wrong result, so its processor or its memory is faulty";
 
   private HealthCheckReports() {}
 
@@ -22,8 +22,8 @@ final class HealthCheckReports {
   static void all(NodeHealthChecks trials, long tookNs, Effects<JobEvent> fx) {
     var typical = trials.typical();
     String text =
-        ("%d machines were tried in %.2f s: a matrix product takes %.1f ms,"
-                + " a sum with another node %.1f ms (medians)")
+        ("%d machines were health-checked in %.2f s: a matmul takes %.1f ms,"
+                + " an all-reduce with another node %.1f ms (medians)")
             .formatted(
                 trials.size(), tookNs / 1e9, typical.workNs() / 1e6, typical.exchangeNs() / 1e6);
     fx.note("nodes.tried", text);
@@ -33,7 +33,7 @@ final class HealthCheckReports {
   static String what(Slowness slow) {
     return "%s takes %.1f ms there, %.1f ms elsewhere (median)"
         .formatted(
-            slow.exchange() ? "a sum with another node" : "a matrix product",
+            slow.exchange() ? "an all-reduce with another node" : "a matmul",
             slow.ns() / 1e6,
             slow.othersNs() / 1e6);
   }
@@ -41,8 +41,8 @@ final class HealthCheckReports {
   static void slow(Node node, Slowness slow, Effects<JobEvent> fx) {
     String cure =
         slow.exchange()
-            ? "look at its network card, cable and switch port"
-            : "look at its clock rate and temperature, and at what else runs there";
+            ? "check its network interface, cable and switch port"
+            : "check its clock rate, its temperature and its other processes";
     note("node.slow", node, "is slow: " + what(slow) + "; each step waits for it; " + cure, fx);
   }
 
@@ -55,16 +55,16 @@ final class HealthCheckReports {
     String text =
         flaw == Flaw.WRONG
             ? WRONG + "; test both, then start its agent again"
-            : "it exchanges data with none of the others (%s); look at its network, or name"
+            : "it cannot exchange data with any other node (%s); check its network, or set"
                     .formatted(problem)
-                + " another address: muster agent --address; it is tried again";
-    note("node.unfit", node, "is left out: " + text, fx);
+                + " another address: muster agent --address; the health check is retried";
+    note("node.unfit", node, "is excluded: " + text, fx);
   }
 
   /** It takes part all the same. */
   static void busy(Node node, Effects<JobEvent> fx) {
     String text =
-        "did not end its trial within %d s, and takes part untried: see what keeps it busy"
+        "did not finish its health check within %d s and is used unchecked: check its load"
             .formatted(HealthCheckRound.ANSWER_NS / 1_000_000_000L);
     note("node.busy", node, text, fx);
   }
@@ -76,7 +76,7 @@ final class HealthCheckReports {
   }
 
   static void well(Node node, Effects<JobEvent> fx) {
-    note("node.fit", node, "has passed its trial: it can take part", fx);
+    note("node.fit", node, "passed its health check and can join the group", fx);
   }
 
   private static void note(String kind, Node node, String text, Effects<JobEvent> fx) {
@@ -87,7 +87,7 @@ final class HealthCheckReports {
 
   /** Whom the job goes on without. */
   static String remark(NodeId node, Flaw flaw) {
-    String why = flaw == Flaw.WRONG ? WRONG : "it exchanges data with none of the others";
+    String why = flaw == Flaw.WRONG ? WRONG : "it cannot exchange data with any other node";
     return " without [%s]: %s".formatted(node, why);
   }
 }

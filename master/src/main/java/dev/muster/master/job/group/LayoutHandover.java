@@ -78,7 +78,7 @@ public final class LayoutHandover {
       begin(fx);
     }
     if (asked != null && !asked.answered() && fx.nowNs() < untilNs) {
-      status.says(Doing.REGROUPING, "members save their parts for another layout", fx);
+      status.says(Doing.REGROUPING, "members are saving their shards for another layout", fx);
       fx.timer("handover", untilNs - fx.nowNs(), new JobEvent.Recheck());
       return false;
     }
@@ -118,7 +118,7 @@ public final class LayoutHandover {
 
   private void ask(NodeId node, Effects<JobEvent> fx) {
     if (fleet.node(node).usable()) {
-      orders.send(node, new ToAgent.SaveLast(begun, "the group goes on in another layout"), fx);
+      orders.send(node, new ToAgent.SaveLast(begun, "the group continues in another layout"), fx);
     }
   }
 

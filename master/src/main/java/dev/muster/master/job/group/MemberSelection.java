@@ -59,7 +59,7 @@ final class MemberSelection {
       var way = meanwhile.best(fewer, count.starting(), fx);
       if (way.waitNs() > 0) {
         return new Rendezvous.Decision.Wait(
-            way.waitNs(), "for others: training with fewer would be of no use");
+            way.waitNs(), "training with fewer workers would not be faster than waiting");
       }
       if (layouts.other(way.ranks()).isPresent()) {
         return new Rendezvous.Decision.Form(

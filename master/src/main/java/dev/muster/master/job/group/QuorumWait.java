@@ -130,13 +130,13 @@ public final class QuorumWait {
   /** What is to be done now; empty: it waits, and {@link JobEvent.Recheck} follows. */
   Optional<Rendezvous.Decision> decide(Effects<JobEvent> fx) {
     if (state.paused()) {
-      status.says(Doing.WAITING, "paused by an operator, who can let it go on", fx);
+      status.says(Doing.WAITING, "paused by an operator, until it is resumed", fx);
       return Optional.empty();
     }
     if (holders.anySuspect()) {
       status.says(
           Doing.WAITING,
-          "waiting for a node that holds the last committed step: its link ended a moment ago",
+          "waiting for a node that holds the last committed step: it disconnected a moment ago",
           fx);
       return Optional.empty();
     }
@@ -145,7 +145,7 @@ public final class QuorumWait {
       status.says(
           Doing.WAITING,
           ("waiting for node %s, which may hold a later step than all others,"
-                  + " until its lease has ended")
+                  + " until its lease expires")
               .formatted(holder.get()),
           fx);
       recheckIn(holders.leaseLeftNs(holder.get(), fx.nowNs()), fx);
@@ -153,7 +153,8 @@ public final class QuorumWait {
     }
     long inventoryLeftNs = inventory.leftNs(fx.nowNs());
     if (inventoryLeftNs > 0) {
-      status.says(Doing.WAITING, "waiting for a node to tell which checkpoints are on storage", fx);
+      status.says(
+          Doing.WAITING, "waiting for a node to report which checkpoints are on storage", fx);
       recheckIn(inventoryLeftNs, fx);
       return Optional.empty();
     }

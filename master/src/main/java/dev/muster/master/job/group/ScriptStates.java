@@ -23,7 +23,9 @@ final class ScriptStates implements Checkpointing {
         "step %d is not on storage: node %s: %s"
             .formatted(told.step(), told.node(), told.problem());
     if (problems.put(told.node(), problem) == null) { // said once until one gets there
-      fx.note("checkpoint.failed", problem + "; earlier ones stay, later ones are tried again");
+      fx.note(
+          "checkpoint.failed",
+          problem + "; earlier steps are kept, and saving is retried with later steps");
     }
   }
 

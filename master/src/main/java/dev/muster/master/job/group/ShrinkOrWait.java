@@ -117,9 +117,8 @@ final class ShrinkOrWait {
 
   private String text(double replaced) {
     return Double.isInfinite(replaced)
-        ? "nobody is known to come for the workers that are lost: "
-        : String.format(
-            Locale.ROOT, "others take the place of lost workers in about %.1f s: ", replaced);
+        ? "no replacements are expected for the lost workers: "
+        : String.format(Locale.ROOT, "lost workers are replaced in about %.1f s: ", replaced);
   }
 
   /** Whatever takes longer than it usually does may take as long again. */
@@ -148,7 +147,7 @@ final class ShrinkOrWait {
           "group.stays",
           String.format(
               Locale.ROOT,
-              "%d workers make the last %d steps: a change to %d would save %.1f s and cost %.1f",
+              "%d workers run the last %d steps: a change to %d would save %.1f s and cost %.1f",
               now,
               steps,
               workers,

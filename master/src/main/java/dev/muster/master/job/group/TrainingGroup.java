@@ -87,16 +87,16 @@ public final class TrainingGroup implements GroupLife {
     reach.masterReplaced(fx.nowNs());
     fitness.masterReplaced(fx.nowNs());
     if (groupStays && state.grouped() && !ending.finishing()) {
-      resumed("goes on as it is, waiting for news of its nodes", fx);
+      resumed("continues unchanged, waiting for its nodes to report", fx);
       goOn(fx);
       return;
     }
     checkpoints.masterReplaced();
     if (ending.finishing()) {
       ending.limitLastCheckpoint(fx);
-      resumed("has made its last step, rank 0 is awaited", fx);
+      resumed("has completed its last step, waiting for rank 0", fx);
     } else if (!state.group().isEmpty()) {
-      resumed("is taken over into a new one, waiting for its nodes", fx);
+      resumed("is replaced by a new one, waiting for its nodes", fx);
       joining.masterReplaced();
       end("master restarted", fx);
     }
@@ -315,7 +315,7 @@ public final class TrainingGroup implements GroupLife {
   @Override
   public void rangesUnknown(Generation generation, Effects<JobEvent> fx) {
     if (lentByFormer() && state.isNewest(generation)) {
-      end("only the former master knew who has which ranges of data", fx);
+      end("the leases of data ranges were lost with the previous master", fx);
     }
   }
 
@@ -423,7 +423,7 @@ public final class TrainingGroup implements GroupLife {
   @Override
   public void halted(ToMaster.Halted halted, Effects<JobEvent> fx) {
     if (state.grouped() && state.nodesReturn() && state.isNewest(halted.generation())) {
-      end("a former master had halted it", fx);
+      end("a previous master had halted it", fx);
     }
   }
 

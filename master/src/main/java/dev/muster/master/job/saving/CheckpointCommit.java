@@ -100,9 +100,9 @@ public final class CheckpointCommit implements Rounds.Port {
     var step = refusal.isEmpty() ? rounds.now(fx) : OptionalLong.empty();
     var text =
         step.isPresent()
-            ? "step %d goes to storage, or a later one if a node is past it by then"
+            ? "step %d will be saved to storage, or a later step if a node has already passed it"
                 .formatted(step.getAsLong())
-            : refusal.orElse("the last step comes first, and is saved without a request");
+            : refusal.orElse("the last step is reached first, and it is always saved");
     fx.note("checkpoint.requested", request.reason() + ": " + text);
     fx.perform(new JobAction.Answer(request.request(), step.isPresent(), text));
   }
@@ -126,11 +126,11 @@ public final class CheckpointCommit implements Rounds.Port {
           "checkpoints are off: muster.checkpoint.memory-every or muster.checkpoint.persist is 0");
     }
     if (job.phase() != Phase.TRAINING) {
-      return Optional.of("the job does not train: " + status.text() + "; ask again when it does");
+      return Optional.of("the job is not training: " + status.text() + "; try again when it is");
     }
     var underWay = rounds.underWaySoon(nowNs);
     return underWay.isPresent()
-        ? Optional.of("step %d is on its way to storage already".formatted(underWay.getAsLong()))
+        ? Optional.of("step %d is already being saved to storage".formatted(underWay.getAsLong()))
         : Optional.empty();
   }
 
@@ -210,7 +210,7 @@ public final class CheckpointCommit implements Rounds.Port {
     if (message.problem().isEmpty()) {
       ledger.stored(new Point(message.step(), message.generation()));
       ledger.retain(settings().keepLast(), settings().keepEvery());
-      String took = awaited ? ", %.1f s after it was ordered".formatted(rounds.end(fx)) : "";
+      String took = awaited ? ", %.1f s after it was requested".formatted(rounds.end(fx)) : "";
       fx.note(
           new Observation(
               "checkpoint.committed",
@@ -275,8 +275,9 @@ public final class CheckpointCommit implements Rounds.Port {
                 problem.isEmpty() ? "" : ": " + problem,
                 stored.map(p -> "the newest step there is " + p.step()).orElse("nothing is there"),
                 unstored.isEmpty()
-                    ? "make room, and --resume trains on from there"
-                    : "step %d stays in the memory of its hosts: make room, and --resume saves it"
+                    ? "free some space, then --resume continues from there"
+                    : ("step %d stays in the memory of its hosts: free some space, then"
+                            + " --resume saves it")
                         .formatted(unstored.getFirst().step())));
   }
 

@@ -135,7 +135,7 @@ public final class Copying implements Rounds.Port {
     completed++;
     fx.note(
         "copies.complete",
-        "step %d of generation %s has %d copies, %.1f s after it was ordered"
+        "step %d of generation %s has %d copies, %.1f s after it was requested"
             .formatted(round.step(), round.generation(), placement.copies(), rounds.end(fx)));
   }
 }

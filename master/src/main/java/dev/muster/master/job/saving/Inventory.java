@@ -64,7 +64,7 @@ public final class Inventory {
     if (found > 0 || !message.problem().isEmpty()) {
       fx.note(
           "checkpoint.listed",
-          "node %s found on storage what the journal does not hold: checkpoints=%d%s"
+          "node %s found checkpoints on storage that are not in the journal: checkpoints=%d%s"
               .formatted(
                   message.node(),
                   found,

@@ -163,13 +163,13 @@ public final class Rounds {
   }
 
   private String toCome() {
-    return "the next is step %d, which is still to come: snapshots are made every %d steps, and none is sent more often"
+    return "waiting for step %d: snapshots are taken every %d steps and cannot be sent more often"
         .formatted(round.step, every());
   }
 
   private String late(long nowNs) {
     var missing = sent.missing();
-    return "step %d has not arrived %.0f s after it was ordered, the next one waits: %s"
+    return "step %d has not arrived %.0f s after it was requested, and the next one is waiting: %s"
         .formatted(
             round.step,
             (nowNs - round.sinceNs) / 1e9,
@@ -307,7 +307,8 @@ public final class Rounds {
       failureTold = failure;
       fx.note(
           port.name() + ".failed",
-          "%s: step %d of generation %s did not arrive: %s; earlier ones stay, later ones are tried again"
+          ("%s: step %d of generation %s did not arrive: %s; earlier steps are kept,"
+                  + " and saving is retried with later steps")
               .formatted(port.name(), round.step, round.generation, why));
     }
     over(fx);

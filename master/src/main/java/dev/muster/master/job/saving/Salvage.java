@@ -218,7 +218,7 @@ public final class Salvage {
     long ns = FIRST_PAUSE_NS << pauses++;
     fx.note(
         "salvage.pause",
-        "nothing newer got to storage; once more in %d s (%d of %d)"
+        "no newer step was saved; retrying in %d s (%d of %d)"
             .formatted(ns / FIRST_PAUSE_NS, pauses, PAUSES));
     fx.timer(PAUSE, ns, new JobEvent.SalvageRetry());
   }
@@ -247,7 +247,7 @@ public final class Salvage {
       written = new BitSet();
       tell(
           "begun",
-          "step %d of generation %s goes from the memory of %d nodes to storage before the job ends"
+          "step %d of generation %s is being saved from the memory of %d nodes before the job ends"
               .formatted(point.step(), point.generation(), all.size()),
           fx);
       order(all, fx);
@@ -315,14 +315,14 @@ public final class Salvage {
     if (cuts.isPresent()) {
       order(cuts.get(), fx);
     } else {
-      giveUp("not all of its shards are left", fx);
+      giveUp("some of its shards are lost", fx);
     }
   }
 
   private void giveUp(String why, Effects<JobEvent> fx) {
     tell(
         "failed",
-        "step %d of generation %s does not get to storage: %s"
+        "step %d of generation %s cannot be saved to storage: %s"
             .formatted(point.step(), point.generation(), why),
         fx);
     next(fx);
@@ -411,7 +411,7 @@ public final class Salvage {
           "salvage.overdue",
           "%s is not on storage after %.1f s, the job ends without it"
               .formatted(
-                  point == null ? "what memory holds" : "step " + point.step(), limitNs / 1e9));
+                  point == null ? "the state in memory" : "step " + point.step(), limitNs / 1e9));
       end(fx);
     }
   }

@@ -53,7 +53,7 @@ public final class JobState implements JobView {
   public void resize(JobEvent.Resized size, Effects<JobEvent> fx) {
     fx.note(
         "job.resized",
-        "the job goes on with %d workers instead of %d: minWorkers=%d spares=%d agents=%d"
+        "the job continues with %d workers instead of %d: minWorkers=%d spares=%d agents=%d"
             .formatted(
                 size.workers(),
                 config.job().workers(),

@@ -46,12 +46,12 @@ public final class NonFiniteLossPolicy {
     total = Math.max(total, message.total());
     if (message.steps() == 0) {
       return Optional.of(
-          "the loss is a number again: step %d; it was not in %d steps"
+          "the loss is finite again at step %d; it was not finite in %d steps"
               .formatted(message.step(), message.total()));
     }
     if (message.steps() == PATIENCE) {
       return Optional.of(
-          "the loss is %s in all steps since %d: the model is probably lost"
+          "the loss is %s in all steps since %d: the model has probably diverged"
               .formatted(message.loss(), message.since()));
     }
     return first
@@ -73,7 +73,7 @@ public final class NonFiniteLossPolicy {
       return new Decision.Stop(why + ", and muster.job.loss-not-finite is stop");
     }
     if (tries == TRIES) {
-      return new Decision.Stop(why + ", after training went back %d times".formatted(tries));
+      return new Decision.Stop(why + ", after training rolled back %d times".formatted(tries));
     }
     long before = newest.since() - 2; // the update after that may have done it
     var limit =
@@ -81,7 +81,7 @@ public final class NonFiniteLossPolicy {
             ? newest.since() - BACK
             : saved.apply(before).orElse(-1);
     if (limit <= 0) {
-      return new Decision.Stop(why + ", and nothing that was saved before is left to go back to");
+      return new Decision.Stop(why + ", and no earlier saved state is left to roll back to");
     }
     tries++;
     return new Decision.Back(limit, why);
@@ -95,9 +95,9 @@ public final class NonFiniteLossPolicy {
   /** For the last words of a job; empty: nothing was wrong. */
   public String summary() {
     if (newest != null && newest.steps() > 0) {
-      return "; the loss is %s since step %d: the model is probably lost"
+      return "; the loss is %s since step %d: the model has probably diverged"
           .formatted(newest.loss(), newest.since());
     }
-    return total == 0 ? "" : "; the loss was no number in %d steps".formatted(total);
+    return total == 0 ? "" : "; the loss was not finite in %d steps".formatted(total);
   }
 }

@@ -184,11 +184,11 @@ public final class Recoveries {
 
   private static String how(Recovery.Kind kind) {
     return switch (kind) {
-      case SPARE -> "a warm spare took the place";
-      case COLD -> "a new process took the place";
+      case SPARE -> "a warm spare took over";
+      case COLD -> "a new process took over";
       case SHRINK -> "the group shrank";
-      case REBUILD -> "the same workers went on";
-      case RESTART -> "nobody held the newest state any more";
+      case REBUILD -> "the same workers continued";
+      case RESTART -> "no worker held the newest state";
     };
   }
 

@@ -22,7 +22,7 @@ class LostHoldersTest {
     holders.add(WORKER, 5);
     assertThat(holders.beyond(4, node -> true)).contains(NODE);
     assertThat(awaited(5)).isFalse();
-    assertThat(holders.beyond(4, node -> false)).as("its lease has ended").isEmpty();
+    assertThat(holders.beyond(4, node -> false)).as("its lease expires").isEmpty();
   }
 
   @Test

@@ -97,7 +97,7 @@ class CommandGroupTest {
       exits(ranks.get(2), Exit.signal(15), "");
     });
     assertThat(job.result().generations()).isEqualTo(4);
-    assertThat(job.result().reason()).contains("the same failure met step=50 times=3");
+    assertThat(job.result().reason()).contains("the same failure occurred at step=50 times=3");
   }
 
   @Test
@@ -121,7 +121,7 @@ class CommandGroupTest {
     job.passes(4 * DrivenJob.SECOND);
     assertThat(job.result().exitCode()).isEqualTo(1);
     assertThat(job.result().generations()).isEqualTo(1);
-    assertThat(job.result().reason()).contains("cannot begin");
+    assertThat(job.result().reason()).contains("cannot start");
     assertThat(job.result().firstCause().trace()).isEqualTo(NO_MODULE);
   }
 

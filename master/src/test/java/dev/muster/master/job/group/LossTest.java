@@ -99,9 +99,10 @@ class LossTest {
       assertThat(form.skipped().getLast()).isGreaterThanOrEqualTo(attempt * 207L);
       job.trains(306);
     }
-    assertThat(job.notes()).contains("it goes back", "on with other data");
+    assertThat(job.notes()).contains("it rolls back", "continues with other data");
     odd(307, 300, 8);
-    assertThat(job.notes()).contains("failed: the loss is NaN since step 300, after training went");
+    assertThat(job.notes())
+        .contains("failed: the loss is NaN since step 300, after training rolled");
     assertThat(job.shutdowns()).extracting(ToAgent.Shutdown::keepsSnapshots).containsOnly(false);
     assertThat(job.differentInReplay()).isEmpty();
   }
@@ -110,6 +111,6 @@ class LossTest {
   void givenNothingFromBefore_whenTheJobIsToGoBack_thenItStops() {
     trains(LossRule.BACK);
     odd(90, 80, 8);
-    assertThat(job.notes()).contains("nothing that was saved before is left to go back to");
+    assertThat(job.notes()).contains("no earlier saved state is left to roll back to");
   }
 }

@@ -445,10 +445,11 @@ class CheckpointingTest {
                 true,
                 "step "
                     + ordered()
-                    + " goes to storage, or a later one if a node is past it by then"));
+                    + " will be saved to storage, or a later step if a node has"
+                    + " already passed it"));
     var again = job.checkpointRequested();
     assertThat(again.accepted()).isFalse();
-    assertThat(again.text()).isEqualTo("step " + ordered() + " is on its way to storage already");
+    assertThat(again.text()).isEqualTo("step " + ordered() + " is already being saved to storage");
     written(A, ordered(), "", false);
     written(B, ordered(), "", false);
     job.says(A, new ToMaster.CheckpointCommitted(A, generation(), ordered(), ""));
@@ -463,7 +464,7 @@ class CheckpointingTest {
     var answer = job.checkpointRequested().text();
     long step = ordered();
     assertThat(step).as("the next snapshot is step 120").isBetween(107L, 112L);
-    assertThat(answer).startsWith("step " + step + " goes to storage");
+    assertThat(answer).startsWith("step " + step + " will be saved to storage");
     assertThat(job.saveOrders()).last().isEqualTo(new ToAgent.SaveEvery(generation(), (int) step));
     assertThat(job.checkpointRequested().accepted()).as("it is on its way").isFalse();
     written(A, step, "", true);
@@ -480,9 +481,10 @@ class CheckpointingTest {
   @Test
   void givenNoTraining_whenACheckpointIsAskedFor_thenTheAnswerSaysWhyNot() {
     job.trains(999);
-    assertThat(job.checkpointRequested().text()).contains("the last step comes first");
+    assertThat(job.checkpointRequested().text()).contains("the last step is reached first");
     job.says(A, exited(FIRST, generation()));
-    assertThat(job.checkpointRequested().text()).startsWith("the job does not train: generation 1");
+    assertThat(job.checkpointRequested().text())
+        .startsWith("the job is not training: generation 1");
     assertThat(new DrivenJob(1, 1, 1).checkpointRequested())
         .satisfies(refused -> {
           assertThat(refused.accepted()).isFalse();

@@ -159,7 +159,7 @@ class SalvageTest {
     job.salvaged(B, "damaged");
     assertThat(job.salvages().getLast()).isEqualTo(order(3, 100, own(1)));
     job.salvaged(A, "disk full");
-    assertThat(job.notes()).contains("step 100 of generation 1 does not get to storage");
+    assertThat(job.notes()).contains("step 100 of generation 1 cannot be saved to storage");
     assertThat(job.salvages().getLast().step()).isEqualTo(90);
     job.says(A, new ToMaster.Salvaged(A, 1, ""));
     assertThat(job.commits()).as("of a step that was given up").isEmpty();
@@ -302,7 +302,8 @@ class SalvageTest {
     ends(0);
     assertThat(job.notes())
         .containsOnlyOnce("node a cannot write its shards of step 100: disk full")
-        .contains("step 100 stays in the memory of its hosts: make room, and --resume saves it");
+        .contains(
+            "step 100 stays in the memory of its hosts: free some space, then --resume saves it");
   }
 
   @Test
