@@ -127,7 +127,8 @@ final class GpuKillsCommand implements Callable<Integer> {
         int share = kills / runs + (number++ < kills % runs ? 1 : 0);
         var plan = KillPlan.random(layout, steps, share, random);
         var outcome = emulated.run(layout + "-" + loss, plan, loss);
-        boolean equal = outcome.parameters().equals(undisturbed.parameters());
+        boolean equal =
+            undisturbed.parameters().entrySet().containsAll(outcome.parameters().entrySet());
         var verdict = !complete(plan, outcome) ? "RUN INCOMPLETE" : equal ? "equal" : "DIFFER";
         file.say(row(layout, loss, outcome, verdict));
         good &= complete(plan, outcome) && equal && outcome.othersLost() == 0;
@@ -139,7 +140,7 @@ final class GpuKillsCommand implements Callable<Integer> {
   private static boolean complete(KillPlan plan, Outcome outcome) {
     return outcome.succeeded()
         && outcome.kills().equals(plan.kills())
-        && outcome.parameters().size() == plan.layout().ranks();
+        && outcome.parameters().keySet().containsAll(plan.finishers());
   }
 
   private static String row(Layout layout, PeerLoss loss, Outcome outcome, String verdict) {

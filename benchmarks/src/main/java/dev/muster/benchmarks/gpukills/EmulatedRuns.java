@@ -9,7 +9,9 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
 
 /** Runs of {@code killed.py} on the GPU emulator, one after the other. */
 public final class EmulatedRuns {
@@ -43,7 +45,10 @@ public final class EmulatedRuns {
    * @param parameters a digest for each rank that reached the code after its training
    */
   public record Outcome(
-      boolean succeeded, List<KillPlan.Kill> kills, long othersLost, List<String> parameters) {}
+      boolean succeeded,
+      List<KillPlan.Kill> kills,
+      long othersLost,
+      Map<Integer, String> parameters) {}
 
   /** Its files go to a new folder of this name. */
   public Outcome run(String name, KillPlan plan, PeerLoss loss) throws IOException {
@@ -51,7 +56,7 @@ public final class EmulatedRuns {
     Files.write(folder.resolve("plan"), plan.lines());
     var patience = PATIENCE.plus(PATIENCE_PER_KILL.multipliedBy(plan.kills().size()));
     boolean succeeded = succeeds(start(folder, plan.layout(), loss), patience);
-    var victims = numbered(folder, "kill-");
+    var victims = victims(folder);
     long others =
         new EventTail(new RunFolder(folder.resolve("run")).events())
             .poll().stream()
@@ -62,7 +67,7 @@ public final class EmulatedRuns {
         succeeded,
         plan.kills().subList(0, victims.size()),
         others,
-        numbered(folder, "parameters-"));
+        parameters(folder, plan.layout()));
   }
 
   private Process start(Path folder, Layout layout, PeerLoss loss) throws IOException {
@@ -96,12 +101,23 @@ public final class EmulatedRuns {
     }
   }
 
-  /** The contents of the files with this prefix and the numbers from 0 up to the first gap. */
-  private static List<String> numbered(Path folder, String prefix) throws IOException {
-    var contents = new ArrayList<String>();
-    while (Files.exists(folder.resolve(prefix + contents.size()))) {
-      contents.add(Files.readString(folder.resolve(prefix + contents.size())));
+  /** Their process ids, in the order of the plan. */
+  private static List<String> victims(Path folder) throws IOException {
+    var pids = new ArrayList<String>();
+    while (Files.exists(folder.resolve("kill-" + pids.size()))) {
+      pids.add(Files.readString(folder.resolve("kill-" + pids.size())));
     }
-    return contents;
+    return pids;
+  }
+
+  private static Map<Integer, String> parameters(Path folder, Layout layout) throws IOException {
+    var digests = new HashMap<Integer, String>();
+    for (int rank = 0; rank < layout.ranks(); rank++) {
+      var file = folder.resolve("parameters-" + rank);
+      if (Files.exists(file)) {
+        digests.put(rank, Files.readString(file));
+      }
+    }
+    return digests;
   }
 }

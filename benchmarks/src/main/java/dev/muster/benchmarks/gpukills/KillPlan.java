@@ -5,6 +5,9 @@ import java.util.Collections;
 import java.util.List;
 import java.util.Locale;
 import java.util.Random;
+import java.util.Set;
+import java.util.stream.Collectors;
+import java.util.stream.IntStream;
 
 /** The kills of one run, in their order. */
 public record KillPlan(Layout layout, int steps, List<Kill> kills) {
@@ -64,6 +67,18 @@ public record KillPlan(Layout layout, int steps, List<Kill> kills) {
       kills.add(new Kill(moment, random.nextInt(layout.ranks()), step, random.nextDouble()));
     }
     return new KillPlan(layout, steps, List.copyOf(kills));
+  }
+
+  /**
+   * The ranks that must reach the code after their training. Once the last step is committed,
+   * Muster replaces no rank but rank 0.
+   */
+  public Set<Integer> finishers() {
+    var ranks = IntStream.range(0, layout.ranks()).boxed().collect(Collectors.toSet());
+    if (!kills.isEmpty() && kills.getLast().rank() != 0) {
+      ranks.remove(kills.getLast().rank());
+    }
+    return ranks;
   }
 
   /** As the script reads it. */
