@@ -1,8 +1,10 @@
 package dev.muster.benchmarks.command;
 
 import dev.muster.benchmarks.torchrun.KilledScript;
+import dev.muster.benchmarks.torchrun.ModelSize;
 import dev.muster.cli.ExitCodes;
 import dev.muster.cli.HelpOption;
+import dev.muster.cli.UserError;
 import dev.muster.protocol.Median;
 import java.io.IOException;
 import java.net.ServerSocket;
@@ -14,6 +16,7 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
+import java.util.Objects;
 import java.util.OptionalDouble;
 import java.util.Random;
 import java.util.concurrent.Callable;
@@ -36,10 +39,12 @@ import picocli.CommandLine.Spec;
       "",
       "Examples:",
       "  muster bench torchrun",
+      "  muster bench torchrun --size 126M",
       "  muster bench torchrun --python /usr/bin/python3 --kills 10 --results benchmarks/results"
     })
 final class TorchrunCommand implements Callable<Integer> {
   private static final int TURNS = 2;
+  private static final String TINY = "tiny";
   private static final String TORCHRUN = "torchrun";
   private static final String MUSTER = "muster";
   private static final String STARTED = "no preload";
@@ -50,11 +55,25 @@ final class TorchrunCommand implements Callable<Integer> {
   @Mixin private HelpOption help;
   @Spec private CommandSpec spec;
 
-  @Option(names = "--kills", paramLabel = "N", description = "Kills per launcher. Default: 10.")
-  private int kills = 10;
+  @Option(
+      names = "--size",
+      paramLabel = "SIZE",
+      description =
+          "Parameters of the model: tiny, 13M, 126M or 300M. The last three compare only"
+              + " muster.elastic and torchrun, which saves every 10 steps. Default: tiny.")
+  private String size = TINY;
 
-  @Option(names = "--ranks", paramLabel = "N", description = "Default: 4.")
-  private int ranks = 4;
+  @Option(
+      names = "--kills",
+      paramLabel = "N",
+      description = "Kills per launcher. Default: 10 for the tiny model, otherwise 3.")
+  private Integer kills;
+
+  @Option(
+      names = "--ranks",
+      paramLabel = "N",
+      description = "Default: 4 for the tiny model, otherwise 2.")
+  private Integer ranks;
 
   @Option(
       names = "--seed",
@@ -82,11 +101,30 @@ final class TorchrunCommand implements Callable<Integer> {
 
   @Override
   public Integer call() throws IOException {
+    var model = ModelSize.of(size);
+    if (model.isEmpty() && !size.equals(TINY)) {
+      throw UserError.usage("unknown model size: --size " + size + "; use tiny, 13M, 126M or 300M");
+    }
+    kills = Objects.requireNonNullElse(kills, model.isEmpty() ? 10 : 3);
+    ranks = Objects.requireNonNullElse(ranks, model.isEmpty() ? 4 : 2);
+    if (model.isPresent() && kills < 1) {
+      throw UserError.usage("--kills must be at least 1: --kills " + kills);
+    }
     var version = PyTorch.version(python);
     var file = new ResultFile(spec);
     file.sayCommand();
     Machine.lines().forEach(file::say);
     file.say("PyTorch " + version + ", gloo, " + ranks + " ranks, SIGKILL to one of them");
+    boolean trainedOn =
+        model.isEmpty()
+            ? compareTiny(file)
+            : new SizedComparison(model.get(), python, ranks, kills, seed, file)
+                .run(freePort(), torchrunFlags);
+    file.keep(results);
+    return trainedOn ? ExitCodes.SUCCESS : ExitCodes.FAILED;
+  }
+
+  private boolean compareTiny(ResultFile file) throws IOException {
     var taken = new LinkedHashMap<String, List<Double>>();
     SIDES.forEach(side -> taken.put(side, new ArrayList<>()));
     var sides = new ArrayList<>(SIDES);
@@ -100,9 +138,7 @@ final class TorchrunCommand implements Callable<Integer> {
     }
     taken.forEach((side, seconds) -> summary(side, seconds, file));
     SIDES.stream().skip(1).forEach(side -> compare(taken.get(TORCHRUN), side, taken, file));
-    file.keep(results);
-    boolean all = SIDES.stream().skip(1).allMatch(side -> taken.get(side).size() == kills);
-    return all ? ExitCodes.SUCCESS : ExitCodes.FAILED;
+    return SIDES.stream().skip(1).allMatch(side -> taken.get(side).size() == kills);
   }
 
   private static void compare(

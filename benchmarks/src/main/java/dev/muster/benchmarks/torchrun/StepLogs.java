@@ -48,6 +48,31 @@ final class StepLogs {
         : OptionalLong.of(Long.parseLong(lines.get(1).split(" ")[1]));
   }
 
+  record Step(long number, long endNs) {}
+
+  /** The steps that rank 0 has made in the attempt. */
+  List<Step> steps(int attempt) throws IOException {
+    return lines(attempt, 0).stream()
+        .skip(1)
+        .map(line -> line.split(" "))
+        .map(words -> new Step(Long.parseLong(words[0]), Long.parseLong(words[1])))
+        .toList();
+  }
+
+  /** The number of rank 0's last step in the attempt; 0: none. */
+  long lastStep(int attempt) throws IOException {
+    var steps = steps(attempt);
+    return steps.isEmpty() ? 0 : steps.getLast().number();
+  }
+
+  /** When rank 0 first ended a later step than this one in the attempt. */
+  OptionalLong endAfterNs(int attempt, long step) throws IOException {
+    return steps(attempt).stream()
+        .filter(s -> s.number() > step)
+        .mapToLong(Step::endNs)
+        .findFirst();
+  }
+
   /** The newest attempt of which rank 0 has begun; -1: none. */
   int newest() throws IOException {
     try (var files = Files.list(folder)) {
