@@ -50,6 +50,7 @@ public final class Agent implements Core<AgentEvent> {
   private final CurrentGroup current;
   private final FaultDuty faults;
   private final RevokeDuty revoking;
+  private final GpuDuty gpus;
   private final JoinDuty joining;
   private final RangeDuty ranges;
   private final StoreDuty store;
@@ -64,14 +65,18 @@ public final class Agent implements Core<AgentEvent> {
   public Agent(AgentSettings settings) {
     this.settings = settings;
     this.link = new MasterLink(settings);
-    this.crew = new Crew(settings, link);
+    var devices = new Devices();
+    this.crew = new Crew(settings, link, devices);
     this.hangs = new HangWatch(link);
     this.checkpoints = new CheckpointDuty(settings.node(), link);
     this.current = new CurrentGroup(crew);
     this.faults = new FaultDuty(link, crew);
     var node = settings.node();
     this.revoking = new RevokeDuty(node, link, crew, current, hangs, checkpoints, faults);
-    this.joining = new JoinDuty(node, link, crew, current, hangs, checkpoints, faults, revoking);
+    this.gpus = new GpuDuty(node, link, crew, devices, revoking);
+    this.joining =
+        new JoinDuty(
+            node, link, crew, current, hangs, checkpoints, faults, revoking, devices, gpus);
     this.ranges = new RangeDuty(current, link);
     this.store = new StoreDuty(settings.node(), link);
     this.commands = new CommandDuty(link, crew, hangs, faults);
@@ -110,6 +115,7 @@ public final class Agent implements Core<AgentEvent> {
           link.tell(new ToMaster.Knocked(settings.node(), e.number(), e.answered()), fx);
       case AgentEvent.FilesLost e ->
           link.tell(new ToMaster.FilesLost(settings.node(), e.text(), e.checkpoints()), fx);
+      case AgentEvent.GpusChecked e -> gpus.checked(e, fx);
       case AgentEvent.FaultFired e -> faults.fired(e, fx);
       case AgentEvent.StopRequested e -> leave(e.reason(), fx);
       case AgentEvent.Due e -> due(e, fx);
@@ -198,6 +204,7 @@ public final class Agent implements Core<AgentEvent> {
               + welcome.masterIncarnation()
               + " leaseMs="
               + welcome.leaseNs() / 1_000_000);
+      gpus.welcomed(fx);
       crew.all().stream()
           .filter(w -> w.finished() != null)
           .forEach(w -> link.tell(w.finished(), fx));
@@ -217,6 +224,9 @@ public final class Agent implements Core<AgentEvent> {
         store.overtaken(order.place().generation(), fx);
       }
       crew.launch(order, fx);
+      if (order.place() != null) {
+        gpus.requireDevice(order.worker(), fx);
+      }
     }
   }
 

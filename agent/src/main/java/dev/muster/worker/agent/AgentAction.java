@@ -8,6 +8,7 @@ import dev.muster.protocol.job.JobSpec;
 import dev.muster.protocol.local.ToWorker;
 import dev.muster.protocol.message.ToAgent;
 import java.util.List;
+import java.util.Optional;
 
 /** What the agent asks its shell to do; none blocks, answers come back as {@link AgentEvent}s. */
 public sealed interface AgentAction extends Effects.Action {
@@ -15,9 +16,16 @@ public sealed interface AgentAction extends Effects.Action {
    * Answered by WorkerStarted or StartFailed, later WorkerEnded.
    *
    * @param place of a plain command, else null
+   * @param gpus UUIDs of the only GPUs that it may see; empty if it is not restricted
    */
-  record LaunchProcess(WorkerId worker, ToAgent.Place place, RunId run, JobSpec job)
-      implements AgentAction {}
+  record LaunchProcess(
+      WorkerId worker, ToAgent.Place place, RunId run, JobSpec job, Optional<List<String>> gpus)
+      implements AgentAction {
+    /** On a node without failed GPUs. */
+    public LaunchProcess(WorkerId worker, ToAgent.Place place, RunId run, JobSpec job) {
+      this(worker, place, run, job, Optional.empty());
+    }
+  }
 
   /** Answered by StoreOpened; closes the one before. */
   record OpenStore(long generation, int worldSize, List<String> hosts) implements AgentAction {}

@@ -205,6 +205,13 @@ public sealed interface AgentEvent {
   /** An armed fault is about to kill its worker; always comes before that worker's end. */
   record FaultFired(WorkerId worker, int rank, long step, long atNs) implements AgentEvent {}
 
+  /**
+   * The host's GPUs were checked.
+   *
+   * @param visible the {@code CUDA_VISIBLE_DEVICES} that workers inherit; null if it is not set
+   */
+  record GpusChecked(List<GpuStatus> gpus, String visible) implements AgentEvent {}
+
   /** An operator's signal to the agent. */
   record StopRequested(String reason) implements AgentEvent {}
 

@@ -14,6 +14,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.NavigableMap;
 import java.util.Optional;
+import java.util.OptionalInt;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.TreeSet;
@@ -26,14 +27,16 @@ final class Crew {
 
   private final AgentSettings settings;
   private final MasterLink link;
+  private final Devices devices;
   private final NavigableMap<WorkerId, LocalWorker> workers = new TreeMap<>();
   private final Set<Integer> used = new TreeSet<>();
   private final Set<WorkerId> dismissed = new TreeSet<>();
   private int askedBy = ToAgent.Shutdown.SIGTERM; // plain commands
 
-  Crew(AgentSettings settings, MasterLink link) {
+  Crew(AgentSettings settings, MasterLink link, Devices devices) {
     this.settings = settings;
     this.link = link;
+    this.devices = devices;
   }
 
   void launch(ToAgent.Launch order, Effects<AgentEvent> fx) {
@@ -56,8 +59,12 @@ final class Crew {
     } else {
       used.add(id.number());
       workers.put(id, LocalWorker.launched(id, order.place()));
+      var place = order.place();
+      var gpus =
+          devices.launched(
+              id, place == null ? OptionalInt.empty() : OptionalInt.of(place.localRank()));
       fx.perform(
-          new AgentAction.LaunchProcess(id, order.place(), link.terms().run(), link.terms().job()));
+          new AgentAction.LaunchProcess(id, place, link.terms().run(), link.terms().job(), gpus));
     }
   }
 
@@ -80,6 +87,7 @@ final class Crew {
 
   void startFailed(WorkerId id, String reason, Effects<AgentEvent> fx) {
     LocalWorker worker = workers.remove(id);
+    devices.ended(id);
     if (worker != null) {
       neverRan(id, generationOf(worker), reason, fx);
     }
@@ -103,6 +111,7 @@ final class Crew {
       return Optional.empty();
     }
     dismissed.remove(worker.id());
+    devices.ended(worker.id());
     fx.cancel(due(AgentEvent.Timer.TERM, worker.id()).key());
     fx.cancel(due(AgentEvent.Timer.KILL, worker.id()).key());
     long detectNs = worker.faultAtNs() == 0 ? 0 : Math.max(1, end.noticedNs() - worker.faultAtNs());

@@ -27,6 +27,7 @@ final class JoinDuty {
   private final FaultDuty faults;
   private final RevokeDuty revoking;
   private final MemberForms forms;
+  private final GpuDuty gpus;
   private final AwaitedFetch fetch = new AwaitedFetch();
   private final List<LocalGroup> retired = new ArrayList<>();
 
@@ -38,7 +39,9 @@ final class JoinDuty {
       HangWatch hangs,
       CheckpointDuty checkpoints,
       FaultDuty faults,
-      RevokeDuty revoking) {
+      RevokeDuty revoking,
+      Devices devices,
+      GpuDuty gpus) {
     this.node = node;
     this.link = link;
     this.crew = crew;
@@ -47,7 +50,8 @@ final class JoinDuty {
     this.checkpoints = checkpoints;
     this.faults = faults;
     this.revoking = revoking;
-    this.forms = new MemberForms(link, checkpoints);
+    this.forms = new MemberForms(link, checkpoints, devices);
+    this.gpus = gpus;
   }
 
   void form(ToAgent.Form order, Effects<AgentEvent> fx) {
@@ -111,13 +115,14 @@ final class JoinDuty {
       tell(group.members().get(local), local, fx);
     }
     hangs.begin(link.terms().job(), fx);
+    group.members().forEach(member -> gpus.requireDevice(member.worker(), fx));
   }
 
   private void tell(Member member, int localRank, Effects<AgentEvent> fx) {
     var group = current.get();
     var start = group.start();
     crew.find(member.worker())
-        .filter(LocalWorker::usable)
+        .filter(worker -> worker.usable() && forms.hasDevice(member))
         .ifPresent(worker -> {
           boolean holds = !start.needsState(member.rank());
           crew.update(worker.id(), w -> w.entered(holds ? start.step() : -1));

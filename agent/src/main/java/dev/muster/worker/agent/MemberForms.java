@@ -13,9 +13,10 @@ import dev.muster.protocol.topology.SmallerMeshes;
 final class MemberForms {
   private final MasterLink link;
   private final CheckpointDuty checkpoints;
-  private final Devices devices = new Devices();
+  private final Devices devices;
 
-  MemberForms(MasterLink link, CheckpointDuty checkpoints) {
+  MemberForms(MasterLink link, CheckpointDuty checkpoints, Devices devices) {
+    this.devices = devices;
     this.link = link;
     this.checkpoints = checkpoints;
   }
@@ -23,6 +24,11 @@ final class MemberForms {
   /** Before any member is told. */
   void begin(LocalGroup group) {
     devices.assign(group.members().stream().map(Member::worker).toList());
+  }
+
+  /** False if failed GPUs have left none for it. */
+  boolean hasDevice(Member member) {
+    return devices.has(member.worker());
   }
 
   ToWorker.Form of(LocalGroup group, Member member, int localRank) {

@@ -76,6 +76,10 @@ public final class AgentHost {
     core.tell(new AgentEvent.StopRequested(reason));
   }
 
+  void post(AgentEvent event) {
+    core.tell(event);
+  }
+
   private static void log(Observation observation) {
     LOG.info("{}: {}", observation.topic(), observation.text());
   }

@@ -174,8 +174,14 @@ public final class AgentMain {
               return link.get();
             },
             AgentMain::halt);
-    HostHealthReporter.tell(
-        options.node(), runtime::pids, figures -> link.get().send(PeerId.MASTER, figures));
+    var health =
+        new HostHealthReporter(
+            options.node(),
+            runtime::pids,
+            figures -> link.get().send(PeerId.MASTER, figures),
+            agent::post);
+    runtime.onWorkerFailure(health::checkGpusSoon);
+    health.start();
     Signals.onStop(signal -> agent.stop("signal " + signal));
     int code = agent.done().join();
     link.get().close("the agent has ended");

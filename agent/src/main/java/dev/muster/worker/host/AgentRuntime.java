@@ -6,6 +6,7 @@ import dev.muster.protocol.RunId;
 import dev.muster.protocol.WorkerId;
 import dev.muster.protocol.core.Effects;
 import dev.muster.protocol.job.Settings;
+import dev.muster.protocol.local.FromWorker;
 import dev.muster.protocol.local.ToWorker;
 import dev.muster.worker.TrainerFactory;
 import dev.muster.worker.agent.AgentAction;
@@ -54,6 +55,7 @@ public final class AgentRuntime implements AutoCloseable {
           Thread.ofPlatform().daemon().name("agent-looks").factory());
   private final FaultTraps traps = new FaultTraps(looks, this::page, this::spring);
   private final CompletableFuture<Integer> done = new CompletableFuture<>();
+  private volatile Runnable workerFailed = () -> {};
   private volatile Consumer<AgentEvent> sink = e -> {};
   private volatile boolean exiting;
   private ProbePort door; // null: nobody can knock here
@@ -155,8 +157,24 @@ public final class AgentRuntime implements AutoCloseable {
 
   /** From now on events are posted; the first is {@link AgentEvent.Started}. */
   public void start(Consumer<AgentEvent> events) {
-    sink = events;
+    sink =
+        event -> {
+          events.accept(event);
+          if (isWorkerFailure(event)) {
+            workerFailed.run();
+          }
+        };
     events.accept(new AgentEvent.Started());
+  }
+
+  /** Runs the action whenever a worker fails; it must return at once. */
+  void onWorkerFailure(Runnable action) {
+    workerFailed = action;
+  }
+
+  private static boolean isWorkerFailure(AgentEvent event) {
+    return event instanceof AgentEvent.WorkerEnded end && !end.exit().success()
+        || event instanceof AgentEvent.Said said && said.message() instanceof FromWorker.Failed;
   }
 
   /**

@@ -1,71 +1,196 @@
 package dev.muster.worker.host;
 
 import dev.muster.protocol.message.ToMaster.Gpu;
-import java.util.HashMap;
+import dev.muster.worker.agent.GpuStatus;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
+import java.util.Set;
+import java.util.TreeMap;
+import java.util.regex.MatchResult;
 import java.util.regex.Pattern;
-import java.util.stream.IntStream;
 
-/** What {@code nvidia-smi} and the log of the kernel say of the GPUs of a host. Pure. */
+/**
+ * What {@code nvidia-smi} and the kernel's log have reported about the GPUs of a host. A GPU that
+ * has failed stays failed. Pure; one thread.
+ */
 final class Gpus {
   /** What is asked for, a line for each GPU, with commas between. */
   static final List<String> QUESTION =
       List.of(
-          "--query-gpu=index,pci.bus_id,utilization.gpu,temperature.gpu,memory.total,memory.used,"
-              + "ecc.errors.uncorrected.volatile.total,name",
+          "--query-gpu=index,pci.bus_id,uuid,utilization.gpu,temperature.gpu,memory.total,"
+              + "memory.used,ecc.errors.uncorrected.volatile.total,name",
           "--format=csv,noheader,nounits");
 
-  /** Of the driver: {@code NVRM: Xid (PCI:0000:3b:00): 79, pid=…}. */
-  private static final Pattern XID =
-      Pattern.compile("NVRM: Xid \\(PCI:([0-9a-fA-F:.]+)\\): (\\d+)");
-
-  private static final int FIELDS = 8;
-  private static final long MIB = 1L << 20;
-
-  private Gpus() {}
+  /** The Xid of a GPU that has fallen off the bus. */
+  private static final int LOST = 79;
 
   /**
-   * In the order of their numbers.
-   *
-   * @param kernelLog empty: nobody may read it
+   * Xids after which a GPU needs a reset or a reboot: double-bit ECC error, halted microcontroller,
+   * failed row remapping, NVLink error, fallen off the bus, uncontained ECC error, GSP timeout, GSP
+   * error, unrecovered ECC error, failed initialization. Most others are errors of a program.
    */
-  static List<Gpu> parse(String answer, String kernelLog) {
-    var errors = errors(kernelLog);
-    return answer
+  private static final Set<Integer> FATAL = Set.of(48, 62, 64, 74, LOST, 95, 119, 120, 140, 143);
+
+  /** Domain, bus and device: {@code nvidia-smi} writes 00000000:3B:00.0, the kernel 0000:3b:00. */
+  private static final String PCI = "(\\p{XDigit}{4,8}:\\p{XDigit}{2}:\\p{XDigit}{2})";
+
+  private static final Pattern ADDRESS = Pattern.compile(PCI);
+  private static final Pattern XID =
+      Pattern.compile("(?m)^.*NVRM: Xid \\(PCI:" + PCI + "[.\\d]*\\): (\\d{1,9}).*$");
+  private static final Pattern NO_HANDLE =
+      Pattern.compile("Unable to determine the device handle for .*?" + PCI);
+
+  private static final int FIELDS = 9;
+  private static final long MIB = 1L << 20;
+
+  private final Map<String, Device> devices = new TreeMap<>(); // by PCI address
+  private final Map<String, Integer> newestXids = new TreeMap<>();
+  private Set<String> earlierLines; // null before the first report
+
+  private static final class Device {
+    Gpu figures; // null if it has never answered
+    String uuid = "";
+    String fault = "";
+    boolean lost;
+    boolean answered;
+
+    void fail(String why) {
+      fault = fault.isEmpty() ? why : fault;
+    }
+
+    void lose() {
+      lost = true;
+      fault = "fallen off the bus";
+    }
+  }
+
+  /**
+   * Takes a report. Xids that are in the first one are shown but fail no GPU: the kernel's log
+   * outlives the reset that repairs it.
+   *
+   * @param answer of {@code nvidia-smi}, whatever its exit code
+   * @param kernelLog empty if it may not be read
+   */
+  void read(String answer, String kernelLog) {
+    devices.values().forEach(device -> device.answered = false);
+    add(answer);
+    var xids = XID.matcher(kernelLog).results().toList();
+    if (earlierLines == null) {
+      earlierLines = new HashSet<>(xids.stream().map(MatchResult::group).toList());
+    }
+    xids.forEach(this::logged);
+  }
+
+  /** Takes a further answer of {@code nvidia-smi}. */
+  void add(String answer) {
+    answer
         .lines()
-        .map(line -> line.split("\\s*,\\s*", FIELDS))
-        .filter(fields -> fields.length == FIELDS && fields[0].strip().matches("\\d{1,4}"))
-        .map(f ->
-            new Gpu(
-                Integer.parseInt(f[0].strip()),
-                f[7].strip(),
-                number(f[2]) / 100,
-                number(f[3]),
-                bytes(f[4]),
-                bytes(f[5]),
-                whole(f[6]),
-                errors.getOrDefault(place(f[1]), 0)))
+        .map(line -> line.strip().split("\\s*,\\s*", FIELDS))
+        .filter(f -> f.length == FIELDS && f[0].matches("\\d{1,4}"))
+        .filter(f -> ADDRESS.matcher(f[1]).lookingAt())
+        .forEach(this::answered);
+    NO_HANDLE.matcher(answer).results().forEach(line -> device(line.group(1)).lose());
+  }
+
+  /** The PCI addresses of GPUs that are missing from the report although they are not lost. */
+  List<String> missing() {
+    return devices.entrySet().stream()
+        .filter(each -> !each.getValue().answered && !each.getValue().lost)
+        .map(each -> each.getKey() + ".0")
         .toList();
   }
 
-  /** The newest of each GPU, by its place. */
-  private static Map<String, Integer> errors(String kernelLog) {
-    var errors = new HashMap<String, Integer>();
-    var found = XID.matcher(kernelLog);
-    while (found.find()) {
-      errors.put(place(found.group(1)), Integer.parseInt(found.group(2)));
+  private void answered(String[] f) {
+    var device = device(f[1]);
+    device.answered = true;
+    device.uuid = f[2].startsWith("GPU-") ? f[2] : device.uuid;
+    int index = device.figures == null ? Integer.parseInt(f[0]) : device.figures.index();
+    device.figures =
+        new Gpu(
+            index,
+            f[8],
+            number(f[3]) / 100,
+            number(f[4]),
+            bytes(f[5]),
+            bytes(f[6]),
+            whole(f[7]),
+            0);
+    if (List.of(f).contains("[GPU is lost]")) {
+      device.lose();
+    } else if (List.of(f).contains("[GPU requires reset]")) {
+      device.fail("requires a reset");
+    } else if (device.figures.eccErrors() > 0) {
+      device.fail("uncorrectable ECC errors");
     }
-    return errors;
   }
 
-  /** Bus and device: one writes 00000000:3B:00.0, the other 0000:3b:00. */
-  private static String place(String pci) {
-    var parts = pci.strip().toLowerCase(Locale.ROOT).split("[:.]");
-    int bus =
-        IntStream.range(0, parts.length).filter(i -> parts[i].length() == 2).findFirst().orElse(0);
-    return parts[bus] + ":" + (bus + 1 < parts.length ? parts[bus + 1] : "");
+  /** A container's kernel log also has the GPUs that the container does not. */
+  private void logged(MatchResult line) {
+    String address = address(line.group(1));
+    int xid = Integer.parseInt(line.group(2));
+    newestXids.put(address, xid);
+    var device = devices.get(address);
+    if (device == null || !FATAL.contains(xid) || earlierLines.contains(line.group())) {
+      return;
+    }
+    if (xid == LOST) {
+      device.lose();
+    } else {
+      device.fail("Xid " + xid);
+    }
+  }
+
+  /** For people, in the order of the GPUs' numbers. A lost GPU has Xid 79 and no figures. */
+  List<Gpu> figures() {
+    return devices.keySet().stream()
+        .filter(address -> devices.get(address).answered || devices.get(address).lost)
+        .map(this::figures)
+        .toList();
+  }
+
+  private Gpu figures(String address) {
+    var device = devices.get(address);
+    var last = device.figures;
+    if (device.lost) {
+      String name = last == null ? "GPU" : last.name();
+      return new Gpu(index(address), name, Double.NaN, Double.NaN, -1, -1, -1, LOST);
+    }
+    return new Gpu(
+        last.index(),
+        last.name(),
+        last.busy(),
+        last.celsius(),
+        last.memoryBytes(),
+        last.usedBytes(),
+        last.eccErrors(),
+        newestXids.getOrDefault(address, 0));
+  }
+
+  /** Every GPU that was ever reported, in the order of their numbers. */
+  List<GpuStatus> statuses() {
+    return devices.entrySet().stream()
+        .map(each -> {
+          var device = each.getValue();
+          return new GpuStatus(index(each.getKey()), device.uuid, device.fault, device.lost);
+        })
+        .toList();
+  }
+
+  /** {@code nvidia-smi} numbers GPUs in the order of their addresses. */
+  private int index(String address) {
+    var figures = devices.get(address).figures;
+    return figures == null ? List.copyOf(devices.keySet()).indexOf(address) : figures.index();
+  }
+
+  private Device device(String pci) {
+    return devices.computeIfAbsent(address(pci), _ -> new Device());
+  }
+
+  private static String address(String pci) {
+    var parts = pci.toUpperCase(Locale.ROOT).split("[:.]");
+    return "%08X:%s:%s".formatted(Long.parseLong(parts[0], 16), parts[1], parts[2]);
   }
 
   /** NaN for {@code [N/A]} and the like. */

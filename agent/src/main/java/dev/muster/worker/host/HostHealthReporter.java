@@ -3,6 +3,7 @@ package dev.muster.worker.host;
 import dev.muster.protocol.NodeId;
 import dev.muster.protocol.WorkerId;
 import dev.muster.protocol.message.ToMaster;
+import dev.muster.worker.agent.AgentEvent;
 import dev.muster.worker.process.ExternalCommand;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -12,15 +13,18 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.Executors;
+import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Consumer;
 import java.util.function.Supplier;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Tells the master every few seconds what this host says of its clock, its memory and its GPUs. On
- * a thread of its own, since a driver in trouble may not answer for long; nothing waits for it.
+ * Tells the master every few seconds what this host says of its clock, its memory and its GPUs, and
+ * the agent which GPUs have failed. On a thread of its own, since a driver in trouble may not
+ * answer for long; nothing waits for it.
  */
 final class HostHealthReporter {
   private static final Logger LOG = LoggerFactory.getLogger(HostHealthReporter.class);
@@ -30,40 +34,64 @@ final class HostHealthReporter {
   private final NodeId node;
   private final Supplier<Map<WorkerId, Long>> pids;
   private final Optional<Path> nvidia = ExternalCommand.find("nvidia-smi");
+  private final Consumer<ToMaster.HostFigures> master;
+  private final Consumer<AgentEvent> agent;
+  private final Gpus gpus = new Gpus();
+  private final AtomicBoolean checkPending = new AtomicBoolean();
+  private final ScheduledExecutorService thread =
+      Executors.newSingleThreadScheduledExecutor(
+          Thread.ofPlatform().daemon().name("vitals").factory());
   private boolean broken; // told once
 
-  private HostHealthReporter(NodeId node, Supplier<Map<WorkerId, Long>> pids) {
-    this.node = node;
-    this.pids = pids;
-  }
-
   /**
-   * Until this JVM ends.
+   * Reports nothing before {@link #start}.
    *
    * @param pids of the workers that run
+   * @param agent receives the status of the GPUs
    */
-  static void tell(
-      NodeId node, Supplier<Map<WorkerId, Long>> pids, Consumer<ToMaster.HostFigures> master) {
-    var vitals = new HostHealthReporter(node, pids);
-    Executors.newSingleThreadScheduledExecutor(
-            Thread.ofPlatform().daemon().name("vitals").factory())
-        .scheduleWithFixedDelay(() -> vitals.look(master), 1, EVERY_SECONDS, TimeUnit.SECONDS);
+  HostHealthReporter(
+      NodeId node,
+      Supplier<Map<WorkerId, Long>> pids,
+      Consumer<ToMaster.HostFigures> master,
+      Consumer<AgentEvent> agent) {
+    this.node = node;
+    this.pids = pids;
+    this.master = master;
+    this.agent = agent;
   }
 
-  private void look(Consumer<ToMaster.HostFigures> master) {
-    try {
-      master.accept(figures());
-    } catch (IOException | RuntimeException failed) {
-      if (!broken) {
-        LOG.info("cannot report this host's health metrics: cause={}", failed.toString());
-      }
-      broken = true;
+  /** Until this JVM ends. */
+  void start() {
+    checkGpusSoon();
+    thread.scheduleWithFixedDelay(this::look, 1, EVERY_SECONDS, TimeUnit.SECONDS);
+  }
+
+  /** Checks the GPUs out of turn, because a rank has failed. Any thread. */
+  void checkGpusSoon() {
+    if (nvidia.isPresent() && !checkPending.getAndSet(true)) {
+      thread.execute(() -> {
+        checkPending.set(false);
+        checkGpus();
+      });
     }
   }
 
-  /** As it is now. */
-  ToMaster.HostFigures figures() throws IOException {
-    var gpus = gpus();
+  private void look() {
+    try {
+      master.accept(figures(nvidia.isPresent() ? checkGpus() : List.of()));
+    } catch (IOException | RuntimeException failed) {
+      logOnce(failed);
+    }
+  }
+
+  private void logOnce(Exception failed) {
+    if (!broken) {
+      LOG.info("cannot report all health metrics of this host: cause={}", failed.toString());
+    }
+    broken = true;
+  }
+
+  private ToMaster.HostFigures figures(List<ToMaster.Gpu> ofGpus) throws IOException {
     var memory = Path.of("/proc/meminfo");
     var workers =
         pids.get().entrySet().stream()
@@ -75,16 +103,37 @@ final class HostHealthReporter {
         bytes(memory, "MemTotal:"),
         bytes(memory, "MemAvailable:"),
         workers,
-        gpus);
+        ofGpus);
   }
 
-  private List<ToMaster.Gpu> gpus() throws IOException {
-    if (nvidia.isEmpty()) {
-      return List.of();
+  /** When one GPU is lost, {@code nvidia-smi} fails and may list no other: each is asked alone. */
+  private List<ToMaster.Gpu> checkGpus() {
+    gpus.read(askNvidia(List.of()), kernelLog());
+    tellAgent();
+    var missing = gpus.missing();
+    if (!missing.isEmpty()) {
+      missing.forEach(address -> gpus.add(askNvidia(List.of("--id=" + address))));
+      tellAgent();
     }
-    var command = new ArrayList<>(List.of(nvidia.get().toString()));
+    return gpus.figures();
+  }
+
+  private void tellAgent() {
+    agent.accept(
+        new AgentEvent.GpusChecked(gpus.statuses(), System.getenv("CUDA_VISIBLE_DEVICES")));
+  }
+
+  /** Empty if it does not answer. */
+  private String askNvidia(List<String> selection) {
+    var command = new ArrayList<>(List.of(nvidia.orElseThrow().toString()));
     command.addAll(Gpus.QUESTION);
-    return Gpus.parse(ExternalCommand.ask(command), kernelLog());
+    command.addAll(selection);
+    try {
+      return ExternalCommand.run(command).text();
+    } catch (IOException failed) {
+      logOnce(failed);
+      return "";
+    }
   }
 
   private static String kernelLog() {

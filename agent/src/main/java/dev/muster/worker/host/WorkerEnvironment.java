@@ -157,6 +157,18 @@ final class WorkerEnvironment {
   }
 
   /**
+   * What hides failed GPUs from a process. It overrides the job's own setting, of which the sound
+   * GPUs are a part.
+   *
+   * @param place null for a managed worker
+   */
+  static Map<String, String> onlyGpus(List<String> sound, Place place, JobSpec job) {
+    boolean one = place != null && ScriptStart.of(job.worker()).virtualLocalRank();
+    var seen = one ? sound.stream().skip(place.localRank()).limit(1).toList() : sound;
+    return Map.of("CUDA_VISIBLE_DEVICES", String.join(",", seen));
+  }
+
+  /**
    * Program and arguments of a rank. The program itself is taken as it stands.
    *
    * @param place null: not known yet

@@ -276,6 +276,8 @@ final class WorkerProcesses implements AutoCloseable {
             ? environment.managed(a.run(), id, socket, token, job)
             : environment.plain(a.run(), id, socket, token, a.place(), logs, job);
     variables.putAll(access.variables(job.worker()));
+    a.gpus()
+        .ifPresent(sound -> variables.putAll(WorkerEnvironment.onlyGpus(sound, a.place(), job)));
     var command = settings.shipped().command(WorkerEnvironment.command(job.worker(), a.place()));
     boolean script = !job.worker().managed() || job.worker().ownGroups();
     boolean preload = script && ScriptStart.of(job.worker()).preload(Files.exists(GPUS));

@@ -32,6 +32,23 @@ public final class ExternalCommand {
    * @throws IOException it cannot be started, fails, or takes longer than 10 s
    */
   public static String ask(List<String> command) throws IOException {
+    var answer = run(command);
+    if (answer.exitCode() != 0) {
+      throw new IOException(
+          "failed, exit=%d: command=%s".formatted(answer.exitCode(), String.join(" ", command)));
+    }
+    return answer.text();
+  }
+
+  /** How a program ended, and what it printed to standard output. */
+  public record Answer(int exitCode, String text) {}
+
+  /**
+   * Runs a program whose output matters even if it fails.
+   *
+   * @throws IOException it cannot be started, or takes longer than 10 s
+   */
+  public static Answer run(List<String> command) throws IOException {
     var answer = Files.createTempFile("muster", ".txt");
     try {
       var process =
@@ -42,16 +59,12 @@ public final class ExternalCommand {
               .start();
       boolean ended = process.waitFor(SECONDS, TimeUnit.SECONDS);
       process.destroyForcibly();
-      if (!ended || process.exitValue() != 0) {
+      if (!ended) {
         throw new IOException(
-            "%s: command=%s"
-                .formatted(
-                    ended
-                        ? "failed, exit=" + process.exitValue()
-                        : "no answer in " + SECONDS + " s",
-                    String.join(" ", command)));
+            "no answer in %d s: command=%s".formatted(SECONDS, String.join(" ", command)));
       }
-      return new String(Files.readAllBytes(answer), StandardCharsets.UTF_8);
+      return new Answer(
+          process.exitValue(), new String(Files.readAllBytes(answer), StandardCharsets.UTF_8));
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
       throw new IOException("interrupted: command=" + command.getFirst(), e);

@@ -13,6 +13,7 @@ import java.util.stream.Collectors;
  * need not change. Pure.
  */
 final class HostHealthText {
+  private static final int OFF_THE_BUS = 79; // an Xid
   private static final double GIB = 1L << 30;
   private static final double CLOCK_SECONDS = 0.5; // what certificates and logs do not notice
   private static final int PERCENT_STEP = 5;
@@ -89,6 +90,7 @@ final class HostHealthText {
             .map(gpu ->
                 "GPU "
                     + gpu.index()
+                    + (gpu.xid() == OFF_THE_BUS ? " is lost and" : "")
                     + (gpu.xid() > 0 ? " reports Xid " + gpu.xid() : "")
                     + (gpu.xid() > 0 && gpu.eccErrors() > 0 ? " and" : "")
                     + (gpu.eccErrors() > 0 ? " has ECC errors: " + gpu.eccErrors() : ""))

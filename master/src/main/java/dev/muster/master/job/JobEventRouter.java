@@ -100,6 +100,7 @@ final class JobEventRouter {
   private final LeaseRenewal leasing;
   private final HostProbes knocking;
   private final LeavingNodes departures;
+  private final FailedGpus failedGpus;
   private final Registration registration;
   private final OperatorChanges adjustments;
 
@@ -151,6 +152,7 @@ final class JobEventRouter {
     knocking = new HostProbes(state, fleet, orders, heartbeats, witnesses, nodes);
     leasing = new LeaseRenewal(state, steps, orders, heartbeats, figures);
     departures = new LeavingNodes(state, fleet, orders, drain, nodes, groupLife, ending);
+    failedGpus = new FailedGpus(state, fleet, orders, workers, groupLife);
     adjustments = new OperatorChanges(state, fleet, orders, groupLife, ending);
     var adoption = new WorkerReconciler(state, fleet, orders, hung, workers, blame);
     registration =
@@ -456,6 +458,7 @@ final class JobEventRouter {
           groupLife.checkpoints().deleted(fx);
         }
       }
+      case ToMaster.GpusFailed report -> failedGpus.reported(node, report, fx);
       case ToMaster.Leaving leaving -> departures.wanted(node, leaving.reason(), fx);
       case ToMaster.OutputRead _, ToMaster.HostFigures _ -> {} // for people
       case ToMaster.Register _ -> throw new IllegalStateException("handled above");

@@ -62,6 +62,7 @@ final class JournaledEvents {
           ToMaster.WorkerReady _,
           ToMaster.WorkerExited _,
           ToMaster.FilesLost _,
+          ToMaster.GpusFailed _,
           ToMaster.WorkerHung _,
           ToMaster.Revoked _,
           ToMaster.Halted _,

@@ -597,6 +597,17 @@ public sealed interface ToMaster extends Message {
       long eccErrors,
       int xid) {}
 
+  /**
+   * GPUs that the job would use on this node have failed. Sent when they change, and after every
+   * welcome.
+   *
+   * @param failed all of them, in words, such as {@code GPU 1 (Xid 48)}
+   * @param sound how many are left: the node runs at most as many workers
+   * @param killed the workers that the agent kills because of them
+   */
+  record GpusFailed(NodeId node, String failed, int sound, List<WorkerId> killed)
+      implements ToMaster {}
+
   /** The agent refused an order of an older generation or master. */
   record Refused(NodeId node, Generation generation, Generation seen, String what)
       implements ToMaster {}

@@ -92,6 +92,7 @@ final class WireTypes {
           new Registration(ToMaster.WorkerTuned.class, 94),
           new Registration(ExitEvidence.class, 150),
           new Registration(ToMaster.FilesLost.class, 151),
+          new Registration(ToMaster.GpusFailed.class, 152),
           new Registration(ToAgent.Welcome.class, 100),
           new Registration(ToAgent.Lease.class, 101),
           new Registration(ToAgent.Launch.class, 102),

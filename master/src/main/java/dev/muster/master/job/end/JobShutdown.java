@@ -229,10 +229,11 @@ public final class JobShutdown {
   }
 
   private Result result() {
+    String gpus = fleet.gpuRemark();
     return new Result(
         outcome.state(),
         outcome.exitCode(),
-        outcome.reason(),
+        outcome.reason().contains(gpus) ? outcome.reason() : outcome.reason() + gpus,
         state.committedStep(),
         state.highest().number(),
         finish.loss(),

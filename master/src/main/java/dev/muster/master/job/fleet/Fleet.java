@@ -15,6 +15,7 @@ import java.util.Optional;
 import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.function.Predicate;
+import java.util.stream.Collectors;
 
 /**
  * The nodes and workers a job knows, walked in order of their ids so that every host of the core
@@ -32,6 +33,7 @@ public final class Fleet {
   private final Headcount count = new Headcount();
   private final Seats seats = new Seats();
   private boolean mayPardon; // one was left out, and may be so still
+  private boolean anyGpuFailed;
   private int usableNodes;
   private int places; // of them
   private long earliestNs = Long.MAX_VALUE; // registration of a usable node
@@ -94,10 +96,32 @@ public final class Fleet {
         () -> {
           node.linked = true;
           node.lost = false;
+          node.failedGpus = node.incarnation == incarnation ? node.failedGpus : "";
           node.incarnation = incarnation;
-          node.slots = slots;
+          node.slots = node.failedGpus.isEmpty() ? slots : Math.min(slots, node.slots);
           node.registeredNs = nowNs;
         });
+  }
+
+  /** Limits the node to a worker for each sound GPU, until another agent registers for it. */
+  public void gpusFailed(Node node, String failed, int sound) {
+    anyGpuFailed = true;
+    change(
+        node,
+        () -> {
+          node.failedGpus = failed;
+          node.slots = Math.min(node.slots, sound);
+        });
+  }
+
+  /** Names the failed GPUs, to be appended to a sentence; empty if there are none. */
+  public String gpuRemark() {
+    return !anyGpuFailed
+        ? ""
+        : nodes.values().stream()
+            .filter(node -> !node.failedGpus.isEmpty())
+            .map(node -> "; failed on node %s: %s".formatted(node.id, node.failedGpus))
+            .collect(Collectors.joining());
   }
 
   public void unlink(Node node) {

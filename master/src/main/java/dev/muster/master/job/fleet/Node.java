@@ -17,6 +17,7 @@ public final class Node {
   int latest = -1; // place of the worker that was asked for last
   long incarnation;
   int slots;
+  String failedGpus = "";
   int spares; // kept by the head count
   boolean linked;
   boolean lost;
@@ -110,6 +111,11 @@ public final class Node {
   /** How many workers it may run. */
   public int slots() {
     return slots;
+  }
+
+  /** Its failed GPUs in words; empty if there are none. */
+  public String failedGpus() {
+    return failedGpus;
   }
 
   /** Tells its agent apart from a former one on the same node. */

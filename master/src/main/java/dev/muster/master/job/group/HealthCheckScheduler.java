@@ -327,6 +327,7 @@ public final class HealthCheckScheduler {
   String remark() {
     var out = unfit.keySet().stream().filter(id -> fleet.node(id).usable()).findFirst();
     return reach.remark()
+        + fleet.gpuRemark()
         + out.map(id -> HealthCheckReports.remark(id, unfit.get(id))).orElse("")
         + slowMember()
             .map(node ->
