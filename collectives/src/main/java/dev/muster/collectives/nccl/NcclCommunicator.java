@@ -73,14 +73,29 @@ public final class NcclCommunicator extends ForwardingCommunicator implements De
   public void copy(MemorySegment from, MemorySegment to) {
     gpu.use();
     gpu.copy(to, from, from.byteSize(), gpu.stream());
-    new Started(gpu.mark(gpu.stream())).await();
+    awaitOwnStream();
   }
 
   @Override
   public void zero(MemorySegment memory) {
     gpu.use();
     gpu.zero(memory, gpu.stream());
-    new Started(gpu.mark(gpu.stream())).await();
+    awaitOwnStream();
+  }
+
+  /**
+   * With no operation under way, the end of the group is no error here: a committed step is applied
+   * whatever happens to other ranks.
+   */
+  private void awaitOwnStream() {
+    var mark = gpu.mark(gpu.stream());
+    if (!underWay.isEmpty()) {
+      new Started(mark).await();
+      return;
+    }
+    for (int i = 0; !mark.reached(); i++) {
+      pause(i);
+    }
   }
 
   @Override
@@ -210,7 +225,10 @@ public final class NcclCommunicator extends ForwardingCommunicator implements De
       this.mark = mark;
     }
 
-    /** Kernels that were aborted have ended, too: what they leave is no result. */
+    /**
+     * Kernels also end when this rank or a peer aborts them, or NCCL fails. What they leave is no
+     * result, so the group must be alive after the stream is done.
+     */
     @Override
     public void await() {
       for (int i = 0; !mark.reached(); i++) {
@@ -218,6 +236,8 @@ public final class NcclCommunicator extends ForwardingCommunicator implements De
         requireNoError();
         pause(i);
       }
+      requireAlive();
+      requireNoError();
       if (handle.spent()) {
         throw revoked();
       }

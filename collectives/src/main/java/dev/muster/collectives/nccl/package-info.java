@@ -12,8 +12,8 @@
  * <p>Unlike groups of the CPU, NCCL does not notice calls that differ between ranks, and adds in an
  * order of its own: results repeat on the same GPUs, but are no function of the rank order.
  *
- * <p>This package has run only against stand-ins for NCCL, never on a GPU. A step thread inside a
- * call of Muster's sees a revoke itself. For one that waits for its GPU, the thread that reads the
- * agent's commands aborts NCCL.
+ * <p>This package has run only on the GPU emulator and on stand-ins, never on a GPU. A step thread
+ * inside a call of Muster's sees a revoke itself. For one that waits for its GPU, the thread that
+ * reads the agent's commands aborts NCCL.
  */
 package dev.muster.collectives.nccl;
