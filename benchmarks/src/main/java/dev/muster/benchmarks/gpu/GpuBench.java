@@ -71,7 +71,10 @@ public final class GpuBench {
     row(
         "device",
         gpu()
-            ? machine.get("gpus").asInt() + " x " + machine.get("device").asText()
+            ? machine.get("gpus").asInt()
+                + " x "
+                + machine.get("device").asText()
+                + (emulated() ? ": emulated, not a GPU, so no time is shown" : "")
             : "CPU stand-in, not a GPU: " + machine.get("device").asText());
     row("PyTorch", versions());
     if (shares()) {
@@ -107,11 +110,19 @@ public final class GpuBench {
   }
 
   private long limit(long seconds) {
-    return gpu() ? seconds : seconds * PATIENCE_OF_CPU;
+    return realGpu() ? seconds : seconds * PATIENCE_OF_CPU;
   }
 
   private boolean gpu() {
     return machine.get("gpus").asInt() > 0;
+  }
+
+  private boolean emulated() {
+    return machine.get("device").asText().equals("Emulated GPU");
+  }
+
+  private boolean realGpu() {
+    return gpu() && !emulated();
   }
 
   private String versions() {
@@ -144,7 +155,8 @@ public final class GpuBench {
         .environment()
         .forEach((name, value) -> words.add("-Dmuster.worker.environment." + name + "=" + value));
     words.addAll(List.of(plan.python(), "-u", scripts.script("gpt.py").toString(), backend));
-    words.addAll(List.of("" + steps, gpu() ? "512" : "64", gpu() ? "8" : "2", "" + entries));
+    words.addAll(
+        List.of("" + steps, realGpu() ? "512" : "64", realGpu() ? "8" : "2", "" + entries));
     var run = BenchRun.start(folder.resolve(backend + "-run"), words);
     var result = awaited(run);
     row(
@@ -158,8 +170,10 @@ public final class GpuBench {
             result.finalLoss(),
             result.samples().exactlyOnce() ? "yes" : "NO"));
     survivors(backend, entries);
-    say.accept(RecoveryTable.header());
-    RecoveryTable.rows(plan.ranks(), result.recoveries()).forEach(say);
+    if (!emulated()) {
+      say.accept(RecoveryTable.header());
+      RecoveryTable.rows(plan.ranks(), result.recoveries()).forEach(say);
+    }
     good &= result.samples().exactlyOnce() && result.recoveries().size() >= plan.kills();
   }
 
@@ -191,6 +205,10 @@ public final class GpuBench {
   private void groups(String backend) throws IOException {
     int ranks = backends().contains(backend) ? plan.ranks() : 1;
     var ms = scripts.result("communicators.py", limit(GROUPS_SECONDS), backend, ranks, 5);
+    if (emulated()) {
+      row(backend + ": a group of " + ranks, "made, cut and made again");
+      return;
+    }
     row(
         backend + ": a group of " + ranks,
         String.format(
@@ -207,10 +225,14 @@ public final class GpuBench {
   }
 
   private void snapshots() throws IOException {
-    int mib = plan.mib() > 0 ? plan.mib() : gpu() ? 2048 : 64;
+    int mib = plan.mib() > 0 ? plan.mib() : realGpu() ? 2048 : 64;
     var disk = Files.createDirectories(folder.resolve("saved"));
     var seconds =
-        scripts.result("snapshots.py", limit(SNAPSHOTS_SECONDS), mib, gpu() ? 5 : 3, disk);
+        scripts.result("snapshots.py", limit(SNAPSHOTS_SECONDS), mib, realGpu() ? 5 : 3, disk);
+    if (emulated()) {
+      row("snapshot of " + mib + " MiB", "saved");
+      return;
+    }
     var names =
         Map.of("muster", "a step waits", "copy", gpu() ? "cudaMemcpy, pinned" : "plain copy");
     seconds

@@ -22,6 +22,10 @@ import java.util.stream.IntStream;
 public final class NcclBench {
   private static final int REBUILDS = 20;
 
+  /** Whether this process runs on the GPU emulator, whose times mean nothing. */
+  private static final boolean EMULATED =
+      System.getenv().getOrDefault("LD_PRELOAD", "").contains("libgpuemulator");
+
   private final Path folder;
   private final int gpus;
   private final List<NcclGroups> groups;
@@ -59,6 +63,10 @@ public final class NcclBench {
     check("threads that wait for their GPU when a group ends", this::freed);
     check("a group of all but one rank, without a new id", this::shrunk);
     check("two halves of a group", this::split);
+    if (EMULATED) {
+      say.accept("the GPUs are emulated, so no time is shown");
+      return failed;
+    }
     for (long bytes : sizes) {
       check("all-reduce of " + bytes + " bytes", () -> timed(bytes, rounds));
     }
@@ -171,8 +179,10 @@ public final class NcclBench {
   }
 
   private static String lastAfter(List<Double> ms) {
-    return ": the last after %.2f ms"
-        .formatted(ms.stream().mapToDouble(each -> each).max().orElseThrow());
+    return EMULATED
+        ? ""
+        : ": the last after %.2f ms"
+            .formatted(ms.stream().mapToDouble(each -> each).max().orElseThrow());
   }
 
   private String rebuilt() throws Exception {
