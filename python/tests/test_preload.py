@@ -190,6 +190,15 @@ class ParentTest(unittest.TestCase):
         self.assertEqual(self.parent(script, names, " ".join(reasons))[0], "ready")
         self.assertEqual(self.agent.rank(RANK="7")[1], "7 own 2\n")
 
+    def test_a_module_that_starts_the_cuda_driver_is_not_preloaded(self) -> None:
+        source = "int up; int cuInit() { up = 1; return 0; } int cuDeviceTotalMem_v2() { return up ? 0 : 3; }"
+        driver = self.libraries / "driver.so"
+        subprocess.run(["gcc", "-shared", "-fPIC", "-Wl,-soname,libcuda.so.1", "-o", driver, "-xc", "-"], input=source.encode(), check=True)
+        self.write(self.libraries / "loads.py", f"import ctypes\ndriver = ctypes.CDLL({str(driver)!r})")
+        self.write(self.libraries / "starts.py", "import loads\nloads.driver.cuInit(0)")
+        told = self.parent("import loads, starts, colorsys", "loads starts colorsys")
+        self.assertEqual(told, ["unsafe", "starts starts the CUDA driver"])
+
     def test_a_parent_says_which_file_is_out_of_date(self) -> None:
         library = self.write(self.libraries / "library.py", "version = 1")
         self.assertEqual(self.parent("import library\nprint(library.version)", "library csv")[0], "ready")

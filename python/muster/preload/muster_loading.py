@@ -51,6 +51,7 @@ class Loading:
         self._first = set(sys.modules)  # whatever else is hidden or changed, each interpreter begins with these
         self._files = self._open_files()
         self._threads = self._count_threads()
+        self._cuda = False
         self.unsafe: dict[str, str] = {}
         self._stamps: dict[str, tuple[int, int]] = {}
         self._folders: dict[str, int] = {}
@@ -211,6 +212,9 @@ class Loading:
 
     def look_at(self, name: str) -> None:
         """What it has left that a forked process would not have, or would share with others."""
+        if not self._cuda and self._cuda_started():
+            self._cuda = True
+            self.unsafe.setdefault(name, "starts the CUDA driver")
         threads = self._count_threads()
         if threads > self._threads:
             self._fork_for_nothing()  # some libraries end their threads before a fork, and start them anew
@@ -225,6 +229,20 @@ class Loading:
         for file in files - self._files:
             self.unsafe.setdefault(name, "opens " + file)
         self._files = files
+
+    @staticmethod
+    def _cuda_started() -> bool:
+        """Whether any library has called cuInit, after which no forked process can use a GPU.
+
+        Without ctypes, which must not be imported for this, the driver is recognized by its threads and files."""
+        ctypes = sys.modules.get("ctypes")
+        if not ctypes:
+            return False
+        try:
+            driver = ctypes.CDLL("libcuda.so.1", mode=os.RTLD_NOLOAD)
+            return bool(driver.cuDeviceTotalMem_v2(ctypes.byref(ctypes.c_size_t()), 0) == 0)  # fails before cuInit
+        except (OSError, AttributeError):
+            return False
 
     @staticmethod
     def _close_nvml() -> None:

@@ -58,7 +58,6 @@ final class WorkerProcesses implements AutoCloseable {
   private static final long LAST_WORDS_MS = 500;
   private static final String ANY_STORE = "127.0.0.1:65535"; // of a rank that is never started
   private static final Path PRELOAD = Path.of("muster", "preload");
-  private static final Path GPUS = Path.of("/dev/nvidiactl"); // whoever has NVIDIA's driver has it
 
   private final HostSettings settings;
   private final Pages pages;
@@ -280,7 +279,7 @@ final class WorkerProcesses implements AutoCloseable {
         .ifPresent(sound -> variables.putAll(WorkerEnvironment.onlyGpus(sound, a.place(), job)));
     var command = settings.shipped().command(WorkerEnvironment.command(job.worker(), a.place()));
     boolean script = !job.worker().managed() || job.worker().ownGroups();
-    boolean preload = script && ScriptStart.of(job.worker()).preload(Files.exists(GPUS));
+    boolean preload = script && ScriptStart.of(job.worker()).preloads();
     return new LaunchSpec(id.toString(), command, variables, logs, script, job.graceNs(), preload);
   }
 

@@ -197,7 +197,12 @@ final class ForkParent implements AutoCloseable {
 
   /** Whether a rank that is started so could be forked from it. */
   boolean fits(LaunchSpec spec) {
-    return variables.common().equals(RankVariables.of(spec.environment()).common());
+    var wanted = RankVariables.of(spec.environment());
+    return variables.common().equals(wanted.common())
+        && variables
+            .ofOne()
+            .keySet()
+            .containsAll(wanted.ofOne().keySet()); // only these were watched
   }
 
   /**

@@ -16,7 +16,7 @@ public final class Preload {
     if (worker.command().isEmpty() || worker.managed() && !worker.ownGroups()) {
       return "";
     }
-    if (!ScriptStart.of(worker).preload(false)) {
+    if (!ScriptStart.of(worker).preloads()) {
       return "off";
     }
     var command = PythonCommand.of(worker.command());

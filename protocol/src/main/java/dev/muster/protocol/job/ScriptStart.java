@@ -25,13 +25,9 @@ public record ScriptStart(boolean macros, boolean virtualLocalRank, Optional<Boo
         Optional.ofNullable(worker.settings().get(PRELOAD)).map(s -> !s.equalsIgnoreCase("false")));
   }
 
-  /**
-   * Whether a host forks them. Those that use GPUs have not been tried with it.
-   *
-   * @param gpus whether the host has some
-   */
-  public boolean preload(boolean gpus) {
-    return preload.orElse(!gpus);
+  /** Whether ranks are forked where that is possible. */
+  public boolean preloads() {
+    return preload.orElse(true);
   }
 
   private static boolean says(Map<String, String> settings, String name) {
