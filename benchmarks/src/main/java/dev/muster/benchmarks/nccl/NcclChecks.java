@@ -98,13 +98,13 @@ final class NcclChecks {
    * @return ms from the end to this rank's return, 0 for rank 0
    */
   static double abort(Communicator c, Absence absence) {
+    var buffer = connected(c);
     if (c.rank() == 0) {
       awaitAll(absence.waiting);
       absence.endedNs.set(System.nanoTime());
       c.abort("as the check wants it");
       return 0;
     }
-    var buffer = new Buffer(c.allocate(1 << 20), DType.FLOAT32);
     var work = c.allReduce(buffer, ReduceOp.SUM, Stream.OWN);
     absence.waiting.countDown();
     try {
@@ -113,6 +113,16 @@ final class NcclChecks {
       return (System.nanoTime() - absence.endedNs.get()) / 1e6;
     }
     throw new IllegalStateException("an all-reduce without rank 0 returned");
+  }
+
+  /**
+   * A buffer that all ranks have reduced once. NCCL connects in the first collective of a size, and
+   * that call does not return while a rank is missing.
+   */
+  static Buffer connected(Communicator c) {
+    var buffer = new Buffer(c.allocate(1 << 20), DType.FLOAT32);
+    c.allReduce(buffer, ReduceOp.SUM, Stream.NONE).await();
+    return buffer;
   }
 
   static void awaitAll(CountDownLatch waiting) {

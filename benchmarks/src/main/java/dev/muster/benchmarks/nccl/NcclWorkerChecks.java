@@ -2,8 +2,6 @@ package dev.muster.benchmarks.nccl;
 
 import static java.lang.foreign.ValueLayout.JAVA_FLOAT;
 
-import dev.muster.collectives.Buffer;
-import dev.muster.collectives.DType;
 import dev.muster.collectives.ReduceOp;
 import dev.muster.collectives.Stream;
 import dev.muster.collectives.nccl.NcclCommunicator;
@@ -74,13 +72,14 @@ final class NcclWorkerChecks {
    * @return ms from the end to this rank's return, 0 for rank 0
    */
   static double waitForDevice(NcclCommunicator c, NcclChecks.Absence absence) {
+    var buffer = NcclChecks.connected(c);
     if (c.rank() == 0) {
       NcclChecks.awaitAll(absence.waiting());
       absence.endedNs().set(System.nanoTime());
       c.abort("as the check wants it");
       return 0;
     }
-    c.allReduce(new Buffer(c.allocate(1 << 20), DType.FLOAT32), ReduceOp.SUM, Stream.OWN);
+    c.allReduce(buffer, ReduceOp.SUM, Stream.OWN);
     absence.waiting().countDown();
     var orders =
         Thread.ofPlatform()
