@@ -1,0 +1,37 @@
+package dev.muster.e2e;
+
+import dev.muster.cli.process.Programs;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import org.junit.jupiter.api.Assumptions;
+
+/** The GPU emulator in {@code emulator/}, with the CUDA build of PyTorch that it was built for. */
+final class EmulatedGpus {
+  static final Path FOLDER = Path.of("..", "emulator").toAbsolutePath().normalize();
+
+  private EmulatedGpus() {}
+
+  /**
+   * The variables that {@code emulator/run} sets, {@code PYTHON_EXEC} among them. Skips the test if
+   * the emulator is not built.
+   */
+  static Map<String, String> environment() {
+    var build = Objects.requireNonNullElse(System.getenv("GPU_EMULATOR_BUILD"), FOLDER + "/build");
+    Assumptions.assumeTrue(
+        Files.exists(Path.of(build, "python")), "no GPU emulator (emulator/install.sh builds it)");
+    var all = Programs.output(List.of(FOLDER + "/run", "env", "-0"), Await.LONG).orElseThrow();
+    var changed = new HashMap<String, String>();
+    for (var entry : all.split("\0")) {
+      var pair = entry.split("=", 2);
+      if (pair.length == 2 && !pair[1].equals(System.getenv(pair[0]))) {
+        changed.put(pair[0], pair[1]);
+      }
+    }
+    changed.keySet().removeAll(List.of("_", "PWD", "SHLVL")); // of the shell
+    return changed;
+  }
+}

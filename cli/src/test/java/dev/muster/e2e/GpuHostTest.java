@@ -1,0 +1,56 @@
+package dev.muster.e2e;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import dev.muster.protocol.run.Result;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.extension.RegisterExtension;
+
+/** The agent's and the JVM's side of GPUs, on the emulator. */
+@Timeout(Await.TEST_SECONDS)
+class GpuHostTest {
+  @RegisterExtension final MusterRuns muster = new MusterRuns();
+
+  @BeforeEach
+  void needsTheEmulator() {
+    EmulatedGpus.environment().forEach(muster::environment);
+    muster.environment("GPU_EMULATOR_FAULTS", muster.directory().resolve("faults").toString());
+  }
+
+  @Test
+  void givenFreeGpu_whenAnotherHasFatalXid_thenItsRankMovesAndTheRunNamesIt() {
+    muster.environment("PYTHONPATH", Path.of("..", "python").toAbsolutePath().toString());
+    var script = Torch.script("gpu_fault.py").toString();
+    var run = muster.run("--elastic", "--nproc-per-node", "2", script, "xid 95");
+    var result = run.awaitResult();
+    assertThat(result.exitCode()).as(run.output()).isZero();
+    assertThat(run.output()).contains("rank 0 of 2 ends on GPU 0", "rank 1 of 2 ends on GPU 2");
+    assertThat(run.events("gpu.failed")).hasSize(1);
+    assertThat(result.reason()).endsWith(": GPU 1 (Xid 95)");
+  }
+
+  @Test
+  void givenJavaTrainerOnNccl_whenRanksAreKilled_thenItsParametersAreThoseOfAnUndisturbedRun() {
+    var undisturbed = train();
+    var killed = train("--fail", "rank=1@step=20", "--fail", "rank=0@step=40");
+    assertThat(killed.recoveries()).hasSize(2);
+    assertThat(killed.parametersDigest()).isNotEmpty().isEqualTo(undisturbed.parametersDigest());
+  }
+
+  private Result train(String... flags) {
+    var words = new ArrayList<>(List.of("--workers", "2", "--steps", "60"));
+    words.addAll(List.of("-Dmuster.worker.gpus=nccl", "--class", GpuTrainer.class.getName()));
+    words.addAll(List.of("--class-path", Path.of("target", "test-classes").toAbsolutePath() + ""));
+    words.addAll(List.of(flags));
+    var run = muster.run(words.toArray(String[]::new));
+    var result = run.awaitResult();
+    assertThat(result.exitCode()).as(run.output()).isZero();
+    assertThat(run.events("worker.exited")).as(run.output()).hasSize(flags.length / 2);
+    return result;
+  }
+}
