@@ -188,6 +188,7 @@ class Worker:
         kept = f"has the state of step {held}" if held >= 0 else "has no usable state"
         _debug(f"rank {run.rank} left generation {run.generation} and {kept}")
         self._group.leave()
+        self._saver.finish()
         self._agent.link.send(
             "left", generation=run.generation, appliedStep=held, askedStep=run.asked
         )

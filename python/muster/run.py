@@ -21,6 +21,7 @@ from ._state import ddp_sync, initial_values, perrank, records, validation
 from ._state.rankplan import LostError
 from ._state.rankstate import RankState
 from ._state.state import State
+from ._state.zero import is_zero
 from ._tensors.heap import Heap
 
 LOOKS_UNTIL = 1024  # steps; ranks that hold the same show it sooner
@@ -422,7 +423,9 @@ class Run:
         if not self.state.updated():
             completion.arrived()
             self._agree()  # others may wait with their updates
-        elif completion.unchecked():  # the update has communicated, as ZeRO's does
+        elif any(map(is_zero, self.state.optimizers)):  # its update broadcasts the parameters
+            self._all_arrived()
+        elif completion.unchecked():  # a collective during or after the update
             completion.arrived()
         self._in_step = False
         self.state.ends()
@@ -475,6 +478,8 @@ class Run:
 
     def _agree(self):
         self._note_own()
+        if self._saver:
+            self._saver.before_update(self)
         if self._agreement:
             self._agreement.reach(self.step + 1)
 

@@ -106,6 +106,12 @@ class Agent:
         with self._news:
             self._news.wait_for(lambda: self.file_is_free or self.over(generation))
 
+    def release_file(self):
+        """A snapshot was given up before the agent heard of it."""
+        with self._news:
+            self.file_is_free = True
+            self._news.notify_all()
+
     def outlives(self, number):
         """Whether this process may go on although it was asked to end: the agent decides."""
         if self._stopped is not None:

@@ -8,6 +8,7 @@ import sys
 import torch
 import torch.distributed as dist
 
+from .._groups import completion
 from .._groups.spread import gather, spread
 from .._state import validation
 from .._state.state import State
@@ -53,6 +54,7 @@ class HostStates:
                 "saveFailed", generation=self._script.generation, step=step, problem=str(problem)
             )
             return
+        completion.arrived()  # the watchdog aborts collectives a moment before it ends the process
         self._ask("keep", "kept", step, shard=place[0], shards=place[1], blockedNs=0, stepNs=0)
         if durable:
             self._ask("persist", "persisted", step)

@@ -4,12 +4,15 @@ from __future__ import annotations
 
 import os
 import sys
+import threading
 import time
 from collections.abc import Callable
 from typing import Any
 
+from .._groups import completion
 from .._state import records
 from .._tensors.tensors import TensorFile, read
+from .staging import Staging, on_gpu
 
 LAST_TRIES = 10
 BETWEEN_TRIES_SECONDS = 0.3
@@ -36,13 +39,19 @@ def read_parts(state: Any, recall: Callable[[Any, list[str]], dict[str, Any]]) -
 
 
 class Saver:
-    """The step thread waits for one copy of the state; the rest is done beside it."""
+    """The step thread waits for one copy of a state in host memory, and the agent does the rest. A state on a GPU is
+    copied during the next step, whose update waits for that."""
 
     def __init__(self, agent: Any) -> None:
         self._agent = agent
         self._path = agent.welcome["controlPage"] + ".state"
         self._file = self._tensors()
         self._saved: tuple[int, int] | None = None  # generation and step of the newest
+        self._staging: Staging | None = Staging()  # None: there is no pinned memory
+        self._copied = threading.Event()  # the state may change
+        self._copied.set()
+        self._handing: threading.Thread | None = None
+        self._waited_ns = 0  # by updates, since the last snapshot began
 
     def _tensors(self) -> TensorFile:
         return TensorFile(self._path, disk_of(self._agent.welcome))
@@ -55,7 +64,23 @@ class Saver:
         if run.sharded:
             self._agent.wait_for_file(run.generation)  # a step that one rank leaves out is nobody's
         if self._agent.file_is_free:
-            self._save(run)
+            self._save(run, concurrently=True)
+
+    def before_update(self, run: Any) -> None:
+        """Waits until the state may change."""
+        started = time.monotonic_ns()
+        # The agent keeps two snapshots of a rank. If a rank could get two ahead of another, no step would be complete.
+        awaited = run.sharded and self._agent.save_every == 1 and not self._agent.file_is_free
+        if awaited or not self._copied.is_set():
+            self._copied.wait()
+            if awaited:
+                self._agent.wait_for_file(run.generation)
+            self._waited_ns += time.monotonic_ns() - started
+
+    def finish(self) -> None:
+        """The group has ended: hands over a snapshot that is under way, since the next group may start from it."""
+        if self._handing:
+            self._handing.join()
 
     def last(self, run: Any) -> None:
         """No step follows: saves this one, and waits until the host has it. Snapshots that are on their
@@ -105,21 +130,59 @@ class Saver:
         self._keep(form["generation"], step, form["shard"], form["shards"], 0, run.step_ns)
         return self._agent.taken()
 
-    def _save(self, run: Any) -> None:
-        started = time.monotonic_ns()
+    def _save(self, run: Any, concurrently: bool = False) -> None:
+        started = time.monotonic_ns() - self._waited_ns
+        self._waited_ns = 0
         try:
-            self._file.write(run.tensors(run.step))
-        except OSError as problem:  # training without snapshots is better than none; the next may have room
-            if self._agent.over(run.generation):
-                return
-            self._agent.link.send(
-                "saveFailed", generation=run.generation, step=run.step, problem=str(problem)
-            )
+            found = run.tensors(run.step)
+            if completion.unchecked():  # a `state_dict` has communicated
+                completion.arrived()
+            staging = self._begin_copy(found, run) if concurrently and on_gpu(found) else None
+            if not staging:
+                self._file.write(found)
+        except OSError as problem:
+            self._failed(run.generation, run.step, problem)
             return
-        self._saved = (run.generation, run.step)
-        blocked_ns = time.monotonic_ns() - started
         form = run.form
-        self._keep(run.generation, run.step, form["shard"], form["shards"], blocked_ns, run.step_ns)
+        snapshot = (run.generation, run.step, form["shard"], form["shards"], time.monotonic_ns() - started, run.step_ns)
+        if staging:
+            self._agent.file_is_free = False
+            self._copied.clear()
+            self._handing = threading.Thread(target=self._finish_copy, args=(staging, snapshot), daemon=True, name="muster-snapshot")
+            self._handing.start()
+        else:
+            self._saved = snapshot[:2]
+            self._keep(*snapshot)
+
+    def _begin_copy(self, found: dict[str, Any], run: Any) -> Staging | None:
+        try:
+            if self._staging:
+                self._staging.begin(found, run.state.steady())
+        except RuntimeError as problem:
+            self._staging = None
+            print(f"cannot copy snapshots through pinned memory, so steps wait for them: {problem}", file=sys.stderr, flush=True)
+        return self._staging
+
+    def _finish_copy(self, staging: Staging, snapshot: tuple[int, int, int, int, int, int]) -> None:
+        """On a thread of its own."""
+        try:
+            try:
+                found = staging.finish()
+            finally:
+                self._copied.set()
+            if found is not None:
+                self._file.write(found)
+                self._saved = snapshot[:2]
+                self._keep(*snapshot)
+                return
+        except Exception as problem:  # noqa: BLE001 - the step thread may wait for the file
+            self._failed(*snapshot[:2], problem)
+        self._agent.release_file()
+
+    def _failed(self, generation: int, step: int, problem: Exception) -> None:
+        """Training without snapshots is better than none, and the next may have room."""
+        if not self._agent.over(generation):
+            self._agent.link.send("saveFailed", generation=generation, step=step, problem=str(problem))
 
     def _keep(self, generation: int, step: int, shard: int, shards: int, blocked_ns: int, step_ns: int) -> None:
         self._agent.file_is_free = False

@@ -95,6 +95,10 @@ class Rollback:
         elif versions != self._versions:
             self.moving |= self._changed(())
 
+    def steady(self) -> list[torch.Tensor]:
+        """The parameters that have not been seen to change before an update."""
+        return [parameter for i, parameter in enumerate(self._parameters) if i not in self.moving]
+
     def update_undone(self) -> None:
         """All tensors have the values again that `learn` saw."""
         self._versions = _versions(self._watched)

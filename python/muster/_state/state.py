@@ -111,6 +111,12 @@ class State:
         """Within this step."""
         return self._updates.begun
 
+    def steady(self) -> list[torch.Tensor]:
+        """The tensors that are not expected to change before the next update."""
+        inner = [optimizer.optim if zero.is_zero(optimizer) else optimizer for optimizer in self.optimizers]
+        values = [value for optimizer in inner for of in optimizer.state.values() if isinstance(of, dict) for value in of.values()]
+        return self._rollback.steady() + [value for value in values if torch.is_tensor(value)]
+
     def layers(self) -> list[torch.nn.Module]:
         """Of all models, those within others too."""
         return [layer for module in self._modules for layer in module.modules()]

@@ -28,6 +28,9 @@ public record SaveInterval(int steps, String reason) {
    */
   private static final long SPARED = 400;
 
+  /** The same for saving every step of a state without replicas. */
+  private static final long EVERY_STEP_SPARED = 100;
+
   /** What an interval costs that is twice as long as the best, or half. */
   private static final double HYSTERESIS = 0.25;
 
@@ -41,6 +44,19 @@ public record SaveInterval(int steps, String reason) {
     var best = Interval.decide(Tier.MEMORY, policy, cost, failures, current);
     int steps = best.steps() == current ? current : rung((int) best.steps(), longest);
     return new SaveInterval(steps, best.reason());
+  }
+
+  /**
+   * For a state of which some part has only one holder. Any death then goes back to a snapshot, so
+   * every step is saved if that costs less than 1 % of a step.
+   */
+  public static SaveInterval withoutReplicas(Cost cost, FailureRate failures, int current) {
+    return cost.blockedNs() < cost.stepNs() / EVERY_STEP_SPARED
+        ? new SaveInterval(
+            1,
+            "no replicas, and a snapshot costs under 1 %% of a step: blockedNs=%d stepNs=%d"
+                .formatted(cost.blockedNs(), cost.stepNs()))
+        : decide(cost, failures, current);
   }
 
   private static int longest(Cost cost) {

@@ -113,7 +113,7 @@ final class JobEventRouter {
     drain = new Drain(config.job().graceNs());
     var exposure = new Exposure();
     var risk = new FailureRisk(exposure, recoveries);
-    saves = new SavePacing(state, orders, risk);
+    saves = new SavePacing(state, orders, risk, parts);
     var status = new StatusLine(fleet);
     publication = new ProgressPublisher(state, fleet, figures, status, recoveries, stragglers);
     final var losses = new NonFiniteLossPolicy();

@@ -45,6 +45,16 @@ class SaveIntervalTest {
   }
 
   @Test
+  void givenNoReplicas_whenSavesCostUnderOnePercent_thenEveryStepIsSaved() {
+    var failures = new FailureRate(0, 0, 24 * HOUR);
+    var cheap = new Cost(SECOND / 101, 30 * SECOND, SECOND);
+    var dear = new Cost(SECOND / 99, 30 * SECOND, SECOND);
+    assertThat(SaveInterval.withoutReplicas(cheap, failures, 8).steps()).isEqualTo(1);
+    assertThat(SaveInterval.decide(cheap, failures, 8).steps()).isEqualTo(2);
+    assertThat(SaveInterval.withoutReplicas(dear, failures, 1).steps()).isEqualTo(4);
+  }
+
+  @Test
   void givenLittleDifference_whenDecidedAgain_thenTheIntervalStays() {
     var failures = new FailureRate(4, 0, 2 * HOUR);
     var cost = new Cost(SECOND / 20, 30 * SECOND, SECOND); // the best: 12 s

@@ -159,6 +159,10 @@ public final class GroupRevocation {
    * Nodes that do not answer are left out as soon as another has acknowledged; if none has, or none
    * that holds the last committed step, only the end of the lease fences them.
    *
+   * <p>Ranks that make their own groups may need a whole step to leave, and their agent kills those
+   * that take longer. Its lease is renewed while it beats: the end of the lease would also kill the
+   * ranks that have left and hold the state.
+   *
    * @return whether the group is over
    */
   boolean overdue(JobEvent.Wait awaited, Effects<JobEvent> fx) {
@@ -173,7 +177,9 @@ public final class GroupRevocation {
       leftOut.add(revocation.acknowledged());
       return true;
     }
-    heartbeats.outlast(revocation);
+    if (!state.spec().worker().ownGroups()) {
+      heartbeats.outlast(revocation);
+    }
     long leftNs = leaseLeftNs(fx.nowNs());
     fx.note(
         "generation.waiting",

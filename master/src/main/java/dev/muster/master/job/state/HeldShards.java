@@ -42,6 +42,13 @@ public final class HeldShards {
     parts = (int) byRank.stream().distinct().count();
   }
 
+  /** Whether each part is known to have a second holder. */
+  public boolean replicated() {
+    var holders = new HashMap<Integer, Integer>();
+    byShard.forEach(part -> holders.merge(part, 1, Integer::sum));
+    return !holders.isEmpty() && !holders.containsValue(1);
+  }
+
   /** What was told has proved wrong. */
   public void forget() {
     partOf = Map.of();

@@ -19,6 +19,7 @@ public final class SavePacing {
   private final JobView job;
   private final AgentCommands orders;
   private final FailureRisk risk;
+  private final HeldShards parts;
   private int every;
   private int longest; // of this generation
   private int ordered; // since the group was formed, which began with another number; 0: none
@@ -26,10 +27,11 @@ public final class SavePacing {
   private long blockedNs;
   private long stepNs;
 
-  public SavePacing(JobView job, AgentCommands orders, FailureRisk risk) {
+  public SavePacing(JobView job, AgentCommands orders, FailureRisk risk, HeldShards parts) {
     this.job = job;
     this.orders = orders;
     this.risk = risk;
+    this.parts = parts;
     this.every = chosen() ? SaveInterval.FIRST : job.spec().checkpoint().memoryEvery();
     this.longest = every;
   }
@@ -104,7 +106,10 @@ public final class SavePacing {
   private void choose(Effects<JobEvent> fx) {
     var cost = new Cost(blockedNs, risk.restartNs(), stepNs);
     var rate = risk.rate(Tier.MEMORY, fx.nowNs());
-    var choice = SaveInterval.decide(cost, rate, every);
+    var choice =
+        job.sharded() && !parts.replicated()
+            ? SaveInterval.withoutReplicas(cost, rate, every)
+            : SaveInterval.decide(cost, rate, every);
     forget();
     if (choice.steps() != every) {
       every = choice.steps();
