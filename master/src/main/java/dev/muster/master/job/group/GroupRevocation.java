@@ -177,14 +177,16 @@ public final class GroupRevocation {
       leftOut.add(revocation.acknowledged());
       return true;
     }
-    if (!state.spec().worker().ownGroups()) {
+    boolean ownGroups = state.spec().worker().ownGroups();
+    if (!ownGroups) {
       heartbeats.outlast(revocation);
     }
     long leftNs = leaseLeftNs(fx.nowNs());
     fx.note(
         "generation.waiting",
         ("no worker that holds step %d acknowledged the end of generation %s:"
-                + " waiting %.1f s for its lease to expire")
+                + " waiting %.1f s for its lease to expire"
+                + (ownGroups ? " or the ranks to leave" : ""))
             .formatted(steps.committed(), state.group().generation(), leftNs / 1e9));
     limit(Buggify.WAIT_EARLY, leftNs, JobEvent.Wait.LEASE, fx);
     return false;
