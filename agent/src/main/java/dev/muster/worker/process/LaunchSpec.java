@@ -23,6 +23,7 @@ public record LaunchSpec(
     boolean input,
     long graceNs,
     boolean preload) {
+  /** Copies the command and the environment. */
   public LaunchSpec {
     command = List.copyOf(command);
     environment = Map.copyOf(environment);

@@ -22,10 +22,12 @@ public enum ModelSize {
     return Arrays.stream(values()).filter(size -> size.label.equalsIgnoreCase(label)).findFirst();
   }
 
+  /** The number of parameters, as it is typed. */
   public String label() {
     return label;
   }
 
+  /** The number of linear layers. */
   public int layers() {
     return layers;
   }

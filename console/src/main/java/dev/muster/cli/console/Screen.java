@@ -18,6 +18,8 @@ public final class Screen {
   private final PlainOutput paper;
 
   /**
+   * Writes to a terminal or a file.
+   *
    * @param columns width of the terminal, 0 when {@code out} is not one
    */
   public Screen(PrintStream out, int columns) {
@@ -34,6 +36,7 @@ public final class Screen {
     return new Screen(System.out, Integer.getInteger(COLUMNS, 0));
   }
 
+  /** Whether the output is a terminal. */
   public boolean terminal() {
     return columns > 0;
   }

@@ -28,6 +28,7 @@ public enum TimeClass {
     this.meaning = meaning;
   }
 
+  /** The label that pages show. */
   public String meaning() {
     return meaning;
   }

@@ -83,6 +83,8 @@ public interface Operator {
   }
 
   /**
+   * The reply to a request.
+   *
    * @param text what is being done, or why nothing is
    */
   record Answer(boolean accepted, String text) {}

@@ -73,7 +73,7 @@ public final class EventText {
         group.startStep() == 0
             ? "training starts with " + workers
             : "training resumes from step %d with %s".formatted(group.startStep(), workers);
-    text +=
+    var source =
         switch (group.source()) {
           case "" -> "";
           case "storage" -> ", restored from a checkpoint";
@@ -83,6 +83,7 @@ public final class EventText {
                       ? " (%s from peers)".formatted(Words.plural(group.fetched(), "shard"))
                       : "");
         };
+    text += source;
     if (group.goesBack()) {
       return text + "; rolled back %s to continue with other data".formatted(steps(group));
     }
@@ -139,9 +140,8 @@ public final class EventText {
     if (!(event.fields().get("totalMs") instanceof Number totalMs)) {
       return event.text();
     }
-    return "recovered in "
-        + Words.milliseconds(totalMs.doubleValue())
-        + switch (String.valueOf(event.fields().get("kind"))) {
+    var how =
+        switch (String.valueOf(event.fields().get("kind"))) {
           case "SPARE" -> " with a warm spare";
           case "COLD" -> " with a new process";
           case "SHRINK" -> " by shrinking the group";
@@ -149,6 +149,7 @@ public final class EventText {
           case "RESTART" -> " by rolling back";
           default -> "";
         };
+    return "recovered in " + Words.milliseconds(totalMs.doubleValue()) + how;
   }
 
   private static String charged(Event event) {

@@ -37,6 +37,7 @@ public final class RunFolderOutlet implements RunReport.Outlet {
   private boolean large; // the one before
   private long writtenNs;
 
+  /** Opens the event log of the run folder. */
   public RunFolderOutlet(RunFolder folder) throws IOException {
     this.folder = folder;
     this.events = EventLog.open(folder.events());

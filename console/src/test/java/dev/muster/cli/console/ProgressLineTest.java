@@ -14,7 +14,8 @@ class ProgressLineTest {
     assertThat(ProgressLine.text(waiting(0, 0, ""), 1, 0)).isEqualTo("waiting for workers");
     assertThat(ProgressLine.plainCommand(waiting(2, 1, "; node n1 is slow: matmul"), 1))
         .isEqualTo(
-            "waiting for workers: 1 ready (at least 2 needed), 2 starting; node n1 is slow: matmul");
+            "waiting for workers: 1 ready (at least 2 needed), 2 starting;"
+                + " node n1 is slow: matmul");
   }
 
   @Test

@@ -22,6 +22,8 @@ public final class Signals {
   private Signals() {}
 
   /**
+   * The first signal asks for a stop; a later one ends this process at once.
+   *
    * @param stop gets the signal's name, on a thread of the JVM; must not block
    */
   public static void onStop(Consumer<String> stop) {
@@ -31,8 +33,8 @@ public final class Signals {
         signal -> {
           switch (burst.next(System.nanoTime())) {
             case FIRST -> stop.accept("SIG" + signal.getName());
-            case SAME -> {}
             case AGAIN -> Runtime.getRuntime().halt(SIGNAL_EXIT + signal.getNumber());
+            default -> {} // the same request, sent to several processes
           }
         });
     handle(ANNOUNCE_IT, _ -> {}); // not SIG_IGN, which workers would inherit
