@@ -43,7 +43,7 @@ public final class EventLines {
   private final boolean managed;
   private final Predicate<String> lostPeer;
   private final ZoneId zone;
-  private final Set<Object> hung = new HashSet<>(); // workers whose kill needs no second line
+  private final Set<Object> hung = new HashSet<>(); // workers whose exit is no new failure
   private Event revoked; // what ended the last group; null while one trains
   private GroupFormed next; // held back for the line that ends the recovery
   private boolean failureShown;
@@ -90,7 +90,7 @@ public final class EventLines {
   private List<String> exited(Event event) {
     var text = event.text();
     if (event.fields().containsKey("worker") && hung.remove(event.fields().get("worker"))) {
-      return List.of();
+      return List.of(line(event, text)); // a process that hangs in a driver may outlive SIGKILL
     }
     if (managed) {
       return failure(event);

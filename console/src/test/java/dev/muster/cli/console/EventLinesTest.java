@@ -45,7 +45,7 @@ class EventLinesTest {
   }
 
   @Test
-  void givenHungWorker_whenItIsKilled_thenItsExitAddsNoLine() {
+  void givenHungWorker_whenItIsKilled_thenItsExitIsShown() {
     var hung = new Event(0, "worker.hung", "rank 1 hangs", Map.of("worker", "n0/1", "rank", 1));
     assertThat(
             shown(
@@ -55,8 +55,8 @@ class EventLinesTest {
                 exited(KILLED, -1),
                 formed(9, 0, ""),
                 recovered("COLD")))
-        .hasSize(2)
-        .startsWith("rank 1 hangs");
+        .hasSize(3)
+        .startsWith("rank 1 hangs", KILLED);
   }
 
   @Test
