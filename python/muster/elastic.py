@@ -28,6 +28,7 @@ from ._state import warmup
 from ._state.rng import Defaults
 from ._state.validation import NEVER_RESTART, StateError, warn
 from ._tensors import garbage_collection
+from ._tensors.heap import Heap
 from .run import GroupEnded, Run
 
 UNIT = "samples"
@@ -137,12 +138,14 @@ class Worker:
         signals = Signals(self._agent.outlives)
         loader_tuning.begin()
         self._rehearse()
+        heap = Heap(self._agent.folder)
+        heap.prepare(self._agent.is_wanted)
         run, finished = None, False
         while form := self._agent.next_group(lambda order: self._saver.at_end(order, run)):
             self._ranks.add(form["rank"])
             if len(self._ranks) > 1:  # each time: the state of the former group is looked at in the next
                 forget_meshes()
-            run = Run(form, self._agent, self._saver, run, self._sharded)
+            run = Run(form, self._agent, self._saver, run, self._sharded, heap)
             finished = self._enter(run, train)
         signals.restore()
         if not finished:

@@ -22,7 +22,6 @@ from ._state.rankplan import LostError
 from ._state.rankstate import RankState
 from ._state.state import State
 from ._state.zero import is_zero
-from ._tensors.heap import Heap
 
 LOOKS_UNTIL = 1024  # steps; ranks that hold the same show it sooner
 COLLECTED_ELEMENTS_MIN = 1 << 20  # a smaller former model can wait for Python's next garbage collection
@@ -64,7 +63,7 @@ class Run:
     generation: Optional[int]
     step: int
 
-    def __init__(self, form, agent=None, saver=None, former=None, sharded=False):
+    def __init__(self, form, agent=None, saver=None, former=None, sharded=False, heap=None):
         self.rank = form["rank"]
         self.world_size = form["worldSize"]
         self.local_rank = form["localRank"]
@@ -99,7 +98,7 @@ class Run:
         self.asked: Optional[int] = None  # newest step that others may hold; known once it was left
         if former and not self._continues(former):
             former._discard()
-        self._heap = former._heap if former else agent and Heap(agent.folder)
+        self._heap = heap
         if self._heap and self.step:
             self._heap.recovers()
 
@@ -437,6 +436,8 @@ class Run:
         if self.own:
             self.own.commit(self.step + 1)
         self.step += 1
+        if self._heap:
+            self._heap.stepped()
         if self.micro:
             self.micro.after(self.step_ns / 1e9)
         self.state.begins()
@@ -444,7 +445,6 @@ class Run:
             rate = self._units * 1e9 / self.step_ns
             loss = float("nan") if self.loss is None else self.loss
             self._agent.page.applied(self.step, self.step_ns, loss, rate)
-            self._heap.stepped()
             self._note_committed()
             self._note_loss()
             if self._in_parts and self.step <= LOOKS_UNTIL and self.step & (self.step - 1) == 0:

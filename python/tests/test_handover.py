@@ -5,6 +5,7 @@ from __future__ import annotations
 import collections
 import contextlib
 import gc
+import importlib.util
 import os
 import weakref
 from typing import TYPE_CHECKING, Any
@@ -289,3 +290,33 @@ def test_ddp_broadcasts_parameters_only_if_they_differ(changed: bool) -> None:
 
     with mock.patch.object(ddp_sync, "BYTES_MIN", 1):
         assert ranks(2, work) == [0, 0]
+
+
+@pytest.mark.skipif(importlib.util.find_spec("torch.distributed.fsdp._fully_shard") is None, reason="needs FSDP2")
+def test_a_sharded_survivor_keeps_its_optimizer_state_and_may_build_on_the_meta_device() -> None:
+    from torch.distributed.fsdp import fully_shard
+
+    def sharded(device: str) -> dict[str, Any]:
+        torch.manual_seed(1)
+        model = nn.Linear(WIDTH, 3, device=device)  # the shards are uneven
+        fully_shard(model, mesh=dist.init_device_mesh("cpu", (2,)))
+        if device == "meta":
+            model.to_empty(device="cpu")
+        return {"model": model, "optimizer": torch.optim.AdamW(model.parameters())}
+
+    def moment(objects: dict[str, Any]) -> torch.Tensor:
+        return objects["optimizer"].state[objects["model"].weight]["exp_avg"].to_local()
+
+    def work(rank: int) -> None:
+        former, new, undisturbed = sharded("cpu"), sharded("meta"), sharded("cpu")
+        for objects in (former, undisturbed, undisturbed):
+            step(objects)
+        state, held = State(new, rank=rank), State(former, rank=rank)
+        state.borrow(held)
+        state.settle()
+        state.load(replicas.complete(state.tensors(), state.of_former(held), f"muster.rest.{rank}")[0])
+        assert moment(new).data_ptr() == moment(former).data_ptr()
+        step(new)
+        assert torch.equal(new["model"].weight.to_local(), undisturbed["model"].weight.to_local())
+
+    assert ranks(2, work) == [0, 0]

@@ -2,6 +2,7 @@
 
 glibc returns freed gradients and buckets to the kernel, and faults them in again 4 KiB at a time. So from a recovery on, the
 heap is not trimmed, and it grows into address space that is marked for huge pages. A GPU's caching allocator needs no such help.
+A spare faults its heap in while it waits, if the host has memory to spare.
 """
 
 from __future__ import annotations
@@ -9,6 +10,8 @@ from __future__ import annotations
 import contextlib
 import ctypes
 import os
+from collections.abc import Callable, Iterator
+from pathlib import Path
 from typing import Any
 
 import torch
@@ -20,6 +23,17 @@ MODEL_BYTES_MIN = 32 << 20
 RESERVED_MODELS = 6  # parameters, two moments, gradients, buckets, temporaries
 WARM_STEPS = 2  # DDP rebuilds its buckets in its second step
 HINT_FILE = "model-bytes"
+CALM_FILE = "model-trains"  # absent during a recovery, which a spare's page faults would slow down
+LOOK_SECONDS = 0.5
+PIECE_BYTES = 16 << 20  # that a spare faults in before it looks for a command again
+PREPARED_MODELS = 5  # the reserve without temporaries
+AVAILABLE_SHARE_MAX = 1 / 3  # that a spare takes; snapshots may need the rest
+
+# The mount, limit and usage of cgroup v2 and v1, by the controllers that /proc/self/cgroup names.
+CGROUP_FILES = {
+    "": ("/sys/fs/cgroup", "memory.max", "memory.current"),
+    "memory": ("/sys/fs/cgroup/memory", "memory.limit_in_bytes", "memory.usage_in_bytes"),
+}
 
 # As in malloc.h, with glibc's default number of mappings and the highest threshold that it would choose.
 M_TRIM_THRESHOLD, M_MMAP_THRESHOLD, M_MMAP_MAX = -1, -3, -4
@@ -33,37 +47,77 @@ class Heap:
 
     def __init__(self, folder: str) -> None:
         self._hint = os.path.join(folder, HINT_FILE)
+        self._calm = os.path.join(folder, CALM_FILE)
         self._libc = _glibc()
         self._model_bytes = 0
-        self._steps_left = 0
+        self._steps = 0  # in this group
+        self._keeps = False  # large blocks come from the heap
 
     def note(self, parameters: list[torch.Tensor]) -> None:
         """These are trained."""
         own = [p._local_tensor if isinstance(p, DTensor) else p for p in parameters]
         self._model_bytes = sum(size_of(p) for p in own if p.device.type == "cpu")
-        if self._model_bytes >= MODEL_BYTES_MIN:
-            with contextlib.suppress(OSError), open(self._hint, "w", encoding="ascii") as file:
-                file.write(str(self._model_bytes))
+
+    def prepare(self, is_wanted: Callable[[float], bool]) -> None:
+        """In a new process; returns when it is wanted, or has nothing more to do.
+
+        is_wanted: waits for so many seconds at most"""
+        while not os.path.exists(self._calm):
+            if is_wanted(LOOK_SECONDS):
+                return
+        model_bytes = self._hinted()
+        size = PREPARED_MODELS * model_bytes
+        if not size or is_wanted(LOOK_SECONDS) or size > AVAILABLE_SHARE_MAX * _available_bytes():
+            return
+        with self._reserved(RESERVED_MODELS * model_bytes) as room:
+            for piece in range(room, room + size, PIECE_BYTES) if room else ():
+                if is_wanted(0):
+                    return
+                ctypes.memset(piece, 0, min(PIECE_BYTES, room + size - piece))
 
     def recovers(self) -> None:
         """Before the former gradients are freed, or a model is built."""
+        self._steps = 0
+        with contextlib.suppress(OSError):
+            os.unlink(self._calm)
         size = self._model_bytes or self._hinted()
-        if self._libc is None or size < MODEL_BYTES_MIN or self._steps_left == WARM_STEPS:
+        if size >= MODEL_BYTES_MIN and not self._keeps:
+            with self._reserved(RESERVED_MODELS * size):
+                pass
+
+    def stepped(self) -> None:
+        self._steps += 1
+        if self._steps == 1 and self._model_bytes >= MODEL_BYTES_MIN:
+            self._write(self._hint, str(self._model_bytes))
+        if self._steps == WARM_STEPS and self._model_bytes >= MODEL_BYTES_MIN:
+            self._write(self._calm, "")
+        if self._steps == WARM_STEPS and self._keeps:
+            self._keeps = False
+            self._libc.mallopt(M_MMAP_MAX, MAPPINGS)
+
+    @contextlib.contextmanager
+    def _reserved(self, size: int) -> Iterator[int]:
+        """The address of a block that stays part of the heap afterwards, or 0. It takes no memory until it is written."""
+        if self._libc is None:
+            yield 0
             return
-        self._steps_left = WARM_STEPS
+        self._keeps = True
         self._libc.mallopt(M_TRIM_THRESHOLD, -1)
         self._libc.mallopt(M_MMAP_THRESHOLD, MAPPED_BYTES_MIN)
         self._libc.mallopt(M_MMAP_MAX, 0)  # DDP's first bucket has the size of the model
-        room = self._libc.malloc(RESERVED_MODELS * size)  # takes no memory until it is written
-        if room:
-            advise_huge_pages(room, RESERVED_MODELS * size)
+        room = self._libc.malloc(size)
+        try:
+            if room:
+                advise_huge_pages(room, size)
+            yield room or 0
+        finally:
             self._libc.free(room)
 
-    def stepped(self) -> None:
-        if self._steps_left:
-            self._steps_left -= 1
-            if not self._steps_left:
-                self._libc.mallopt(M_MMAP_MAX, MAPPINGS)
+    @staticmethod
+    def _write(path: str, text: str) -> None:
+        """Over the same text of another rank, so that a reader never finds it empty."""
+        with contextlib.suppress(OSError), open(os.open(path, os.O_CREAT | os.O_WRONLY, 0o600), "w", encoding="ascii") as file:
+            file.write(text.ljust(20))
 
     def _hinted(self) -> int:
         try:
@@ -71,6 +125,25 @@ class Heap:
                 return int(file.read())
         except (OSError, ValueError):
             return 0
+
+
+def _available_bytes() -> int:
+    """On the host, and below the limits of this process's control groups."""
+    try:
+        lines = Path("/proc/meminfo").read_text(encoding="ascii").splitlines()
+        rooms = [sum(int(line.split()[1]) << 10 for line in lines if line.startswith("MemAvailable:"))]
+        groups = [line.split(":", 2) for line in Path("/proc/self/cgroup").read_text(encoding="utf-8").splitlines()]
+    except OSError:
+        return 0
+    for _, controllers, path in groups:
+        if controllers not in CGROUP_FILES:
+            continue
+        root, *names = CGROUP_FILES[controllers]
+        for level in (Path(path), *Path(path).parents):
+            with contextlib.suppress(OSError, ValueError):  # not mounted here, or "max"
+                limit, used = (int(Path(f"{root}{level}", name).read_text(encoding="ascii")) for name in names)
+                rooms.append(limit - used)
+    return min(rooms)
 
 
 def _glibc() -> Any:
