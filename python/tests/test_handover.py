@@ -5,7 +5,6 @@ from __future__ import annotations
 import collections
 import contextlib
 import gc
-import importlib.util
 import os
 import weakref
 from typing import TYPE_CHECKING, Any
@@ -292,7 +291,7 @@ def test_ddp_broadcasts_parameters_only_if_they_differ(changed: bool) -> None:
         assert ranks(2, work) == [0, 0]
 
 
-@pytest.mark.skipif(importlib.util.find_spec("torch.distributed.fsdp._fully_shard") is None, reason="needs FSDP2")
+@pytest.mark.skipif(torch.__version__ < "2.6", reason="needs FSDP2")
 def test_a_sharded_survivor_keeps_its_optimizer_state_and_may_build_on_the_meta_device() -> None:
     from torch.distributed.fsdp import fully_shard
 

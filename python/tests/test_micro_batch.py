@@ -31,6 +31,9 @@ class Run:
     def tuned(self, text: str) -> None:
         self.told.append(text)
 
+    def arrived(self) -> None:
+        pass
+
 
 class MicroBatchTest(unittest.TestCase):
     def setUp(self) -> None:
