@@ -25,6 +25,7 @@ final class MusterRuns implements AfterEachCallback {
   private final Map<String, String> environment = new HashMap<>();
   private String input = "";
   private Path directory;
+  private Path elsewhere;
 
   /** Of the commands that are started from now on. */
   void environment(String name, String value) {
@@ -34,6 +35,11 @@ final class MusterRuns implements AfterEachCallback {
   /** Of the commands that are started from now on. */
   void input(String text) {
     input = text;
+  }
+
+  /** Commands that are started from now on work there instead of in {@link #directory}. */
+  void workIn(Path folder) {
+    elsewhere = folder;
   }
 
   /** A run whose services stay dead once a test has killed them. */
@@ -61,7 +67,7 @@ final class MusterRuns implements AfterEachCallback {
       environment.putIfAbsent("XDG_CACHE_HOME", directory().resolve("cache").toString());
       var run =
           new MusterProcess(
-              directory(),
+              elsewhere == null ? directory() : elsewhere,
               folder,
               directory().resolve("command-" + runs.size() + ".log"),
               input,

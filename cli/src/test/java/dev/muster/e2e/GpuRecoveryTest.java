@@ -1,0 +1,174 @@
+package dev.muster.e2e;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.within;
+
+import dev.muster.protocol.run.Result;
+import java.io.IOException;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.regex.Pattern;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.extension.RegisterExtension;
+import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
+
+/**
+ * Recovery in place with PyTorch's CUDA build and its ProcessGroupNCCL, on emulated GPUs. After
+ * every run each rank must have the parameters that the CPU computes without any failure, and only
+ * the ranks that had a mishap may have ended.
+ */
+@Timeout(Await.TEST_SECONDS)
+class GpuRecoveryTest {
+  /** No claim of speed: it is less than the minute for which PyTorch's watchdog can sleep. */
+  private static final double WITHOUT_WATCHDOG_MS = 45_000;
+
+  /** Working directory and cache of all runs, so that preload records the imports once. */
+  @TempDir static Path shared;
+
+  @RegisterExtension final MusterRuns muster = new MusterRuns();
+
+  @BeforeEach
+  void needsTheEmulator() {
+    EmulatedGpus.environment().forEach(muster::environment);
+    muster.environment("PYTHONPATH", Path.of("..", "python").toAbsolutePath().toString());
+    muster.environment("MISHAPS", muster.directory().toString());
+    muster.environment("XDG_CACHE_HOME", shared.resolve("cache").toString());
+    muster.workIn(shared);
+  }
+
+  /** The options are those of the script, the flags those of {@code muster run}. */
+  private MusterProcess train(int ranks, String options, String... flags) {
+    muster.environment("OPTIONS", options);
+    var words = new ArrayList<>(List.of("--elastic", "--preload", "--nproc-per-node", "" + ranks));
+    words.addAll(List.of(flags));
+    words.add(Torch.script("gpu_mishaps.py").toString());
+    var run = muster.run(words.toArray(String[]::new));
+    assertThat(run.awaitResult().exitCode()).as(run.output()).isZero();
+    assertThat(lines(run, "RESULT "))
+        .as(run.output())
+        .hasSize(ranks)
+        .allMatch(line -> line.contains("RESULT equal"));
+    return run;
+  }
+
+  private static List<String> lines(MusterProcess run, String part) {
+    return run.output().lines().filter(line -> line.contains(part)).toList();
+  }
+
+  private void assertDeaths(MusterProcess run, int deaths, String... mishaps) {
+    assertThat(run.events("worker.exited")).as(run.output()).hasSize(deaths);
+    for (var mishap : mishaps) {
+      assertThat(muster.directory().resolve(mishap + ".happened")).exists();
+    }
+  }
+
+  private static void assertNoWaitForTheWatchdog(Result result) {
+    assertThat(result.recoveries()).isNotEmpty().allMatch(r -> r.totalMs() < WITHOUT_WATCHDOG_MS);
+  }
+
+  /** The undisturbed run also records the imports for the second. */
+  @Test
+  void givenForkedRanks_whenEachIsKilledInTurn_thenTheOtherKeepsItsProcess() {
+    assertDeaths(train(2, ""), 0);
+    var run = train(2, "--steps 40", "--fail", "rank=1@step=15", "--fail", "rank=0@step=30");
+    assertDeaths(run, 2);
+    assertNoWaitForTheWatchdog(run.awaitResult());
+    assertThat(lines(run, "RESULT ")).allMatch(line -> line.endsWith("the rank was forked"));
+  }
+
+  @Test
+  void givenADeathInSetUpAndTwoHangs_whenRankZeroWaitsForThem_thenItIsSpared() {
+    var options = "--steps 30 --death-in-set-up --hang 10 --hang-at-item 20";
+    var run = train(2, options, "-Dmuster.job.hang.floor=4s");
+    assertDeaths(run, 3, "death-in-set-up", "hang", "hang-at-item");
+    assertThat(run.events("worker.hung"))
+        .extracting(hung -> hung.fields().get("rank"))
+        .containsExactly(1, 1);
+  }
+
+  /** Its own abort has then destroyed the group. */
+  @Test
+  void givenARankWithoutMemory_whenItLeavesItsGroupFirst_thenNoProcessEnds() {
+    assertDeaths(train(2, "--out-of-memory 6", "--elastic-batch", "16:4,8"), 0, "out-of-memory");
+  }
+
+  @Test
+  void givenASourceThatDiesWhileItSends_whenTheTransferIsAborted_thenNothingOfItCounts() {
+    muster.environment("GPU_EMULATOR_ABORT_MS", "500");
+    var run = train(2, "--steps 40 --source-dies 10", "--fail", "rank=1@step=20");
+    assertDeaths(run, 2, "source-dies");
+  }
+
+  @Test
+  void givenALossThatTheWatchdogSeesFirst_whenTheGroupIsLeft_thenNoRankWaitsForItsSleep() {
+    muster.environment("GPU_EMULATOR_PEER_LOSS", "error");
+    var run = train(2, "--connection-ends 6");
+    assertDeaths(run, 1, "connection-ends");
+    assertNoWaitForTheWatchdog(run.awaitResult());
+  }
+
+  @Test
+  void givenAWatchdogThatDoesNotSleep_whenItSeesALossFirst_thenNoAbortedAllReduceIsApplied() {
+    muster.environment("GPU_EMULATOR_PEER_LOSS", "error");
+    muster.environment("TORCH_NCCL_WAIT_TIMEOUT_DUMP_MILSEC", "10");
+    assertDeaths(train(2, "--connection-ends 6"), 1, "connection-ends");
+  }
+
+  /**
+   * The watchdog would leave a key in the store that ends each process that reads it, by default
+   * after 8 minutes. The steps are slow because the key is only read while no collective ends.
+   */
+  @Test
+  void givenALossThatTheWatchdogSeesFirst_whenTrainingResumes_thenNoRankGetsItsDumpSignal()
+      throws IOException {
+    muster.environment("GPU_EMULATOR_PEER_LOSS", "error");
+    muster.environment("TORCH_NCCL_HEARTBEAT_TIMEOUT_SEC", "3");
+    muster.environment("TORCH_NCCL_WAIT_TIMEOUT_DUMP_MILSEC", "500");
+    var run = train(2, "--steps 11 --pause 1 --connection-ends 3");
+    assertDeaths(run, 1, "connection-ends");
+    try (var files = Files.walk(muster.directory())) {
+      for (var file : files.filter(Files::isRegularFile).toList()) {
+        assertThat(Files.readString(file, StandardCharsets.ISO_8859_1))
+            .doesNotContainIgnoringCase("observed flight recorder dump signal");
+      }
+    }
+  }
+
+  @Test
+  void givenARestoredSurvivor_whenItTrains_thenItNeedsNoMoreDeviceMemoryThanTheNewRank() {
+    var run = train(2, "--width 1024 --layers 16 --steps 6", "--fail", "rank=1@step=3");
+    assertDeaths(run, 1);
+    var bytesPerParameter =
+        Pattern.compile("MEMORY training in generation 2: ([0-9.]+)")
+            .matcher(run.output())
+            .results()
+            .map(found -> Double.valueOf(found.group(1)))
+            .toList();
+    assertThat(bytesPerParameter).as(run.output()).hasSize(2);
+    assertThat(bytesPerParameter.getFirst()).isCloseTo(bytesPerParameter.getLast(), within(1.0));
+  }
+
+  @Test
+  void givenAShardedModelThatFillsTwoThirdsOfTheDevice_whenItIsRestored_thenItFits() {
+    muster.environment("GPU_EMULATOR_MIB", "1000");
+    var run = train(2, "--sharded --width 1024 --layers 32 --steps 4", "--fail", "rank=1@step=3");
+    assertDeaths(run, 1);
+    assertThat(run.output()).doesNotContain("OutOfMemoryError");
+  }
+
+  /** A mesh and its sends have communicators of their own. */
+  @ParameterizedTest
+  @ValueSource(strings = {"--steps 150", "--steps 80 --sharded"})
+  void givenThreeRanks_whenOneDiesTenTimesAtAnyMoment_thenNoOtherDoes(String options) {
+    var run =
+        train(3, options + " --random-deaths 10", "-Dmuster.job.max-kills-without-progress=0");
+    assertDeaths(run, 10, "random-9");
+  }
+}

@@ -1,0 +1,173 @@
+"""Trains a small model on the GPU of each rank, with mishaps, and compares it with the same training on the CPU.
+
+The options are in the variable OPTIONS: as arguments they would make preload record the imports again for each run.
+Each mishap happens once, and leaves a file of its name in the folder MISHAPS.
+"""
+
+import argparse
+import os
+import random
+import signal
+import threading
+import time
+from pathlib import Path
+
+import muster
+import torch
+import torch.distributed as dist
+from torch.distributed.fsdp import fully_shard
+from torch.nn.parallel import DistributedDataParallel
+
+parser = argparse.ArgumentParser()
+parser.add_argument("--steps", type=int, default=12)
+parser.add_argument("--width", type=int, default=32)
+parser.add_argument("--layers", type=int, default=2)
+parser.add_argument("--pause", type=float, default=0.01, help="seconds in each step")
+parser.add_argument("--sharded", action="store_true")
+parser.add_argument("--death-in-set-up", action="store_true", help="rank 1 dies while the others connect")
+parser.add_argument("--random-deaths", type=int, default=0, help="one in each generation, while restoring or training")
+parser.add_argument("--source-dies", type=int, help="from this step on, while it sends the state")
+parser.add_argument("--hang", type=int, help="step in which rank 1 hangs, while the others wait before their update")
+parser.add_argument("--hang-at-item", type=int, help="the same, while they wait in code of the script")
+parser.add_argument("--connection-ends", type=int, help="step in which rank 1 disconnects, a second before it dies")
+parser.add_argument("--out-of-memory", type=int, help="step in which rank 1 runs out of memory")
+options = parser.parse_args(os.environ["OPTIONS"].split())
+
+MISHAPS = Path(os.environ["MISHAPS"])
+FORKED_WITHOUT_EXEC = 0x40  # a flag of the kernel's
+PARAMETER_BYTES = 4 * options.width**2
+current = argparse.Namespace(restores_step=None, ranks=0, parameters=None)
+
+
+def made(device):
+    torch.manual_seed(0)
+    layers = (torch.nn.Linear(options.width, options.width) for _ in range(options.layers))
+    return torch.nn.Sequential(*layers).to(device)
+
+
+def loss(model, step, rank, device):
+    x = torch.randn(4, options.width, generator=torch.Generator().manual_seed(step * 100 + rank)).to(device)
+    return (model(x) - x).square().mean()
+
+
+def first_time(mishap):
+    try:
+        (MISHAPS / f"{mishap}.happened").touch(exist_ok=False)
+    except FileExistsError:
+        return False
+    return True
+
+
+def die(after_seconds=0.0):
+    """The delay lets the other ranks get to where they wait for this one; they have to survive without it too."""
+    time.sleep(after_seconds)
+    os.kill(os.getpid(), signal.SIGKILL)
+
+
+def dying_as_source(plain, sends):
+    """Wraps an operation of process groups: the source dies before it sends the first weights."""
+
+    def operation(group, tensors, *arguments, **named):
+        restores = current.restores_step is not None and current.restores_step >= options.source_dies
+        weights = tensors[0].nbytes % PARAMETER_BYTES == 0 or tensors[0].nbytes > 2 * PARAMETER_BYTES
+        if restores and weights and sends(group, *arguments) and first_time("source-dies"):
+            torch.cuda.synchronize()
+            die(0.3)
+        return plain(group, tensors, *arguments, **named)
+
+    return operation
+
+
+def dying_before_connecting(plain):
+    def init_process_group(*arguments, **named):
+        plain(*arguments, **named)
+        if dist.get_rank() == 1 and first_time("death-in-set-up"):
+            die(2)
+
+    return init_process_group
+
+
+def dies_at_random(run):
+    """Whether this rank is the next to die; it does so within 0.4 s."""
+    number = len(list(MISHAPS.glob("random-*.happened")))
+    if number == options.random_deaths or run.rank != run.generation % run.world_size or not first_time(f"random-{number}"):
+        return False
+    threading.Thread(target=die, args=(random.Random(number).uniform(0, 0.4),)).start()
+    return True
+
+
+def mishap_of_rank_one(run, step):
+    if step == options.out_of_memory and run.batch().micro > 4 and first_time("out-of-memory"):
+        torch.empty(1 << 40, device=run.device)
+    if step == options.hang and first_time("hang") or step == options.hang_at_item and first_time("hang-at-item"):
+        time.sleep(1000)
+    if step == options.connection_ends and first_time("connection-ends"):
+        dist.distributed_c10d._abort_process_group()
+        die(1)
+
+
+def report_memory(run, phase):
+    peak = torch.cuda.max_memory_allocated() / (options.layers * options.width**2)
+    print(f"MEMORY {phase} in generation {run.generation}: {peak:.1f} bytes a parameter", flush=True)
+    torch.cuda.reset_peak_memory_stats()
+
+
+def train(run):
+    assert run.device.type == "cuda" and dist.get_backend() == "nccl"
+    doomed = dies_at_random(run)
+    torch.cuda.reset_peak_memory_stats()
+    parallel = model = made(run.device)
+    if options.sharded:
+        mesh = dist.init_device_mesh("cuda", (run.world_size, 1), mesh_dim_names=("replicate", "shard"))
+        for part in (*model, model):
+            fully_shard(part, mesh=mesh)
+    optimizer = torch.optim.AdamW(model.parameters(), lr=1e-3)
+    current.restores_step = run.step
+    run.restore(model=model, optimizer=optimizer)
+    current.restores_step = None
+    if not options.sharded:
+        parallel = DistributedDataParallel(model)
+    report_memory(run, "restoring")
+    for step in run.steps(options.steps):
+        time.sleep(1000 if doomed and step == options.steps - 1 else options.pause)  # no death may be left over
+        if run.rank == 1:
+            mishap_of_rank_one(run, step)
+        optimizer.zero_grad()
+        own = loss(parallel, step, run.rank, run.device)
+        own.backward()
+        if step == options.hang_at_item:
+            own.item()
+        optimizer.step()
+    report_memory(run, "training")
+    current.ranks = run.world_size
+    current.parameters = [(p.to_local() if options.sharded else p).detach().cpu() for p in model.parameters()]
+
+
+def expected(ranks):
+    model = made("cpu")
+    optimizer = torch.optim.AdamW(model.parameters(), lr=1e-3)
+    for step in range(options.steps):
+        optimizer.zero_grad()
+        for rank in range(ranks):
+            (loss(model, step, rank, "cpu") / ranks).backward()
+        optimizer.step()
+    return list(model.parameters())
+
+
+def report_result():
+    apart = torch.stack([(a - b).abs().max() for a, b in zip(current.parameters, expected(current.ranks))]).max().item()
+    tolerance = 0 if current.ranks == 2 else 1e-6  # only halving is exact
+    flags = int(Path("/proc/self/stat").read_text().rpartition(")")[2].split()[6])
+    started = "forked" if flags & FORKED_WITHOUT_EXEC else "executed"
+    print(f"RESULT {'equal' if apart <= tolerance else 'differs'}: by {apart:g}; the rank was {started}", flush=True)
+
+
+if __name__ == "__main__":
+    if options.source_dies:
+        groups = dist.ProcessGroup
+        groups.broadcast = dying_as_source(groups.broadcast, lambda group, how: how.rootRank == group.rank())
+        groups.send = dying_as_source(groups.send, lambda *_: True)
+    if options.death_in_set_up:
+        dist.init_process_group = dying_before_connecting(dist.init_process_group)
+    muster.elastic(train, sharded=options.sharded)
+    report_result()
