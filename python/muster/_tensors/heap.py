@@ -2,7 +2,7 @@
 
 glibc returns freed gradients and buckets to the kernel, and faults them in again 4 KiB at a time. So from a recovery on, the
 heap is not trimmed, and it grows into address space that is marked for huge pages. A GPU's caching allocator needs no such help.
-A spare faults its heap in while it waits, if the host has memory to spare.
+A spare faults its heap in while it waits, if that takes under a third of the available memory.
 """
 
 from __future__ import annotations
