@@ -111,7 +111,7 @@ class FlightsCommandTest {
     assertThat(out.toString())
         .contains("group dp generation 7 now, in " + run.shared(host) + ":")
         .contains("rank 1 did not arrive at allReduce #2 of dp (FLOAT32, 4 KiB); rank 0 waits")
-        .containsPattern("rank 0 pid \\d+:\\n  .* s ago: allReduce #2 of dp .* goes on\\n")
+        .containsPattern("rank 0 pid \\d+:\\n  .* s ago: allReduce #2 of dp .* still running\\n")
         .containsPattern("rank 1 pid \\d+:\\n  .* s ago: barrier #1 of dp took .* us\\n");
   }
 

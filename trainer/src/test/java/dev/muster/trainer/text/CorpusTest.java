@@ -180,7 +180,7 @@ class CorpusTest {
       assertThat(windows.at(1000, 0)).isEqualTo('0');
       Files.writeString(file, "0123456789");
       assertThatThrownBy(() -> windows.at(1001, 0))
-          .hasMessageContaining("while it was trained on: file=" + file);
+          .hasMessageContaining("truncated during training: file=" + file);
       assertThatThrownBy(() -> windows.at(1001, 0)).isInstanceOf(IllegalStateException.class);
     }
   }
