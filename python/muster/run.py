@@ -22,6 +22,7 @@ from ._state.rankplan import LostError
 from ._state.rankstate import RankState
 from ._state.state import State
 from ._state.zero import is_zero
+from ._tensors.memory import has_size
 
 LOOKS_UNTIL = 1024  # steps; ranks that hold the same show it sooner
 COLLECTED_ELEMENTS_MIN = 1 << 20  # a smaller former model can wait for Python's next garbage collection
@@ -93,6 +94,7 @@ class Run:
         self._parts = None  # numbers of those that the ranks hold, as they were told
         self._in_parts = bool(agent and sharded and self.world_size > 1)
         # of a host that is silent nobody could say otherwise which step it holds
+        self._communicates_late = False  # after a step's first update began: ZeRO's broadcast, another optimizer's gradients
         self._apart = apart = bool(agent and len(form.get("hosts") or []) > 1)
         self._agreement = Agreement(agent, self.generation) if self._in_parts or apart else None
         self.asked: Optional[int] = None  # newest step that others may hold; known once it was left
@@ -117,7 +119,7 @@ class Run:
             gc.collect()  # models and optimizers are in cycles
 
     def _is_large(self):
-        elements = sum(p.numel() for layer in self.state.layers() for p in layer._parameters.values() if p is not None)
+        elements = sum(p.numel() for layer in self.state.layers() for p in layer._parameters.values() if has_size(p))
         return elements >= COLLECTED_ELEMENTS_MIN
 
     def restore(self, **objects: Any) -> None:
@@ -158,6 +160,8 @@ class Run:
                 self._cannot_restore(lost)
         for cached in self._cached:
             cached.apply()
+        late = len(self.state.optimizers) > 1 or any(map(is_zero, self.state.optimizers))
+        self._communicates_late = any(gather(late)) if self._spans_gpu_hosts() else late
         self._all_arrived()
         if not self.step:
             initial_values.regain(self.state.trained())
@@ -280,7 +284,8 @@ class Run:
         former = self._former
         held = self.state.of_former(former.state) if former and former.holds(self.step) else {}
         wanted = self.state.tensors()
-        return replicas.complete(wanted, held, self.state.whole()[0], self.state.striped(wanted))
+        striped = replicas.Striped(self.state.striped(wanted), former.state.striped(held) if held else ())
+        return replicas.complete(wanted, held, self.state.whole()[0], striped)
 
     def _tell_parts(self):
         """Called by all ranks: layers may have got names since."""
@@ -422,10 +427,10 @@ class Run:
         if not self.state.updated():
             completion.arrived()
             self._agree()  # others may wait with their updates
-        elif any(map(is_zero, self.state.optimizers)):  # its update broadcasts the parameters
-            self._all_arrived()
         elif completion.unchecked():  # a collective during or after the update
             completion.arrived()
+        if self._communicates_late:
+            self._all_arrived()
         self._in_step = False
         self.state.ends()
         for cached in self._cached if self._agent else ():
@@ -473,8 +478,11 @@ class Run:
     def _all_arrived(self):
         """Called by all ranks."""
         completion.arrived()
-        if self._apart and torch.distributed.get_backend() == "nccl":
+        if self._spans_gpu_hosts():
             completion.confirm()
+
+    def _spans_gpu_hosts(self):
+        return self._apart and torch.distributed.get_backend() == "nccl"
 
     def _agree(self):
         self._note_own()

@@ -13,10 +13,11 @@ from unittest import mock
 import pytest
 import torch
 import torch.distributed as dist
-from muster._groups import replicas, shared_slots, transfer
-from muster._state import ddp_sync, updates
+from muster._groups import completion, replicas, shared_slots, transfer
+from muster._state import ddp_sync, initial_values, updates
 from muster._state.state import State
 from muster._state.validation import StateError
+from muster._tensors.heap import Heap
 from muster.run import Run
 from processes import ranks
 from torch import nn
@@ -226,8 +227,9 @@ def test_a_shard_comes_from_all_of_its_replicas() -> None:
         state = State(objects, rank=rank)
         state.settle()
         wanted = state.tensors()
+        striped = replicas.Striped(state.striped(wanted), state.striped(wanted))
         with counted() as sizes:
-            state.load(replicas.complete(wanted, wanted if rank else {}, f"muster.rest.{rank}", state.striped(wanted))[0])
+            state.load(replicas.complete(wanted, wanted if rank else {}, f"muster.rest.{rank}", striped)[0])
         assert set(+sizes) == (set() if rank else {1, 2})
         assert_equal(objects, built(1, steps=2))
 
@@ -319,3 +321,79 @@ def test_a_sharded_survivor_keeps_its_optimizer_state_and_may_build_on_the_meta_
         assert torch.equal(new["model"].weight.to_local(), undisturbed["model"].weight.to_local())
 
     assert ranks(2, work) == [0, 0]
+
+
+def test_ranks_that_swap_their_shards_cut_them_alike() -> None:
+    """Only one of the two shards is large enough to be striped."""
+
+    def shard(number: int, seed: int) -> State:
+        torch.manual_seed(seed)
+        sizes = [WIDTH * WIDTH, 8] if number else [8, 8]
+        model = nn.ParameterDict({name: nn.Parameter(torch.randn(size)) for name, size in zip("ab", sizes)})
+        state = State({"model": model}, rank=dist.get_rank())
+        state._lonely = {"model/a", "model/b"}
+        return state
+
+    def work(rank: int) -> None:
+        former = entered(2, rank=rank, size=2)
+        former.state, former.held = shard(1 - rank, 1), 2
+        run = entered(2, rank=rank, size=2)
+        run.state, run._former = shard(rank, 2), former
+        run._exchanged()
+        assert_equal(run.state.objects, shard(rank, 1).objects)
+
+    assert ranks(2, work) == [0, 0]
+
+
+@pytest.mark.skipif(torch.__version__ < "2.0", reason="needs step hooks")
+def test_a_step_hook_runs_once_on_survivors_and_on_new_ranks() -> None:
+    """It may call a collective."""
+    for former in (built(1, steps=2), None):
+        objects, calls = built(2), []
+        objects["optimizer"].register_step_pre_hook(lambda *_, calls=calls: calls.append(1))
+        state = State(objects, rank=0)
+        if former:
+            state.borrow(State(former, rank=0))
+        with mock.patch.object(updates, "SHARE_BYTES_MIN", 1):
+            state.settle()
+        assert calls == [1]
+
+
+@pytest.mark.skipif(torch.__version__ < "2.6", reason="needs FSDP2")
+def test_a_restored_sharded_model_can_be_converted() -> None:
+    from torch.distributed.fsdp import fully_shard
+
+    def work(_: int) -> None:
+        model = fully_shard(nn.Linear(4, 4), mesh=dist.init_device_mesh("cpu", (2,)))
+        initial_values.lose(list(model.parameters()))
+        assert model.half().weight.dtype == torch.half
+
+    assert ranks(2, work) == [0, 0]
+
+
+def test_writing_the_same_values_before_the_restore_overwrites_nothing() -> None:
+    """DDP's constructor does that on rank 0."""
+    objects = built(1)
+    run = entered(2, left_at(2, objects))
+    with torch.no_grad():
+        objects["model"][2].weight.mul_(1)
+    run.restore(**objects)
+    assert_equal(objects, built(1, steps=2))
+
+
+def test_a_lazy_module_has_no_size_yet(tmp_path: Any) -> None:
+    model, run = nn.LazyLinear(4), entered(0)
+    run._heap = Heap(str(tmp_path))
+    run.restore(model=model, optimizer=torch.optim.SGD(model.parameters(), lr=0.1))
+    assert run.leaves() == 0
+
+
+def test_an_update_after_the_first_is_confirmed_between_hosts() -> None:
+    """Only the first one of a step waits for all ranks."""
+    objects, run = built(1), entered(0)
+    with mock.patch.object(Run, "_spans_gpu_hosts", return_value=True), mock.patch.object(completion, "confirm") as confirm:
+        run.restore(**objects, second=torch.optim.SGD(objects["model"].parameters(), lr=0.1))
+        confirm.reset_mock()
+        for _ in run.steps(2):
+            step(objects)
+    assert confirm.call_count == 2

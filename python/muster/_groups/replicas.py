@@ -93,14 +93,24 @@ def _digest(plain: dict[str, tuple[tuple[int, ...], str]]) -> bytes:
     return hashlib.blake2b(repr(sorted(plain.items())).encode(), digest_size=16).digest()
 
 
-def complete(wanted: Found, held: Found, rest: str, striped: Collection[str] = ()) -> tuple[Found, list[int] | None]:
+class Striped(NamedTuple):
+    """Names of tensors that are equal in all replicas, so that several ranks may send a share of them. A rank may hold
+    another part than it wants, and both ends of a transfer must cut a part alike."""
+
+    wanted: Collection[str] = ()
+    held: Collection[str] = ()
+
+
+UNSTRIPED = Striped()
+
+
+def complete(wanted: Found, held: Found, rest: str, striped: Striped = UNSTRIPED) -> tuple[Found, list[int] | None]:
     """Called by all ranks: each gets what it wants, from its own part or those of others. Also returns what
     `numbers` would tell then, where that is known.
 
     wanted: tells which tensors, of which places; they may be written
     held: of the state that is to go on; empty: nothing
     rest: name under which this rank looks for what is no tensor
-    striped: names of tensors that are equal in all replicas, so that several ranks may send a share of them
 
     Unlike, on all of them: look for what is `lonely` first
     OSError, on all of them: some of it is nowhere
@@ -171,7 +181,7 @@ def _exchange(
     wanted: Found,
     held: Found,
     rest: str,
-    striped: Collection[str] = (),
+    striped: Striped = UNSTRIPED,
     replicas_of: Callable[[int], list[int]] = lambda _: [],
 ) -> Found:
     """What is no tensor goes between one pair of ranks after the other, in the same order everywhere."""
@@ -195,8 +205,8 @@ def _exchange(
         found, pieces = wanted if here == route.to else held, orders[route.to].get(route.source)
         if pieces is not None:
             return route.chunks(_cut(found, pieces), [])
-        names = _names(found)
-        return route.chunks([_own(found[n]) for n in names if n not in striped], [_own(found[n]) for n in names if n in striped])
+        names, large = _names(found), striped.wanted if here == route.to else striped.held
+        return route.chunks([_own(found[n]) for n in names if n not in large], [_own(found[n]) for n in names if n in large])
 
     move(routes, chunks_of)
     own = wanted if orders[here] else held

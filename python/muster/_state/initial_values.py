@@ -7,12 +7,15 @@ import weakref
 
 import torch
 
+from .._tensors.parts import DTensor
+
 _used: weakref.WeakValueDictionary[int, torch.Tensor] = weakref.WeakValueDictionary()
 
 
 def lose(parameters: list[torch.Tensor]) -> None:
-    """They have been trained, or are about to be overwritten."""
-    _used.update({id(parameter): parameter for parameter in parameters})
+    """They have been trained, or are about to be overwritten. A DTensor does not outlive its group, and `Module.to`
+    refuses one that has a weak reference."""
+    _used.update({id(parameter): parameter for parameter in parameters if not isinstance(parameter, DTensor)})
 
 
 def regain(parameters: list[torch.Tensor]) -> None:

@@ -69,7 +69,7 @@ class Rollback:
             self._take_sums()
         else:
             for i in self._untrained - self._constant - self.moving:  # such as an average, which may move at any time
-                self._sums[i] = _checksum(self._watched[i])
+                self._sums[i] = checksum(self._watched[i])
         self._copies = []  # frees the former ones first
         self._copies = [(t, t.clone()) for t in small + [self._watched[i] for i in self.moving if i < len(self._watched)]]
         groups = [group for optimizer in self._optimizers for group in optimizer.param_groups]
@@ -78,7 +78,7 @@ class Rollback:
 
     def _take_sums(self) -> None:
         began = time.monotonic()
-        before, self._sums = self._sums, [_checksum(tensor) for tensor in self._watched]
+        before, self._sums = self._sums, [checksum(tensor) for tensor in self._watched]
         if before:
             self._constant = {i for i in self._constant if _same(before[i], self._sums[i])}
         if torch.cuda.is_initialized():
@@ -112,7 +112,7 @@ class Rollback:
             if i in self.moving:
                 continue
             if i in summed and self._sums[i] is not None:
-                if not _same(self._sums[i], _checksum(tensor)):
+                if not _same(self._sums[i], checksum(tensor)):
                     changed.add(i)
             elif _version(tensor) != self._versions[i]:
                 changed.add(i)
@@ -166,7 +166,7 @@ def _version(tensor: torch.Tensor) -> tuple[int, int]:
         return 0, 0
 
 
-def _checksum(tensor: torch.Tensor) -> torch.Tensor | None:
+def checksum(tensor: torch.Tensor) -> torch.Tensor | None:
     integers = _INTEGERS.get(tensor.element_size()) if _is_plain(tensor) and not tensor.is_meta else None
     if integers is None or (tensor.numel() and not tensor.data_ptr()):  # FSDP frees the storage of some
         return None

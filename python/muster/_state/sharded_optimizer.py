@@ -67,8 +67,7 @@ def _can(optimizer: torch.optim.Optimizer, params: list[Any]) -> bool:
     """On a GPU PyTorch would take another way for plain tensors, which may add in another order."""
     return (
         all(isinstance(param, DTensor) for param in params)
-        and type(optimizer) in BY_ELEMENT
-        and not _is_watched(optimizer)
+        and is_elementwise(optimizer)
         and not any(group.get("differentiable") for group in optimizer.param_groups)
         and all(
             param.dim() > 0
@@ -79,17 +78,12 @@ def _can(optimizer: torch.optim.Optimizer, params: list[Any]) -> bool:
     )
 
 
-def _is_watched(optimizer: torch.optim.Optimizer) -> bool:
-    """By hooks, which may look at its tensors."""
+def is_elementwise(optimizer: torch.optim.Optimizer) -> bool:
+    """Whether its step treats each element by itself, and runs no hook, which may look at tensors or call a collective."""
     every = import_module("torch.optim.optimizer")  # torch.optim has no such name
-    return any(
-        (
-            optimizer._optimizer_step_pre_hooks,
-            optimizer._optimizer_step_post_hooks,
-            every._global_optimizer_pre_hooks,
-            every._global_optimizer_post_hooks,
-        )
-    )
+    hooks = ((optimizer, "_optimizer_step_%s_hooks"), (every, "_global_optimizer_%s_hooks"))
+    watched = any(getattr(owner, name % when, None) for owner, name in hooks for when in ("pre", "post"))
+    return type(optimizer) in BY_ELEMENT and not watched
 
 
 def _own(value: Any) -> Any:

@@ -22,7 +22,7 @@ from .._tensors.tensors import as_bytes
 from . import validation, zero
 from .collective_state_dict import Cached
 from .loading import adopt_from, loads_in_place, write
-from .rollback import Rollback
+from .rollback import Rollback, checksum
 from .updates import Updates, borrow_state, parameters_of, settle
 from .wrappers import state_dict_of
 
@@ -64,7 +64,7 @@ class State:
         self._updates = Updates(self.optimizers, self._update_begins, self._rollback.update_undone)
         self._notes: dict[str, Any] = {}
         self._lonely: set[str] = set()  # names of whole tensors that other ranks lack
-        self._left_with: list[tuple[torch.Tensor, int]] = []  # trained parameters, and their versions when training was left
+        self._left_with: list[tuple[torch.Tensor, int, Any]] = []  # trained parameters, versions and checksums when training was left
 
     def follows(self, former: State) -> None:
         """Keeps what the former entry has learned about the script's steps."""
@@ -100,12 +100,13 @@ class State:
             return -1
         for name, note in self._notes.items():
             self._others[name].load_state_dict(note)
-        self._left_with = [(parameter, parameter._version) for parameter in self.trained()]
+        self._left_with = [(parameter, parameter._version, checksum(parameter)) for parameter in self.trained()]
         return committed
 
     def is_intact(self) -> bool:
         """Since `held`. The next entry into the training function can write to a model that was built outside it."""
-        return all(parameter._version == version for parameter, version in self._left_with)
+        written = [(parameter, before) for parameter, version, before in self._left_with if parameter._version != version]
+        return all(before is not None and bool(before == checksum(parameter)) for parameter, before in written)
 
     def updated(self) -> bool:
         """Within this step."""

@@ -12,7 +12,7 @@ import torch
 
 from .._tensors.memory import size_of
 from .._tensors.parts import DTensor, Part, like, local
-from .sharded_optimizer import BY_ELEMENT, as_whole, zeros
+from .sharded_optimizer import as_whole, is_elementwise, zeros
 from .zero import is_zero
 
 # `settle` makes gradients for this many shares of the parameters, one share after the other.
@@ -148,7 +148,7 @@ def settle(optimizer: Any) -> None:
 def _shares(optimizer: Any) -> list[list[torch.Tensor]]:
     """One share for an optimizer that may need all gradients at once."""
     trained = [p for p in parameters_of(optimizer) if p.requires_grad]
-    if type(optimizer) not in BY_ELEMENT:
+    if not is_elementwise(optimizer):
         return [trained]
     sizes = [size_of(p._local_tensor if isinstance(p, DTensor) else p) for p in trained]
     limit = max(SHARE_BYTES_MIN, sum(sizes) // SHARES)
@@ -166,7 +166,7 @@ def _shares(optimizer: Any) -> list[list[torch.Tensor]]:
 def borrow_state(optimizer: Any, former: Any) -> bool:
     """Instead of `settle`: gives a new optimizer the state tensors of the former one, on the mesh of its own parameters.
     Returns whether they are what `settle` would make; if not, the optimizer stays without a state."""
-    if type(optimizer) not in BY_ELEMENT or type(former) is not type(optimizer) or optimizer.state:
+    if not is_elementwise(optimizer) or type(former) is not type(optimizer) or optimizer.state:
         return False
     mine, theirs = parameters_of(optimizer), parameters_of(former)
     if len(mine) != len(theirs):

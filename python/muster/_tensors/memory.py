@@ -13,9 +13,14 @@ from torch.multiprocessing.reductions import StorageWeakRef
 HUGE_PAGE_BYTES = 2 << 20
 
 
+def has_size(tensor: torch.Tensor | None) -> bool:
+    """The parameters of a lazy module have none before its first call."""
+    return tensor is not None and not torch.nn.parameter.is_lazy(tensor)
+
+
 def size_of(tensor: torch.Tensor) -> int:
     """In bytes."""
-    return int(tensor.numel() * tensor.element_size())
+    return int(tensor.numel() * tensor.element_size()) if has_size(tensor) else 0
 
 
 def is_same(one: torch.Tensor, other: torch.Tensor) -> bool:
