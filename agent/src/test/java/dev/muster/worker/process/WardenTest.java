@@ -84,8 +84,9 @@ class WardenTest {
                 AgentMain.class.getName(),
                 folder.toString(),
                 Long.toString(leaseMs)));
-    Process agent =
-        new ProcessBuilder(command).redirectError(ProcessBuilder.Redirect.INHERIT).start();
+    // An agent that a failed test leaves behind must not hold a pipe that the build waits for.
+    var errors = folder.resolve("agent.log").toFile();
+    Process agent = new ProcessBuilder(command).redirectError(errors).start();
     var out = agent.inputReader();
     var pids = new java.util.TreeMap<String, Long>();
     while (pids.size() < 3) {
