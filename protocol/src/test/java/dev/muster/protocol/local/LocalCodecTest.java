@@ -25,7 +25,8 @@ class LocalCodecTest {
         .as(
             "the worker protocol changed, and workers in other languages speak it. A new optional"
                 + " key needs no new version; anything else raises LocalMessage.VERSION. Then"
-                + " change docs/internals/worker-protocol.md and src/test/resources/local-golden.jsonl")
+                + " change docs/internals/worker-protocol.md and"
+                + " src/test/resources/local-golden.jsonl")
         .isEqualTo(golden());
   }
 
