@@ -45,7 +45,8 @@ class GettingStartedTest {
   private String shell(String commands) throws Exception {
     var script = "m=(\"$@\"); muster() { \"${m[@]}\" \"$@\"; }\n" + commands;
     var command = new ArrayList<>(List.of("bash", "-ec", script, "bash"));
-    command.addAll(JavaCommand.service());
+    command.addAll(JavaCommand.service("run"));
+    command.removeLast(); // the page names the subcommand
     var log = folder.resolve("output.log");
     var builder =
         new ProcessBuilder(command)
