@@ -149,7 +149,8 @@ public final class EventText {
           case "RESTART" -> " by rolling back";
           default -> "";
         };
-    return "recovered in " + Words.milliseconds(totalMs.doubleValue()) + how;
+    // Always in one unit: scripts compare this number.
+    return "recovered in " + Math.round(totalMs.doubleValue()) + " ms" + how;
   }
 
   private static String charged(Event event) {
