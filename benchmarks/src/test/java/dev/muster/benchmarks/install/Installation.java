@@ -31,7 +31,8 @@ final class Installation {
   private static final String NOBODY = "65534";
   private static final String DIST = "MUSTER_TEST_DIST";
   private static final Duration STEP_OR_END = Duration.ofSeconds(90);
-  private static final Pattern TRAINS = Pattern.compile("(?s)from step .*\\nstep [1-9]");
+  private static final Pattern TRAINS =
+      Pattern.compile("(?s)training (starts|resumes) .*\\nstep [1-9]");
   private static Installation packed;
   private static Path programs;
 
