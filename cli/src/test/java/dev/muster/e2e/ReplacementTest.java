@@ -16,7 +16,7 @@ class ReplacementTest {
   @Test
   @Tag("smoke")
   void givenNoSpare_whenRankZeroDies_thenANewProcessTakesItsPlaceAndNothingIsLeftAtTheEnd() {
-    var run = muster.run(SmallModel.flags(4, 120, "--spares", "0", "--fail", "rank=0@step=20"));
+    var run = muster.run(SmallModel.flags(4, 200, "--spares", "0", "--fail", "rank=0@step=100"));
     var before = MusterProcess.pids(run.awaitRecoveries(0));
     var after = MusterProcess.pids(run.awaitRecoveries(1));
     System.out.println("pids before " + before + " after " + after);
@@ -30,7 +30,7 @@ class ReplacementTest {
     assertThat(result.samples().redoneSteps()).isLessThanOrEqualTo(1);
     assertThat(result.parametersDigest())
         .isNotEmpty()
-        .isEqualTo(SmallModel.undisturbed(muster, 4, 120).result().parametersDigest());
+        .isEqualTo(SmallModel.undisturbed(muster, 4, 200).result().parametersDigest());
     assertThat(result.recoveries())
         .singleElement()
         .satisfies(r -> {
