@@ -1,0 +1,72 @@
+"""Lets Muster act in a rank when its script imports a framework. A script that uses none has nothing loaded for it."""
+
+from __future__ import annotations
+
+import os
+import sys
+
+TYPE_CHECKING = False  # a script is to find no module loaded for our sake
+if TYPE_CHECKING:
+    from collections.abc import Callable, Sequence
+    from importlib.machinery import ModuleSpec
+    from types import ModuleType
+    from typing import Any
+
+
+def when_imported(name: str, action: Callable[[ModuleType], object]) -> None:
+    """Calls the action once with the module: now if it is loaded, else as soon as its code has run.
+
+    The packages around the module may still be loading then. An action that raises costs one line on standard error.
+    A process that is forked later runs no pending action.
+    """
+    module = sys.modules.get(name)
+    if module is not None:
+        _act(action, module)
+        return
+    if _finder not in sys.meta_path:
+        sys.meta_path.insert(0, _finder)
+    _finder.pending.setdefault(name, []).append((os.getpid(), action))
+
+
+def _act(action: Callable[[ModuleType], object], module: ModuleType) -> None:
+    try:
+        action(module)
+    except Exception as error:  # noqa: BLE001  # the script runs without Muster's help
+        print(f"muster: the hook for {module.__name__} failed, and the script continues without it: {error!r}", file=sys.stderr)
+
+
+class _Finder:
+    """Finds nothing itself. It asks the other finders, and has their loader report when the module's code has run."""
+
+    def __init__(self) -> None:
+        self.pending: dict[str, list[tuple[int, Callable[[ModuleType], object]]]] = {}
+        self._asking: set[str] = set()  # other finders of this kind ask this one in turn
+
+    def find_spec(self, name: str, path: Sequence[str] | None = None, target: ModuleType | None = None) -> ModuleSpec | None:
+        if name not in self.pending or name in self._asking:
+            return None
+        self._asking.add(name)
+        try:
+            specs = (finder.find_spec(name, path, target) for finder in list(sys.meta_path) if hasattr(finder, "find_spec"))
+            spec = next((spec for spec in specs if spec), None)
+        finally:
+            self._asking.discard(name)
+        if spec and hasattr(spec.loader, "exec_module") and hasattr(spec.loader, "__dict__"):
+            self._follow(spec.loader, name)
+        return spec
+
+    def _follow(self, loader: Any, name: str) -> None:
+        """The loader keeps its type, which libraries look at. It may serve other modules too."""
+        execute = loader.exec_module
+
+        def exec_module(module: ModuleType) -> None:
+            execute(module)
+            if module.__name__ == name:
+                for process, action in self.pending.pop(name, ()):
+                    if process == os.getpid():
+                        _act(action, sys.modules.get(name, module))
+
+        loader.exec_module = exec_module
+
+
+_finder = _Finder()
