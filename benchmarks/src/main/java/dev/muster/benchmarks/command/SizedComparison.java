@@ -19,9 +19,6 @@ record SizedComparison(
     ModelSize size, String python, int ranks, int kills, long seed, ResultFile file) {
   private static final int SAVE_EVERY = 10; // as in sized.py
 
-  /** Halfway between two checkpoints, where torchrun loses as much as it does on average. */
-  private static final int FIRST_KILL_STEP = 15;
-
   private static final double BYTES_PER_GB = 1e9;
 
   private interface Launcher {
@@ -80,7 +77,7 @@ record SizedComparison(
         var script = launcher.start(scratch.path().toAbsolutePath())) {
       for (int kill = 0; kill < kills; kill++) {
         int rank = random.nextInt(ranks);
-        var seconds = script.killAfter(FIRST_KILL_STEP + kill * SAVE_EVERY, rank);
+        var seconds = script.killAfter(size.firstKillStep() + kill * SAVE_EVERY, rank);
         if (seconds.isEmpty()) {
           say("  %-8s does not train on", side);
           return Optional.empty();

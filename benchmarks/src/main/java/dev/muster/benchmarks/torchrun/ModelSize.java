@@ -5,14 +5,16 @@ import java.util.Optional;
 
 /** The models of {@code sized.py}: stacks of {@code Linear(2048, 2048)}. */
 public enum ModelSize {
-  SMALL("13M", 3),
-  MEDIUM("126M", 30),
-  LARGE("300M", 72);
+  SMALL("13M", 3, 95),
+  MEDIUM("126M", 30, 15),
+  LARGE("300M", 72, 15);
 
   private final String label;
   private final int layers;
+  private final int firstKillStep;
 
-  ModelSize(String label, int layers) {
+  ModelSize(String label, int layers, int firstKillStep) {
+    this.firstKillStep = firstKillStep;
     this.label = label;
     this.layers = layers;
   }
@@ -30,5 +32,13 @@ public enum ModelSize {
   /** The number of linear layers. */
   public int layers() {
     return layers;
+  }
+
+  /**
+   * Halfway between two checkpoints, where torchrun loses as much as it does on average. Most steps
+   * before it must come after the launcher's own start, because they are timed.
+   */
+  public int firstKillStep() {
+    return firstKillStep;
   }
 }
