@@ -31,6 +31,7 @@ public final class Measurements implements BenchModule {
         StartCommand.class,
         TorchrunCommand.class,
         ScriptKillsCommand.class,
+        FrameworksCommand.class,
         GpuKillsCommand.class,
         EndsCommand.class,
         FailoverCommand.class,

@@ -36,7 +36,7 @@ public final class KilledScript implements AutoCloseable {
    * A new store for each attempt. In the shared one, the restarted ranks of PyTorch 2.13 find the
    * addresses of the dead ranks and never connect.
    */
-  private static final Map<String, String> UNSHARED_STORE =
+  public static final Map<String, String> UNSHARED_STORE =
       Map.of("TORCH_DISABLE_SHARE_RDZV_TCP_STORE", "1");
 
   private final Process launcher;
@@ -269,9 +269,13 @@ public final class KilledScript implements AutoCloseable {
         .sum();
   }
 
-  /** Ends the launcher and its ranks. */
   @Override
   public void close() {
+    end(launcher);
+  }
+
+  /** Ends a launcher and its ranks. */
+  public static void end(Process launcher) {
     var children = launcher.descendants().toList();
     launcher.destroy();
     try {

@@ -1,0 +1,170 @@
+package dev.muster.benchmarks.command;
+
+import dev.muster.benchmarks.frameworks.Framework;
+import dev.muster.benchmarks.frameworks.Kill;
+import dev.muster.benchmarks.frameworks.Launcher;
+import dev.muster.benchmarks.frameworks.TrainingRecord;
+import dev.muster.benchmarks.frameworks.TrainingRecord.Recovery;
+import dev.muster.cli.ExitCodes;
+import dev.muster.cli.HelpOption;
+import dev.muster.cli.UserError;
+import dev.muster.cli.process.Programs;
+import dev.muster.protocol.Median;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.Collections;
+import java.util.List;
+import java.util.Locale;
+import java.util.Random;
+import java.util.concurrent.Callable;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
+import picocli.CommandLine.Model.CommandSpec;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Spec;
+
+/** {@code muster bench frameworks}. */
+@Command(
+    name = "frameworks",
+    description =
+        "Kill ranks of unchanged Trainer, TRL, Lightning, Accelerate and Fabric scripts in steps,"
+            + " evaluations and saves. Compare recovery in place with restarts by Muster and by"
+            + " torchrun, and the results with an undisturbed run under torchrun.",
+    footer = {
+      "",
+      "Needs: pip install torch transformers accelerate lightning trl peft datasets",
+      "",
+      "Examples:",
+      "  muster bench frameworks",
+      "  muster bench frameworks --frameworks trainer --kills 4 --restarts 0"
+    })
+final class FrameworksCommand implements Callable<Integer> {
+  private static final String ROW = "%-10s %-20s %5s %7s %7s %6s  %-10s %-6s %s";
+  private static final String VERSIONS =
+      "import importlib.metadata as m; print(', '.join(f'{n} {m.version(n)}' for n in"
+          + " 'torch transformers trl peft lightning accelerate'.split()))";
+
+  @Mixin private HelpOption help;
+  @Spec private CommandSpec spec;
+
+  @Option(
+      names = "--frameworks",
+      paramLabel = "NAME",
+      split = ",",
+      description = "Any of trainer, trl, lightning, accelerate, fabric. Default: all.")
+  private List<Framework> frameworks = List.of(Framework.values());
+
+  @Option(names = "--kills", paramLabel = "N", description = "Kills under --elastic. Default: 20.")
+  private int kills = 20;
+
+  @Option(
+      names = "--restarts",
+      paramLabel = "N",
+      description = "Kills under each launcher that restarts all ranks. Default: 3.")
+  private int restarts = 3;
+
+  @Option(names = "--python", paramLabel = "PROGRAM", description = "Default: python3.")
+  private String python = "python3";
+
+  @Option(
+      names = "--seed",
+      paramLabel = "K",
+      description = "Seed for choosing ranks and moments. Default: 1.")
+  private long seed = 1;
+
+  @Option(
+      names = "--results",
+      paramLabel = "DIR",
+      description = "Also save the output in this folder.")
+  private Path results;
+
+  @Override
+  public Integer call() throws IOException {
+    if (kills < 1 || restarts < 0) {
+      throw UserError.usage("--kills must be at least 1, and --restarts at least 0");
+    }
+    python = python.contains("/") ? Path.of(python).toAbsolutePath().toString() : python;
+    var versions =
+        Programs.output(List.of(python, "-c", VERSIONS), Duration.ofMinutes(1))
+            .orElseThrow(() -> UserError.usage(python + " lacks a framework; see --help"));
+    var file = new ResultFile(spec);
+    file.sayCommand();
+    Machine.lines().forEach(file::say);
+    file.say(versions.strip() + "; gloo, 2 ranks, evaluation and save every 10 steps");
+    file.say("seconds from SIGKILL to the next new step; most steps redone; undisturbed step");
+    file.say(
+        ROW.formatted(
+            "script",
+            "launcher",
+            "kills",
+            "median",
+            "max",
+            "redone",
+            "parameters",
+            "losses",
+            "step"));
+    var scratch = ScratchFolder.in(Files.createDirectories(Path.of("runs")).toAbsolutePath());
+    boolean good = true;
+    for (var framework : frameworks.stream().distinct().toList()) {
+      good &= compare(framework, scratch.path().resolve(framework.toString()), file);
+    }
+    if (good) {
+      scratch.close();
+    } else {
+      file.say("FAILED; the files of the runs are in " + scratch.path());
+    }
+    file.keep(results);
+    return good ? ExitCodes.SUCCESS : ExitCodes.FAILED;
+  }
+
+  private boolean compare(Framework framework, Path folder, ResultFile file) throws IOException {
+    int steps = Kill.stepsFor(Math.max(kills, restarts));
+    var calm = Launcher.TORCHRUN.run(python, framework, folder.resolve("calm"), steps, List.of());
+    if (!calm.finished()) {
+      file.say(framework + ": the undisturbed run under torchrun failed");
+      return false;
+    }
+    boolean good = true;
+    for (var launcher : restarts == 0 ? List.of(Launcher.ELASTIC) : List.of(Launcher.values())) {
+      boolean inPlace = launcher == Launcher.ELASTIC;
+      int count = inPlace ? kills : restarts;
+      // Under torchrun, the torn checkpoint of a kill in a save would end the job for good.
+      var plan = Kill.random(count, inPlace, new Random(seed));
+      var record = launcher.run(python, framework, folder.resolve(launcher.name()), steps, plan);
+      if (!record.finished() || record.recoveries().size() != count) {
+        file.say(framework + ": " + launcher + " did not train to the end through all kills");
+        good = false;
+        continue;
+      }
+      file.say(row(framework, launcher, record, calm));
+      good &= !inPlace || recoveredInPlace(record, calm);
+    }
+    return good;
+  }
+
+  private boolean recoveredInPlace(TrainingRecord record, TrainingRecord calm) {
+    return record.processes() == calm.processes() + kills
+        && record.parameters().equals(calm.parameters())
+        && record.losses().equals(calm.losses())
+        && record.recoveries().stream().allMatch(recovery -> recovery.redone() <= 1);
+  }
+
+  private static String row(
+      Framework framework, Launcher launcher, TrainingRecord record, TrainingRecord calm) {
+    var seconds = record.recoveries().stream().map(Recovery::seconds).toList();
+    double step = record.stepSeconds();
+    return ROW.formatted(
+        framework,
+        launcher,
+        seconds.size(),
+        String.format(Locale.ROOT, "%.2f", Median.of(seconds)),
+        String.format(Locale.ROOT, "%.2f", Collections.max(seconds)),
+        record.recoveries().stream().mapToInt(Recovery::redone).max().orElseThrow(),
+        record.parameters().equals(calm.parameters()) ? "equal" : "differ",
+        record.losses().equals(calm.losses()) ? "equal" : "differ",
+        String.format(
+            Locale.ROOT, "%.1f ms, %+.1f %%", 1e3 * step, 100 * (step / calm.stepSeconds() - 1)));
+  }
+}

@@ -1,0 +1,132 @@
+package dev.muster.benchmarks.frameworks;
+
+import dev.muster.benchmarks.torchrun.KilledScript;
+import dev.muster.cli.process.ForkParents;
+import dev.muster.cli.process.JavaCommand;
+import dev.muster.protocol.run.Progress;
+import dev.muster.protocol.run.RunFiles;
+import dev.muster.protocol.run.RunFolder;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.locks.LockSupport;
+import java.util.stream.Stream;
+
+/** A way to start a framework's script. */
+public enum Launcher {
+  TORCHRUN("torchrun"),
+  RESTARTING("muster run"),
+  ELASTIC("muster run --elastic");
+
+  private static final List<String> MODULES = List.of("probe.py", "task.py", "hugging_face.py");
+
+  /** Longer than any start, or any stretch between two kills. */
+  private static final Duration PATIENCE = Duration.ofMinutes(3);
+
+  private static final Duration LOOK = Duration.ofMillis(50); // ranks need the cores
+
+  private final String label;
+
+  Launcher(String label) {
+    this.label = label;
+  }
+
+  /** Runs the script to its end in a new folder. A run that stalls is ended. */
+  public TrainingRecord run(
+      String python, Framework framework, Path folder, int steps, List<Kill> kills)
+      throws IOException {
+    var plan = Stream.concat(Stream.of(Kill.PAUSE), kills.stream()).toList();
+    Files.createDirectories(folder);
+    Files.write(folder.resolve("kills.txt"), plan.stream().map(Kill::line).toList());
+    var record = Files.createFile(folder.resolve("record.log"));
+    for (var name : Stream.concat(MODULES.stream(), Stream.of(framework.script())).toList()) {
+      try (var resource = Launcher.class.getResourceAsStream(name)) {
+        Files.copy(resource, folder.resolve(name));
+      }
+    }
+    var process = start(python, framework, folder, steps);
+    boolean going = true;
+    for (var kill : plan) {
+      var waits = folder.resolve("waits." + kill.step());
+      going = going && await(process, () -> Files.exists(waits) && isReady(folder));
+      if (going) {
+        Files.createFile(folder.resolve("go." + kill.step()));
+      }
+    }
+    if (going) {
+      await(process, () -> false);
+    }
+    KilledScript.end(process);
+    return new TrainingRecord(Files.readAllLines(record));
+  }
+
+  private Process start(String python, Framework framework, Path folder, int steps)
+      throws IOException {
+    var command = new ArrayList<>(command(python, folder));
+    command.addAll(List.of("--nproc-per-node", "" + Kill.RANKS, framework.script()));
+    var builder =
+        new ProcessBuilder(command)
+            .directory(folder.toFile())
+            .redirectErrorStream(true)
+            .redirectOutput(folder.resolve("launcher.log").toFile());
+    builder.environment().putAll(this == TORCHRUN ? KilledScript.UNSHARED_STORE : Map.of());
+    builder.environment().putAll(Map.of("PYTHON_EXEC", python, "STEPS", "" + steps));
+    builder.environment().putAll(Map.of("HF_HUB_OFFLINE", "1", "HF_HUB_DISABLE_TELEMETRY", "1"));
+    return builder.start();
+  }
+
+  private List<String> command(String python, Path folder) {
+    var run = "--run-dir=" + folder.resolve("run");
+    var unlimited = "-Dmuster.job.max-kills-without-progress=0";
+    return switch (this) {
+      case TORCHRUN ->
+          List.of(
+              python,
+              "-m",
+              "torch.distributed.run",
+              "--rdzv-backend=c10d",
+              "--rdzv-endpoint=127.0.0.1:0",
+              "--local-addr=127.0.0.1",
+              "--max-restarts=1000");
+      case RESTARTING -> JavaCommand.service("run", run, unlimited);
+      case ELASTIC -> JavaCommand.service("run", run, "--elastic");
+    };
+  }
+
+  private boolean isReady(Path folder) throws IOException {
+    var run = new RunFolder(folder.resolve("run"));
+    return switch (this) {
+      case TORCHRUN -> true;
+      case RESTARTING -> !ForkParents.of(run).isEmpty();
+      case ELASTIC ->
+          !ForkParents.of(run).isEmpty()
+              && RunFiles.read(run.progress(), Progress.class)
+                  .filter(progress -> progress.spares() > 0)
+                  .isPresent();
+    };
+  }
+
+  private interface Condition {
+    boolean holds() throws IOException;
+  }
+
+  private static boolean await(Process process, Condition condition) throws IOException {
+    long deadlineNs = System.nanoTime() + PATIENCE.toNanos();
+    while (process.isAlive() && System.nanoTime() - deadlineNs < 0) {
+      if (condition.holds()) {
+        return true;
+      }
+      LockSupport.parkNanos(LOOK.toNanos());
+    }
+    return false;
+  }
+
+  @Override
+  public String toString() {
+    return label;
+  }
+}

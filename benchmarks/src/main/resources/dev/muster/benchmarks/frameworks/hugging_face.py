@@ -1,0 +1,52 @@
+"""What the scripts for Trainer and TRL share."""
+
+from __future__ import annotations
+
+import os
+from typing import Any
+
+import probe
+import task
+from transformers import LlamaConfig, LlamaForCausalLM, Trainer, TrainerCallback, set_seed
+from transformers.trainer_utils import get_last_checkpoint
+
+ARGUMENTS: dict[str, Any] = {
+    "output_dir": "out",
+    "max_steps": probe.STEPS,
+    "per_device_train_batch_size": task.BATCH // 2,
+    "gradient_accumulation_steps": 2,
+    "learning_rate": 1e-3,
+    "warmup_steps": 5,
+    "logging_steps": 1,
+    "eval_strategy": "steps",
+    "eval_steps": probe.EVERY,
+    "save_steps": probe.EVERY,
+    "save_total_limit": 2,
+    "use_cpu": True,
+    "report_to": "none",
+    "disable_tqdm": True,
+}
+
+
+class Probe(TrainerCallback):
+    def on_step_end(self, args: Any, state: Any, control: Any, **_: Any) -> None:
+        probe.step(state.global_step)
+
+    def on_log(self, args: Any, state: Any, control: Any, logs: Any = None, **_: Any) -> None:
+        if "loss" in logs:
+            probe.loss(state.global_step, logs["loss"])
+
+
+def llama() -> LlamaForCausalLM:
+    set_seed(1)
+    sizes = {"hidden_size": task.WIDTH, "intermediate_size": 4 * task.WIDTH, "num_hidden_layers": 2, "num_attention_heads": 4}
+    model = LlamaForCausalLM(LlamaConfig(vocab_size=task.VOCABULARY, attention_dropout=0.1, **sizes))
+    probe.watch(model.lm_head)
+    return model
+
+
+def train(trainer: Trainer) -> None:
+    os.makedirs("out", exist_ok=True)
+    trainer.add_callback(Probe())
+    trainer.train(resume_from_checkpoint=get_last_checkpoint("out"))
+    probe.done(trainer.model)
