@@ -18,11 +18,12 @@
 from . import _aliases, checkpoint, optim
 from ._data.dataset import Samples
 from ._state.perrank import PerRank
+from ._state.plain import PlainState
 from ._tensors.parts import Part
 from .elastic import elastic
 from .run import GroupEnded, Run
 from .steps import step
 
-__all__ = ["GroupEnded", "Part", "PerRank", "Run", "Samples", "checkpoint", "elastic", "optim", "step"]
+__all__ = ["GroupEnded", "Part", "PerRank", "PlainState", "Run", "Samples", "checkpoint", "elastic", "optim", "step"]
 
 _aliases.install()

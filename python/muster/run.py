@@ -21,6 +21,7 @@ from ._state import ddp_sync, initial_values, perrank, records, validation
 from ._state.rankplan import LostError
 from ._state.rankstate import RankState
 from ._state.state import State
+from ._state.tail import Stage
 from ._state.zero import is_zero
 from ._tensors.memory import has_size
 
@@ -52,6 +53,7 @@ class Run:
         device: This rank's GPU, or the CPU.
         generation: The process group's number; `None` without Muster.
         step: The number of committed steps.
+        tail_pending: Whether the tail of that step has to run again.
 
     Note:
         Ranks share GPUs if there are fewer GPUs than ranks.
@@ -63,6 +65,7 @@ class Run:
     device: torch.device
     generation: Optional[int]
     step: int
+    tail_pending: bool
 
     def __init__(self, form, agent=None, saver=None, former=None, sharded=False, heap=None):
         self.rank = form["rank"]
@@ -71,6 +74,7 @@ class Run:
         self.device = _device(form)
         self.generation = form["generation"]
         self.step = form["startStep"]
+        self.tail_pending = False
         self.loss = None
         self._losses = LossWatch()
         self.state = State({})
@@ -84,7 +88,10 @@ class Run:
         self._saver = saver
         self._former = former
         self._undo_ddp_sync = lambda: None
+        self._registered = {}  # ahead of `restore`
         self._restored = self._stepped = self._in_step = False
+        self._stepping = self._in_tail = False
+        self._jumped = False  # by `start_at`, and no step was committed since
         self.step_ns = 0  # what the newest step took
         self._units = 0
         self.begun = False  # a step, in this group
@@ -109,18 +116,39 @@ class Run:
         replaced = not self.sharded and self.rank in (self.form.get("needState") or ())
         return former.holds(self.step) and not self.form.get("restoreFrom") and not replaced
 
-    def _discard(self):
-        """Frees the state of a run that was left."""
-        large = self._is_large()
+    def _discard(self, reused=()):
+        """Frees the state of a run that was left, except for the layers that the next one has too."""
+        large = self._is_large(set(reused))
         self.held, self.state, self._cached = -1, self.state.emptied(), []
         if self.own:
             self.own.release()
         if large:
             gc.collect()  # models and optimizers are in cycles
 
-    def _is_large(self):
-        elements = sum(p.numel() for layer in self.state.layers() for p in layer._parameters.values() if has_size(p))
+    def _is_large(self, reused):
+        freed = [layer for layer in self.state.layers() if layer not in reused]
+        elements = sum(p.numel() for layer in freed for p in layer._parameters.values() if has_size(p))
         return elements >= COLLECTED_ELEMENTS_MIN
+
+    def register(self, **objects: Any) -> None:
+        """Register objects before or after `restore`.
+
+        A model that is registered before can be wrapped in DDP at once. An object that is registered after, such as a
+        metric, belongs to this rank and gets its saved state immediately.
+
+        Note:
+            Models and optimizers cannot be registered after `restore`. The next `Run` may be given the same objects.
+        """
+        if self._restored:
+            for name, value in objects.items():
+                adapted = perrank.later(name, value)
+                if self.own:
+                    self.own.later.add(name, adapted)
+            return
+        self._registered.update(objects)
+        if self.step or not self.sharded:
+            self._undo_ddp_sync()
+            self._undo_ddp_sync = ddp_sync.skip_registered([o for o in self._registered.values() if isinstance(o, torch.nn.Module)])
 
     def restore(self, **objects: Any) -> None:
         """Register the training state, and restore it to `run.step`.
@@ -138,6 +166,8 @@ class Run:
 
             At step 0 all ranks take rank 0's state. A sharded state is not broadcast, so seed all ranks alike.
         """
+        self._undo_ddp_sync()
+        objects, self._registered = {**self._registered, **objects}, {}
         given = perrank.sort(objects, self.sharded)
         for note in given.notes:
             self.say(note)
@@ -150,16 +180,21 @@ class Run:
         if self._former:
             self.state.follows(self._former.state)
         own = RankState(self, self._agent, given.own) if self._agent else None
-        saved = self._restore_shared(given.own)
-        if own:
-            shared = {name: state for name, state in self.state.unclaimed.items() if name in own_only}
-            try:
+        try:
+            self._prepare_former(own)
+            saved = self._restore_shared(given.own)
+            if own:
+                shared = {name: state for name, state in self.state.unclaimed.items() if name in own_only}
                 own.restore(self._former and self._former.own, saved, shared, given.dropped)
-            except LostError as lost:
-                self._former = None  # so that the next group starts from a snapshot
-                self._cannot_restore(lost)
+        except LostError as lost:
+            self._former = None  # so that the next group starts from a snapshot
+            self._cannot_restore(lost)
         for cached in self._cached:
             cached.apply()
+        if not self.step:
+            self.state.start_over()
+        self.tail_pending = bool(own and own.tail_pending)
+        self.state.restored(self.tail_pending)
         late = len(self.state.optimizers) > 1 or any(map(is_zero, self.state.optimizers))
         self._communicates_late = any(gather(late)) if self._spans_gpu_hosts() else late
         self._all_arrived()
@@ -172,12 +207,27 @@ class Run:
             self._undo_ddp_sync()
             self._undo_ddp_sync = ddp_sync.skip_equal_parameters(list(self.state.models().values()))
 
+    def _prepare_former(self, own):
+        """Brings what this process holds to the point from which all ranks continue."""
+        former = self._former
+        held = former.state if former and former.holds(self.step) else None
+        if held and self.step:
+            if not held.is_intact():
+                raise validation.overwritten()
+            held.put_back_again()
+        if own and self.step and not self.form.get("restoreFrom"):
+            if own.agree_on_tail(former and former.own, held and held.stage) and held:
+                former._undo_tail()
+
+    def _undo_tail(self):
+        self.state.undo_tail()
+        if self.own:
+            self.own.undo_tail()
+
     def _restore_shared(self, own):
         """Returns the records of ranks in the snapshot that this rank has read."""
         saved = []
         holds = bool(self._former and self._former.holds(self.step))
-        if holds and self.step and not self._former.state.is_intact():
-            raise validation.overwritten()
         if self.step:
             initial_values.lose(self.state.trained())
         elif (self.sharded or self.world_size == 1) and not initial_values.are_kept(self.state.trained()):
@@ -215,7 +265,7 @@ class Run:
             initial_values.lose(trained)
             if self._former:
                 self._former._discard()  # it shares the tensors that are overwritten
-        self.state.spread(source, self.rank == source, without=own)
+        self.state.spread(source, self.rank == source, without=[*own, *self.state.plain])
 
     def _recall(self):
         """Nobody holds the state any more: the source reads it for all."""
@@ -235,12 +285,12 @@ class Run:
         if self.own and self.world_size > 1 and not self._agreement:
             for optimizer in self.state.optimizers:
                 trained = [p for group in optimizer.param_groups for p in group["params"] if p.requires_grad]
-                hook = unserializable_hook(lambda _: self._note_own())
+                hook = unserializable_hook(lambda _: self._note_own(backward=True))
                 self._hooks += [p.register_hook(hook) for p in trained[:1] if p.is_leaf]
 
-    def _note_own(self):
+    def _note_own(self, backward=False):
         if self.own and self._in_step:
-            self.own.note()
+            self.own.note(backward)
 
     def say(self, line):
         """To the user, once for all ranks."""
@@ -257,6 +307,8 @@ class Run:
 
     def tensors(self, step):
         """What goes into this rank's snapshot of the step that it holds."""
+        if self.left and self.own and self.state.stage is Stage.UNDOABLE and not self.own.is_tail_done():
+            self._undo_tail()
         own = self.own.tensors(step) if self.own else {}
         return {**self.state.tensors(), **own}
 
@@ -315,7 +367,7 @@ class Run:
         self._undo_ddp_sync()
         for hook in self._hooks:
             hook.remove()
-        self.held = self.state.held(self.step) if self._restored else self._held_before()
+        self.held = self.state.held(0 if self._jumped else self.step) if self._restored else self._held_before()
         if self._restored and self.held != 0:
             initial_values.lose(self.state.trained())
         if self.micro:
@@ -335,7 +387,11 @@ class Run:
             return -1
         self.state, self.own = former.state, former.own
         former.state, former._cached = State({}), []  # `own` refers to that run, and outlives this state
-        return former.held if self.state.is_intact() else -1
+        if not self.state.is_intact():
+            return -1
+        if former.held > 0:
+            self.state.put_back_again()
+        return former.held
 
     def steps(self, total: Optional[int] = None) -> Iterator[int]:
         """Yield the remaining step numbers, counted from 0, below `total`.
@@ -347,20 +403,118 @@ class Run:
             Gradients are not kept between steps. A rank that is interrupted between its update and the commit discards
             its state.
         """
-        if self.step and not self._restored:
-            raise RuntimeError(f"call run.restore before run.steps: training resumes from step {self.step}")
+        self.end_tail()
+        self._prepare_steps("steps", total is None or self.step <= total)  # not for the loops of epochs that are over
+        if total is not None:
+            self.plan(total)
+        while total is None or self.step < total:
+            self.begin_step()
+            step = self.step
+            yield step
+            if self.step == step:
+                self._commit()
+        self.end_steps()
+
+    def _prepare_steps(self, caller, resumes=True):
+        if not self._restored and (self.step or self._registered):
+            raise RuntimeError(f"call run.restore before run.{caller}: training resumes from step {self.step}")
         self._tell_restored()
         self._undo_ddp_sync()
-        if self._agent and total is not None and self.rank == 0:
-            self._agent.link.send("planned", steps=total)
-        if self.own and (total is None or self.step <= total):  # not for the loops of epochs that are over
+        if self.own and resumes:
             self.own.resumes()
-        self.state.begins()
-        while total is None or self.step < total:
+        self.state.begins(self.tail_pending)
+        self._stepping, self._in_step = True, False
+
+    def plan(self, total: int) -> None:
+        """Report the step at which training ends."""
+        if self._agent and self.rank == 0:
+            self._agent.link.send("planned", steps=int(total))
+
+    def start_at(self, step: int) -> None:
+        """Count from `step`, because the script has loaded its own checkpoint. Call it after `restore`, if `run.step` is 0.
+
+        Note:
+            Until the next step commits, a recovery starts at 0 again, and the script loads its checkpoint again.
+        """
+        if self.step or self.begun or not self._restored:
+            raise RuntimeError(f"call run.start_at after run.restore, and only before the first step: run.step is {self.step}")
+        self.step, self._jumped = int(step), step > 0
+
+    def begin_step(self) -> None:
+        """Begin a step, unless one is open. Call it before fetching data.
+
+        Note:
+            The first call sets the restored random number generators. A recovery undoes and repeats all that has happened
+            since the last commit or the end of its tail.
+        """
+        self.end_tail()
+        if self.tail_pending:
+            raise RuntimeError(f"the tail of step {self.step} was cut short: repeat it between run.begin_tail and run.end_tail")
+        if not self._stepping:
+            self._prepare_steps("begin_step")
+        if not self._in_step:
             self._begin()
-            yield self.step
+
+    def commit_step(self, tail: bool = False) -> None:
+        """Commit the open step. Call no collective between the update and this.
+
+        Args:
+            tail: Logging, evaluation or saving follows. The same on all ranks.
+
+        Note:
+            The tail may run collectives and change registered state. If it is cut short on any rank, the next group has the
+            state of the commit, and `tail_pending` is set on all ranks.
+        """
+        if not self._in_step:
+            raise RuntimeError("call run.begin_step before run.commit_step")
+        self._commit(bool(tail))
+
+    def begin_tail(self) -> None:
+        """Begin to repeat the tail, if `tail_pending`."""
+        if self.tail_pending:
+            self._prepare_steps("begin_tail")
+            self.tail_pending, self._in_tail = False, True
+            self._phase(Phase.TAIL)
+
+    def end_tail(self) -> None:
+        """End the tail, if one is open. `begin_step` and `end_steps` do so too."""
+        if not self._in_tail:
+            return
+        self._refresh_cached()
+        if completion.unchecked():
+            completion.arrived()
+        self._in_tail = False
+        self.state.tail_ends()
+        if self.own:
+            self.own.tail_ends()
+        self._phase(Phase.COMPUTING)
+
+    def guard_parameters(self) -> None:
+        """Announce an evaluation, so that Muster notices weights that are swapped through `.data`.
+
+        Note:
+            It takes checksums of all parameters. Until the tail or the step ends, hang detection is as patient as in a tail.
+        """
+        if self._agent and self._stepping:
+            self._saver.before_update(self)
+            self.state.guard()
+            self._phase(Phase.TAIL)
+
+    def end_steps(self) -> None:
+        """End training: take the last snapshot and stop hang detection. An open step without an update is dropped."""
+        if self.state.updated() and not self._in_tail:
             self._commit()
+        self.end_tail()
+        self._stepping = self._in_step = False
         self._through()
+
+    def _phase(self, phase):
+        if self._agent:
+            self._agent.page.phase(phase)
+
+    def _refresh_cached(self):
+        for cached in self._cached if self._agent else ():
+            cached.refresh()
 
     def report(self, loss: Any = None, units: float = 0) -> None:
         """Report the step's loss and number of samples, both over all ranks."""
@@ -423,7 +577,7 @@ class Run:
         self.begun = self._in_step = True
         self._started_ns = time.monotonic_ns()
 
-    def _commit(self):
+    def _commit(self, tail=False):
         if not self.state.updated():
             completion.arrived()
             self._agree()  # others may wait with their updates
@@ -433,29 +587,31 @@ class Run:
             self._all_arrived()
         self._in_step = False
         self.state.ends()
-        for cached in self._cached if self._agent else ():
-            cached.refresh()
+        self._refresh_cached()
         if self._cached and completion.unchecked():
             completion.arrived()
         self.step_ns = time.monotonic_ns() - self._started_ns
         if self.own:
-            self.own.commit(self.step + 1)
+            self.own.commit(self.step + 1, tail)
         self.step += 1
+        jumped, self._jumped, self._in_tail = self._jumped, False, tail
         if self._heap:
             self._heap.stepped()
         if self.micro:
             self.micro.after(self.step_ns / 1e9)
-        self.state.begins()
+        self.state.begins(tail)
         if self._agent:
             rate = self._units * 1e9 / self.step_ns
             loss = float("nan") if self.loss is None else self.loss
             self._agent.page.applied(self.step, self.step_ns, loss, rate)
             self._note_committed()
             self._note_loss()
-            if self._in_parts and self.step <= LOOKS_UNTIL and self.step & (self.step - 1) == 0:
+            if self._in_parts and (jumped or self.step <= LOOKS_UNTIL and self.step & (self.step - 1) == 0):
                 self._tell_parts()
             self._saver.after(self)
             self._tell_stepped()
+            if tail:
+                self._phase(Phase.TAIL)
 
     def _note_loss(self):
         told = self._losses.after(self.step, self.loss) if self.rank == 0 else None
@@ -493,12 +649,10 @@ class Run:
 
     def ends(self):
         """The training function has returned, perhaps out of the middle of `steps`."""
-        if self.state.updated():
-            self._commit()
-        elif completion.unchecked():  # an evaluation, or parameters gathered for an export
+        if not self.state.updated() and completion.unchecked():  # an evaluation, or parameters gathered for an export
             completion.arrived()
         self._tell_restored()
-        self._through()
+        self.end_steps()
         self.state.finished()
 
     def _through(self):
@@ -511,7 +665,7 @@ class Run:
     def _tell_restored(self):
         former, self._former = self._former, None
         if former:
-            former._discard()
+            former._discard(self.state.layers())
         if self._agent and not self._restored:
             self._agent.link.send("restored", generation=self.generation, step=self.step)
         self._restored = True

@@ -61,6 +61,7 @@ class MovesTest(unittest.TestCase):
         progress = []
         page = types.SimpleNamespace(
             step=lambda: 7,
+            in_tail=False,
             progressed=lambda: progress.append(1),
             seen=lambda phase: False,
         )

@@ -20,6 +20,7 @@ class Phase(enum.IntEnum):
     AGREEING = 6
     APPLYING = 7
     FINISHED = 8
+    TAIL = 9
 
 
 class ControlPage:
@@ -33,6 +34,7 @@ class ControlPage:
         self._ints = memory.cast("i")
         self._doubles = memory.cast("d")
         self._phases = threading.Lock()
+        self.in_tail = False  # of a step: it logs, evaluates or saves
         if self._longs[0] != MAGIC or self._ints[2] != VERSION:
             raise OSError(f"not a control page of version {VERSION}: file={path}")
 
@@ -43,11 +45,15 @@ class ControlPage:
     def phase(self, phase):
         with self._phases:
             self._ints[38] = phase
+            self.in_tail = phase == Phase.TAIL
         self.progressed()
 
     def seen(self, phase):
         """By a thread beside the main one: no progress. Whether a step is under way."""
         with self._phases:
+            if self.in_tail:
+                self._ints[38] = phase if phase == Phase.WAITING else Phase.TAIL
+                return False
             within = self._ints[38] in (Phase.COMPUTING, Phase.WAITING)
             if within:
                 self._ints[38] = phase

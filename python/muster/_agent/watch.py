@@ -13,6 +13,8 @@ LOOK_SECONDS = 0.065
 
 # Where Python code ends that waits for peers: DDP reduces within the backward pass.
 WAITS = ("/torch/autograd/", "/torch/distributed/", "/torch/nn/parallel/", "/muster/_groups/connecting.py")
+# Within these a rank writes files.
+WRITES = "/torch/distributed/checkpoint/"
 
 
 class Activity(enum.IntEnum):
@@ -61,6 +63,7 @@ class PhaseWatch:
         self._moved_ns = self._looked_ns
         self._step = None
         self._step_began_ns = 0
+        self._ticks = None  # of the processor, that the thread has used
 
     def look(self):
         frame = sys._current_frames().get(self._thread_id)
@@ -68,8 +71,10 @@ class PhaseWatch:
         activity = activity_in(frame)
         self._note_moves(frame, activity)
         now_ns = time.monotonic_ns()
-        waits = activity == Activity.SAVE or any(part in file for part in WAITS)
+        waits = activity == Activity.SAVE or (any(part in file for part in WAITS) and not (self._page.in_tail and WRITES in file))
         waits = waits or (now_ns - self._moved_ns > STANDS_SECONDS * 1e9 and collective_pending())
+        if self._page.in_tail and not waits and self._works():
+            self._page.progressed()
         if self._page.seen(Phase.WAITING if waits else Phase.COMPUTING):
             self._page.spent(self._refined(activity), now_ns - self._looked_ns)
         self._looked_ns = now_ns
@@ -80,11 +85,18 @@ class PhaseWatch:
         if step != self._step:
             self._step, self._step_began_ns = step, now_ns
         moves = place != self._place or activity == Activity.SAVE
-        if moves and now_ns - self._step_began_ns < MOVES_SECONDS * 1e9:
+        if moves and (self._page.in_tail or now_ns - self._step_began_ns < MOVES_SECONDS * 1e9):
             self._page.progressed()
         if moves:
             self._moved_ns = now_ns
         self._place = place
+
+    def _works(self):
+        """One call can take minutes to save a model: it computes, or waits for a disk."""
+        with open(self._state) as file:
+            fields = file.read().rsplit(")", 1)[1].split()
+        before, self._ticks = self._ticks, fields[11:13]
+        return fields[0] == "D" or before != self._ticks
 
     def _refined(self, activity):
         return Activity.WAIT if activity == Activity.BACKWARD and self._sleeps() else activity

@@ -23,6 +23,22 @@ def skip_equal_parameters(restored: list[torch.nn.Module]) -> Callable[[], None]
     The script may have changed parameters since the restore, so the ranks compare checksums, and skip the broadcast only
     if all agree. Buffers and parameters that were not restored are broadcast as usual.
     """
+    return _skip(lambda synced, _: _equal(synced, restored))
+
+
+def skip_registered(registered: list[torch.nn.Module]) -> Callable[[], None]:
+    """As `skip_equal_parameters`, for modules that `run.restore` has yet to make equal. Rank 0 may be new, and its
+    broadcast would destroy the trained values on the other ranks."""
+
+    def names(synced: dict[str, torch.Tensor], module: torch.nn.Module) -> list[str]:
+        known = {id(tensor) for each in registered for tensor in (*each.parameters(), *each.buffers())}
+        return [name for name, tensor in (*synced.items(), *module.named_buffers()) if id(tensor) in known]
+
+    return _skip(names)
+
+
+def _skip(names: Callable[[dict[str, torch.Tensor], torch.nn.Module], list[str]]) -> Callable[[], None]:
+    """names: takes the parameters that DDP would broadcast and their module, and returns the names to leave out"""
     plain = getattr(distributed, "_sync_module_states", None)
     if plain is None:
         return lambda: None
@@ -31,7 +47,7 @@ def skip_equal_parameters(restored: list[torch.nn.Module]) -> Callable[[], None]
         if not arguments and "params_and_buffers_to_ignore" in named and named.get("process_group") is dist.group.WORLD:
             ignored = named["params_and_buffers_to_ignore"]
             synced = {name: p for name, p in named["module"].named_parameters() if name not in ignored}
-            named["params_and_buffers_to_ignore"] = {*ignored, *_equal(synced, restored)}
+            named["params_and_buffers_to_ignore"] = {*ignored, *names(synced, named["module"])}
         return plain(*arguments, **named)
 
     def undo() -> None:

@@ -12,6 +12,7 @@ from .._tensors.parts import DTensor, Part
 from .._tensors.skeleton import leaves
 from . import rng, validation, zero
 from .collective_state_dict import Cached, collectives
+from .plain import PlainCopy, PlainState
 
 # An object of an unknown class with more than this in tensors is assumed to be the same on all ranks.
 GUESSED_BYTES_MAX = 1 << 20
@@ -24,14 +25,19 @@ class PerRank:
         value: A random number generator, or anything with `state_dict`.
         resize: Maps all former ranks' states to this rank's when the world size changes. Without it, such a change stops
             the run.
+        early: The state is final in the step's last backward pass, so a rank that fails during its update costs no rollback.
 
     Note:
         For example, `run.restore(model=model, buffer=muster.PerRank(replay_buffer))`.
+
+        If the records of some ranks were lost with their host, these ranks take what `resize` makes of the other ranks'
+        states, provided that `early` is set.
     """
 
-    def __init__(self, value: Any, resize: Callable[[list[Any]], Any] | None = None) -> None:
+    def __init__(self, value: Any, resize: Callable[[list[Any]], Any] | None = None, early: bool = False) -> None:
         self.value = value
         self.resize = resize
+        self.early = early
 
 
 class Kind(enum.Enum):
@@ -41,6 +47,7 @@ class Kind(enum.Enum):
     LOOSE = enum.auto()  # generators and metrics: survive another world size
     SOURCE = enum.auto()  # samplers and datasets: survive it only if all ranks agree
     BOUND = enum.auto()  # survives it only through `resize`
+    LATER = enum.auto()  # registered after `run.restore`: a rank may have none
     GUESSED = enum.auto()  # of an unknown class: also part of the shared state
 
 
@@ -50,6 +57,8 @@ class Own(NamedTuple):
     value: Any
     kind: Kind
     resize: Callable[[list[Any]], Any] | None = None
+    early: bool = False
+    given: Any = None  # the script's object, for which `value` may stand in
 
 
 class Sorted(NamedTuple):
@@ -75,11 +84,14 @@ def sort(objects: dict[str, Any], sharded: bool) -> Sorted:
     for name, given in objects.items():
         if given is None:
             continue
+        if isinstance(given, PlainState):
+            found.shared[name] = PlainCopy(name, given)
+            continue
         value = given.value if isinstance(given, PerRank) else given
         if isinstance(value, (torch.nn.Module, torch.optim.Optimizer)) and not _is_metric(value):
             found.trained.append(value)
         adapted, state = _adapted(name, value, sharded, found)
-        own = Own(adapted, Kind.BOUND, given.resize) if isinstance(given, PerRank) else _recognized(value, adapted, sharded)
+        own = Own(adapted, Kind.BOUND, given.resize, given.early) if isinstance(given, PerRank) else _recognized(value, adapted, sharded)
         if own is None:
             found.shared[name] = adapted
             if _is_shared(value, state, models):
@@ -87,10 +99,20 @@ def sort(objects: dict[str, Any], sharded: bool) -> Sorted:
             if is_large(state):
                 found.notes.append(taken_as_shared(name))
             else:
-                found.own[name] = Own(adapted, Kind.GUESSED)
+                found.own[name] = Own(adapted, Kind.GUESSED, given=value)
         else:
-            found.own[name] = own
+            found.own[name] = own._replace(given=value)
     return found
+
+
+def later(name: str, given: Any) -> Any:
+    """The object with `state_dict` for one that is registered after `run.restore`."""
+    value = given.value if isinstance(given, PerRank) else given
+    if _is_metric(value):
+        return _Metric(value)
+    if isinstance(value, (torch.nn.Module, torch.optim.Optimizer)):
+        raise validation.StateError(f"`{name}` is registered after run.restore, which is too late for a model or an optimizer")
+    return rng.Generator(value) if rng.is_generator(value) else value
 
 
 def _adapted(name: str, value: Any, sharded: bool, found: Sorted) -> tuple[Any, Any]:

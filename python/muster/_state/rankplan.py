@@ -19,22 +19,26 @@ class Wanted(NamedTuple):
     differs: between the ranks as the script has just built it
     resizes: the script can deal it out to another number of ranks
     without: ranks that have no such object, as the later stages of a pipeline have no loader
+    early: the script promises that its state is final in the last backward pass
     """
 
     kind: Kind
     differs: bool = False
     resizes: bool = False
     without: frozenset[int] = frozenset()
+    early: bool = False
 
 
 class Plan(NamedTuple):
     """sources: by object, for each rank the former rank whose state it takes; None: it keeps what it has
     resized: objects whose `resize` gets the states of all former ranks
+    derived: by object, the ranks whose record is lost, and that take what `resize` makes of the others
     """
 
     sources: dict[str, list[int | None]]
     resized: list[str]
     notes: list[str]
+    derived: dict[str, list[int]]
 
 
 def newest(records: list[Record], step: int, generation: int | None = None) -> dict[int, Record]:
@@ -53,7 +57,7 @@ def plan(
 
     Raises LostError, or StateError where the world size has changed and an object cannot follow.
     """
-    made = Plan({}, [], [])
+    made = Plan({}, [], [], {})
     former = next(iter(now.values())).world_size
     for name, want in wanted.items():
         if not any(name in record.values for record in now.values()):
@@ -61,8 +65,13 @@ def plan(
         subject = _Object(name, want, now, before, made.notes)
         if former == world_size or want.kind is Kind.DEFAULTS:
             made.sources[name] = [subject.source(rank, rolls_back) if rank < former else None for rank in range(world_size)]
+            if subject.lost:
+                made.derived[name] = subject.lost
         else:
             subject.resize(former, world_size, made)
+        if subject.lost:
+            ranks = ", ".join(map(str, subject.lost))
+            made.notes.append(f"`{name}` of rank {ranks} was lost with its host, and is derived from that of the other ranks")
     return made
 
 
@@ -74,6 +83,7 @@ class _Object:
         self._committed = sorted(values[0])
         self._alike = not want.differs and all(len(set(each.values())) <= 1 for each in values)
         self._compared = max(map(len, values)) > 1
+        self.lost: list[int] = []
 
     def source(self, rank: int, rolls_back: bool = False) -> int | None:
         """At the same world size."""
@@ -92,6 +102,15 @@ class _Object:
             elif settled is False:
                 self._notes.append(f"rank {rank} failed during step {self._step} and may draw some random numbers again")
             return None if value is None else rank
+        if kind is Kind.LATER and record is None:
+            self._notes.append(f"rank {rank} recorded nothing at step {self._step}; objects registered after run.restore start fresh")
+        if kind is Kind.LATER and (value is None or settled):
+            return None if value is None else rank
+        if self._want.early and value is not None and settled is not False:
+            return rank
+        if self._want.early and self._want.resizes and record is None and not (rolls_back and rank in self._before):
+            self.lost.append(rank)
+            return None
         if kind is Kind.GUESSED and self._alike:
             known = {r.values.get(name) for r in self._now.values() if r.committed}
             known |= {r.values.get(name) for r in self._before.values() if r.committed}

@@ -13,9 +13,10 @@ import torch
 from torch.utils.data import DataLoader, IterableDataset
 
 from .._groups.spread import gather, spread
-from . import rankplan, records, rng, validation, zero
+from . import later, rankplan, records, rng, tail, validation, zero
 from .perrank import Kind, Own, is_large, taken_as_shared
-from .rankplan import Wanted
+from .plain import PlainState
+from .rankplan import LostError, Wanted
 from .records import Record, RecordFiles
 
 RANDOM = "muster.random"
@@ -28,21 +29,23 @@ STILL_STEPS = 3  # after which a dataset that has not moved is reported
 class _Offer(NamedTuple):
     """What a rank reports at a recovery.
 
-    own: its objects of each rank, with their kind and whether they can be resized
+    own: its objects of each rank, with their kind, whether they can be resized, and whether they are final early
     named: all other names that it has passed to `run.restore`
     built: digests of its objects as the script has built them
     seen: the records that it can read, with digests for values
     generation: of the records in the snapshot that it has read
     shared: objects of each rank that this snapshot has only once, for all ranks
+    tails: of the committed records in that snapshot, whether they are from before the step's tail
     """
 
     node: str
-    own: dict[str, tuple[Kind, bool]]
+    own: dict[str, tuple[Kind, bool, bool]]
     named: list[str]
     built: dict[str, bytes]
     seen: list[Record]
     generation: int | None
     shared: dict[str, bytes]
+    tails: set[bool]
 
 
 class RankState:
@@ -50,15 +53,20 @@ class RankState:
 
     def __init__(self, run: Any, agent: Any, own: dict[str, Own]) -> None:
         self._run, self._agent = run, agent
-        self._own = {**own, RANDOM: Own(rng.Defaults(run.device), Kind.DEFAULTS)}
+        self.later = later.LaterObjects()
+        self.tail_pending = False  # of the step that was restored
+        self._own = {**own, RANDOM: Own(rng.Defaults(run.device), Kind.DEFAULTS), later.NAME: Own(self.later, Kind.LATER)}
         self._files = RecordFiles(agent.folder)
         self._large: set[str] = set()  # objects of unknown classes that have outgrown being recorded
         self._built = self._values([name for name, each in own.items() if not _is_costly(each)])
         self._wanted: dict[str, Wanted] = {}
         self._neighbors = [run.rank]  # the ranks of this node
         self._committed: Record | None = None
+        self._before_tail: Record | None = None  # if `_committed` is from after it
         self._open: list[Record] = []  # taken during this step
         self._settled: list[dict[str, bool]] = []  # by position in `_open`
+        self._last_backward: Record | None = None  # among `_open`
+        self._early: dict[str, bool] = {}  # whether objects have kept the promise to be final in the last backward pass
         self._pending: dict[str, bytes] = {}  # generators, which are set just before the next step
         self._restored = self._built
         self._first: dict[str, bytes] | None = None  # the data sources when the first step began
@@ -67,42 +75,67 @@ class RankState:
 
     # ---- recovery
 
+    def agree_on_tail(self, former: RankState | None, stage: tail.Stage | None) -> bool:
+        """Called by all ranks before a state is taken from live processes: whether the tail of the step runs again.
+
+        stage: of the state that this process holds"""
+        seen = [record._replace(values={}, settled={}) for record in self._visible(former) if record.step == self._run.step]
+        self.tail_pending = tail.is_pending(gather(tail.Report(stage, seen)))
+        return self.tail_pending
+
     def restore(self, former: RankState | None, saved: list[Record], shared: dict[str, Any], dropped: list[str]) -> None:
         """Called by all ranks, after the shared state is restored. Raises LostError or StateError on all of them.
 
         saved, shared: from the snapshot that this rank has read"""
         run = self._run
+        if former:
+            self._follow(former)
         mine = self._visible(former) + saved if run.step else []
         offers = gather(
             _Offer(
                 os.environ.get("MUSTER_WORKER", "").rpartition("/")[0],
-                {name: (own.kind, own.resize is not None) for name, own in self._own.items()},
+                {name: (own.kind, own.resize is not None, own.early) for name, own in self._own.items()},
                 [*run.state.objects, *dropped],
                 _digests(self._built),
                 [record._replace(values=_digests(record.values)) for record in mine],
                 saved[0].generation if saved else None,
                 {name: records.dumps(state) for name, state in shared.items()},
+                {record.tail for record in saved if record.committed},
             )
         )
         self._neighbors = [rank for rank, offer in enumerate(offers) if offer.node == offers[run.rank].node]
-        for name, (kind, resizes) in {name: own for offer in offers for name, own in offer.own.items()}.items():
+        for name, (kind, resizes, early) in {name: own for offer in offers for name, own in offer.own.items()}.items():
             without = frozenset(rank for rank, offer in enumerate(offers) if name not in offer.own)
             differs = len({offer.built.get(name) for offer in offers if name in offer.own}) > 1
-            self._wanted[name] = Wanted(kind, differs, resizes, without)
+            self._wanted[name] = Wanted(kind, differs, resizes, without, early)
             if differs and kind is Kind.GUESSED and not run.step:
                 run.say(f"`{name}` differs between ranks, so each rank keeps its own")
         if run.step:
             self._resume(offers, mine)
 
+    def _follow(self, former: RankState) -> None:
+        """Objects that have outlived the former entry are no longer as the script has built them."""
+        former.later.reset()
+        for name in self._built.keys() & former._built.keys():
+            own = self._own[name]
+            if isinstance(own.value, PlainState) or (name in former._own and former._own[name].given is own.given):
+                self._built[name] = former._built[name]
+                if not self._run.step:
+                    validation.load(name, own.value, pickle.loads(self._built[name]))
+
     def _visible(self, former: RankState | None) -> list[Record]:
         found = self._files.read(None if self._run.local_rank == 0 else self._run.rank)
         if former and former._committed:
-            found += [former._committed, *former._open[-1:]]
+            found += [record for record in (former._committed, former._before_tail, *former._open[-1:]) if record]
         return [record for record in found if record.step in (self._run.step, self._run.step - 1)]
 
     def _resume(self, offers: list[_Offer], mine: list[Record]) -> None:
         run = self._run
-        seen = [record for offer in offers for record in offer.seen]
+        tails = {each for offer in offers for each in offer.tails}
+        if len(tails) > 1:
+            raise LostError(f"the ranks have saved step {run.step} at different points after its update")
+        self.tail_pending = self.tail_pending or True in tails
+        seen = tail.at_stage([record for offer in offers for record in offer.seen], run.step, self.tail_pending)
         generation = next((offer.generation for offer in offers if offer.generation is not None), None)
         now = rankplan.newest(seen, run.step, generation)
         names = {name for record in now.values() for name in record.values}
@@ -124,7 +157,7 @@ class RankState:
     def _unrecorded(self, recorded: set[str], shared: dict[str, bytes]) -> dict[str, bytes]:
         """Objects of which no rank has a record: they are new, or were saved as part of the shared state."""
         run = self._run
-        for name in sorted(self._own.keys() - recorded):
+        for name in sorted(self._own.keys() - recorded - {later.NAME}):
             if name == RANDOM:
                 run.say("the saved state has no random number generators; they keep their initial state")
             elif name in shared and run.world_size > 1:
@@ -140,7 +173,8 @@ class RankState:
         held = {r.rank: r for r, digested in zip(mine, offers[run.rank].seen) if now.get(r.rank) == digested}
         lacking: set[int] = set()
         for rank, has in enumerate(chosen):
-            needs = set(now) if plan.resized else {sources[rank] for sources in plan.sources.values()}
+            merges = plan.resized or any(rank in ranks for ranks in plan.derived.values())
+            needs = set(now) if merges else {sources[rank] for sources in plan.sources.values()}
             lacking |= {source for source in needs if source is not None} - has
         for holder, has in enumerate(chosen):
             if lacking & has:
@@ -149,7 +183,8 @@ class RankState:
                 lacking -= has
         sources = {name: by_rank[run.rank] for name, by_rank in plan.sources.items() if name in self._own}
         values = {name: held[source].values[name] for name, source in sources.items() if source is not None}
-        for name in sorted(self._own.keys() & set(plan.resized)):
+        derived = [name for name, ranks in plan.derived.items() if run.rank in ranks]
+        for name in sorted(self._own.keys() & {*plan.resized, *derived}):
             resize: Any = self._own[name].resize
             states = [pickle.loads(held[rank].values[name]) for rank in sorted(now) if name in held[rank].values]
             values[name] = records.dumps(resize(states))
@@ -166,7 +201,7 @@ class RankState:
                 self._pending[name] = value
         others = [name for name, own in self._own.items() if name not in values and not isinstance(own.value, DataLoader)]
         self._restored = self._values(list(self._built))
-        self._commit({**self._values(others), **values}, self._run.step, generation)
+        self._commit({**self._values(others), **values}, self._run.step, generation, self.tail_pending)
 
     def resumes(self) -> None:
         """The next step follows: what the script drew since `restore`, for a loader's seed say, does not count."""
@@ -183,26 +218,48 @@ class RankState:
 
     # ---- steps
 
-    def note(self) -> None:
+    def note(self, backward: bool) -> None:
         """Before this rank lets others complete the step: they may commit it although this rank dies."""
         names = [name for name, own in self._own.items() if not isinstance(own.value, zero.ZeroShard)]
         run, position = self._run, len(self._open)
         settled = self._settled[position] if position < len(self._settled) else {}
-        self._open.append(Record(run.rank, run.world_size, run.step + 1, run.generation, False, self._values(names), settled))
-        self._files.write(self._open[-1])
+        if backward:  # steps may differ in their number of backward passes, so the position says nothing
+            settled = {**{name: kept for name, kept in settled.items() if not self._own[name].early}, **self._early}
+        record = Record(run.rank, run.world_size, run.step + 1, run.generation, False, self._values(names), settled)
+        if self._open[-1:] != [record]:
+            self._files.write(record)
+        self._open.append(record)
+        if backward:
+            self._last_backward = record
 
-    def commit(self, step: int) -> None:
-        """This step is complete on this rank."""
+    def commit(self, step: int, with_tail: bool = False) -> None:
+        """This step is complete on this rank, except for its tail."""
         values = self._values(list(self._own))
         self._steps += 1
         if self._open:
             self._watch_sources(values)
             values.update({name: self._open[-1].values[name] for name in self._ahead})
-        self._settled[: len(self._open)] = [
-            {name: record.settled.get(name, True) and value == values.get(name) for name, value in record.values.items()}
-            for record in self._open
-        ]
-        self._commit(values, step, self._run.generation)
+        self._settled[: len(self._open)] = [_settled(record, values) for record in self._open]
+        if self._last_backward:
+            self._early = {name: kept for name, kept in _settled(self._last_backward, values).items() if self._own[name].early}
+        self._commit(values, step, self._run.generation, with_tail)
+
+    def tail_ends(self) -> None:
+        """The tail of the committed step is complete on this rank."""
+        before = self._committed
+        if before:
+            values = {**self._values(list(self._own)), **{name: before.values[name] for name in self._ahead}}
+            self._committed, self._before_tail = before._replace(values=values, tail=False), before
+            self._files.write_after_tail(self._committed)
+
+    def is_tail_done(self) -> bool:
+        """On all ranks, as far as this host can tell."""
+        own = self._committed
+        return own is not None and tail.all_done([r for r in self._files.read() if (r.step, r.generation) == (own.step, own.generation)])
+
+    def undo_tail(self) -> None:
+        """For a snapshot after the training function was left."""
+        self._committed, self._before_tail = self._before_tail or self._committed, None
 
     def _watch_sources(self, values: dict[str, bytes]) -> None:
         for name, first in (self._first or {}).items():
@@ -216,15 +273,16 @@ class RankState:
                     " a recovery reads records again: pass a StatefulDataLoader to run.restore instead"
                 )
 
-    def _commit(self, values: dict[str, bytes], step: int, generation: int) -> None:
+    def _commit(self, values: dict[str, bytes], step: int, generation: int, with_tail: bool) -> None:
         run = self._run
-        self._committed, self._open = Record(run.rank, run.world_size, step, generation, True, values, {}), []
+        self._committed = Record(run.rank, run.world_size, step, generation, True, values, {}, with_tail)
+        self._open, self._last_backward, self._before_tail = [], None, None
         self._files.write(self._committed)
 
     def _values(self, names: list[str]) -> dict[str, bytes]:
         values = {}
         for name in names:
-            if name in self._large:
+            if name in self._large or (name == later.NAME and not self.later):
                 continue
             state = self._own[name].value.state_dict()
             if self._own[name].kind is Kind.GUESSED and is_large(state):
@@ -268,11 +326,15 @@ class RankState:
 
     def _await(self, rank: int, own: Record, deadline: float) -> Record | None:
         while time.monotonic() < deadline and not self._agent.over(self._run.generation):
-            record = self._files.committed(rank, own.step)
+            record = self._files.committed(rank, own.step, own.tail)
             if record and record.generation == own.generation and record.step >= own.step:
                 return record if record.step == own.step else None
             time.sleep(POLL_SECONDS)
-        return rankplan.newest(self._files.read(rank), own.step, own.generation).get(rank)
+        return rankplan.newest(tail.at_stage([own, *self._files.read(rank)], own.step, own.tail), own.step, own.generation).get(rank)
+
+
+def _settled(record: Record, committed: dict[str, bytes]) -> dict[str, bool]:
+    return {name: record.settled.get(name, True) and value == committed.get(name) for name, value in record.values.items()}
 
 
 def _is_costly(own: Own) -> bool:

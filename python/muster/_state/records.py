@@ -31,6 +31,7 @@ class Record(NamedTuple):
     values: pickled, by the name of the object
     settled: of an uncommitted record, by name: whether the object kept this value until the commit in all earlier
         steps; absent where there was no earlier step
+    tail: the step's tail has yet to run
     """
 
     rank: int
@@ -40,6 +41,7 @@ class Record(NamedTuple):
     committed: bool
     values: dict[str, bytes]
     settled: dict[str, bool]
+    tail: bool = False
 
 
 class _Pickler(pickle.Pickler):
@@ -117,6 +119,10 @@ class RecordFiles:
     def write(self, record: Record) -> None:
         self._write(record, record.step % COMMITS_KEPT if record.committed else "open")
 
+    def write_after_tail(self, record: Record) -> None:
+        """The record of the commit stays, since another rank may not get to the end of the tail."""
+        self._write(record, f"done{record.step % COMMITS_KEPT}")
+
     def pin(self, record: Record, snapshot: int) -> None:
         """Keeps a record as long as its snapshot, of which another host's copy may be the one that is read."""
         self._write(record, f"saved{snapshot % SNAPSHOTS_KEPT}")
@@ -128,9 +134,12 @@ class RecordFiles:
                 file.write(encode(record))
             os.replace(unfinished, f"{self._prefix}{record.rank}-{slot}")
 
-    def committed(self, rank: int, step: int) -> Record | None:
-        """The record in the slot of this step, which may be of another one."""
-        return _read(f"{self._prefix}{rank}-{step % COMMITS_KEPT}")
+    def committed(self, rank: int, step: int, tail: bool) -> Record | None:
+        """The record in the slot of this step, which may be of another one.
+
+        tail: the one from before the step's tail is wanted"""
+        record = _read(f"{self._prefix}{rank}-{step % COMMITS_KEPT}")
+        return _read(f"{self._prefix}{rank}-done{step % COMMITS_KEPT}") if record and record.tail and not tail else record
 
     def read(self, rank: int | None = None) -> list[Record]:
         """All records of one rank, or of all."""

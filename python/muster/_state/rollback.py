@@ -23,6 +23,49 @@ CHECKSUM_SHARE = 0.01  # of the time
 _INTEGERS = {1: torch.uint8, 2: torch.int16, 4: torch.int32, 8: torch.int64}
 
 
+class _Point:
+    """Copies of what is cheap to copy. Parameter groups are found by position, since loading an optimizer replaces them."""
+
+    def __init__(self, layers: list[torch.nn.Module], optimizers: list[torch.optim.Optimizer]) -> None:
+        self._layers, self._optimizers = layers, optimizers
+        self._modes = [layer.training for layer in layers]
+        self._settings = [
+            [{k: v.clone() if torch.is_tensor(v) else v for k, v in group.items() if k != "params"} for group in optimizer.param_groups]
+            for optimizer in optimizers
+        ]
+        self.buffers: list[tuple[dict[str, Any], dict[str, Any]]] = []
+        self.copies: list[tuple[torch.Tensor, torch.Tensor]] = []
+        self.extra_states: list[tuple[torch.nn.Module, Any]] = []
+
+    @torch.no_grad()
+    def put_back(self) -> None:
+        for buffers, before in self.buffers:
+            for name, buffer in before.items():
+                buffers[name] = buffer
+        for tensor, before in self.copies:
+            if tensor.shape == before.shape:
+                tensor.copy_(before)
+            else:
+                tensor.data = before
+        for layer, state in self.extra_states:
+            layer.set_extra_state(state)
+        self.put_back_settings()
+
+    @torch.no_grad()
+    def put_back_settings(self) -> None:
+        """Training modes and hyperparameters."""
+        for layer, mode in zip(self._layers, self._modes):
+            if layer.training != mode:
+                layer.training = mode
+        for optimizer, groups in zip(self._optimizers, self._settings):
+            for group, settings in zip(optimizer.param_groups, groups):
+                for key, value in settings.items():
+                    group[key] = group[key].copy_(value) if torch.is_tensor(group.get(key)) and torch.is_tensor(value) else value
+
+    def drop_tensors(self) -> None:
+        self.buffers, self.copies, self.extra_states = [], [], []
+
+
 class Rollback:
     """What models and optimizers were like when the step began."""
 
@@ -39,10 +82,9 @@ class Rollback:
         self._watched: list[torch.Tensor] = []
         self._versions: list[tuple[int, int]] = []
         self._sums: list[torch.Tensor | None] = []
-        self._copies: list[tuple[torch.Tensor, torch.Tensor]] = []
-        self._buffers: list[tuple[dict[str, Any], dict[str, Any]]] = []
-        self._settings: list[tuple[dict[str, Any], dict[str, Any]]] = []
-        self._extra_states: list[Any] = []
+        self._point = _Point([], [])
+        self._before_tail: _Point | None = None
+        self._forgotten = False  # `_point` is not put back when training is left
         self._checked = False  # `_sums` are of this step
         self._steps = 0
         self._due = 0.0
@@ -50,9 +92,7 @@ class Rollback:
     @torch.no_grad()
     def take(self) -> None:
         """A step begins."""
-        self._buffers = [(layer._buffers, dict(layer._buffers)) for layer in self._layers if layer._buffers]
-        buffers = [b for _, of in self._buffers for b in of.values() if b is not None]
-        small = [b for b in buffers if b.numel() * b.element_size() <= SMALL_BYTES]
+        buffers = [b for layer in self._layers if layer._buffers for b in layer._buffers.values() if b is not None]
         large = [b for b in buffers if b.numel() * b.element_size() > SMALL_BYTES]
         self._watched = [t._local_tensor if isinstance(t, DTensor) else t for t in self._parameters + large]
         before, self._versions = self._versions, _versions(self._watched)
@@ -70,11 +110,61 @@ class Rollback:
         else:
             for i in self._untrained - self._constant - self.moving:  # such as an average, which may move at any time
                 self._sums[i] = checksum(self._watched[i])
-        self._copies = []  # frees the former ones first
-        self._copies = [(t, t.clone()) for t in small + [self._watched[i] for i in self.moving if i < len(self._watched)]]
-        groups = [group for optimizer in self._optimizers for group in optimizer.param_groups]
-        self._settings = [(g, {k: v.clone() if torch.is_tensor(v) else v for k, v in g.items() if k != "params"}) for g in groups]
-        self._extra_states = [copy.deepcopy(layer.get_extra_state()) for layer in self._extras]
+        self._before_tail = None
+        self._take_copies()
+
+    def take_settings(self) -> None:
+        """Only training modes and hyperparameters are put back until the next `take`."""
+        self._point, self._forgotten = _Point(self._layers, self._optimizers), False
+
+    def _take_copies(self) -> None:
+        self.take_settings()  # frees the former copies first
+        point = self._point
+        point.buffers = [(layer._buffers, dict(layer._buffers)) for layer in self._layers if layer._buffers]
+        small = [b for _, of in point.buffers for b in of.values() if b is not None and b.numel() * b.element_size() <= SMALL_BYTES]
+        point.copies = [(t, t.clone()) for t in small + [self._watched[i] for i in self.moving if i < len(self._watched)]]
+        point.extra_states = [(layer, copy.deepcopy(layer.get_extra_state())) for layer in self._extras]
+
+    @torch.no_grad()
+    def take_after_tail(self) -> bool:
+        """The tail of a step has ended. Returns whether `undo_tail` can put back all that it has changed."""
+        versions = _versions(self._watched)
+        summed = range(len(self._watched)) if self._checked else self._untrained - self._constant
+        if summed or versions != self._versions:
+            self.moving |= self._changed(summed)
+        if not self._has_copies():
+            self.take()
+            return False
+        self._versions, self._before_tail = versions, self._point
+        self._take_copies()
+        return True
+
+    def undo_tail(self) -> None:
+        """After `put_back`: goes back further, to the commit."""
+        if self._before_tail:
+            self._point, self._before_tail = self._before_tail, None
+            self._point.put_back()
+            self._point.drop_tensors()
+
+    def put_back_settings(self) -> None:
+        """Once more after `put_back`: a new scheduler overwrites the learning rate of an optimizer that is used again."""
+        self._point.put_back_settings()
+
+    @torch.no_grad()
+    def guard(self) -> None:
+        """From now on until the next `take`, writes through `.data` are noticed too."""
+        if self._watched and not self._checked:
+            self.moving |= self._changed(self._untrained - self._constant)
+            self._take_sums()
+            self._checked = True
+
+    def is_untouched(self) -> bool:
+        """Whether the version counters show no change since `take` to a tensor that has no copy."""
+        return not self._changed(()) and self._has_copies()
+
+    def _has_copies(self) -> bool:
+        copied = {id(tensor) for tensor, _ in self._point.copies} if self.moving else set()
+        return all(id(self._watched[i]) in copied for i in self.moving if i < len(self._watched))
 
     def _take_sums(self) -> None:
         began = time.monotonic()
@@ -121,29 +211,17 @@ class Rollback:
     @torch.no_grad()
     def put_back(self) -> bool:
         """Whether everything is as it was when the step began; not so if a tensor without a copy has changed."""
-        copied = {id(tensor) for tensor, _ in self._copies}
-        changed = self._changed(range(len(self._watched)) if self._checked else self._untrained)
-        clean = not changed and all(id(t) in copied for i, t in enumerate(self._watched) if i in self.moving)
-        self.moving |= changed
-        for buffers, before in self._buffers:
-            for name, buffer in before.items():
-                buffers[name] = buffer
-        for tensor, before in self._copies:
-            if tensor.shape == before.shape:
-                tensor.copy_(before)
-            else:
-                tensor.data = before
-        for group, settings in self._settings:
-            for key, value in settings.items():
-                group[key] = group[key].copy_(value) if torch.is_tensor(group.get(key)) and torch.is_tensor(value) else value
-        for layer, state in zip(self._extras, self._extra_states):
-            layer.set_extra_state(state)
+        self.moving |= self._changed(range(len(self._watched)) if self._checked else self._untrained)
+        clean = self._has_copies()
+        if not self._forgotten:
+            self._point.put_back()
         self.forget()
         return clean
 
     def forget(self) -> None:
         """Nothing is put back until the next `take`."""
-        self._watched, self._copies, self._buffers, self._settings, self._extra_states = [], [], [], [], []
+        self._watched, self._forgotten = [], True
+        self._point.drop_tensors()
 
 
 def _is_plain(tensor: torch.Tensor) -> bool:

@@ -22,7 +22,9 @@ from .._tensors.tensors import as_bytes
 from . import validation, zero
 from .collective_state_dict import Cached
 from .loading import adopt_from, loads_in_place, write
+from .plain import PlainCopy
 from .rollback import Rollback, checksum
+from .tail import Stage
 from .updates import Updates, borrow_state, parameters_of, settle
 from .wrappers import state_dict_of
 
@@ -38,6 +40,7 @@ class State:
     say: takes a line for the user
 
     unclaimed: what the loaded state had under the names in `apart`
+    stage: of the objects within the last committed step
     """
 
     def __init__(
@@ -57,12 +60,17 @@ class State:
         trained = objects.values() if trained is None else trained
         self._modules = [o for o in trained if isinstance(o, torch.nn.Module)]
         self.optimizers = [o for o in trained if isinstance(o, torch.optim.Optimizer)]
-        unmarked = (torch.nn.Module, torch.optim.Optimizer, zero.ZeroShard, Cached)
+        unmarked = (torch.nn.Module, torch.optim.Optimizer, zero.ZeroShard, Cached, PlainCopy)
         self._others = {name: o for name, o in objects.items() if not isinstance(o, unmarked)}
         self._before_update = before_update
         self._rollback = Rollback(self._modules, self.optimizers)
         self._updates = Updates(self.optimizers, self._update_begins, self._rollback.update_undone)
         self._notes: dict[str, Any] = {}
+        self.plain = {name: o for name, o in objects.items() if isinstance(o, PlainCopy)}
+        self._initial = {name: plain.value for name, plain in self.plain.items()}  # when this process first registered them
+        self._known: set[str] = set()  # of these, those from a former entry
+        self.stage = Stage.DONE
+        self._before_tail: tuple[dict[str, Any], dict[str, Any]] = {}, {}  # notes, and plain values
         self._lonely: set[str] = set()  # names of whole tensors that other ranks lack
         self._left_with: list[tuple[torch.Tensor, int, Any]] = []  # trained parameters, versions and checksums when training was left
 
@@ -70,12 +78,69 @@ class State:
         """Keeps what the former entry has learned about the script's steps."""
         self._rollback.moving |= former._rollback.moving
         self._updates.repeats = self._updates.repeats or former._updates.repeats
+        self._initial.update(former._initial)
+        self._known = set(former._initial)
 
-    def begins(self) -> None:
-        """A step: what changes without an update, such as running means, can be put back."""
-        self._rollback.take()
+    def start_over(self) -> None:
+        """At step 0: plain state that has outlived an entry gets its first values again."""
+        for name in self._known & self.plain.keys():
+            self.plain[name].assign(self._initial[name])
+
+    def restored(self, tail: bool) -> None:
+        """The script gets its plain state. Until the first step it may write to tensors, as DDP's constructor does."""
+        for plain in self.plain.values():
+            plain.apply()
+        self.stage = Stage.PENDING if tail else Stage.DONE
+        self._rollback.take_settings()
         self._notes = {name: copy.deepcopy(other.state_dict()) for name, other in self._others.items()}
+
+    def begins(self, tail: bool = False) -> None:
+        """A step, or the tail of the last one: what changes without an update, such as running means, can be put back."""
+        self._rollback.take()
+        self._take_notes()
+        self.stage = Stage.PENDING if tail else Stage.DONE
+        if tail:
+            cached = {name: o.state_dict() for name, o in self.objects.items() if isinstance(o, Cached)}
+            self._before_tail = {**self._notes, **cached}, {name: plain.value for name, plain in self.plain.items()}
+
+    def _take_notes(self) -> None:
+        self._notes = {name: copy.deepcopy(other.state_dict()) for name, other in self._others.items()}
+        for plain in self.plain.values():
+            plain.refresh()
         self._updates.begun = False
+
+    def tail_ends(self) -> None:
+        """An interruption goes back to here from now on, and `undo_tail` further."""
+        undoable = self._rollback.take_after_tail() and not self._updates.begun
+        self._take_notes()
+        self.stage = Stage.UNDOABLE if undoable else Stage.DONE
+
+    def undo_tail(self) -> None:
+        """After `held`: puts the objects back to the commit, if they can be."""
+        if self.stage is Stage.UNDOABLE:
+            self._notes, values = self._before_tail
+            for name, value in values.items():
+                self.plain[name].value = value
+            self._rollback.undo_tail()
+            self._put_back_notes()
+            self._note_parameters()
+            self.stage = Stage.PENDING
+
+    def guard(self) -> None:
+        """An evaluation follows, which may swap weights through `.data`."""
+        self._rollback.guard()
+
+    def put_back_again(self) -> None:
+        """After `held`: a framework that is entered again resets schedulers and learning rates before it restores."""
+        self._rollback.put_back_settings()
+        self._put_back_notes()
+
+    def _put_back_notes(self) -> None:
+        for name, note in self._notes.items():
+            self.objects[name].load_state_dict(copy.deepcopy(note))
+
+    def _note_parameters(self) -> None:
+        self._left_with = [(parameter, parameter._version, checksum(parameter)) for parameter in self.trained()]
 
     def _update_begins(self) -> None:
         self._before_update()
@@ -89,6 +154,8 @@ class State:
 
     def finished(self) -> None:
         """The training function has returned: what it did after its last step stays."""
+        if self.stage is Stage.UNDOABLE and not self._rollback.is_untouched():
+            self.stage = Stage.DONE
         self._rollback.forget()
 
     def held(self, committed: int) -> int:
@@ -98,9 +165,8 @@ class State:
         if self._updates.begun or not self._rollback.put_back():
             self._updates.begun = True
             return -1
-        for name, note in self._notes.items():
-            self._others[name].load_state_dict(note)
-        self._left_with = [(parameter, parameter._version, checksum(parameter)) for parameter in self.trained()]
+        self._put_back_notes()
+        self._note_parameters()
         return committed
 
     def is_intact(self) -> bool:

@@ -35,6 +35,7 @@ class Updates:
         self._optimizers = optimizers
         self.begun = False
         self.repeats = any(isinstance(optimizer, torch.optim.LBFGS) for optimizer in optimizers)
+        self._wrapped: list[tuple[Any, Any, Any]] = []  # optimizers with Muster's `step` and the attribute that it replaced
         for optimizer in optimizers:
             self._watch(optimizer)
 
@@ -42,6 +43,12 @@ class Updates:
         """Optimizers may outlive the entry into the training function."""
         self._before = None
         self._undone, self._optimizers = lambda: None, []  # the wrappers of one that does must not keep a model alive
+        wrapped, self._wrapped = self._wrapped, []
+        for optimizer, wrapper, replaced in reversed(wrapped):
+            if vars(optimizer).get("step") is wrapper:  # otherwise a scheduler has wrapped it in turn, and it only passes calls on
+                del optimizer.step
+                if replaced is not None:
+                    optimizer.step = replaced
 
     def _watch(self, optimizer: Any) -> None:
         plain = optimizer.step
@@ -60,7 +67,9 @@ class Updates:
             with as_whole(optimizer):
                 return plain()
 
+        replaced = vars(optimizer).get("step")
         optimizer.step = types.MethodType(step, optimizer)  # schedulers look for a method there
+        self._wrapped.append((optimizer, optimizer.step, replaced))
 
     def _begin(self) -> None:
         self._before()

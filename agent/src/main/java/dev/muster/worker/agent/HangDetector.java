@@ -74,7 +74,7 @@ final class HangDetector {
    * @param floorNs no verdict before this
    * @param warmUpFloorNs the same while code is still being compiled: the first {@link
    *     #WARM_UP_STEPS} of a generation
-   * @param startNs bound for joining and restoring
+   * @param startNs bound for joining, restoring and the tail of a step
    * @param p99StepNs of recent steps, 0 while unknown
    */
   record Limits(double factor, long floorNs, long warmUpFloorNs, long startNs, long p99StepNs) {
@@ -82,7 +82,7 @@ final class HangDetector {
       if (member.stopped()) { // no compiler and no disk explains that
         return Math.max((long) (factor * p99StepNs), floorNs);
       }
-      if (member.entering()) {
+      if (member.entering() || member.phase() == Phase.TAIL) {
         return Math.max(startNs, floorNs);
       }
       boolean warm = p99StepNs > 0 && member.stepsInGeneration() >= WARM_UP_STEPS;

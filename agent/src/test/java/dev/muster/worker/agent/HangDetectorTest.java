@@ -54,6 +54,13 @@ class HangDetectorTest {
   }
 
   @Test
+  void givenAMemberInTheTailOfAStep_whenItStalls_thenItHasTheStartBoundUnlessStopped() {
+    assertThat(member(Phase.TAIL, 9, 59_999).member(WAITING, 10, 59_999).hung()).isEmpty();
+    assertThat(member(Phase.TAIL, 9, 60_000).member(Phase.TAIL, 9, 2_000, true, 100).hung())
+        .containsExactly(2, 3);
+  }
+
+  @Test
   void givenStoppedWhileItWaited_whenPeersMovedOn_thenItIsNamed() {
     assertThat(member(WAITING, 10, 2500).member(WAITING, 9, 2500).member(WAITING, 10, 2500).hung())
         .containsExactly(1);

@@ -75,7 +75,9 @@ public final class ControlPage implements AutoCloseable {
     WAITING,
     AGREEING,
     APPLYING,
-    FINISHED
+    FINISHED,
+    /** After a commit the worker logs, evaluates or saves, which may take longer than any step. */
+    TAIL
   }
 
   private final Arena arena;

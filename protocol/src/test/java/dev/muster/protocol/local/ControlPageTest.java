@@ -86,7 +86,8 @@ class ControlPageTest {
             "WAITING",
             "AGREEING",
             "APPLYING",
-            "FINISHED");
+            "FINISHED",
+            "TAIL");
   }
 
   @Test

@@ -1,0 +1,87 @@
+"""State in ordinary Python values, such as a framework's counters and its history of logs."""
+
+from __future__ import annotations
+
+import copy
+import pickle
+from typing import Any, Callable
+
+import torch
+
+from . import records, validation
+
+
+class PlainState:
+    """Python values as an argument of `run.restore`, without a deep copy in each step.
+
+    Args:
+        get: Returns the values, which must be picklable.
+        set: Takes them at a recovery, also on surviving ranks.
+
+    Note:
+        They are the same on all ranks, unless wrapped in `PerRank`. At each commit Muster copies dicts at every depth,
+        lists and sets one level deep, and tensors. Anything else, such as an entry of a list, must be replaced instead
+        of changed in place.
+    """
+
+    def __init__(self, get: Callable[[], Any], set: Callable[[Any], Any]) -> None:
+        self.state_dict = get
+        self.load_state_dict = set
+
+    @staticmethod
+    def of(owner: Any, *names: str) -> PlainState:
+        """Return the state that consists of these attributes of `owner`."""
+
+        def assign(values: dict[str, Any]) -> None:
+            for name, value in values.items():
+                setattr(owner, name, value)
+
+        return PlainState(lambda: {name: getattr(owner, name) for name in names}, assign)
+
+
+class PlainCopy:
+    """Stands in for a shared `PlainState` with its values at the last commit. A framework that is entered again resets its
+    own objects before Muster reads the former state, so that is never read from them."""
+
+    def __init__(self, name: str, plain: PlainState) -> None:
+        self._name, self._plain = name, plain
+        self.value = _copied(plain.state_dict())
+        self._loaded = False
+
+    def refresh(self) -> None:
+        self.value = _copied(self._plain.state_dict())
+
+    def state_dict(self) -> dict[str, bytes]:
+        """One string of bytes, so that a snapshot neither walks the values nor expects the same tensors in them."""
+        try:
+            return {"pickled": records.dumps(self.value)}
+        except (pickle.PicklingError, TypeError, AttributeError) as error:
+            raise validation.StateError(f"`{self._name}` cannot be pickled, so the run stops: {error}") from error
+
+    def load_state_dict(self, state: dict[str, bytes]) -> None:
+        self.assign(pickle.loads(state["pickled"]))
+
+    def assign(self, value: Any) -> None:
+        self.value, self._loaded = value, True
+
+    def apply(self) -> None:
+        """Hands the script what was loaded, if anything."""
+        if self._loaded:
+            validation.load(self._name, self._plain, _copied(self.value))
+
+
+def _copied(value: Any) -> Any:
+    if isinstance(value, dict):
+        same = copy.copy(value)
+        for key, inner in value.items():
+            if isinstance(inner, _COPIED):
+                same[key] = _copied(inner)
+        return same
+    if isinstance(value, torch.Tensor):
+        return value.detach().clone()
+    if type(value) is tuple:
+        return tuple(map(_copied, value))
+    return copy.copy(value) if isinstance(value, (list, set)) else value
+
+
+_COPIED = (dict, list, set, tuple, torch.Tensor)
