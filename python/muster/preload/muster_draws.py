@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import _frozen_importlib
+import os
 import sys
 
-from muster_libraries import FORK_AWARE, known, package, standard
+import muster_repairs
+from muster_libraries import FORK_AWARE, framework, known, package, standard
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -17,6 +19,8 @@ RANDOM = "draws random numbers"
 PROCESS = "reads the process id"
 CLOCK = "reads the clock"
 GENERATOR = "uses a global random generator"
+# An import may do these unless the script has done or configured the same before it.
+PRINTS, LOGS, WARNS = "prints", "logs", "warns"
 
 # Functions written in C, by qualified name
 NATIVE = {
@@ -26,6 +30,7 @@ NATIVE = {
     **dict.fromkeys(("datetime.now", "datetime.utcnow", "datetime.today", "date.today", "strftime", "ctime"), CLOCK),
     **dict.fromkeys(("localtime", "gmtime", "clock_gettime_ns"), CLOCK),
 }
+NOISES = {"print": PRINTS, "warn": WARNS, "isEnabledFor": LOGS, "hasHandlers": LOGS, "setLevel": LOGS, "basicConfig": LOGS}
 READS = ("BufferedReader.read", "FileIO.read")
 DEVICES = ("/dev/urandom", "/dev/random")
 # Modules of the standard library that hand a process id or a time to their caller
@@ -45,42 +50,99 @@ def generators(loading: list[str]) -> list[object]:
 
 
 class Draws:
-    """Profiles the code that unknown libraries run at import. Known ones run at full speed.
+    """Profiles the code that unknown libraries run at import. Known ones and frameworks run at full speed; of frameworks, only the
+    use of `os.urandom` and of generators is observed.
 
     Python sets `_initializing` on a module's spec before and after it runs the module. A property in its place reports both
     moments without adding a frame to the stack, which would misdirect the `stacklevel` of warnings.
 
     found: called with the modules that are being imported, innermost first, and what the innermost does
+    repairable: called with a module and what it does, if a rank can make up for that
     """
 
-    def __init__(self, found: Callable[[list[str], str], None]) -> None:
-        self._found = found
+    def __init__(self, found: Callable[[list[str], str], None], repairable: Callable[[str, str], None]) -> None:
+        self.disturbed: dict[str, str] = {}  # what the script has done so far of PRINTS, LOGS and WARNS, and where
+        self._found, self._repairable = found, repairable
         self._running: list[str] = []
         self._states: list[object] | None = None
+        self._unseeded_generators: dict[int, Any] = {}  # those that frameworks have made, by id
+        self._fresh: list[tuple[Any, object]] = []  # the newest of them, with their states
+        self._seed: Any = None  # the original `random.Random.seed`
 
-    def begin(self) -> None:
+    def during(self, imports: Callable[[], None]) -> None:
+        """Observes the imports that the function performs."""
+
         def read(spec: Any) -> object:
             return spec.__dict__.get("_initializing", False)
 
-        _frozen_importlib.ModuleSpec._initializing = property(read, self._switch)  # type: ignore[attr-defined]
+        def urandom(size: int) -> bytes:
+            self._drawn()
+            return original(size)
 
-    def end(self) -> None:
-        sys.setprofile(None)
-        del _frozen_importlib.ModuleSpec._initializing  # type: ignore[attr-defined]
+        original, os.urandom = os.urandom, urandom  # type: ignore[assignment]
+        _frozen_importlib.ModuleSpec._initializing = property(read, self._switch)  # type: ignore[attr-defined]
+        try:
+            imports()
+        finally:
+            sys.setprofile(None)
+            del _frozen_importlib.ModuleSpec._initializing  # type: ignore[attr-defined]
+            if self._seed:
+                sys.modules["random"].Random.seed, self._seed = self._seed, None
+            for module in list(sys.modules.values()):
+                names = getattr(module, "__dict__", {})
+                for name in ("urandom", "_urandom"):
+                    if names.get(name) is urandom:
+                        names[name] = original
+
+    def reseed(self) -> None:
+        """Call in a rank: the generators that frameworks have made without a seed become its own."""
+        for generator in self._unseeded_generators.values():
+            generator.seed()
+
+    def _beneath_framework(self) -> bool:
+        return any(map(framework, self._running))
+
+    def _drawn(self) -> None:
+        if self._running and self._running[-1] in muster_repairs.DRAWING:
+            self._repairable(self._running[-1], RANDOM)
+        elif self._running and framework(self._running[-1]):
+            self._found(self._running[::-1], RANDOM)
+
+    def _watch_seeds(self) -> None:
+        def seed(generator: Any, a: object = None, version: int = 2) -> None:
+            original(generator, a, version)
+            self._unseeded_generators.pop(id(generator), None)
+            if a is None and self._beneath_framework() and sys._getframe(2).f_globals.get("__name__") != "tempfile":
+                self._unseeded_generators[id(generator)] = generator
+                if not known(self._running[-1]):
+                    self._fresh.append((generator, generator.getstate()))
+
+        if not self._seed and "random" in sys.modules and "random" not in self._running:
+            original = self._seed = sys.modules["random"].Random.seed
+            sys.modules["random"].Random.seed = seed
 
     def _switch(self, spec: Any, begins: bool) -> None:
         sys.setprofile(None)
         spec.__dict__["_initializing"] = begins
-        if self._states is not None and self._states != generators(self._running):
-            self._found(self._running[::-1], GENERATOR)
+        before = self._running[::-1]
         if begins:
             self._running.append(spec.name)
         elif spec.name in self._running:
             self._running.remove(spec.name)
+        self._watch_seeds()
+        if any(id(generator) in self._unseeded_generators and generator.getstate() != state for generator, state in self._fresh):
+            self._found(before, RANDOM)  # a new seed would not change what was drawn
+        self._fresh.clear()
+        now = self._running[-1] if self._running else ""
+        if before and framework(before[0]) and package(before[0]) == package(now):
+            return  # comparing the generators for each of a framework's modules would take a second
+        if self._states is not None and self._states != generators(before):
+            self._found(before, GENERATOR)
         self._states = None
-        if self._running and not known(self._running[-1]) and package(self._running[-1]) not in FORK_AWARE:
+        if now and not known(now) and package(now) not in FORK_AWARE:
             self._states = generators(self._running)
-            sys.setprofile(self._profile)
+            if not framework(now):
+                sys.setprofile(self._profile)
 
     def _profile(self, frame: FrameType, event: str, function: Any) -> None:
         if event == "c_call":
@@ -93,12 +155,27 @@ class Draws:
             elif what in (PROCESS, CLOCK):
                 caller = str(frame.f_globals.get("__name__"))
                 what = "" if known(caller) and caller not in REVEALING or package(caller) in FORK_AWARE else what
-        elif event == "call" and frame.f_code.co_name in ("seed", "__next__"):
-            what = RANDOM if self._unseeded(frame) else ""
+                what = "" if what == CLOCK and self._beneath_framework() else what  # the year of a copyright, mostly
+            elif name == "TextIOWrapper.write" and function.__self__ in (sys.stdout, sys.stderr):
+                what = self._noise("print")
+            elif name in NOISES:
+                what = self._noise(name)
+        elif event == "call":
+            name = frame.f_code.co_name
+            if name in NOISES:
+                what = self._noise(name)
+            elif name == "__next__" or name == "seed" and not self._beneath_framework():
+                what = RANDOM if self._unseeded(frame) else ""
+            else:
+                return
         else:
             return
         if what and not self._probes(frame):
             self._found(self._running[::-1], what)
+
+    def _noise(self, function: str) -> str:
+        where = self.disturbed.get(NOISES[function])
+        return f"{NOISES[function]} at import, after {where}" if where and not self._beneath_framework() else ""
 
     @staticmethod
     def _unseeded(frame: FrameType) -> bool:

@@ -40,6 +40,15 @@ def writer(homes: tuple[str, ...]) -> str:
     return "own" if own and not any(mark in file for mark in LIBRARIES) else "library"
 
 
+def executed(frame: Any) -> str:
+    """The module whose code this frame of the import system runs. Lazy modules use `importlib`, which raises no `import` event."""
+    if frame.f_code.co_name != "_call_with_frames_removed":
+        return ""
+    names = frame.f_locals["args"][-1]
+    name = names.get("__name__", "") if isinstance(names, dict) else ""
+    return name if name in sys.modules else ""
+
+
 def begin(path: str) -> None:
     """From now on a line is added for each module that is looked for, in that order, for each environment variable that is
     changed, and for each folder that is inserted into `sys.path`."""
@@ -55,16 +64,22 @@ def begin(path: str) -> None:
     last = "-"  # the module that was imported last
 
     def note(event: str, arguments: tuple[Any, ...]) -> None:
-        nonlocal last
         if event == "import":
-            note_folders()
-            if "import " + arguments[0] not in told:
-                last = arguments[0]
-            tell("import " + arguments[0])
+            note_import(arguments[0])
         elif event == "exec" and hasattr(arguments[0], "co_filename"):
-            tell(place_of(arguments[0].co_filename))
+            place = place_of(arguments[0].co_filename)
+            if place.startswith("libraries "):
+                note_import(executed(sys._getframe(1)))
+            tell(place)
         elif event in ("os.putenv", "os.unsetenv"):
             note_variable(os.fsdecode(arguments[0]), writer(homes))
+
+    def note_import(name: str) -> None:
+        nonlocal last
+        note_folders()
+        if name and "import " + name not in told:
+            last = name
+            tell("import " + name)
 
     def note_variable(name: str, by: str) -> None:
         if by and (name, by) not in variables and name.isprintable() and " " not in name:

@@ -10,6 +10,14 @@ ENDINGS = (".py", ".so", ".pyc")
 
 # Each rank reseeds the generators that they create at import (muster_newborn).
 CORE = frozenset(("torch", "torchgen", "functorch", "numpy", "sympy", "mpmath", "muster"))
+# Their imports were inspected: none depends on a script's usual setup, and a rank repairs what they keep (muster_repairs). They are
+# still watched for variables, threads, files and random numbers, so a version that does more is left to the ranks.
+FRAMEWORKS = frozenset(
+    (  # noqa: SIM905
+        "accelerate aiohttp datasets dateutil filelock fsspec huggingface_hub lightning lightning_fabric lightning_utilities multiprocess "
+        "pandas peft pyarrow pytorch_lightning safetensors tensorboard tokenizers torchdata torchmetrics tqdm transformers trl"
+    ).split()
+)
 # PyTorch imports them where they are installed. They keep the process id only to detect a fork.
 FORK_AWARE = frozenset(("fsspec", "psutil", "filelock"))
 
@@ -40,6 +48,10 @@ def standard(module: str) -> bool:
         folder = os.path.dirname(os.__file__)
         _standard.update(sys.builtin_module_names, modules_in(folder), modules_in(os.path.join(folder, "lib-dynload")))
     return package(module) in _standard
+
+
+def framework(module: str) -> bool:
+    return package(module) in FRAMEWORKS
 
 
 def known(module: str) -> bool:

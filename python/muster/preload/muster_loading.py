@@ -2,21 +2,25 @@
 
 from __future__ import annotations
 
+import gc
 import os
 import sys
 
+import muster_repairs
 import muster_variables
 from muster_draws import Draws
+from muster_iteration import Probe
 from muster_libraries import INSTALLED, known, modules_in, package
 from muster_schedule import Schedule
 from muster_source import Source
+from muster_traces import Traces
 
 TYPE_CHECKING = False  # a script is to find no module loaded for our sake
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Sequence
+    from collections.abc import Callable, Iterable, Sequence
     from typing import Any
 
-HARMLESS = ("/dev/null", "/dev/zero", "/dev/urandom", "/dev/random")
+NVML_CHECK = "PYTORCH_NVML_BASED_CUDA_CHECK"
 LEFT_TO_PYTHON = ("sitecustomize", "usercustomize")  # each rank has them at its start
 
 
@@ -45,13 +49,18 @@ class Loading:
         self.used: set[str] = set()  # environment variables that the script has used so far
         self.assigned: dict[str, str | None] = {}  # their values before `assign`
         self._filters: list[object] = []
+        self._handler: object = None  # stands in for the one that the script gives the root logger
+        self._set: set[str] = set()  # environment variables that the script or a library sets
+        self._probes: list[tuple[Probe, list[str], str]] = []  # with the modules that were being imported, and what a use means
+        self._repaired: dict[str, str] = {}  # modules that are shared only if a rank can undo what they have done
+        self._refusals = 0
+        self.draws = Draws(self._blame_all, self._repaired.__setitem__)
+        self.on_unsafe: Callable[[], None] = lambda: None  # called for the first module that cannot be shared
         self._binaries = muster_variables.binaries()
         self.written: set[str] = set()  # environment variables that imports have changed
         self.skipped: dict[str, str] = {}
         self._first = set(sys.modules)  # whatever else is hidden or changed, each interpreter begins with these
-        self._files = self._open_files()
-        self._threads = self._count_threads()
-        self._cuda = False
+        self._traces = Traces()
         self.unsafe: dict[str, str] = {}
         self._stamps: dict[str, tuple[int, int]] = {}
         self._folders: dict[str, int] = {}
@@ -60,6 +69,9 @@ class Loading:
     def find_spec(self, name: str, path: Sequence[str] | None = None, target: object = None) -> None:
         del target
         if name in self._excluded:
+            if sys._getframe(2).f_globals.get("__name__") == "importlib.util":
+                return  # a library only asks whether it is installed
+            self._refusals += 1
             self._blame(f"imports {name}")
         elif path is None and name not in LEFT_TO_PYTHON and (name in self._ours or self._edited(name)):
             self._blame(f"imports {name}, which is no installed module")
@@ -70,7 +82,7 @@ class Loading:
     def _edited(self, name: str) -> bool:
         """Whether people may change it between two starts: it lies where they work."""
         for finder in sys.meta_path:
-            spec = None if finder is self else finder.find_spec(name, None)
+            spec = None if finder is self or not hasattr(finder, "find_spec") else finder.find_spec(name, None)
             if spec:
                 places = [spec.origin, *(spec.submodule_search_locations or [])]
                 return any(place and place.startswith(self._homes) and not any(mark in place for mark in INSTALLED) for place in places)
@@ -80,19 +92,24 @@ class Loading:
         self._blame_all(muster_variables.importing(self._folder), reason)
 
     def _blame_all(self, names: list[str], reason: str) -> None:
+        if names and not self.unsafe:
+            self.on_unsafe()
         for name in names:
             self.unsafe.setdefault(name, reason)
 
     def _read(self, variable: str) -> None:
-        """A final `*` stands for all variables with that prefix."""
-        if variable == "*":
-            self._blame("reads all variables")
-        elif variable.endswith("*"):
-            for name in self._varying:
-                if name.startswith(variable[:-1]):
-                    self._read(name)
-        elif variable in self._varying:
-            self._blame(self._reads(variable))
+        if variable in self._varying:
+            importing = muster_variables.importing(self._folder)
+            if importing and variable not in self._set and muster_repairs.reads_again(importing[0], variable):
+                self._repaired[importing[0]] = self._reads(variable)
+            else:
+                self._blame_all(importing, self._reads(variable))
+
+    def _iterate(self) -> list[Probe]:
+        importing = muster_variables.importing(self._folder)
+        probes = [Probe.of(variable) for variable in self._varying if variable] if importing else []
+        self._probes += [(probe, importing, self._reads(probe.variable)) for probe in probes]
+        return probes
 
     def _reads(self, variable: str) -> str:
         return f"reads {variable}" + (self._varying[variable] and f", which {self._varying[variable]}")
@@ -101,16 +118,19 @@ class Loading:
         importing = muster_variables.importing(self._folder)
         if importing:
             self.written.add(variable)
+            self._set.add(variable)
             if variable in self.used and not known(importing[0]):  # a rank would see the two in the wrong order
                 self._blame(f"sets {variable}, which the script has used before")
 
     def assign(self, variable: str, value: str | None) -> None:
         """Sets a variable for the following imports. A rank starts without it, and sets it when its script does."""
+        self._set.add(variable)
         self.assigned.setdefault(variable, os.environ.get(variable))
         muster_variables.assign(variable, value)
 
     def vary(self, variable: str, setter: str) -> None:
         """Modules that read this variable from now on cannot be shared."""
+        self._set.add(variable)
         self._varying.setdefault(variable, setter)
 
     def filter_warnings(self, function: str, arguments: tuple[Any, ...], named: dict[str, Any]) -> None:
@@ -123,10 +143,19 @@ class Loading:
             return
         self._filters += [entry for entry in warnings.filters if entry not in before]
 
+    def handle_logs(self) -> None:
+        """Gives the root logger a handler for the following imports, as the script does. Lightning adds its own if there is none."""
+        logging = __import__("logging")
+        if not logging.root.handlers:
+            self._handler = logging.lastResort
+            logging.root.addHandler(self._handler)
+
     def undo_script(self) -> None:
         """Call in the rank, not before the fork: LLVM's OpenMP runtime reads the environment again during a fork."""
         for variable, value in self.assigned.items():
             muster_variables.assign(variable, value)
+        if self._handler:
+            sys.modules["logging"].root.removeHandler(self._handler)
         if self._filters:
             warnings = sys.modules["warnings"]
             warnings.filters[:] = [entry for entry in warnings.filters if entry not in self._filters]
@@ -136,38 +165,47 @@ class Loading:
         """Imports those of the modules that the program allows, after the `sitecustomize` of the user or the system.
 
         Returns what that one raised, also when there is none."""
-        problem = None
-        muster_variables.watch(self._read, self._write)
-        sys.meta_path.insert(0, self)  # type: ignore[arg-type]
-        before = os.environ.get("PYTORCH_NVML_BASED_CUDA_CHECK")
-        os.environ["PYTORCH_NVML_BASED_CUDA_CHECK"] = "1"  # the other check makes a context, which no fork survives
-        try:
+        problems = []
+
+        def first() -> None:
             try:
                 import sitecustomize  # noqa: F401
             except BaseException as raised:  # noqa: BLE001
-                problem = raised
+                problems.append(raised)
             self.look_at("sitecustomize")
             edited = [folder for folder in sys.path if (folder + os.sep).startswith(self._homes) and not self._is_installed(folder)]
             inserted = [folder for folder in self._inserted if not self._is_installed(folder)]
             source = Source(program, [*inserted, self._own, *edited], self._watched)
             self._stamps = {file: self._stamp(file) for file in source.files}
-            schedule = Schedule(self, source, names, self._writes)
-            draws = Draws(self._blame_all)
-            draws.begin()
-            try:
-                schedule.run()
-            finally:
-                draws.end()
-            self.skipped = {name: reason for name, reason in schedule.skipped.items() if name not in sys.modules}
+            self._schedule = Schedule(self, source, names, self._writes)
+            self.draws.during(self._schedule.run)
+
+        self._observe(first)
+        return problems[0] if problems else None
+
+    def load_more(self, names: list[str]) -> bool:
+        """Imports what ranks have imported since `load`; returns False if that takes a new parent."""
+        if not self._schedule.extend(names):
+            return False
+        self._observe(lambda: self.draws.during(self._schedule.load_late))
+        return True
+
+    def _observe(self, imports: Callable[[], None]) -> None:
+        before = os.environ.get(NVML_CHECK)
+        os.environ[NVML_CHECK] = "1"  # the other check makes a context, which no fork survives
+        muster_variables.watch(self._read, self._write, self._iterate)
+        sys.meta_path.insert(0, self)  # type: ignore[arg-type]
+        gc.disable()  # it would take a fifth of the time, and find little
+        try:
+            imports()
         finally:
-            if before is None:
-                os.environ.pop("PYTORCH_NVML_BASED_CUDA_CHECK", None)
-            else:
-                os.environ["PYTORCH_NVML_BASED_CUDA_CHECK"] = before
+            gc.enable()
             sys.meta_path.remove(self)  # type: ignore[arg-type]
             muster_variables.unwatch()
+            if NVML_CHECK not in self.written and NVML_CHECK not in self.assigned:
+                muster_variables.assign(NVML_CHECK, before)
+        self.skipped = {name: reason for name, reason in self._schedule.skipped.items() if name not in sys.modules}
         self._remember()
-        return problem
 
     def _left_out(self, name: str) -> bool:
         parts = name.split(".")
@@ -179,11 +217,14 @@ class Loading:
     def _is_installed(folder: str) -> bool:
         return any(mark in folder + os.sep for mark in INSTALLED)
 
+    def exists(self, name: str) -> bool:
+        top = package(name)
+        finders = [finder for finder in sys.meta_path if finder is not self and hasattr(finder, "find_spec")]
+        return top in self._ours or any(finder.find_spec(top, None) for finder in finders)
+
     def installed(self, name: str) -> bool:
         """Whether it is a library that exists and that no earlier parent has excluded."""
-        top = package(name)
-        exists = any(finder.find_spec(top, None) for finder in sys.meta_path if finder is not self and hasattr(finder, "find_spec"))
-        return exists and not self._left_out(name) and not self._edited(top)
+        return self.exists(name) and not self._left_out(name) and not self._edited(package(name))
 
     def share(self, name: str, names: tuple[str, ...]) -> bool:
         """Performs `from name import names`; returns False if that is left to the ranks."""
@@ -191,7 +232,7 @@ class Loading:
             return False
         if package(name) not in sys.modules and self._edited(package(name)):
             return False
-        count = len(sys.modules)
+        count, refusals = len(sys.modules), self._refusals
         first = name if package(name) in sys.modules else package(name)
         try:
             __import__(name, fromlist=names)
@@ -200,7 +241,7 @@ class Loading:
         if len(sys.modules) != count or name not in sys.modules:
             self.look_at(first)
             self._look_at_binaries(first)
-        return True
+        return self._refusals == refusals
 
     def _look_at_binaries(self, name: str) -> None:
         """Native code reads the environment unobserved, so a variable counts as read if a new binary contains its name."""
@@ -208,77 +249,23 @@ class Loading:
         variables = [variable for variable in self._varying if variable not in self._watched]
         variable = muster_variables.named_in(self._binaries - before, variables)
         if variable:
-            self.unsafe.setdefault(name, self._reads(variable))
+            self._blame_all([name], self._reads(variable))
 
     def look_at(self, name: str) -> None:
         """What it has left that a forked process would not have, or would share with others."""
-        if not self._cuda and self._cuda_started():
-            self._cuda = True
-            self.unsafe.setdefault(name, "starts the CUDA driver")
-        threads = self._count_threads()
-        if threads > self._threads:
-            self._fork_for_nothing()  # some libraries end their threads before a fork, and start them anew
-            threads = self._count_threads()
-        if threads > self._threads:
-            self.unsafe.setdefault(name, "starts a thread")
-            self._threads = threads
-        files = self._open_files()
-        if any(file.startswith("/dev/nvidia") for file in files - self._files):
-            self._close_nvml()
-            files = self._open_files()
-        for file in files - self._files:
-            self.unsafe.setdefault(name, "opens " + file)
-        self._files = files
-
-    @staticmethod
-    def _cuda_started() -> bool:
-        """Whether any library has called cuInit, after which no forked process can use a GPU.
-
-        Without ctypes, which must not be imported for this, the driver is recognized by its threads and files."""
-        ctypes = sys.modules.get("ctypes")
-        if not ctypes:
-            return False
-        try:
-            driver = ctypes.CDLL("libcuda.so.1", mode=os.RTLD_NOLOAD)
-            return bool(driver.cuDeviceTotalMem_v2(ctypes.byref(ctypes.c_size_t()), 0) == 0)  # fails before cuInit
-        except (OSError, AttributeError):
-            return False
-
-    @staticmethod
-    def _close_nvml() -> None:
-        """Whoever asked whether there are GPUs, as we want it to be done, has left it open. PyTorch opens it at each
-        question; a library that opens it once for all keeps its own count, and is left alone."""
-        if "pynvml" in sys.modules:
-            return
-        import ctypes
-
-        try:
-            nvml = ctypes.CDLL("libnvidia-ml.so.1", mode=os.RTLD_NOLOAD)
-            while nvml.nvmlShutdown() == 0:
-                pass  # as often as it was opened
-        except (OSError, AttributeError):
-            pass  # somebody else has opened the device
-
-    @staticmethod
-    def _fork_for_nothing() -> None:
-        child = os.fork()
-        if child == 0:
-            os._exit(0)
-        os.waitpid(child, 0)
-
-    @staticmethod
-    def _count_threads() -> int:
-        return len(os.listdir("/proc/self/task"))
-
-    @staticmethod
-    def _open_files() -> set[str]:
-        files = set()
-        for number in os.listdir("/proc/self/fd"):
-            try:
-                files.add(os.readlink("/proc/self/fd/" + number))
-            except OSError:
-                pass  # of the listing itself
-        return {file for file in files if file not in HARMLESS and not file.startswith("/proc/")}
+        trace = self._traces.new()
+        if trace:
+            self._blame_all([name], trace)
+        if not all(probe.harmless() for probe, _, _ in self._probes):
+            gc.collect()
+        for probe, importing, reason in self._probes:
+            if not probe.harmless():
+                self._blame_all(importing, reason if probe.taken else "reads all variables")
+        self._probes.clear()
+        for module, reason in self._repaired.items():
+            if not muster_repairs.known_version(module):
+                self._blame_all([module], reason)
+        self._repaired.clear()
 
     def _remember(self) -> None:
         for module in list(sys.modules.values()):

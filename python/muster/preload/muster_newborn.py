@@ -8,6 +8,7 @@ import time
 
 import muster_ending
 import muster_learning
+import muster_repairs
 import muster_stack
 from muster_frames import Link
 
@@ -126,6 +127,8 @@ def begin(place: str, order: list[str], printed: list[bytes], changed: dict[str,
             os.environ[name] = value
     imprint(mark, variables)
     draw_anew()
+    muster_repairs.draw_again()
+    muster_repairs.read_rank()
     adopt(int(agent))
     link = Link(place)
     link.send("born", mark, str(os.getpid()))

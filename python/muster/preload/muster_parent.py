@@ -12,6 +12,7 @@ from muster_loading import Loading
 
 PRINTED_BYTES_MAX = 1 << 20
 LOWEST = 19
+CALM = "calm"  # no rank waits for the imports
 
 
 def serve(place: str, folder: str) -> None:
@@ -30,26 +31,14 @@ def serve(place: str, folder: str) -> None:
 
 
 def _serve(link: Link, place: str, folder: str) -> BaseException | None:
-    own, calm, watched, excluded, names, program, changes = link.receive()
+    own, pace, watched, excluded, names, program, changes = link.receive()
     loading = Loading(folder, own, excluded.split(), watched.split(), changes.splitlines())
-    priority = _lower_priority() if calm else None
+    if pace:
+        loading.on_unsafe = lambda: link.send("doubt")
     before = dict(os.environ)
+    priority = _lower_priority(link, pace)
     problem = loading.load(program, names.split())
-    if priority is not None:
-        os.setpriority(os.PRIO_PROCESS, 0, priority)
-    after = dict(os.environ)
-    if loading.unsafe:
-        link.send("unsafe", *(f"{name} {why}" for name, why in loading.unsafe.items()))
-        os._exit(0)
-    changed = {name: after.get(name) for name in {**before, **after} if before.get(name) != after.get(name)}
-    changed = {name: value for name, value in changed.items() if name not in loading.assigned}
-    for stream in (sys.stdout, sys.stderr):
-        if stream:
-            stream.flush()
-    printed = [_printed(number) for number in (1, 2)]
-    gc.collect()
-    gc.freeze()  # a collection in a rank would write to all that it shares
-    link.send("ready", *(f"{name} {why}" for name, why in loading.skipped.items()))
+    printed, changed = _report(link, loading, priority, before)
     while True:
         order = link.receive()
         if not order:
@@ -57,9 +46,16 @@ def _serve(link: Link, place: str, folder: str) -> BaseException | None:
         outdated = loading.outdated() if order[1] else ""
         if outdated:
             link.send("outdated", outdated)
+        elif order[0] == "more":
+            priority = _lower_priority(link, CALM)
+            if not loading.load_more(order[2].split()):
+                link.send("outdated", program)
+                os._exit(0)
+            printed, changed = _report(link, loading, priority, before)
         elif _fork():
             link.close()
             loading.undo_script()
+            loading.draws.reseed()
             try:
                 muster_newborn.begin(place, order, printed, changed)
             except OSError as trouble:
@@ -68,8 +64,29 @@ def _serve(link: Link, place: str, folder: str) -> BaseException | None:
             return problem
 
 
-def _lower_priority() -> int | None:
-    """Ranks train meanwhile. Only where it can be raised again, which the system may not allow."""
+def _report(link: Link, loading: Loading, priority: int | None, before: dict[str, str]) -> tuple[list[bytes], dict[str, str | None]]:
+    """Tells the agent how the imports have ended. Returns what they have printed, and the variables that they have changed."""
+    if loading.unsafe:
+        link.send("unsafe", *(f"{name} {why}" for name, why in loading.unsafe.items()))
+        os._exit(0)
+    after = dict(os.environ)
+    changed = {name: after.get(name) for name in {**before, **after} if before.get(name) != after.get(name)}
+    changed = {name: value for name, value in changed.items() if name not in loading.assigned}
+    for stream in (sys.stdout, sys.stderr):
+        if stream:
+            stream.flush()
+    printed = [_printed(number) for number in (1, 2)]
+    gc.freeze()  # a collection in a rank would write to all that it shares
+    if priority is not None:
+        os.setpriority(os.PRIO_PROCESS, 0, priority)
+    link.send("ready", *(f"{name} {why}" for name, why in loading.skipped.items()))
+    return printed, changed
+
+
+def _lower_priority(link: Link, pace: str) -> int | None:
+    """Ranks train meanwhile. Only where it can be raised again, which the system may not allow; the agent does so when a rank waits."""
+    if pace != CALM:
+        return None
     priority = os.getpriority(os.PRIO_PROCESS, 0)
     child = os.fork()
     if child == 0:
@@ -82,6 +99,7 @@ def _lower_priority() -> int | None:
     if os.waitpid(child, 0)[1]:
         return None
     os.setpriority(os.PRIO_PROCESS, 0, LOWEST)
+    link.send("lowered", str(priority))
     return priority
 
 

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import sys
 
-from muster_libraries import known, package, standard
-from muster_source import FILTER, IMPORT, MAY_IMPORT, SET, SETUP, UNKNOWN, VARY
+from muster_draws import WARNS
+from muster_libraries import framework, known, package, standard
+from muster_source import FILTER, HANDLER, IMPORT, MAY_IMPORT, PATCH, ROUTINE, SET, UNKNOWN, VARY
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -13,13 +14,15 @@ if TYPE_CHECKING:
     from muster_source import Source, Step
 
 HEAVY = ("numpy", "torch")
+# Their import asks whether the root logger has a handler.
+LIGHTNING = ("lightning", "lightning_fabric", "pytorch_lightning")
 
 
 class Schedule:
     """Follows the steps of the script.
 
-    Any library is shared while the script has only imported, defined and set environment variables. The known libraries are also
-    shared after its usual setup, and once PyTorch is loaded, so are the parts of them that load on first use.
+    Any library is shared while the script has only imported, defined, set environment variables and done routine work. The known
+    libraries and the frameworks are also shared after its other setup, and so are the parts of them that load on first use.
 
     modules: what an earlier start has imported, in that order
     writes: environment variables that it has changed, each as writer (`own` or `library`), name, and the module imported last
@@ -27,14 +30,23 @@ class Schedule:
 
     def __init__(self, loading: Loading, source: Source, modules: list[str], writes: list[list[str]]) -> None:
         self.skipped: dict[str, str] = {}  # libraries that each rank imports, with the reason
-        self._loading, self._source, self._modules = loading, source, modules
-        self._positions = {name: at for at, name in reversed(list(enumerate(modules)))}
-        self._packages = {package(name): at for at, name in reversed(list(enumerate(modules)))}
+        self._loading, self._source = loading, source
+        self._know(modules)
         self._writes = [(self._positions.get(after, -1), writer, name) for writer, name, after in writes]
         self._assigned = {step.name for step in source.steps if step.kind in (SET, VARY)}
         self._setup = ""  # why unknown libraries are no longer shared
+        self._foreign = ""  # why no further framework is shared
         self._unknown = ""  # why no library is shared any longer
-        self._unsure = False  # whether the script may have loaded PyTorch or NumPy before this process does
+        self._patched = False  # whether the remaining parts of frameworks are left to the ranks
+        self._unshared = False  # whether the ranks import a library by themselves, which may prepare for frameworks that it imports
+        self._withheld: dict[str, str] = {}  # frameworks that the ranks import, with the reason
+        self._unsure = False  # whether the script may have loaded PyTorch, NumPy or a framework before this process does
+        self._late = 0  # how many of the modules have been considered for `_load_late`
+
+    def _know(self, modules: list[str]) -> None:
+        self._modules = modules
+        self._positions = {name: at for at, name in reversed(list(enumerate(modules)))}
+        self._packages = {package(name): at for at, name in reversed(list(enumerate(modules)))}
 
     def run(self) -> None:
         for at, step in enumerate(self._source.steps):
@@ -44,20 +56,60 @@ class Schedule:
                 self._set(step)
             elif step.kind == VARY:
                 self._loading.vary(step.name, f"{step.where} sets")
-            elif step.kind in (FILTER, SETUP, UNKNOWN):
-                if step.kind == FILTER and "torch" not in sys.modules:
-                    self._loading.filter_warnings(step.name, *step.value)
-                self._setup = self._setup or f"{step.where} runs before the import"
-                if step.kind == UNKNOWN and "torch" not in sys.modules:
-                    self._unknown = self._unknown or f"{step.where} runs before the import"
+            else:
+                self._prepare(step)
+        self.load_late()
+
+    def extend(self, modules: list[str]) -> bool:
+        """Takes a longer list for `load_late`; returns False if `run` has passed over an import that is now known to happen."""
+        named = {package(step.name) for step in self._source.steps if step.kind in (IMPORT, MAY_IMPORT) and not known(step.name)}
+        if (named | set(HEAVY)).intersection(map(package, modules)).difference(self._packages):
+            return False
+        self._know(modules)
+        return True
+
+    def load_late(self) -> None:
+        """Loads what the script imports on first use."""
+        self._loading.used = set(self._source.variables)
+        self._load_frameworks(len(self._modules))
         self._vary_before(len(self._modules))
+        complete = not (self._patched or self._unshared or self._withheld)
         for name in self._modules:
-            if known(name):
+            if known(name) and name not in sys.modules and (complete or not name.startswith("muster.")):  # adapters import frameworks
                 self._load_known(name, ())
+
+    def _load_frameworks(self, end: int) -> None:
+        for position in range(self._late, 0 if self._patched or self._unknown else end):
+            name = self._modules[position]
+            allowed = package(name) not in self._withheld and (package(name) in sys.modules or not self._unshared)
+            if framework(name) and name not in sys.modules and allowed:
+                self._vary_before(position)
+                self._loading.share(name, ())
+        self._late = max(self._late, end)
+
+    def _prepare(self, step: Step) -> None:
+        reason = f"{step.where} runs before the import"
+        if step.kind == FILTER:
+            self._loading.filter_warnings(step.name, *step.value)
+            self._loading.draws.disturbed.setdefault(WARNS, step.where)
+        elif step.kind == ROUTINE:
+            self._loading.draws.disturbed.setdefault(step.name, step.where)
+        elif step.kind == HANDLER and step.value:
+            self._loading.handle_logs()
+        elif step.kind == HANDLER:
+            self._withheld.update((name, reason) for name in LIGHTNING if name in self._packages and name not in sys.modules)
+        else:
+            self._setup = self._setup or reason
+            if step.kind in (UNKNOWN, PATCH):
+                self._foreign = self._foreign or reason
+                self._patched |= step.kind == PATCH
+                if "torch" not in sys.modules:
+                    self._unknown = self._unknown or reason
 
     def _set(self, step: Step) -> None:
         after = min((after for after, writer, name in self._writes if (writer, name) == ("own", step.name)), default=-1)
         self._load_heavy(range(after + 1))  # in a way that the source does not show
+        self._load_frameworks(after + 1)
         if self._unsure or self._setup and "torch" in sys.modules:
             self._loading.vary(step.name, f"{step.where} sets")
         else:
@@ -67,7 +119,7 @@ class Schedule:
         name = step.name
         if package(name) not in self._packages:
             if step.kind == IMPORT and not known(name) and name not in sys.modules:
-                self._setup = self._setup or f"{step.where} runs before the import"  # `importlib.import_module` is not observed
+                self._setup = self._setup or f"{step.where} runs before the import"  # another start may import it
             return
         self._vary_before(self._positions.get(name, self._packages[package(name)]))
         self._loading.used = {variable for variable, first in self._source.variables.items() if first <= at}
@@ -76,13 +128,35 @@ class Schedule:
                 self._load_known(name, step.value)
             elif not standard(name) and "torch" not in sys.modules:
                 self._unsure = True
+        elif framework(name):
+            self._import_framework(step, at)
         elif self._setup or step.kind == MAY_IMPORT or not self._loading.share(name, step.value):
-            if name in sys.modules:
-                return
-            if self._setup and self._loading.installed(name):
-                self.skipped.setdefault(package(name), self._setup)
-            self._setup = self._setup or f"it is imported after {package(name)}, which is not preloaded"
-            self._load_beneath(step, at)
+            if name not in sys.modules:
+                self._leave(step, at, self._setup)
+
+    def _import_framework(self, step: Step, at: int) -> None:
+        top = package(step.name)
+        loaded = top in sys.modules
+        obstacle = self._withheld.get(top) or (self._foreign if not loaded or self._patched else "")
+        if obstacle:
+            self._withheld[top] = obstacle
+            if not loaded:
+                self._leave(step, at, obstacle)
+        elif step.kind == MAY_IMPORT:
+            self._unsure = True  # it is loaded with the late ones
+        elif not self._loading.share(step.name, step.value) and not loaded:
+            self._leave(step, at, "")
+
+    def _leave(self, step: Step, at: int, reason: str) -> None:
+        """Leaves a library to the ranks. What it does at import is unknown, and may matter to later ones."""
+        if reason and self._loading.installed(step.name):
+            self.skipped.setdefault(package(step.name), reason)
+        after = f"it is imported after {package(step.name)}, which is not preloaded"
+        self._setup = self._setup or after
+        if self._loading.exists(step.name):
+            self._foreign = self._foreign or after
+            self._unshared = True
+        self._load_beneath(step, at)
 
     def _load_known(self, name: str, names: tuple[str, ...]) -> None:
         if not self._unknown:

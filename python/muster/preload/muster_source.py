@@ -12,7 +12,8 @@ import os
 import sys
 
 from muster_constants import Evaluation, children, descendants, immutable
-from muster_libraries import known
+from muster_draws import LOGS, PRINTS
+from muster_libraries import framework, known, package
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -25,8 +26,11 @@ MAY_IMPORT = "may import"  # in a branch or a loop
 SET = "set"  # an environment variable gets the same value everywhere; None deletes it
 VARY = "vary"  # an environment variable gets a value that is unknown here
 FILTER = "filter"  # a constant warnings filter
-SETUP = "setup"  # a library might depend on it at import, but PyTorch and NumPy do not
+ROUTINE = "routine"  # only an import that does the same is affected; name: PRINTS, LOGS or empty
+HANDLER = "handler"  # a logger gets a handler; value: whether it is certain that the root logger does
+SETUP = "setup"  # a library might depend on it at import, but PyTorch, NumPy and the frameworks do not
 UNKNOWN = "unknown"  # any library might depend on it
+PATCH = "patch"  # as UNKNOWN, and so might the parts of a loaded framework that load later
 
 # How sure it is that a statement runs
 MAYBE, LIKELY, ALWAYS = range(3)
@@ -48,6 +52,11 @@ INTRUSIVE = tuple(
         "resource.setrlimit runpy site. sys.meta_path sys.path_hooks sys.setdlopenflags unittest.mock warnings."
     ).split()
 )
+# Calls that are a ROUTINE unless they are intrusive. A name includes everything that starts with it.
+ROUTINES = ("argparse.", "builtins.", "json.", "logging.", "numpy.random.seed", "os.makedirs", "pathlib.", "random.seed", "sys.path.")
+PRINTING = ("builtins.print", "sys.stdout.write", "sys.stderr.write")
+PATCHING = ("torch.set_default_", "unittest.mock.patch", "importlib.reload")
+SETTINGS = ("torch.backends", "torch._dynamo.config", "torch._inductor.config")
 ASSIGNABLE = ("sys.path", "sys.argv", "sys.dont_write_bytecode", "sys.excepthook")
 ENVIRONMENT_WRITERS = ("os.putenv", "os.unsetenv", "os.environ.setdefault", "os.environ.pop", "os.environ.__setitem__")
 
@@ -114,17 +123,17 @@ class Source:
             sys.stderr = stderr
 
     def _main(self, program: str) -> None:
-        package = ""
+        outer = ""
         if program.startswith("-m "):
             module, folders = program[3:], [*self._folders, *sys.path]
             if find(module + ".__main__", folders):
                 module += ".__main__"
-            program, package = find(module, folders) or module, module.rpartition(".")[0]
-            if package:
-                self._import(package, (), module, ALWAYS)
+            program, outer = find(module, folders) or module, module.rpartition(".")[0]
+            if outer:
+                self._import(outer, (), module, ALWAYS)
         elif os.path.isdir(program):
             program = os.path.join(program, "__main__.py")
-        self._module(Scope("__main__", package, program), ALWAYS)
+        self._module(Scope("__main__", outer, program), ALWAYS)
 
     def _module(self, scope: Scope, sure: int) -> None:
         self._scopes[scope.module] = scope
@@ -297,8 +306,23 @@ class Source:
         if self._origin(node, scope) == "sys.modules":
             self._add(UNKNOWN, node, scope)
         elif not isinstance(node.ctx, ast.Load):
-            patches = not self._own(owner) and "()" not in owner and self._origin(node, scope) not in ASSIGNABLE
-            self._add(UNKNOWN if patches else SETUP, node, scope)
+            self._add(self._stored(owner, self._origin(node, scope)), node, scope)
+
+    def _stored(self, owner: str, target: str) -> str:
+        """The kind of step that assigns to an attribute or item of the owner."""
+        if self._own(owner) or target == "sys.path":
+            return ROUTINE
+        if "()" in owner or target in ASSIGNABLE or owner.startswith(SETTINGS):
+            return SETUP
+        of_module = not owner.rpartition(".")[2][:1].isupper()  # a patch of a class reaches all its users, whenever they were loaded
+        return PATCH if owner == "sys.modules" or of_module and (framework(owner) or package(owner) == "torch") else UNKNOWN
+
+    def _on_compare(self, node: Any, scope: Scope, sure: int) -> None:
+        self._all(self._except_modules(children(node), scope), scope, min(sure, LIKELY))
+
+    def _except_modules(self, nodes: Iterable[Any], scope: Scope) -> list[Any]:
+        """Without `sys.modules`, where a script only looks at it."""
+        return [node for node in nodes if self._origin(node, scope) != "sys.modules"]
 
     def _on_subscript(self, node: Any, scope: Scope, sure: int) -> None:
         self._on_other(node, scope, sure)
@@ -309,7 +333,7 @@ class Source:
         elif owner == "os.environ":
             self._vary(_text(key), node, scope)
         else:
-            self._add(SETUP if self._own(owner) or "()" in owner or owner in ASSIGNABLE else UNKNOWN, node, scope)
+            self._add(self._stored(owner, owner), node, scope)
 
     def _use(self, *variables: str) -> None:
         for variable in variables:
@@ -321,8 +345,9 @@ class Source:
         self._add(VARY if name else UNKNOWN, node, scope, name)
 
     def _on_call(self, node: Any, scope: Scope, sure: int) -> None:
-        self._on_other(node, scope, sure)
         function = self._origin(node.func, scope)
+        counts = function in ("builtins.len", "builtins.list", "builtins.set", "builtins.sorted")
+        self._all(self._except_modules(children(node), scope) if counts else children(node), scope, min(sure, LIKELY))
         first = node.args[0] if node.args else None
         if function in ENVIRONMENT_WRITERS:
             self._vary(_text(first), node, scope)
@@ -332,6 +357,8 @@ class Source:
                 self._vary(name, node, scope)
         elif function in ("os.environ.get", "os.getenv"):
             self._use(_text(first))
+        elif function == "builtins.setattr" and self._stored(self._origin(first, scope), "") == PATCH:
+            self._add(PATCH, node, scope)
         elif function == "importlib.import_module" and _text(first)[:1].isalpha():
             self._import(_text(first), (), self._where(node, scope), sure)
         else:
@@ -347,8 +374,19 @@ class Source:
             return
         if any(function == name or function.startswith((name + ".", name + "(")) for name in HARMLESS):
             return
-        tolerated = self._own(function) or known(function) and not function.startswith(INTRUSIVE)
-        self._add(SETUP if tolerated else UNKNOWN, node, scope)
+        if function == "logging.basicConfig" or function.endswith(".addHandler"):
+            self._add(HANDLER, node, scope, value=function == "logging.basicConfig" and sure != MAYBE)
+        if function.startswith(PATCHING):
+            self._add(PATCH, node, scope)
+        elif function.startswith(INTRUSIVE) or not (self._own(function) or known(function) or framework(function)):
+            self._add(UNKNOWN, node, scope)
+        elif function in PRINTING:
+            files = [self._origin(keyword.value, scope) for keyword in getattr(node, "keywords", ()) if keyword.arg == "file"]
+            self._add(ROUTINE, node, scope, PRINTS if not files or files[0].startswith("sys.") else "")
+        elif self._own(function) or function.startswith(ROUTINES):
+            self._add(ROUTINE, node, scope, LOGS if function.startswith("logging.") else "")
+        else:
+            self._add(SETUP, node, scope)
 
 
 def _text(node: Any) -> str:

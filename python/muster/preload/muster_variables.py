@@ -5,10 +5,11 @@ from __future__ import annotations
 import os
 import sys
 
+from muster_iteration import Probe
+
 TYPE_CHECKING = False  # a script is to find no module loaded for our sake
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator
-    from types import FrameType
 
 # They hand the environment on to programs that they start.
 HANDING_ON = ("ctypes.util", "subprocess", "platform", "sysconfig", "distutils.spawn")
@@ -38,12 +39,15 @@ def importing(folder: str) -> list[str]:
 class Variables(dict):  # type: ignore[type-arg]  # Python 3.8 knows no dict[...]
     """Stands in for the data of `os.environ`."""
 
-    def __init__(self, data: dict[bytes, bytes], read: Callable[[str], None], write: Callable[[str], None]) -> None:
-        super().__init__(data)
+    def __init__(self, read: Callable[[str], None], write: Callable[[str], None], iterate: Callable[[], list[Probe]]) -> None:
+        super().__init__(_data())
+        self._iterate = iterate
         self._read = read
         self._write = write
 
     def __getitem__(self, name: bytes) -> bytes:
+        if isinstance(name, Probe):
+            return name.value()
         self._read(os.fsdecode(name))
         return super().__getitem__(name)
 
@@ -61,17 +65,8 @@ class Variables(dict):  # type: ignore[type-arg]  # Python 3.8 knows no dict[...
             frame = frame.f_back  # type: ignore[assignment]
         if frame and frame.f_globals.get("__name__") in HANDING_ON:
             return super().__iter__()
-        prefix = _prefix_of(frame) if frame else ""
-        self._read(prefix + "*")
-        return iter([name for name in super().__iter__() if name.startswith(os.fsencode(prefix))])
-
-
-def _prefix_of(reader: FrameType) -> str:
-    """tqdm and fsspec, which PyTorch imports, iterate over the environment only to find the variables with a prefix."""
-    module = reader.f_globals.get("__name__")
-    if module == "tqdm.utils":
-        return str(reader.f_locals.get("prefix", ""))
-    return "FSSPEC_" if module == "fsspec.config" else ""
+        probes = self._iterate()
+        return iter([*(name for name in super().__iter__() if name not in probes), *probes])
 
 
 def assign(name: str, value: str | None) -> None:
@@ -110,9 +105,9 @@ def _spellings(name: str) -> list[str]:
     return [whole, *("\0" + prefix for prefix in COMPOSED if name.startswith(prefix))]
 
 
-def watch(read: Callable[[str], None], write: Callable[[str], None]) -> None:
-    """Reports each access to a variable from now on. Iteration is reported as a read of `*`, or of `PREFIX*`."""
-    _put(Variables(_data(), read, write))
+def watch(read: Callable[[str], None], write: Callable[[str], None], iterate: Callable[[], list[Probe]]) -> None:
+    """Reports each access to a variable from now on. An iteration meets the probes that `iterate` returns."""
+    _put(Variables(read, write, iterate))
 
 
 def unwatch() -> None:

@@ -1,15 +1,40 @@
 package dev.muster.worker.preload;
 
+import java.nio.file.Path;
 import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.TreeMap;
 
-/** Explains which modules are not preloaded, in one line per reason. Pure. */
+/** Explains which modules are not preloaded, in one line and in detail. Pure. */
 final class Exclusions {
   private static final int NAMES_MAX = 3;
 
   private Exclusions() {}
+
+  /**
+   * Returns the console's line, which has the reason that concerns PyTorch or else the first one.
+   *
+   * @param details the file that has the other reasons
+   */
+  static Optional<String> summary(
+      Map<String, String> unsafe, Map<String, String> skipped, Path details) {
+    var lines = new ArrayList<>(lines(unsafe));
+    lines.addAll(skipped(skipped));
+    var more = lines.size() > 1 ? "; more in " + details : "";
+    return lines.stream()
+        .min(Comparator.comparing(line -> !line.matches("each rank imports torch[, ].*")))
+        .map(line -> line + more);
+  }
+
+  /** Returns a line for each module that is not preloaded, with the reason. */
+  static List<String> details(Map<String, String> unsafe, Map<String, String> skipped) {
+    var reasons = new TreeMap<>(skipped);
+    unsafe.forEach((module, reason) -> reasons.put(module, "it " + reason));
+    return reasons.entrySet().stream().map(e -> e.getKey() + ": " + e.getValue()).toList();
+  }
 
   /**
    * Returns the lines for modules that cannot be shared. A module that only imports an excluded one

@@ -1,6 +1,7 @@
 package dev.muster.worker.preload;
 
 import dev.muster.protocol.Exit;
+import dev.muster.worker.os.Posix;
 import dev.muster.worker.process.AdoptedProcess;
 import dev.muster.worker.process.LaunchSpec;
 import dev.muster.worker.process.ProcessLauncher;
@@ -17,6 +18,7 @@ import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.OptionalInt;
 import java.util.function.Consumer;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -29,12 +31,14 @@ import org.slf4j.LoggerFactory;
 final class ForkParent implements AutoCloseable {
   private static final Logger LOG = LoggerFactory.getLogger(ForkParent.class);
   private static final int ROOM_SPARE = 256;
-  private static final String NOT_CALM = "";
 
   /** What becomes of it. */
   sealed interface News {
     /** It has imported all but these libraries, which the script imports after other work. */
     record Ready(Map<String, String> skipped) implements News {}
+
+    /** It has met a module that cannot be shared, and looks for more before it ends. */
+    record Doubt() implements News {}
 
     /** It has ended, since these modules cannot be shared. */
     record Unsafe(Map<String, String> reasons) implements News {}
@@ -71,6 +75,9 @@ final class ForkParent implements AutoCloseable {
   private Frames link; // once it has called, guarded by this
   private long pid;
   private boolean closed;
+  private boolean awaited; // whether a rank waits for the imports that are under way
+  private OptionalInt priority = OptionalInt.empty(); // the usual one, while it has a lower one
+  private int modules; // how many it was told to import; belongs to the caller's thread
 
   /**
    * Starts it; returns at once.
@@ -92,6 +99,7 @@ final class ForkParent implements AutoCloseable {
       throws IOException {
     this.processes = processes;
     this.task = task;
+    this.modules = task.learnt().modules().size();
     this.variables = RankVariables.of(like.environment());
     this.command = command;
     this.socket = socket;
@@ -170,19 +178,39 @@ final class ForkParent implements AutoCloseable {
     caller.send(
         List.of(
             task.own(),
-            task.calm() ? "calm" : NOT_CALM,
-            String.join(" ", variables.ofOne().keySet()),
+            task.calm() ? "calm" : "awaited",
+            String.join(" ", variables.watched(command)),
             String.join(" ", task.learnt().unsafe().keySet()),
             String.join(" ", task.learnt().modules()),
             (command.module() ? "-m " : "") + command.program(),
             String.join("\n", task.learnt().changes())));
     for (var said = caller.receive(); !said.isEmpty(); said = caller.receive()) {
       switch (said.getFirst()) {
-        case "ready" -> news.accept(new News.Ready(reasons(said)));
+        case "ready" -> {
+          lowered(OptionalInt.empty());
+          news.accept(new News.Ready(reasons(said)));
+        }
+        case "lowered" -> lowered(OptionalInt.of(Integer.parseInt(said.get(1))));
+        case "doubt" -> news.accept(new News.Doubt());
         case "outdated" -> news.accept(new News.Outdated(said.get(1)));
         case "unsafe" -> news.accept(new News.Unsafe(reasons(said)));
         default -> throw new IOException("unknown word: " + said.getFirst());
       }
+    }
+  }
+
+  private synchronized void lowered(OptionalInt usual) {
+    priority = usual;
+    if (awaited) {
+      hurry();
+    }
+  }
+
+  /** Gives it the usual priority for the rest of its imports, because a rank waits for them. */
+  synchronized void hurry() {
+    awaited = true;
+    if (pid != 0 && !closed) {
+      priority.ifPresent(usual -> Posix.setPriority(pid, usual));
     }
   }
 
@@ -231,6 +259,28 @@ final class ForkParent implements AutoCloseable {
     RankVariables.of(spec.environment())
         .ofOne()
         .forEach((name, value) -> words.add(name + "=" + value));
+    send(words);
+  }
+
+  /** Whether ranks have imported modules that it was not told of. */
+  boolean missesModulesOf(ImportProfile learnt) {
+    return learnt.modules().size() > modules;
+  }
+
+  /**
+   * Has it import the modules that it misses; it reports as after its first imports.
+   *
+   * @throws IOException the parent is gone
+   */
+  void extend(ImportProfile learnt) throws IOException {
+    synchronized (this) {
+      awaited = false;
+    }
+    modules = learnt.modules().size();
+    send(List.of("more", "look", String.join(" ", learnt.modules())));
+  }
+
+  private void send(List<String> words) throws IOException {
     Frames to;
     synchronized (this) {
       to = link;

@@ -7,7 +7,7 @@ import java.nio.file.Path;
 
 /** A rank that writes down what it imports, and how far that was read. One thread. */
 final class ImportRecordingRank {
-  private static final int CALM_LOOKS = 2; // a large library loads for seconds without a word
+  private static final int CALM_LOOKS = 3; // a large library loads for a while without a word
 
   private final Path file;
   private long size;

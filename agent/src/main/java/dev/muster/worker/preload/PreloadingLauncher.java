@@ -40,7 +40,8 @@ import org.slf4j.LoggerFactory;
  */
 public final class PreloadingLauncher implements WorkerLauncher {
   private static final Logger LOG = LoggerFactory.getLogger(PreloadingLauncher.class);
-  private static final long LOOK_MS = 2_000;
+  private static final long LOOK_MS = 500;
+  private static final long SETTLE_MS = 2_000; // the ranks of a restart have been forked by then
   private static final double LOADING_SECONDS_MIN = 30;
   private static final double LOADING_SECONDS_MAX = 90;
   private static final double LOADING_TIMES = 5;
@@ -74,6 +75,9 @@ public final class PreloadingLauncher implements WorkerLauncher {
   private final ImportTracker known;
   private ForkParent parent;
   private boolean ready;
+  private boolean doomed; // the parent will end without forking
+  private boolean extended; // the parent has been ready before
+  private boolean explained; // the console has had its line on what is not preloaded
   private Start newest;
   private String off = "";
   private int parents;
@@ -159,7 +163,10 @@ public final class PreloadingLauncher implements WorkerLauncher {
     }
     if (ready) {
       serve();
+    } else if (doomed || parent == null) {
+      startAll();
     } else {
+      parent.hurry();
       later(
           patienceMs(),
           () -> {
@@ -211,10 +218,28 @@ public final class PreloadingLauncher implements WorkerLauncher {
       return;
     }
     boolean idle = waiting.isEmpty() && ordered.isEmpty();
-    if (idle && learner.calm() && known.digest() && off.isEmpty()) {
-      make(true);
+    if (idle && learner.calm() && off.isEmpty()) {
+      boolean anything = known.digest();
+      if (parent == null ? anything : parent.missesChangesOf(known.learnt())) {
+        make(true);
+      } else {
+        extend();
+      }
     }
     later(LOOK_MS, () -> look(learner));
+  }
+
+  /** Has an idle parent import what ranks have imported since it was made. */
+  private void extend() {
+    if (ready && ordered.isEmpty() && parent.missesModulesOf(known.learnt())) {
+      ready = false;
+      extended = true;
+      try {
+        parent.extend(known.learnt());
+      } catch (IOException e) {
+        failed("" + e);
+      }
+    }
   }
 
   /**
@@ -254,19 +279,27 @@ public final class PreloadingLauncher implements WorkerLauncher {
     switch (news) {
       case ForkParent.News.Ready r -> {
         ready = true;
-        known.took(parent.seconds());
-        Exclusions.lines(known.learnt().unsafe()).forEach(this::note);
-        Exclusions.skipped(r.skipped()).forEach(this::note);
-        show();
+        explain(r.skipped());
+        if (!extended) {
+          known.took(parent.seconds());
+          show();
+        }
+        later(waiting.isEmpty() ? 0 : SETTLE_MS, this::extend);
         serve();
       }
+      case ForkParent.News.Doubt doubt -> later(LOOK_MS, () -> abandon(number));
       case ForkParent.News.Unsafe unsafe -> unsafe(unsafe.reasons());
       case ForkParent.News.Outdated outdated -> {
         LOG.info("a new parent is made: changed={}", outdated.file());
-        var again = List.copyOf(ordered.values());
+        var again = new ArrayList<>(ordered.values());
+        again.addAll(waiting);
         ordered.clear();
+        waiting.clear();
         dismiss();
         again.forEach(this::begin);
+        if (again.isEmpty()) {
+          make(true);
+        }
       }
       case ForkParent.News.Failed failed -> failed(failed.reason());
       case ForkParent.News.Gone gone -> failed(gone.reason());
@@ -274,10 +307,34 @@ public final class PreloadingLauncher implements WorkerLauncher {
     }
   }
 
+  /** No rank waits for a parent that only goes on to find all that cannot be shared. */
+  private void abandon(int number) {
+    if (number == parents && parent != null) {
+      doomed = true;
+      startAll();
+    }
+  }
+
+  /** Lists in the run folder what is not preloaded, and says so once. */
+  private void explain(Map<String, String> skipped) {
+    var unsafe = known.learnt().unsafe();
+    var file = Path.of(places.files + ".preload", "excluded.txt");
+    try {
+      Files.write(file, Exclusions.details(unsafe, skipped));
+    } catch (IOException e) {
+      LOG.info("cannot list what is not preloaded: file={} cause={}", file, "" + e);
+    }
+    var summary = Exclusions.summary(unsafe, skipped, file);
+    if (!explained && summary.isPresent()) {
+      explained = true;
+      note(summary.get());
+    }
+  }
+
   /** Each of them is imported by the ranks themselves; whoever waits does not wait again. */
   private void unsafe(Map<String, String> reasons) {
     known.unsafe(reasons);
-    Exclusions.lines(known.learnt().unsafe()).forEach(this::note);
+    explain(Map.of());
     startAll();
     if (reasons.containsKey("sitecustomize")) {
       turnOff("sitecustomize " + reasons.get("sitecustomize"));
@@ -344,6 +401,8 @@ public final class PreloadingLauncher implements WorkerLauncher {
       parent = null;
     }
     ready = false;
+    doomed = false;
+    extended = false;
   }
 
   /** Orders all that wait, once there is who obeys. */

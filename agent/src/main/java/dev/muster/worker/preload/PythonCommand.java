@@ -21,6 +21,7 @@ record PythonCommand(
     boolean module,
     List<String> arguments) {
   private static final Pattern INTERPRETER = Pattern.compile("python[0-9.]*[a-z]*");
+  private static final String LAUNCHER = "muster._launch";
   private static final String WITH_VALUE = "WX";
 
   /** Whoever gives these wants no module that the environment names, or to see the imports. */
@@ -56,7 +57,7 @@ record PythonCommand(
         if (option == 'm') {
           int name = last ? at + 1 : at;
           return name < words.size()
-              ? found(words, name, last ? words.get(name) : word.substring(i + 1), true)
+              ? ofModule(words, name, last ? words.get(name) : word.substring(i + 1))
               : not("its program is no file");
         }
         if (WITH_VALUE.indexOf(option) >= 0) {
@@ -73,6 +74,21 @@ record PythonCommand(
     return at < words.size()
         ? found(words, at, words.get(at), false)
         : not("its program is no file");
+  }
+
+  /** Muster's launcher runs the program that follows it, whose imports are what counts. */
+  private static PythonCommand ofModule(List<String> words, int at, String module) {
+    if (!module.equals(LAUNCHER) || at + 1 == words.size()) {
+      return found(words, at, module, true);
+    }
+    boolean isModule = words.get(at + 1).equals("-m") && at + 2 < words.size();
+    int program = isModule ? at + 2 : at + 1;
+    return found(words, program, words.get(program), isModule);
+  }
+
+  /** Whether Muster's launcher runs it, which sets torchrun's variables after the fork. */
+  boolean launched() {
+    return beginning.contains(LAUNCHER);
   }
 
   private static PythonCommand not(String problem) {

@@ -4,6 +4,7 @@ import java.nio.charset.StandardCharsets;
 import java.util.Map;
 import java.util.Set;
 import java.util.TreeMap;
+import java.util.TreeSet;
 
 /**
  * The environment that an agent gives a rank, in two parts. Pure.
@@ -39,6 +40,15 @@ record RankVariables(Map<String, String> common, Map<String, String> ofOne) {
     common.keySet().removeAll(OF_ONE);
     ofOne.keySet().retainAll(OF_ONE);
     return new RankVariables(common, ofOne);
+  }
+
+  /** Returns the variables that a shared module must not read at import. */
+  Set<String> watched(PythonCommand command) {
+    var watched = new TreeSet<>(ofOne.keySet());
+    if (command.launched()) {
+      OF_ONE.stream().filter(name -> !name.equals("CUDA_VISIBLE_DEVICES")).forEach(watched::add);
+    }
+    return watched;
   }
 
   /** How much room the second part takes in the memory of a process. */

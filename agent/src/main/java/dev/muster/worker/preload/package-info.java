@@ -22,9 +22,13 @@
  *
  * <p>What a script does before an import is read from its source, because one start shows neither
  * other ranks' branches nor a restart's. Constant environment variables and warnings filters are
- * applied in the parent and removed before the fork. Any other statement ends the preloading of
- * unknown libraries, while PyTorch and NumPy stay preloaded through the usual setup. The observed
- * start adds variables that libraries set and changes to {@code sys.path}.
+ * applied in the parent and removed in the rank. Routine statements, such as printing, exclude only
+ * libraries whose import does the same. Any other statement ends the preloading of unknown
+ * libraries, while PyTorch, NumPy and the inspected frameworks stay preloaded through the usual
+ * setup. The observed start adds variables that libraries set and changes to {@code sys.path}.
+ *
+ * <p>A parent is made as soon as the first start pauses in its imports, and takes in later ones
+ * while it is idle. It imports at low priority until a rank waits for it.
  *
  * <p>Rejected: checking in the forked rank and restarting on a mismatch (side effects would happen
  * twice), and hiding modules until the script imports them (their patches would still apply).

@@ -86,8 +86,13 @@ public final class Posix {
 
   /** A thread, by its number for the kernel, runs only where nobody else wants to. */
   public static void lowerPriority(long thread) {
+    setPriority(thread, LAST);
+  }
+
+  /** Sets the nice value of a thread, as far as the system allows it. */
+  public static void setPriority(long thread, int nice) {
     try {
-      int ignored = (int) SET_PRIORITY.invokeExact(ONE, (int) thread, LAST);
+      int ignored = (int) SET_PRIORITY.invokeExact(ONE, (int) thread, nice);
     } catch (Throwable e) {
       throw new IllegalStateException("setpriority failed: thread=" + thread, e);
     }
