@@ -135,11 +135,17 @@ class Evaluation:
             return node.attr in ("get", "setdefault", "pop", "update")
         return isinstance(node.ctx, ast.Load) and not node.attr.startswith("_")
 
+    def _expand_user(self, path: str) -> str:
+        if self.environ.get("HOME") != os.environ.get("HOME"):
+            raise Varies("HOME")
+        return os.path.expanduser(path)
+
     def _stand_ins(self) -> dict[str, object]:
         def recorder(function: str) -> Callable[..., None]:
             return lambda *arguments, **named: self.filters.append((function, arguments, named))
 
-        of_os = {"environ": self.environ, "getenv": self.environ.get, "cpu_count": os.cpu_count, "path": Namespace(join=os.path.join)}
+        of_path = {"join": os.path.join, "dirname": os.path.dirname, "abspath": _absolute, "expanduser": self._expand_user}
+        of_os = {"environ": self.environ, "getenv": self.environ.get, "cpu_count": os.cpu_count, "path": Namespace(**of_path)}
         of_warnings = {function: recorder(function) for function in ("filterwarnings", "simplefilter")}
         return {
             **FUNCTIONS,
@@ -149,6 +155,12 @@ class Evaluation:
             **{f"os.{name}": value for name, value in of_os.items()},
             **{f"warnings.{name}": value for name, value in of_warnings.items()},
         }
+
+
+def _absolute(path: str) -> str:
+    if not os.path.isabs(path):
+        raise Varies(path)  # the script may have changed the directory
+    return os.path.normpath(path)
 
 
 def immutable(value: object) -> bool:

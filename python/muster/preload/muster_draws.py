@@ -62,6 +62,7 @@ class Draws:
 
     def __init__(self, found: Callable[[list[str], str], None], repairable: Callable[[str, str], None]) -> None:
         self.disturbed: dict[str, str] = {}  # what the script has done so far of PRINTS, LOGS and WARNS, and where
+        self.seeded = False  # whether the script may have seeded a global generator, whose sequence a draw would shift
         self._found, self._repairable = found, repairable
         self._running: list[str] = []
         self._states: list[object] | None = None
@@ -137,7 +138,10 @@ class Draws:
         if before and framework(before[0]) and package(before[0]) == package(now):
             return  # comparing the generators for each of a framework's modules would take a second
         if self._states is not None and self._states != generators(before):
-            self._found(before, GENERATOR)
+            if before[0] in muster_repairs.DRAWING and not self.seeded:
+                self._repairable(before[0], GENERATOR)
+            else:
+                self._found(before, GENERATOR)
         self._states = None
         if now and not known(now) and package(now) not in FORK_AWARE:
             self._states = generators(self._running)

@@ -49,6 +49,15 @@ def executed(frame: Any) -> str:
     return name if name in sys.modules else ""
 
 
+def clearing(frame: Any) -> bool:
+    """Whether this frame removes a variable for a library's call of `os.environ.clear`."""
+    callers = []
+    while frame and len(callers) < 4:
+        callers.append(frame.f_code)
+        frame = frame.f_back
+    return len(callers) == 4 and callers[2].co_name == "clear" and not place_of(callers[3].co_filename).startswith("own ")
+
+
 def begin(path: str) -> None:
     """From now on a line is added for each module that is looked for, in that order, for each environment variable that is
     changed, and for each folder that is inserted into `sys.path`."""
@@ -61,6 +70,7 @@ def begin(path: str) -> None:
     original = list(sys.path)
     folders = list(original)
     variables: set[tuple[str, str]] = set()
+    cleared: dict[bytes, bytes | None] = {}  # what `os.environ.clear` has removed
     last = "-"  # the module that was imported last
 
     def note(event: str, arguments: tuple[Any, ...]) -> None:
@@ -71,6 +81,10 @@ def begin(path: str) -> None:
             if place.startswith("libraries "):
                 note_import(executed(sys._getframe(1)))
             tell(place)
+        elif event == "os.unsetenv" and clearing(sys._getframe(1)):
+            cleared[arguments[0]] = os.environb.get(arguments[0])
+        elif event == "os.putenv" and cleared.pop(arguments[0], None) == arguments[1]:
+            pass  # Accelerate and `mock.patch.dict` empty the environment and restore it
         elif event in ("os.putenv", "os.unsetenv"):
             note_variable(os.fsdecode(arguments[0]), writer(homes))
 

@@ -8,8 +8,8 @@ import sys
 LIGHTNING = ("lightning.fabric.utilities.rank_zero", "lightning_fabric.utilities.rank_zero", "pytorch_lightning.utilities.rank_zero")
 TORCHMETRICS = "torchmetrics.utilities.prints"
 RANKS = ("RANK", "LOCAL_RANK")
-# Modules that may draw random bytes at import, with the name under which they keep them
-DRAWING = {"transformers.utils.hub": "SESSION_ID", "multiprocess.process": "_current_process"}
+# Modules that may draw random numbers at import, with the name under which they keep them
+DRAWING = {"transformers.utils.hub": "SESSION_ID", "multiprocess.process": "_current_process", "rich.style": "_id_generator"}
 
 
 def reads_again(module: str, variable: str) -> bool:
@@ -38,6 +38,8 @@ def draw_again() -> None:
         _names("transformers.utils.hub")["SESSION_ID"] = sys.modules["uuid"].uuid4().hex
     if known_version("multiprocess.process"):
         _names("multiprocess.process")["_current_process"].authkey = os.urandom(32)
+    if known_version("rich.style"):
+        _names("rich.style")["_id_generator"] = sys.modules["itertools"].count(sys.modules["random"].getrandbits(24))
 
 
 def _names(module: str) -> dict:  # type: ignore[type-arg]  # Python 3.8 knows no dict[...]

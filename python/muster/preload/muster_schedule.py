@@ -6,7 +6,7 @@ import sys
 
 from muster_draws import WARNS
 from muster_libraries import framework, known, package, standard
-from muster_source import FILTER, HANDLER, IMPORT, MAY_IMPORT, PATCH, ROUTINE, SET, UNKNOWN, VARY
+from muster_source import FILTER, HANDLER, IMPORT, MAY_IMPORT, PATCH, ROUTINE, SEED, SET, UNKNOWN, VARY
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -94,6 +94,8 @@ class Schedule:
             self._loading.draws.disturbed.setdefault(WARNS, step.where)
         elif step.kind == ROUTINE:
             self._loading.draws.disturbed.setdefault(step.name, step.where)
+        elif step.kind == SEED:
+            self._loading.draws.seeded = True
         elif step.kind == HANDLER and step.value:
             self._loading.handle_logs()
         elif step.kind == HANDLER:

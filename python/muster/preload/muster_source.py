@@ -27,6 +27,7 @@ SET = "set"  # an environment variable gets the same value everywhere; None dele
 VARY = "vary"  # an environment variable gets a value that is unknown here
 FILTER = "filter"  # a constant warnings filter
 ROUTINE = "routine"  # only an import that does the same is affected; name: PRINTS, LOGS or empty
+SEED = "seed"  # a global generator may be seeded
 HANDLER = "handler"  # a logger gets a handler; value: whether it is certain that the root logger does
 SETUP = "setup"  # a library might depend on it at import, but PyTorch, NumPy and the frameworks do not
 UNKNOWN = "unknown"  # any library might depend on it
@@ -138,6 +139,8 @@ class Source:
     def _module(self, scope: Scope, sure: int) -> None:
         self._scopes[scope.module] = scope
         self.files.append(scope.file)
+        if scope.module == "__main__" and sys.version_info >= (3, 9):  # before, it is relative
+            scope.constants["__file__"] = os.path.join(os.getcwd(), scope.file)
         try:
             with open(scope.file, "rb") as file:
                 tree: Any = compile(file.read(), scope.file, "exec", ast.PyCF_ONLY_AST)
@@ -374,6 +377,8 @@ class Source:
             return
         if any(function == name or function.startswith((name + ".", name + "(")) for name in HARMLESS):
             return
+        if "seed" in function.rpartition(".")[2]:
+            self._add(SEED, node, scope)
         if function == "logging.basicConfig" or function.endswith(".addHandler"):
             self._add(HANDLER, node, scope, value=function == "logging.basicConfig" and sure != MAYBE)
         if function.startswith(PATCHING):
