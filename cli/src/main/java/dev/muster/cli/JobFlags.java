@@ -1,5 +1,6 @@
 package dev.muster.cli;
 
+import dev.muster.cli.torchrun.JaxScript;
 import dev.muster.cli.torchrun.PythonClient;
 import dev.muster.protocol.job.JobSpecReader;
 import dev.muster.protocol.topology.ElasticBatch;
@@ -142,7 +143,7 @@ final class JobFlags {
       paramLabel = "agent|trainer",
       description =
           "Which process hosts PyTorch's rendezvous store (TCPStore): the agent or"
-              + " rank 0. Default: agent.")
+              + " rank 0. Default: agent, but trainer for JAX scripts.")
   private String store;
 
   @Option(
@@ -227,9 +228,12 @@ final class JobFlags {
     if (elastic) {
       return PythonClient.ofElastic(System.getenv());
     }
-    return command.isEmpty() || managed || speaks
-        ? Map.of()
-        : PythonClient.ofPlain(System.getenv());
+    if (command.isEmpty() || managed || speaks) {
+      return Map.of();
+    }
+    var defaults = new LinkedHashMap<>(PythonClient.ofPlain(System.getenv()));
+    defaults.putAll(JaxScript.defaults(command));
+    return defaults;
   }
 
   Path data() {

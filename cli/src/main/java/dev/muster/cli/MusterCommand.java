@@ -1,5 +1,6 @@
 package dev.muster.cli;
 
+import dev.muster.cli.launchers.LaunchLine;
 import dev.muster.cli.process.JavaCommand;
 import dev.muster.cli.torchrun.PetDefaults;
 import dev.muster.protocol.job.UserPath;
@@ -9,6 +10,7 @@ import java.io.PrintWriter;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.concurrent.Callable;
+import java.util.stream.Stream;
 import picocli.CommandLine;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Model.OptionSpec;
@@ -36,6 +38,7 @@ public final class MusterCommand implements Runnable {
   private static final List<Class<?>> COMMANDS =
       List.of(
           RunCommand.class,
+          ShimsCommand.class,
           ListCommand.class,
           StatusCommand.class,
           ConsoleCommand.class,
@@ -80,7 +83,23 @@ public final class MusterCommand implements Runnable {
 
   private static int execute(String[] arguments) {
     var line = commandLine(needed(arguments), arguments);
-    return line.execute(words(line, arguments));
+    try {
+      return line.execute(words(line, withoutLauncher(line, arguments)));
+    } catch (UserError error) {
+      return report(error, line.getErr(), ExitCodes.FAILED);
+    }
+  }
+
+  /** Turns another launcher's line into flags of {@code muster run}. */
+  private static String[] withoutLauncher(CommandLine line, String[] arguments) {
+    if (arguments.length == 0 || !arguments[0].equals("run")) {
+      return arguments;
+    }
+    var run = line.getSubcommands().get("run").getCommandSpec();
+    var words =
+        new LaunchLine(run, System.getenv(), line.getOut()::println)
+            .translate(List.of(arguments).subList(1, arguments.length));
+    return Stream.concat(Stream.of("run"), words.stream()).toArray(String[]::new);
   }
 
   private static int call(Callable<Integer> service) {
@@ -136,6 +155,7 @@ public final class MusterCommand implements Runnable {
     switch (name) {
       case "run" -> command.setStopAtPositional(true).setDefaultValueProvider(new PetDefaults());
       case "master", "plan" -> command.setStopAtPositional(true);
+      case "shims" -> command.setUnmatchedOptionsArePositionalParams(true);
       case "hosts" -> command.getSubcommands().get("run").setStopAtPositional(true);
       default -> {}
     }

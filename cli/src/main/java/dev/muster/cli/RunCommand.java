@@ -58,6 +58,8 @@ import picocli.CommandLine.Parameters;
       "  muster run --fail rank=2@step=50               the same, killing rank 2 at step 50",
       "  muster run --workers 4 --min-workers 2 --no-replace --fail rank=3@step=20",
       "  muster run --nproc-per-node 2 train.py --lr 0.1  a script, as with torchrun",
+      "  muster run --config_file accelerate.yaml train.py   as with accelerate launch",
+      "  muster run deepspeed --num_gpus 2 train.py     also accelerate launch and torchrun",
       "  muster run --class my.Trainer --workers 2      a Java trainer; see muster new",
       "  muster run --resume 20261121-093000-1f3a       resume a stopped or failed run",
       "  muster run --resume 20261121-093000-1f3a --workers 6   with another world size",

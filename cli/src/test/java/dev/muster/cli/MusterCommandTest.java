@@ -37,6 +37,8 @@ class MusterCommandTest {
     "run --listen h:99999,   bad port: expected=0..65535 actual=99999",
     "'master --run-dir x --masters a:1,b:2', 'bad --masters: expected=1, 3 or 5 different'",
     "'master --run-dir x --masters a:0',     bad --masters: each needs its port",
+    "shims --elastik,        unknown flag: --elastik; did you mean --elastic?",
+    "shims run_train.sh,     takes only flags and runs nothing",
     "staus,                  unknown command: staus; did you mean status?",
     "agent,                  Missing required option",
     "logs,                   expected exactly one of --rank R and --worker NODE/NUMBER",

@@ -33,6 +33,7 @@ final class RunDisplay {
   private final AttemptFolders attempts;
   private final AgentNotes notes;
   private final EventLines events;
+  private final TakenPortHint takenPort;
 
   private final long startedNs = System.nanoTime();
   private long plainLineDueNs = startedNs + PLAIN_LINE_NS;
@@ -79,6 +80,7 @@ final class RunDisplay {
     this.output = new WorkerOutput(folder, choice, screen);
     this.attempts = attempts;
     this.notes = new AgentNotes(folder);
+    this.takenPort = new TakenPortHint(folder);
     this.events = new EventLines(worker.managed(), PeerLoss::in, ZoneId.systemDefault());
   }
 
@@ -209,6 +211,7 @@ final class RunDisplay {
       output.members(event);
       attempts.formed(event);
       events.of(event).forEach(screen::line);
+      takenPort.after(event).ifPresent(screen::line);
     }
     notes.poll().forEach(screen::line);
     for (var line = next(); line != null; line = next()) {

@@ -35,10 +35,12 @@ public final class PetDefaults implements IDefaultValueProvider {
     return value.equals(UNSET) ? null : argument.typeInfo().isBoolean() ? flag(value) : value;
   }
 
-  private static boolean torchruns(OptionSpec option) {
+  /** Returns whether torchrun has this flag of {@code muster run}. */
+  public static boolean torchruns(OptionSpec option) {
     return option.longestName().equals("--max-restarts")
         || option.userObject() instanceof Field field
-            && field.getDeclaringClass() == TorchrunFlags.class;
+            && field.getDeclaringClass() == TorchrunFlags.class
+            && !option.longestName().equals(TorchrunFlags.INTERPRETER);
   }
 
   private static String variable(OptionSpec option) {

@@ -69,6 +69,11 @@ public final class PythonClient {
     return new Processes.Converter().convert("auto").count();
   }
 
+  /** Returns how many of this machine's GPUs are visible in an environment. */
+  public static int gpus(Map<String, String> environment) {
+    return VisibleGpus.count(Path.of("/dev"), environment);
+  }
+
   /** Where the package lies in an installation; agents add it to the path of their workers. */
   public static Optional<Path> folder(String home) {
     return Optional.ofNullable(home)

@@ -14,9 +14,16 @@ import java.util.Map;
  */
 final class Script {
   private final Map<String, String> environment;
+  private final String interpreter;
 
   Script(Map<String, String> environment) {
+    this(environment, null);
+  }
+
+  /** With the Python that runs a file of any name, or null for the usual one and ".py" files. */
+  Script(Map<String, String> environment, String interpreter) {
     this.environment = environment;
+    this.interpreter = interpreter;
   }
 
   /**
@@ -26,7 +33,7 @@ final class Script {
    * @throws UserError of usage: no such script, which each rank would look for in vain
    */
   List<String> command(List<String> words, boolean module, boolean noPython) {
-    boolean script = !noPython && words.getFirst().endsWith(".py");
+    boolean script = !noPython && (interpreter != null || words.getFirst().endsWith(".py"));
     if (!module && !script) {
       return words;
     }
@@ -36,7 +43,7 @@ final class Script {
       throw UserError.usage("no such script: file=" + Path.of(words.getFirst()).toAbsolutePath());
     }
     var command = new ArrayList<String>();
-    command.add(PythonClient.interpreter(environment));
+    command.add(interpreter != null ? interpreter : PythonClient.interpreter(environment));
     command.add("-u");
     if (module) {
       command.add("-m");

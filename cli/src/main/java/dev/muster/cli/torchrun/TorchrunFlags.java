@@ -21,6 +21,9 @@ import picocli.CommandLine.Spec;
  * no effect, and left.
  */
 public final class TorchrunFlags {
+  /** The flag by which a rewritten line of another launcher names that launcher's Python. */
+  public static final String INTERPRETER = "--interpreter";
+
   private static final String ENVIRONMENT = "muster.worker.environment.";
   private static final String SETTINGS = "muster.worker.settings.";
   private static final int PORT = 29500; // those of torchrun
@@ -56,6 +59,9 @@ public final class TorchrunFlags {
           "COMMAND is an executable. By default, a COMMAND that ends in .py is run"
               + " with Python.")
   private boolean noPython;
+
+  @Option(names = INTERPRETER, hidden = true, description = "Run COMMAND with this Python.")
+  private String interpreter;
 
   @Option(names = "--role", paramLabel = "NAME", description = "ROLE_NAME of the ranks.")
   private String role;
@@ -261,7 +267,8 @@ public final class TorchrunFlags {
 
   /** How COMMAND is started; empty stays empty. */
   public List<String> command(List<String> words) {
-    return words.isEmpty() ? words : new Script(System.getenv()).command(words, module, noPython);
+    var script = new Script(System.getenv(), interpreter);
+    return words.isEmpty() ? words : script.command(words, module, noPython);
   }
 
   /**
@@ -276,7 +283,7 @@ public final class TorchrunFlags {
         "--virtual-local-rank cannot be combined with --elastic or --managed, whose"
             + " ranks change while they run");
     var overrides = new LinkedHashMap<String, String>();
-    boolean script = module || noPython || words.getFirst().endsWith(".py");
+    boolean script = module || noPython || interpreter != null || words.getFirst().endsWith(".py");
     put(overrides, SETTINGS + ScriptStart.MACROS, script && !managed ? "true" : null);
     put(overrides, SETTINGS + ScriptStart.VIRTUAL_LOCAL_RANK, virtualLocalRank ? "true" : null);
     return overrides;

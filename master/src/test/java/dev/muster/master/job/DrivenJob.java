@@ -82,6 +82,7 @@ public final class DrivenJob {
             forms.add(form);
           } else if (message instanceof ToAgent.Kill kill) {
             killed.add(kill.worker());
+            graceNs = kill.graceNs();
           } else if (message instanceof ToAgent.Persist persist) {
             persists.add(persist);
           } else if (message instanceof ToAgent.SaveEvery order) {
@@ -184,7 +185,7 @@ public final class DrivenJob {
     return config(spec(workers, minWorkers, false), nodes);
   }
 
-  private static JobConfig config(JobSpec spec, int nodes) {
+  public static JobConfig config(JobSpec spec, int nodes) {
     return JobConfig.of(new RunId("driven"), spec, nodes, LEASE_NS, BEAT_NS).tryingNodes(false);
   }
 
@@ -526,7 +527,7 @@ public final class DrivenJob {
     return halted;
   }
 
-  /** What workers were given at the end. */
+  /** What the workers that were ended last were given. */
   public long graceNs() {
     return graceNs;
   }

@@ -17,6 +17,9 @@ public record ScriptStart(boolean macros, boolean virtualLocalRank, Optional<Boo
   public static final String VIRTUAL_LOCAL_RANK = "virtual-local-rank";
   public static final String PRELOAD = "preload";
 
+  /** Set for scripts that only take note of SIGTERM, as JAX does: a restart does not wait. */
+  public static final String IGNORES_SIGTERM = "ignores-sigterm";
+
   /** What the settings of a job say. */
   public static ScriptStart of(JobSpec.WorkerSpec worker) {
     return new ScriptStart(
@@ -28,6 +31,11 @@ public record ScriptStart(boolean macros, boolean virtualLocalRank, Optional<Boo
   /** Whether ranks are forked where that is possible. */
   public boolean preloads() {
     return preload.orElse(true);
+  }
+
+  /** Returns whether a job's ranks keep running after SIGTERM. */
+  public static boolean ignoresSigterm(JobSpec.WorkerSpec worker) {
+    return says(worker.settings(), IGNORES_SIGTERM);
   }
 
   private static boolean says(Map<String, String> settings, String name) {

@@ -30,6 +30,7 @@ import dev.muster.protocol.WorkerId;
 import dev.muster.protocol.core.Effects;
 import dev.muster.protocol.core.Observation;
 import dev.muster.protocol.job.JobSpec;
+import dev.muster.protocol.job.ScriptStart;
 import dev.muster.protocol.message.ToAgent;
 import dev.muster.protocol.message.ToMaster;
 import dev.muster.protocol.run.JobDetail.Doing;
@@ -46,6 +47,7 @@ public final class CommandGroup implements GroupLife {
   private static final int SIGKILL = 9;
   private static final int SIGTERM = 15;
   private static final long LEFT_ALONE_NS = 5_000_000_000L;
+  private static final long IGNORED_NS = 500_000_000L; // time to learn which rank failed first
 
   private final JobState state;
   private final StepProgress steps;
@@ -462,7 +464,8 @@ public final class CommandGroup implements GroupLife {
    */
   private long graceNs() {
     long graceNs = state.spec().graceNs();
-    return graceNs == JobSpec.SCRIPT_GRACE_NS ? LEFT_ALONE_NS : graceNs;
+    long usualNs = ScriptStart.ignoresSigterm(state.spec().worker()) ? IGNORED_NS : LEFT_ALONE_NS;
+    return graceNs == JobSpec.SCRIPT_GRACE_NS ? usualNs : graceNs;
   }
 
   private void end(Worker worker, String reason, Effects<JobEvent> fx) {

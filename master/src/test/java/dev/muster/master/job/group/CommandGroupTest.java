@@ -7,9 +7,14 @@ import dev.muster.protocol.Exit;
 import dev.muster.protocol.Generation;
 import dev.muster.protocol.NodeId;
 import dev.muster.protocol.WorkerId;
+import dev.muster.protocol.job.JobSpecException;
+import dev.muster.protocol.job.JobSpecReader;
 import dev.muster.protocol.message.ToMaster;
 import java.util.List;
+import java.util.Map;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 
 /** Which of several failed ranks of a plain command is the cause. Exits are told in this order. */
 class CommandGroupTest {
@@ -18,7 +23,7 @@ class CommandGroupTest {
       "RuntimeError: [../gloo/transport/tcp/pair.cc:598] Connection closed by peer [127.0.0.1]:3";
   private static final String OWN = "ValueError: no such column";
 
-  private final DrivenJob job = new DrivenJob(DrivenJob.plain(3, 1));
+  private DrivenJob job = new DrivenJob(DrivenJob.plain(3, 1));
   private long generation;
 
   private List<WorkerId> start() {
@@ -110,6 +115,22 @@ class CommandGroupTest {
       exits(ranks.get(2), Exit.signal(9), "");
     });
     assertThat(job.result().firstCause().rank()).isEqualTo(1);
+  }
+
+  @ParameterizedTest
+  @CsvSource({"false, 30s, 5000", "true, 30s, 500", "true, 8s, 8000"})
+  void givenRanksThatIgnoreSigterm_whenOneFails_thenOnlyTheDefaultGraceIsShortened(
+      String ignores, String grace, long graceMs) throws JobSpecException {
+    var keys =
+        Map.of(
+            "muster.job.workers", "3",
+            "muster.job.grace", grace,
+            "muster.worker.managed", "false",
+            "muster.worker.command", "[x]",
+            "muster.worker.settings.ignores-sigterm", ignores);
+    job = new DrivenJob(DrivenJob.config(JobSpecReader.read(List.of(), keys).job(), 1));
+    exits(start().get(1), Exit.signal(9), "");
+    assertThat(job.graceNs()).isEqualTo(graceMs * 1_000_000);
   }
 
   private static final String NO_MODULE =

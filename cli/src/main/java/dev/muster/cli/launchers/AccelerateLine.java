@@ -1,0 +1,112 @@
+package dev.muster.cli.launchers;
+
+import com.fasterxml.jackson.databind.JsonNode;
+import com.fasterxml.jackson.databind.ObjectMapper;
+import dev.muster.cli.UserError;
+import dev.muster.cli.torchrun.PythonClient;
+import java.io.File;
+import java.io.IOException;
+import java.lang.ProcessBuilder.Redirect;
+import java.nio.charset.StandardCharsets;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.regex.Pattern;
+
+/**
+ * A line of {@code accelerate launch}. Its flags, configuration files and variables change with
+ * each release, so the installed Accelerate reads the line, in {@code read_accelerate.py}.
+ */
+final class AccelerateLine implements Launcher {
+  private static final String READER = "muster/_launchers/read_accelerate.py";
+
+  private static final Pattern MARKS =
+      Pattern.compile(
+          "--(config-file|cpu|tpu|multi-gpu|gpu-ids|mixed-precision|machine-rank|same-network"
+              + "|num-(processes|machines|cpu-threads-per-process)|main-process-(ip|port)"
+              + "|use-(fsdp|deepspeed|megatron-lm)|(fsdp|dynamo)-.+)");
+
+  private static final Pattern SWITCHES =
+      Pattern.compile(
+          "-[mq]|--(module|no-python|quiet|debug|cpu|tpu|multi-gpu|same-network|downcast-bf16"
+              + "|enable-cpu-affinity|(no-)?tpu-cluster|tpu-use-sudo|(dynamo-|fp8-)?use-.+)");
+
+  private final Map<String, String> environment;
+
+  AccelerateLine(Map<String, String> environment) {
+    this.environment = environment;
+  }
+
+  @Override
+  public List<String> program() {
+    return List.of("accelerate", "launch");
+  }
+
+  @Override
+  public boolean isMarkedBy(String flag) {
+    return MARKS.matcher(flag).matches();
+  }
+
+  @Override
+  public boolean claims(String flag) {
+    return Set.of("-m", Launch.MODULE, Launch.NO_PYTHON).contains(flag);
+  }
+
+  @Override
+  public boolean takesValue(String flag) {
+    return !SWITCHES.matcher(flag).matches();
+  }
+
+  @Override
+  public Launch read(Request request) {
+    var answer = ask(request);
+    if (answer.has("refusal")) {
+      throw UserError.usage(answer.get("refusal").asText());
+    }
+    var launch = new Launch();
+    answer.get("flags").forEachEntry((name, value) -> launch.flags.put(name, value.textValue()));
+    answer
+        .get("environment")
+        .forEachEntry((name, value) -> launch.environment.put(name, value.asText()));
+    answer.get("notes").forEach(note -> launch.notes.add(note.asText()));
+    launch.ranksTyped = answer.get("ranks_typed").asBoolean();
+    var words = request.words();
+    launch.command.add(answer.get("script").asText());
+    launch.command.addAll(
+        words.subList(words.size() - answer.get("arguments").asInt(), words.size()));
+    return launch;
+  }
+
+  /** Runs the reader. Its answer is the last line of its output, after what imports print. */
+  private JsonNode ask(Request request) {
+    var reader =
+        PythonClient.folder(System.getProperty("muster.home"))
+            .orElseThrow(() ->
+                UserError.failed("this installation lacks Muster's Python package; reinstall it"))
+            .resolve(READER);
+    var command =
+        new ArrayList<>(List.of(request.python(), reader.toString(), "" + request.ranks()));
+    command.addAll(request.words());
+    var builder =
+        new ProcessBuilder(command)
+            .redirectInput(new File("/dev/null"))
+            .redirectError(Redirect.INHERIT);
+    builder.environment().putAll(environment);
+    try {
+      var process = builder.start();
+      var output = new String(process.getInputStream().readAllBytes(), StandardCharsets.UTF_8);
+      int code = process.onExit().join().exitValue();
+      if (code != 0 || output.isBlank()) {
+        throw UserError.failed(
+            "Accelerate could not read its line: python=%s exitCode=%d; its error is above"
+                .formatted(request.python(), code));
+      }
+      return new ObjectMapper().readTree(output.strip().lines().toList().getLast());
+    } catch (IOException e) {
+      throw UserError.usage(
+          "cannot ask Accelerate: python=%s cause=%s; set PYTHON_EXEC to a Python that has it"
+              .formatted(request.python(), e.getMessage()));
+    }
+  }
+}

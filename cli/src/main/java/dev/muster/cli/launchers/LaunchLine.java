@@ -1,0 +1,186 @@
+package dev.muster.cli.launchers;
+
+import dev.muster.cli.UserError;
+import dev.muster.cli.torchrun.TorchrunFlags;
+import dev.muster.worker.link.OwnAddress;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Set;
+import java.util.function.Consumer;
+import picocli.CommandLine.Model.CommandSpec;
+import picocli.CommandLine.Model.OptionSpec;
+
+/**
+ * Rewrites a line of {@code muster run} that holds another launcher's. That launcher is either the
+ * command ({@code muster run deepspeed --num_gpus 2 train.py}), or its flags stand among Muster's
+ * ({@code muster run --num_gpus 2 train.py}). Where both set a flag, Muster's own wins.
+ */
+public final class LaunchLine {
+  private static final String WORKERS = "--workers";
+  private static final Set<String> OF_SCRIPT = Set.of("--deepspeed", "--deepspeed-config");
+
+  private final CommandSpec run;
+  private final Map<String, String> environment;
+  private final Consumer<String> console;
+  private final List<Launcher> launchers;
+
+  /**
+   * Reads lines in this environment.
+   *
+   * @param run the flags of {@code muster run}
+   * @param console gets the notes on what Muster does differently
+   */
+  public LaunchLine(CommandSpec run, Map<String, String> environment, Consumer<String> console) {
+    this.run = run;
+    this.environment = environment;
+    this.console = console;
+    this.launchers =
+        List.of(
+            new TorchrunLine(run, environment),
+            new AccelerateLine(environment),
+            new DeepSpeedLine(environment, OwnAddress::isOwn));
+  }
+
+  /**
+   * Returns the line with Muster's own flags only. A line without a launcher stays as it is.
+   *
+   * @param words what follows {@code muster run}
+   * @throws UserError if the launcher's line is wrong, or asks for what Muster cannot do
+   */
+  public List<String> translate(List<String> words) {
+    var own = new ArrayList<Flag>();
+    int next = 0;
+    for (; next < words.size() && isOwn(words.get(next)); next += own.getLast().words().size()) {
+      own.add(ownFlag(words, next));
+    }
+    if (next == words.size() || find(own, "--help", "-h").isPresent()) {
+      return words;
+    }
+    if (Flag.is(words.get(next))) {
+      return markedBy(words.get(next)).map(launcher -> mixed(launcher, words)).orElse(words);
+    }
+    var command = words.subList(words.get(next).equals("--") ? next + 1 : next, words.size());
+    boolean module = find(own, "-m", Launch.MODULE).isPresent();
+    return launchers.stream()
+        .filter(launcher -> !module && starts(launcher, command))
+        .findFirst()
+        .map(launcher -> nested(launcher, own, command))
+        .orElse(words);
+  }
+
+  private Optional<Launcher> markedBy(String word) {
+    if (OF_SCRIPT.contains(Flag.name(word))) {
+      throw UserError.usage(
+          word.split("=")[0]
+              + " is an argument of the script, so put it after the script's name: muster run"
+              + " --nproc-per-node N train.py "
+              + word
+              + " ...");
+    }
+    return launchers.stream().filter(each -> each.isMarkedBy(Flag.name(word))).findFirst();
+  }
+
+  private static boolean starts(Launcher launcher, List<String> command) {
+    var program = launcher.program();
+    return command.size() >= program.size()
+        && ("/" + command.getFirst()).endsWith("/" + program.getFirst())
+        && command.subList(1, program.size()).equals(program.subList(1, program.size()));
+  }
+
+  /** The launcher is the command. One copy of it per node leaves the number of ranks to it. */
+  private List<String> nested(Launcher launcher, List<Flag> own, List<String> command) {
+    own.removeIf(flag -> flag.name().equals(Launch.NO_PYTHON));
+    own.removeIf(
+        flag -> Set.of(Launch.RANKS, WORKERS).contains(flag.name()) && "1".equals(flag.value()));
+    var theirs = command.subList(launcher.program().size(), command.size());
+    return rewritten(launcher, command.getFirst(), own, theirs);
+  }
+
+  /** The launcher's flags stand among Muster's. */
+  private List<String> mixed(Launcher launcher, List<String> words) {
+    var own = new ArrayList<Flag>();
+    var theirs = new ArrayList<String>();
+    int next = 0;
+    while (next < words.size() && (isOwn(words.get(next)) || Flag.is(words.get(next)))) {
+      var word = words.get(next);
+      Flag flag;
+      if (isOwn(word) && !(Flag.is(word) && launcher.claims(Flag.name(word)))) {
+        flag = ownFlag(words, next);
+        own.add(flag);
+      } else {
+        flag = Flag.at(words, next, launcher.takesValue(Flag.name(word)));
+        theirs.addAll(flag.words());
+      }
+      next += flag.words().size();
+    }
+    if (find(own, "--help", "-h").isPresent()) {
+      return List.of("--help");
+    }
+    boolean delimiter = next < words.size() && words.get(next).equals("--");
+    theirs.addAll(words.subList(delimiter ? next + 1 : next, words.size()));
+    return rewritten(launcher, null, own, theirs);
+  }
+
+  private List<String> rewritten(
+      Launcher launcher, String program, List<Flag> own, List<String> theirs) {
+    var python = Interpreter.of(program, environment);
+    var count = find(own, Launch.RANKS).or(() -> find(own, WORKERS));
+    int ranks =
+        count.map(Flag::value).filter(n -> n.matches("\\d{1,6}")).map(Integer::parseInt).orElse(0);
+    boolean managed = find(own, "--elastic", "--managed").isPresent();
+    var launch = launcher.read(new Launcher.Request(theirs, python, ranks, managed));
+    count.ifPresent(flag -> giveWay(launch, flag, launcher));
+    own.forEach(flag -> launch.flags.remove(longName(flag)));
+    if (!launch.flags.containsKey(Launch.NO_PYTHON)) {
+      launch.flags.put(TorchrunFlags.INTERPRETER, python);
+    }
+    launch.notes.forEach(console);
+
+    var line = new ArrayList<String>();
+    launch.flags.forEach((name, value) -> line.add(value == null ? name : name + "=" + value));
+    launch.environment.forEach(
+        (name, value) -> line.add("-Dmuster.worker.environment." + name + "=" + value));
+    own.forEach(flag -> line.addAll(flag.words()));
+    line.add("--");
+    line.addAll(launch.command);
+    return line;
+  }
+
+  /** Muster's own number of ranks replaces a default or a file's, but not one that was typed. */
+  private static void giveWay(Launch launch, Flag count, Launcher launcher) {
+    boolean oneNode = launch.flags.getOrDefault(Launch.NODES, "1").equals("1");
+    if (count.name().equals(WORKERS) && !oneNode) {
+      return;
+    }
+    var theirs = launch.flags.remove(Launch.RANKS);
+    if (launch.ranksTyped && !theirs.equals(count.value())) {
+      throw UserError.usage(
+          "%s %s contradicts the line of %s, which starts %s per node; leave out %1$s"
+              .formatted(
+                  count.name(), count.value(), String.join(" ", launcher.program()), theirs));
+    }
+  }
+
+  private boolean isOwn(String word) {
+    return word.startsWith("@") || Flag.is(word) && option(Flag.name(word)) != null;
+  }
+
+  private Flag ownFlag(List<String> words, int index) {
+    var word = words.get(index);
+    return Flag.at(words, index, Flag.is(word) && option(Flag.name(word)).arity().min() > 0);
+  }
+
+  private OptionSpec option(String name) {
+    return run.optionsMap().getOrDefault(name, run.negatedOptionsMap().get(name));
+  }
+
+  private String longName(Flag flag) {
+    return flag.name().isEmpty() ? "" : option(flag.name()).longestName();
+  }
+
+  private static Optional<Flag> find(List<Flag> flags, String... names) {
+    return flags.stream().filter(flag -> List.of(names).contains(flag.name())).findFirst();
+  }
+}

@@ -1,0 +1,1 @@
+"""Programs that the muster command runs to read the command line of another launcher."""
