@@ -1,0 +1,300 @@
+"""The position in the training data, as state of each rank.
+
+A recovery opens the epoch again with the random numbers that it was first opened with, and goes to the nearest point
+before the position at which the loader can begin; see `_readers`. Accelerate's loaders read ahead and communicate, so
+they are always made to iterate anew, and the position is kept beneath them.
+"""
+
+from __future__ import annotations
+
+import itertools
+import pickle
+from collections.abc import Iterator
+from typing import Any, Callable
+
+from .._state.perrank import PerRank
+from .._state.plain import PlainState
+from ._draws import parts_of
+from ._passes import Pass, Place
+from ._readers import Anchor, Reader, reader_of
+
+COUNTERS = ("epoch", "_epoch", "seed")  # attributes by which samplers vary their order
+
+
+class DataPosition:
+    """Where the training loader stands. Keep one for all entries into training, and register `state(run)` in each.
+
+    epoch: of the position; None before the first one has begun
+    """
+
+    def __init__(self) -> None:
+        self.epoch: int | None = None
+        self._run: Any = None
+        self._restored: dict[str, Any] | None = None  # is the position until a pass is open
+        self._epoch: _Epoch | None = None
+        self._former: _Epoch | None = None  # of the entry before
+        self._said: set[str] = set()
+
+    def state(self, run: Any) -> PerRank:
+        """Returns the object to register with this run."""
+        self._former = self._epoch or self._former
+        self._run, self.epoch, self._restored, self._epoch = run, None, None, None
+        return PerRank(PlainState(self._get, self._set), resize=_of_another_rank, early=True)
+
+    def _get(self) -> dict[str, Any] | None:
+        return self._epoch.state() if self._epoch else self._restored
+
+    def _set(self, state: dict[str, Any] | None) -> None:
+        self._restored, self._epoch, self.epoch = state, None, state["epoch"] if state else None
+
+    def batches(self, loader: Any) -> int:
+        """How many batches of this loader the restored position is into its epoch. Counts samples if the world size differs."""
+        saved = self._get()
+        if not saved:
+            return 0
+        batches, rest = divmod(saved["batches"] * saved["unit"], _Shape(loader, self._run.world_size).unit)
+        if saved["length"] is not None and saved["batches"] >= saved["length"]:
+            return int(_length(loader) or batches)
+        if rest:
+            self._say(f"the position in the data is within a batch of the new size, so {rest} samples are used again")
+        return int(batches)
+
+    def iterate(self, loader: Any, epoch: int, used: Callable[[], int] | None = None, skip: int = 0) -> Iterator[Any]:
+        """Instead of `iter(loader)`. Continues at the restored position if that is in this epoch.
+
+        used: returns how many batches of the epoch have been trained on, if the caller reads ahead
+        skip: batches to leave out of an epoch that is not continued
+        """
+        saved = self._restored
+        current = _Epoch(self._run, loader, epoch, used, self._epoch, self._opened)
+        if saved and saved["epoch"] == epoch:
+            return current.resume(saved, self.batches(loader), self._former, self._say)
+        return current.begin(saved, skip, self._say)
+
+    def _opened(self, current: _Epoch) -> None:
+        self.epoch, self._epoch, self._restored, self._former = current.number, current, None, None
+
+    def _say(self, line: str) -> None:
+        if line not in self._said:
+            self._said.add(line)
+            self._run.say(line)
+
+
+def _of_another_rank(states: list[dict[str, Any] | None]) -> dict[str, Any] | None:
+    """All ranks are equally far into the same order."""
+    return {**states[0], "borrowed": True} if states[0] else None
+
+
+class _Shape:
+    """How a loader's batches come about.
+
+    base: the loader itself, or the one within Accelerate's
+    reads: batches of `base` that this rank reads for one of the loader
+    unit: samples of all ranks in one batch of the loader
+    """
+
+    def __init__(self, loader: Any, world_size: int) -> None:
+        self.base = getattr(loader, "__dict__", {}).get("base_dataloader", loader)
+        self.is_wrapped = self.base is not loader
+        self.dispatches = self.is_wrapped and hasattr(loader, "_fetch_batches")  # rank 0 reads for all
+        parts = [getattr(self.base, name, None) for name in ("batch_sampler", "sampler")]
+        size = next((part.batch_size for part in (*parts, self.base) if isinstance(getattr(part, "batch_size", None), int)), 1)
+        split = loader.split_batches if self.dispatches else any(getattr(part, "split_batches", False) for part in parts)
+        self.unit = size * (1 if split else world_size)
+        self.reads = 1
+        if self.dispatches:
+            shared = split or getattr(loader, "submesh_tp", None)
+            self.reads = 0 if loader.state.process_index else 1 if shared else loader.state.num_processes
+
+
+class _Epoch:
+    """One iteration over the loader.
+
+    before: the former epoch of this entry, whose persistent workers are used again
+    opened: called once this epoch knows its position
+    """
+
+    def __init__(
+        self, run: Any, loader: Any, number: int, used: Callable[[], int] | None, before: _Epoch | None, opened: Callable[[_Epoch], None]
+    ) -> None:
+        self.number = number
+        self._run, self._loader, self._used, self._opened = run, loader, used, opened
+        self._layout = run.rank, run.world_size
+        self._shape = shape = _Shape(loader, run.world_size)
+        self._length = _length(loader)
+        self._reader: Reader = before._reader if before and before._reader.loader is shape.base else reader_of(shape.base)
+        self._pass = Pass(self._reader, keeps=self._reader.has_workers or self._reader.is_stream)
+        self._counters = _counters(loader, shape)
+        self._counted: dict[str, int] = {}  # when the pass was opened
+        self._head: list[Any] = []  # the first batches of `base`, with which Accelerate's dispatcher fills up the last
+        self._delivered = 0
+        self._step = run.step
+
+    def state(self) -> dict[str, Any]:
+        batches = min(self._used(), self._delivered) if self._used else self._delivered
+        ended = self._loader.end_of_dataloader if self._shape.is_wrapped else self._pass.exhausted
+        opened, first, anchor, ahead = self._pass.place(min(batches * self._shape.reads, self._pass.read))
+        return {
+            "epoch": self.number,
+            "batches": batches,
+            "unit": self._shape.unit,
+            "length": self._delivered if ended else self._length,
+            "layout": self._layout,
+            "place": (opened, first, anchor and tuple(anchor), ahead),  # stored pickles name no private class
+            "following": tuple(self._reader.following()),
+            "generators": self._pass.draws.take_own(),
+            "counters": (self._counted, self._count()),
+            "ended": ended and batches == self._delivered,
+        }
+
+    def _count(self) -> dict[str, int]:
+        return {path: attributes[name] for path, (attributes, name) in self._counters.items()}
+
+    def _set_counters(self, values: dict[str, int]) -> None:
+        for path in values.keys() & self._counters.keys():
+            attributes, name = self._counters[path]
+            attributes[name] = values[path]
+
+    def begin(self, saved: dict[str, Any] | None, skip: int, say: Callable[[str], None]) -> Iterator[Any]:
+        """saved: a position in an earlier epoch"""
+        anchor = None
+        if saved:
+            self._follow(saved)
+            anchor = Anchor() if saved.get("borrowed") else Anchor(*saved["following"])
+        if not skip:
+            return self._iterate(lambda: self._pass.open(anchor), 0, synchronizes=True)
+        if self._shape.is_wrapped and skip == self._length:
+            return iter(())
+        return self._iterate(lambda: self._seek(None, skip, None, say), skip, synchronizes=True)
+
+    def _follow(self, saved: dict[str, Any]) -> None:
+        """Takes over what the loader has carried on from the saved epoch. Counters that stood still are the caller's."""
+        before, after = saved["counters"]
+        self._pass.draws.load(saved["generators"])
+        self._set_counters({path: value for path, value in after.items() if before.get(path) != value})
+
+    def resume(self, saved: dict[str, Any], batches: int, former: _Epoch | None, say: Callable[[str], None]) -> Iterator[Any]:
+        """former: what this process was reading when its last group ended"""
+        before, after = saved["counters"]
+        if saved["ended"] or (self._shape.is_wrapped and batches == self._length):
+            if self._shape.is_wrapped:  # which would have counted the epoch on its way out
+                after = {**after, "iteration": before["iteration"] + 1}
+            saved["counters"] = before, after
+            self._follow(saved)
+            return iter(())
+        self._set_counters(before)
+        self._pass.draws.load(saved["generators"])
+        opened, first, anchor, ahead = saved["place"]
+        place = Place(opened, first, Anchor(*anchor), ahead)
+        if saved.get("borrowed") or saved["unit"] != self._shape.unit:
+            place, former = self._converted(place, saved, say), None
+        return self._iterate(lambda: self._seek(place, batches, former, say), batches, synchronizes=False)
+
+    def _converted(self, place: Place, saved: dict[str, Any], say: Callable[[str], None]) -> Place:
+        """Of another rank's position, or one in other batches, only the order of the epoch is of use."""
+        (rank, world_size), shape = saved["layout"], self._shape
+        dealt = shape.dispatches or type(getattr(shape.base, "dataset", None)).__name__ == "IterableDatasetShard"
+        if self._reader.is_stream and not dealt and world_size != self._run.world_size:
+            say("each rank reads its own part of the stream, so with another world size this epoch repeats some samples and omits others")
+        same_batches = shape.dispatches and not rank and shape.reads and saved["unit"] // world_size == shape.unit // shape.reads
+        return place._replace(anchor=place.anchor if same_batches else None, ahead=())
+
+    def _seek(self, place: Place | None, batches: int, former: _Epoch | None, say: Callable[[str], None]) -> None:
+        shape = self._shape
+        batch = batches * shape.reads
+        if place and former and former._is_like(self) and former._pass.rewind(place, batch):
+            self._pass, self._reader, self._head = former._pass, former._reader, former._head if batches else []
+            return
+        anchor = (place and place.anchor) or self._reader.nearest(batch)
+        heads = shape.reads if self._needs_head(batches) else 0
+        if heads and anchor.batch:
+            with self._pass.draws.replaying(place.opened if place else pickle.dumps({})):
+                head = reader_of(shape.base)
+                head.open(Anchor())
+                self._head = [head.read() for _ in range(heads)]
+        if batch - anchor.batch > getattr(shape.base, "num_workers", 0):
+            say(f"the epoch's data is read again up to the position of training, because {self._reader.cause}")
+        self._head += self._pass.resume(place, batch, heads - len(self._head))
+
+    def _is_like(self, other: _Epoch) -> bool:
+        """Whether the other can read on from this one's loader. If that is another object, the next epoch would lack what this
+        one leaves behind in persistent workers and in the loader's own generators."""
+        carries = self._pass.draws.take_own() or self._reader.following() != Anchor()
+        same = self._shape.base is other._shape.base or not (carries or hasattr(self._shape.base, "state_dict"))
+        return same and (self.number, self._layout) == (other.number, other._layout)
+
+    def _needs_head(self, batches: int) -> bool:
+        return bool(self._shape.dispatches and batches and not self._loader._drop_last)
+
+    def _iterate(self, start: Callable[[], None], batches: int, synchronizes: bool) -> Iterator[Any]:
+        """start: opens the pass
+        synchronizes: whether Accelerate may broadcast the sampler's generator first"""
+
+        def opened() -> Iterator[Any]:
+            self._counted, self._delivered = self._count(), batches
+            start()
+            self._opened(self)
+            return self._with_head() if self._shape.dispatches else self._pass
+
+        return self._counting(self._wrapped(opened, self._needs_head(batches), synchronizes) if self._shape.is_wrapped else opened())
+
+    def _with_head(self) -> Iterator[Any]:
+        yield from list(self._head)
+        for batch in self._pass:
+            if self._pass.read <= self._shape.reads:
+                self._head.append(batch)
+            yield batch
+
+    def _wrapped(self, opened: Callable[[], Iterator[Any]], has_head: bool, synchronizes: bool) -> Iterator[Any]:
+        loader, base = vars(self._loader), self._shape.base
+        kept = {name: loader[name] for name in ("base_dataloader", "rng_types") if name in loader}
+
+        def open_base() -> Iterator[Any]:
+            loader.update(kept)
+            return opened()
+
+        loader.update(base_dataloader=_Opening(base, open_base), **({} if synchronizes or "rng_types" not in kept else {"rng_types": None}))
+        try:
+            yield from itertools.islice(iter(self._loader), int(has_head), None)
+        finally:
+            if isinstance(loader["base_dataloader"], _Opening):
+                loader.update(kept)
+
+    def _counting(self, batches: Iterator[Any]) -> Iterator[Any]:
+        for batch in batches:
+            if self._step != self._run.step:  # a recovery goes back to the last commit, or to the batch before it
+                self._step = self._run.step
+                used = min(self._used(), self._delivered) if self._used else self._delivered
+                self._pass.forget_before((used - 2) * self._shape.reads)
+            self._delivered += 1
+            yield batch
+
+
+class _Opening:
+    """Stands in for the loader within Accelerate's until that asks for an iterator."""
+
+    def __init__(self, base: Any, open_base: Callable[[], Iterator[Any]]) -> None:
+        self._base, self._open = base, open_base
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._base, name)
+
+    def __len__(self) -> int:
+        return len(self._base)
+
+    def __iter__(self) -> Iterator[Any]:
+        return self._open()
+
+
+def _length(loader: Any) -> int | None:
+    try:
+        return len(loader)
+    except (TypeError, NotImplementedError):
+        return None
+
+
+def _counters(loader: Any, shape: _Shape) -> dict[str, tuple[dict[str, Any], str]]:
+    """By path, where the loader and its samplers count epochs."""
+    samplers = [(path, attributes) for path, attributes in parts_of(shape.base) if path.endswith("sampler.")]
+    found = {path + name: (attributes, name) for path, attributes in samplers for name in COUNTERS if type(attributes.get(name)) is int}
+    return {**found, "iteration": (vars(loader), "iteration")} if shape.is_wrapped else found
