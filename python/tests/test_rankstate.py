@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import pickle
 import random
 import tempfile
 import types
@@ -12,7 +13,7 @@ from unittest import mock
 import muster
 import pytest
 import torch
-from muster._state import perrank, rankplan, records, validation
+from muster._state import perrank, rankplan, records, rng, validation
 from muster._state.perrank import Kind
 from muster._state.rankplan import LostError, Wanted
 from muster._state.records import Record
@@ -61,6 +62,31 @@ class PlanTest(unittest.TestCase):
         self.assertEqual(["x"], plan(Wanted(Kind.BOUND, resizes=True), *seen, world_size=3).resized)
         made = plan(Wanted(Kind.LOOSE), *seen, world_size=3)
         self.assertEqual(({"x": [0, 1, None]}, 1), (made.sources, len(made.notes)))
+
+
+class RecordTest(unittest.TestCase):
+    def test_each_kind_of_draw_shows_in_the_next_record(self) -> None:
+        numpy = pytest.importorskip("numpy")
+        defaults = rng.Defaults(torch.device("cpu"))
+        draws = [random.random, lambda: random.gauss(0, 1), numpy.random.rand, numpy.random.randn, lambda: torch.rand(1).item()]
+        for draw in draws:
+            for _ in range(3):  # every other normal number comes from a cache
+                before = defaults.pickled()
+                drawn = draw()
+                self.assertNotEqual(before, defaults.pickled())
+                defaults.load_state_dict(pickle.loads(before))
+                self.assertEqual(drawn, draw())
+
+    def test_a_torn_record_leaves_the_one_before_it(self) -> None:
+        with tempfile.TemporaryDirectory() as folder:
+            files = records.RecordFiles(folder)
+            for value in (b"first", b"second", b"third"):
+                files.write(record(0, value, committed=False))
+            self.assertEqual({"x": b"third"}, rankplan.newest(files.read(), 5)[0].values)
+            with open(f"{folder}/rank-0-open1", "r+b") as file:
+                file.seek(records.HEADER.size + 20)
+                file.write(b"torn")
+            self.assertEqual({"x": b"second"}, rankplan.newest(files.read(), 5)[0].values)
 
 
 class Broken:

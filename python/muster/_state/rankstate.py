@@ -201,7 +201,7 @@ class RankState:
                 self._pending[name] = value
         others = [name for name, own in self._own.items() if name not in values and not isinstance(own.value, DataLoader)]
         self._restored = self._values(list(self._built))
-        self._commit({**self._values(others), **values}, self._run.step, generation, self.tail_pending)
+        self._files.replace(self._commit({**self._values(others), **values}, self._run.step, generation, self.tail_pending))
 
     def resumes(self) -> None:
         """The next step follows: what the script drew since `restore`, for a loader's seed say, does not count."""
@@ -242,7 +242,7 @@ class RankState:
         self._settled[: len(self._open)] = [_settled(record, values) for record in self._open]
         if self._last_backward:
             self._early = {name: kept for name, kept in _settled(self._last_backward, values).items() if self._own[name].early}
-        self._commit(values, step, self._run.generation, with_tail)
+        self._files.write(self._commit(values, step, self._run.generation, with_tail))
 
     def tail_ends(self) -> None:
         """The tail of the committed step is complete on this rank."""
@@ -273,16 +273,19 @@ class RankState:
                     " a recovery reads records again: pass a StatefulDataLoader to run.restore instead"
                 )
 
-    def _commit(self, values: dict[str, bytes], step: int, generation: int, with_tail: bool) -> None:
+    def _commit(self, values: dict[str, bytes], step: int, generation: int, with_tail: bool) -> Record:
         run = self._run
         self._committed = Record(run.rank, run.world_size, step, generation, True, values, {}, with_tail)
         self._open, self._last_backward, self._before_tail = [], None, None
-        self._files.write(self._committed)
+        return self._committed
 
     def _values(self, names: list[str]) -> dict[str, bytes]:
         values = {}
         for name in names:
             if name in self._large or (name == later.NAME and not self.later):
+                continue
+            if name == RANDOM:
+                values[name] = self._own[name].value.pickled()
                 continue
             state = self._own[name].value.state_dict()
             if self._own[name].kind is Kind.GUESSED and is_large(state):

@@ -2,12 +2,16 @@
 
 from __future__ import annotations
 
+import ctypes
 import importlib
+import pickle
 import random
 import sys
 from typing import Any
 
 import torch
+
+from . import records
 
 
 class Defaults:
@@ -25,6 +29,14 @@ class Defaults:
             state["cuda"] = torch.cuda.get_rng_state(self._device)
         return state
 
+    def pickled(self) -> bytes:
+        """As `records.dumps(self.state_dict())` in a tenth of the time, since it is recorded several times in each step."""
+        state = {name: _Call(pickle.loads, pickled) for name, pickled in slow_defaults().items()}
+        state["torch"] = _as_tensor(torch.get_rng_state())
+        if self._device.type == "cuda":
+            state["cuda"] = _as_tensor(torch.cuda.get_rng_state(self._device))
+        return pickle.dumps(state, protocol=4)
+
     def load_state_dict(self, state: dict[str, Any]) -> None:
         random.setstate(state["python"])
         torch.set_rng_state(state["torch"])
@@ -32,6 +44,53 @@ class Defaults:
             importlib.import_module("numpy.random").set_state(state["numpy"])
         if "cuda" in state and self._device.type == "cuda":
             torch.cuda.set_rng_state(state["cuda"], self._device)
+
+
+class _Call:
+    """Is unpickled as the result of this call."""
+
+    def __init__(self, function: Any, *arguments: Any) -> None:
+        self._call = function, arguments
+
+    def __reduce__(self) -> Any:
+        return self._call
+
+
+def bytes_of(state: torch.Tensor) -> bytes:
+    """Of the state of one of PyTorch's generators."""
+    return ctypes.string_at(state.data_ptr(), state.numel())
+
+
+def _as_tensor(state: torch.Tensor) -> _Call:
+    return _Call(records._tensor, bytes_of(state), "uint8", (state.numel(),), False)
+
+
+_known: dict[str, tuple[Any, bytes]] = {}
+
+
+def slow_defaults() -> dict[str, bytes]:
+    """The pickled states of the default generators of Python and NumPy. Reading one takes long and most steps draw from
+    neither, so it is read only if the generator's memory has changed."""
+    python: Any = random.getstate.__self__  # type: ignore[attr-defined]
+    states = {"python": _pickled("python", (_memory(python), python.gauss_next), random.getstate)}
+    numpy = sys.modules.get("numpy.random")
+    if numpy:
+        legacy = numpy.get_state.__self__
+        bits = legacy._bit_generator
+        memory = (_memory(legacy), _memory(bits)) if type(bits) is numpy.MT19937 else object()
+        states["numpy"] = _pickled("numpy", memory, lambda: legacy.get_state(legacy=False))
+    return states
+
+
+def _pickled(name: str, memory: Any, read: Any) -> bytes:
+    if name not in _known or _known[name][0] != memory:
+        _known[name] = memory, pickle.dumps(read(), protocol=4)
+    return _known[name][1]
+
+
+def _memory(value: Any) -> bytes:
+    """The fields of an object that is implemented in C, without its reference count."""
+    return ctypes.string_at(id(value) + object.__basicsize__, type(value).__basicsize__ - object.__basicsize__)
 
 
 def is_generator(value: Any) -> bool:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import ctypes
 import pickle
 import random
 import sys
@@ -12,7 +11,7 @@ from typing import Any
 
 import torch
 
-from .._state.rng import is_generator
+from .._state.rng import bytes_of, is_generator, slow_defaults
 
 LINKS = ("batch_sampler", "sampler", "dataset", "collate_fn")  # attributes that lead to the other parts of a loader
 DEPTH_MAX = 4
@@ -41,14 +40,14 @@ class Draws:
         self._all = {**defaults, **self._own}
 
     def take(self) -> dict[str, Any]:
-        return {name: state_of(generator) for name, generator in self._all.items()}
+        return {**slow_defaults(), "torch": state_of(torch.default_generator), **self.take_own()}
 
     def take_own(self) -> dict[str, Any]:
         return {name: state_of(generator) for name, generator in self._own.items()}
 
     def changed(self, before: dict[str, Any]) -> dict[str, Any]:
         """Of these states, those whose generators have drawn since."""
-        return {name: before[name] for name, state in self.take().items() if state != before[name]}
+        return {name: before[name] for name, state in self.take().items() if state != before.get(name, state)}
 
     def load(self, states: dict[str, Any]) -> None:
         for name in states.keys() & self._all.keys():
@@ -65,20 +64,19 @@ class Draws:
             self.load(now)
 
 
-def state_of(generator: Any) -> Any:
+def state_of(generator: Any) -> bytes:
     if isinstance(generator, torch.Generator):
-        state = generator.get_state()
-        return ctypes.string_at(state.data_ptr(), state.numel())
+        return bytes_of(generator.get_state())
     if hasattr(generator, "getstate"):
-        return generator.getstate()
+        return pickle.dumps(generator.getstate())
     return pickle.dumps(generator.bit_generator.state if hasattr(generator, "bit_generator") else generator.get_state(legacy=False))
 
 
-def set_state(generator: Any, state: Any) -> None:
+def set_state(generator: Any, state: bytes) -> None:
     if isinstance(generator, torch.Generator):
         generator.set_state(torch.frombuffer(bytearray(state), dtype=torch.uint8))
     elif hasattr(generator, "setstate"):
-        generator.setstate(state)
+        generator.setstate(pickle.loads(state))
     elif hasattr(generator, "bit_generator"):
         generator.bit_generator.state = pickle.loads(state)
     else:

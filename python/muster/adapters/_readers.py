@@ -270,7 +270,7 @@ class _InWorker:
 
     def collate(self, samples: Any) -> tuple[Any, int, bytes]:
         batch = self._collate(samples)
-        drawn = {name: state for name, state in self._draws.take().items() if state != self._seeded[name]}
+        drawn = {name: state for name, state in self._draws.take().items() if state != self._seeded.get(name)}
         return batch, self._worker, pickle.dumps(drawn) if drawn else b""
 
 

@@ -5,9 +5,9 @@ from __future__ import annotations
 import pickle
 import random
 import types
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from pathlib import Path
-from typing import Any, Callable
+from typing import Any
 
 import datasets
 import pytest
