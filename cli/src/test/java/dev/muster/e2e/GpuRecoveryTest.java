@@ -46,7 +46,9 @@ class GpuRecoveryTest {
   /** The options are those of the script, the flags those of {@code muster run}. */
   private MusterProcess train(int ranks, String options, String... flags) {
     muster.environment("OPTIONS", options);
-    var words = new ArrayList<>(List.of("--elastic", "--preload", "--nproc-per-node", "" + ranks));
+    var words = new ArrayList<>(List.of("--elastic", "--preload"));
+    words.addAll(
+        List.of("--nproc-per-node", List.of(flags).contains("--apart") ? "1" : "" + ranks));
     words.addAll(List.of(flags));
     words.add(Torch.script("gpu_mishaps.py").toString());
     var run = muster.run(words.toArray(String[]::new));
@@ -161,6 +163,14 @@ class GpuRecoveryTest {
     var run = train(2, "--sharded --width 1024 --layers 32 --steps 4", "--fail", "rank=1@step=3");
     assertDeaths(run, 1);
     assertThat(run.output()).doesNotContain("OutOfMemoryError");
+  }
+
+  /** Both agents take their first GPU, which is the same one here. */
+  @Test
+  void givenTwoHosts_whenRanksDieAtAnyMoment_thenNoOtherDoes() {
+    muster.environment("NCCL_MULTI_RANK_GPU_ENABLE", "1");
+    var run = train(2, "--steps 45 --random-deaths 3", "--nnodes", "2", "--apart");
+    assertDeaths(run, 3, "random-2");
   }
 
   /** A mesh and its sends have communicators of their own. */

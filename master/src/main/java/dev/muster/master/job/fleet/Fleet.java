@@ -162,6 +162,13 @@ public final class Fleet {
         : Optional.of(room.first());
   }
 
+  /** How many workers, ready or starting, could have a rank if a node has at most so many. */
+  public int seatable(int mostRanks) {
+    return nodes.values().stream()
+        .mapToInt(n -> (int) n.workers.stream().filter(Worker::eligible).limit(mostRanks).count())
+        .sum();
+  }
+
   private void change(Node node, Runnable change) {
     count(node, -1);
     change.run();

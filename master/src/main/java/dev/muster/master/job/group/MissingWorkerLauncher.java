@@ -39,11 +39,14 @@ final class MissingWorkerLauncher {
       return;
     }
     launchMissing(fx);
+    for (int left = unfilledRanks(); left > 0; left--) {
+      fleet.roomiest(shares.mostRanks()).ifPresent(node -> launchOn(node, fx));
+    }
   }
 
   /** Whether workers are missing that may not start yet. */
   boolean backsOff(Effects<JobEvent> fx) {
-    return missing() > 0 && restarts.backOff(fx);
+    return (missing() > 0 || unfilledRanks() > 0) && restarts.backOff(fx);
   }
 
   private int missing() {
@@ -56,6 +59,16 @@ final class MissingWorkerLauncher {
             job.phase() == Phase.TRAINING,
             job.firstGroup());
     return Staffing.launches(view, job.config().staffing());
+  }
+
+  /** A spare on a node that has all the ranks it may have cannot take a rank of another node. */
+  private int unfilledRanks() {
+    int most = shares.mostRanks();
+    boolean limited = most != Integer.MAX_VALUE && !job.firstGroup();
+    if (!limited || !job.config().staffing().replace() || fleet.roomiest(most).isEmpty()) {
+      return 0;
+    }
+    return job.spec().workers() - fleet.seatable(most);
   }
 
   private void launchMissing(Effects<JobEvent> fx) {
