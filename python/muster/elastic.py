@@ -13,7 +13,7 @@ from typing import Any, Callable, Optional
 import torch
 import torch.distributed as dist
 
-from ._agent import nccl, script
+from ._agent import nccl, script, torchrun
 from ._agent.agent import Agent, fence
 from ._agent.page import Phase
 from ._agent.signals import Signals
@@ -93,7 +93,9 @@ def elastic(train: Callable[[Run], Any], backend: Optional[str] = None, sharded:
     """
     script.require_main_process("muster.elastic")
     backend = backend or default_backend()
-    if script.in_groups():
+    if script.session:  # the call was hidden from the launcher, which is a worker already
+        script.session.elastic(train, backend, sharded)
+    elif script.in_groups():
         nccl.configure_watchdog()
         Worker(backend, sharded).work(train)
     else:
@@ -119,37 +121,45 @@ class Worker:
     def __init__(self, backend, sharded):
         self._backend = backend
         self._sharded = sharded
-        self._group = self._run = None
+        self._group = self._run = self._heap = None
         self._generators = None  # their state at the first entry into the training function
         self._ranks = set()  # that this process has had
         self._step_thread = threading.get_ident(), threading.get_native_id()
         self._giving_up = threading.Lock()
         self._agent = Agent.connect(os.environ, self._ended)
         self._saver = Saver(self._agent)
+
+    def _announce(self, unit=UNIT):
         self._agent.link.send(
             "ready",
-            unit=UNIT,
-            state="sharded" if sharded else "replicated",
+            unit=unit,
+            state="sharded" if self._sharded else "replicated",
             endpoint=own_endpoint(),
             atEnd="saves",
         )
 
     def work(self, train):
+        self._announce()
         signals = Signals(self._agent.outlives)
         loader_tuning.begin()
         self._rehearse()
-        heap = Heap(self._agent.folder)
-        heap.prepare(self._agent.is_wanted)
-        run, finished = None, False
-        while form := self._agent.next_group(lambda order: self._saver.at_end(order, run)):
-            self._ranks.add(form["rank"])
-            if len(self._ranks) > 1:  # each time: the state of the former group is looked at in the next
-                forget_meshes()
-            run = Run(form, self._agent, self._saver, run, self._sharded, heap)
-            finished = self._enter(run, train)
+        self._heap = Heap(self._agent.folder)
+        self._heap.prepare(self._agent.is_wanted)
+        finished = False
+        while form := self._next_form():
+            finished = self._enter(self._new_run(form), train)
         signals.restore()
         if not finished:
             sys.exit(0)  # a spare, or told to stop before the end: nothing may come after it
+
+    def _next_form(self):
+        return self._agent.next_group(lambda order: self._saver.at_end(order, self._run))
+
+    def _new_run(self, form):
+        self._ranks.add(form["rank"])
+        if len(self._ranks) > 1:  # each time: the state of the former group is looked at in the next
+            forget_meshes()
+        return Run(form, self._agent, self._saver, self._run, self._sharded, self._heap)
 
     def _rehearse(self):
         warmup.update()
@@ -170,32 +180,42 @@ class Worker:
             self._join(run)
             self._reset_generators(run)
             train(run)
-            self._finish(run)
+            self._agent.link.send("finished", **self._result(run))
             finished = True
             self._agent.wait_for_end(run.generation, None)
-        except GroupEnded:
+        except (GroupEnded, Exception) as error:
+            if not self._survives(error, run):
+                raise
+        self._leave(run)
+        self._tell_left(run.generation, run.held, run.asked)
+        return finished
+
+    def _survives(self, error, run):
+        """Whether this process goes on in the next group. Otherwise the agent has been told that it fails."""
+        if isinstance(error, GroupEnded):
             run.interrupted()
-        except TooLargeError as error:  # as others have found out
+        elif isinstance(error, TooLargeError):  # as others have found out
             self._failed_for_good(error, run)
-        except Exception as error:
+        else:
             cause = error.__cause__ if isinstance(error, StateError) else error
             if cause is None or not (self._goes_on(cause, run) or self._agent.gives_up(run.generation)):
                 if isinstance(error, StateError):
                     self._failed_for_good(error, run)
                 self._failed(error, run)
-                raise
+                return False
             run.interrupted()
             _report_interruption(error, cause, run)
-            del cause  # its frames hold the script's variables, such as DDP with its buckets
+        return True
+
+    def _leave(self, run):
         held = run.leaves()
         kept = f"has the state of step {held}" if held >= 0 else "has no usable state"
         _debug(f"rank {run.rank} left generation {run.generation} and {kept}")
         self._group.leave()
         self._saver.finish()
-        self._agent.link.send(
-            "left", generation=run.generation, appliedStep=held, askedStep=run.asked
-        )
-        return finished
+
+    def _tell_left(self, generation, held, asked=None):
+        self._agent.link.send("left", generation=generation, appliedStep=held, askedStep=asked)
 
     def _reset_generators(self, run):
         """What the training function draws before its steps, a split of the data say, is the same at each entry."""
@@ -210,20 +230,22 @@ class Worker:
         page = self._agent.page
         page.entered(run.generation, run.step)
         page.phase(Phase.JOINING)
-        if run.device.type == "cuda":
-            torch.cuda.set_device(run.device)
-        self._group.join()
-        if nccl.backend_class() and run.device.type == "cuda":
-            threading.Thread(target=self._guard, args=(self._group,), daemon=True, name="muster-guard").start()
+        self._connect(run.device)
         if run.micro:
             run.micro.joined()
         self._agent.link.send("joined", generation=run.generation)
         page.phase(Phase.RESTORING)
 
-    def _finish(self, run):
+    def _connect(self, device, **options):
+        if device.type == "cuda":
+            torch.cuda.set_device(device)
+        self._group.join(**options)
+        if nccl.backend_class() and device.type == "cuda":
+            threading.Thread(target=self._guard, args=(self._group,), daemon=True, name="muster-guard").start()
+
+    def _result(self, run):
         run.ends()
-        self._agent.link.send(
-            "finished",
+        return dict(
             generation=run.generation,
             step=run.step,
             loss=run.loss if run.loss is not None and math.isfinite(run.loss) else None,
@@ -302,6 +324,4 @@ def _debug(text):
 
 def _export(run):
     """For code that looks there."""
-    os.environ["RANK"] = str(run.rank)
-    os.environ["LOCAL_RANK"] = str(run.local_rank)
-    os.environ["WORLD_SIZE"] = str(run.world_size)
+    torchrun.export(run.form)

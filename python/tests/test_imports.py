@@ -20,7 +20,8 @@ from muster._tensors.skeleton import Place
 PYTHON = Path(__file__).resolve().parents[1]
 
 # A package imports only itself and those before it. The modules on top may import all.
-LAYERS = ["preload", "_data", "_agent", "_tensors", "_groups", "_state", "_saving", "optim", "measure", "adapters"]
+LAYERS = ["preload", "_data", "_agent", "_tensors", "_groups", "_state", "_saving", "optim", "measure"]
+ON_TOP = ["_launch", "adapters"]  # packages that stand on the public API
 
 
 def imports(root: Path) -> dict[str, set[str]]:
@@ -57,7 +58,7 @@ def in_cycles(graph: dict[str, set[str]]) -> list[str]:
 
 def layer(module: str) -> int:
     parts = module.split(".")
-    return LAYERS.index(parts[1]) if len(parts) > 2 else len(LAYERS)
+    return LAYERS.index(parts[1]) if len(parts) > 2 and parts[1] not in ON_TOP else len(LAYERS)
 
 
 def test_there_is_no_import_cycle() -> None:

@@ -101,6 +101,13 @@ class Agent:
     def over(self, generation):
         return self._revoked >= generation or self._stopped is not None
 
+    def is_stopped(self):
+        return self._stopped is not None
+
+    def halts(self, generation):
+        """Whether that group ends because the job does."""
+        return self._halted == generation
+
     def wait_for_file(self, generation):
         """Until the agent has done with it, or the group is over."""
         with self._news:

@@ -3,11 +3,15 @@ the environment gives."""
 
 import multiprocessing
 import os
+from typing import Any
 
 from ..preload import muster_ending, muster_stack
 from .link import Link
 
 _script = None
+
+# In a script that `muster._launch` runs as a managed worker, the `Session` of this process.
+session: Any = None
 
 
 class Script:

@@ -37,16 +37,25 @@ class ProcessGroup:
         self._unwound = threading.Event()
         self._left = threading.Event()
         self._was_cut = False
+        self._store: Any = None
+        self._joins = 0  # a script may destroy its group and make another
 
-    def join(self, connect: Callable[..., Any] = store_client.connect) -> None:
+    def store(self, connect: Callable[..., Any] = store_client.connect) -> Any:
+        """Where the ranks meet, also before they join."""
+        if self._store is None:
+            self._store = connect(self.form, self._sockets)
+        return self._store
+
+    def join(self, connect: Callable[..., Any] = store_client.connect, backend: str | None = None, **options: Any) -> None:
         """Makes it; an error when it is cut meanwhile.
 
-        connect: returns the store at which the ranks meet"""
+        connect: returns the store at which the ranks meet
+        options: of `init_process_group`"""
         rank, size = self.form["rank"], self.form["worldSize"]
         completion.follow(self.life)
-        dist.init_process_group(
-            self._backend, store=connect(self.form, self._sockets), rank=rank, world_size=size
-        )
+        store = dist.PrefixStore(f"join{self._joins}", self.store(connect)) if self._joins else self.store(connect)
+        self._joins += 1
+        dist.init_process_group(backend or self._backend, store=store, rank=rank, world_size=size, **options)
         connecting.begin(self.life)
 
     def was_left(self) -> bool:
@@ -97,6 +106,7 @@ class ProcessGroup:
         connecting.end()
         completion.follow(None)
         forget_groups()
+        self._store = None
         gc.collect()  # wrappers such as DDP hold the group in cycles
         # Whoever lets go of a group last waits for its threads, and these may wait for the interpreter. Python
         # lets them have it; a part of PyTorch, such as the reducer of DDP, would not.
@@ -124,10 +134,10 @@ def _drain() -> None:
 def _groups() -> list[Any]:
     """All that there are, each behind what it is made of."""
     groups = nccl.groups()
-    return [backend for group in groups for backend in _backends(group)] + groups
+    return [backend for group in groups for backend in backends_of(group)] + groups
 
 
-def _backends(group: Any) -> Iterator[Any]:
+def backends_of(group: Any) -> Iterator[Any]:
     """From PyTorch 2 on they have the threads."""
     for device in getattr(group, "_device_types", ()):
         with contextlib.suppress(RuntimeError):  # there is none for GPUs, say

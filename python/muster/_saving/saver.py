@@ -120,6 +120,22 @@ class Saver:
         except Exception as problem:  # noqa: BLE001 - what it failed of is told, not this
             print(f"the failing rank could not save its state of step {run.step}: {problem!r}", file=sys.stderr, flush=True)
 
+    def bequeath(self, run: Any) -> None:
+        """This process is replaced after it has left its group, and so may all others be. One process of a host saves a
+        replicated state, also if it is not the one that makes the snapshots."""
+        form = run.form
+        if run.held <= 0 or not disk_of(self._agent.welcome) or self._has(run.generation, run.held):
+            return
+        if not run.sharded:
+            try:
+                os.mkdir(os.path.join(self._agent.folder, f"bequeathed-{run.generation}-{run.held}"))
+            except FileExistsError:
+                return
+        order = form if form["shards"] else {**form, "shard": form["hostOf"][run.rank], "shards": len(form["hosts"])}
+        problem = self._hand_over(order, run, run.held)
+        if problem:
+            print(f"rank {run.rank} could not save its state of step {run.held}: {problem}", file=sys.stderr, flush=True)
+
     def _hand_over(self, order: dict[str, Any], run: Any, step: int) -> str | None:
         self._agent.taken()
         form = run.form if run.sharded else order

@@ -134,8 +134,8 @@ final class JobFlags {
   @Option(
       names = "--elastic",
       description =
-          "COMMAND is a PyTorch script that uses muster.elastic: when a rank dies, the"
-              + " others recover without a restart.")
+          "When a rank dies, the others recover without a restart. COMMAND is a script that uses"
+              + " Trainer, Lightning, Accelerate or muster.elastic.")
   private boolean elastic;
 
   @Option(

@@ -2,8 +2,8 @@ package dev.muster.cli;
 
 import dev.muster.cli.process.RunProcesses;
 import dev.muster.protocol.run.AgentFile;
-import dev.muster.protocol.run.RunFiles;
 import dev.muster.protocol.run.RunFolder;
+import dev.muster.protocol.run.StoredJob;
 import java.io.IOException;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -82,6 +82,6 @@ final class Resizing {
             settings.elsewhere(),
             "ranks",
             settings.ranksPerAgent());
-    RunFiles.write(run.resized(), Map.of("muster", Map.of("job", size, "agents", agents)));
+    StoredJob.writeSize(run, JobFile.started(run).spec(), size, agents);
   }
 }

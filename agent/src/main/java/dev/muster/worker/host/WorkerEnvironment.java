@@ -7,6 +7,7 @@ import dev.muster.protocol.job.JobSpec;
 import dev.muster.protocol.job.Macros;
 import dev.muster.protocol.job.ScriptStart;
 import dev.muster.protocol.message.ToAgent.Place;
+import dev.muster.protocol.run.StoredJob;
 import java.io.File;
 import java.io.IOException;
 import java.net.InetAddress;
@@ -69,6 +70,11 @@ final class WorkerEnvironment {
       ofJvm(all);
     } else if (job.workers() > 1) {
       threads(all);
+    }
+    if (job.worker().ownGroups()) {
+      put(all, "TORCHELASTIC_MAX_RESTARTS", job.maxRestarts());
+      put(all, StoredJob.FIRST_WORLD_SIZE, job.workers()); // a resized job sets it itself
+      all.put("MUSTER_START_SECONDS", Double.toString(job.startTimeoutNs() / 1e9));
     }
     interfaces(all);
     all.putAll(job.worker().environment());

@@ -90,6 +90,7 @@ final class WorkerProcesses implements AutoCloseable {
     Path logs; // where its last words are
     long oomKillsAtLaunch;
     boolean plain; // a command, which tells steps at most
+    boolean unchanged; // a script behind the launcher, which may fail outside of its training
     boolean speaks; // it has said hello, and not been dismissed: it tells its errors itself
 
     Running(ToWorker.Welcome welcome, String token) {
@@ -244,6 +245,7 @@ final class WorkerProcesses implements AutoCloseable {
     worker.logs = settings.folder().logs(id);
     worker.oomKillsAtLaunch = inspector.oomKills(System.nanoTime());
     worker.plain = !job.worker().managed();
+    worker.unchanged = ElasticCommand.isLaunched(spec.command());
     launcher.start(spec, worker.watch);
   }
 
@@ -278,6 +280,10 @@ final class WorkerProcesses implements AutoCloseable {
     a.gpus()
         .ifPresent(sound -> variables.putAll(WorkerEnvironment.onlyGpus(sound, a.place(), job)));
     var command = settings.shipped().command(WorkerEnvironment.command(job.worker(), a.place()));
+    if (job.worker().ownGroups()) {
+      command = ElasticCommand.launched(command).orElse(command);
+      variables.put("TORCHELASTIC_ERROR_FILE", WorkerEnvironment.errorFile(logs).toString());
+    }
     boolean script = !job.worker().managed() || job.worker().ownGroups();
     boolean preload = script && ScriptStart.of(job.worker()).preloads();
     return new LaunchSpec(id.toString(), command, variables, logs, script, job.graceNs(), preload);
@@ -510,7 +516,8 @@ final class WorkerProcesses implements AutoCloseable {
     }
 
     private void tellLastWords(Exit exit) {
-      var words = worker.speaks && !worker.plain ? "" : LastWords.of(worker.logs, exit);
+      boolean mute = worker.plain || worker.unchanged && !exit.equals(Exit.FENCED);
+      var words = worker.speaks && !mute ? "" : LastWords.of(worker.logs, exit);
       if (!words.isEmpty()) {
         sink.accept(new AgentEvent.Said(id, new FromWorker.Failed(0, -1, words)));
       }

@@ -31,6 +31,7 @@ public final class EventLines {
           "job.detail",
           "job.ending",
           "worker.launched",
+          "worker.retired",
           "failure.charged",
           "generation.fenced",
           "message.refused",

@@ -140,6 +140,7 @@ public final class RunAccount {
       case "node.lost" -> lost(host(text(fields, "node")), event.text());
       case "worker.launched" -> launched(text(fields, "worker"), host(text(fields, "node")));
       case "worker.exited", "worker.hung", "worker.late" -> gone(event);
+      case "worker.retired" -> retired(text(fields, "worker"));
       case "failure.charged" -> charged(text(fields, "worker"), event.text());
       case "generation.formed" -> formed(event);
       case "generation.revoked" -> {
@@ -271,6 +272,12 @@ public final class RunAccount {
     }
     losses.put(name, event.text());
     end(name);
+  }
+
+  private void retired(String name) {
+    if (workers.containsKey(name)) {
+      end(name);
+    }
   }
 
   private void end(String name) {

@@ -56,8 +56,10 @@ final class WorkerLifecycle {
     var worker = fleet.add(ready.worker(), fx.nowNs());
     fleet.ready(worker, true, fx.nowNs());
     worker.reached(ready.pid(), ready.endpoint());
-    figures.counts(ready.unit());
-    state.sharded(ready.sharded());
+    if (!ready.unit().isEmpty()) { // else a script that has not come to its training yet
+      figures.counts(ready.unit());
+      state.sharded(ready.sharded());
+    }
     fx.cancel("start/" + ready.worker());
     groupLife.workerReady(worker.id, fx);
   }

@@ -1,5 +1,6 @@
 package dev.muster.protocol.run;
 
+import dev.muster.protocol.job.JobSpec;
 import dev.muster.protocol.job.JobSpecException;
 import dev.muster.protocol.job.JobSpecReader;
 import dev.muster.protocol.job.Settings;
@@ -16,6 +17,9 @@ import java.util.Set;
  * the trainer of whoever starts it.
  */
 public final class StoredJob {
+  /** The variable that tells an elastic script with how many workers its run was started. */
+  public static final String FIRST_WORLD_SIZE = "MUSTER_FIRST_WORLD_SIZE";
+
   private static final String COMMAND = "muster.worker.command";
   private static final String TRAINER = "dev.muster.trainer.Main";
   private static final String ARCHIVE = "-XX:SharedArchiveFile=";
@@ -66,7 +70,21 @@ public final class StoredJob {
             former.elsewhere(),
             "ranks",
             former.ranksPerAgent());
-    RunFiles.write(run.resized(), Map.of("muster", Map.of("job", job, "agents", agents)));
+    writeSize(run, started(run).job(), job, agents);
+  }
+
+  /**
+   * Overrides these keys of {@code muster.job} and {@code muster.agents} from now on.
+   *
+   * @param first the job as it was started, whose global batch an elastic script keeps
+   */
+  public static void writeSize(
+      RunFolder run, JobSpec first, Map<String, ?> job, Map<String, ?> agents) throws IOException {
+    var keys = new LinkedHashMap<String, Object>(Map.of("job", job, "agents", agents));
+    if (first.worker().ownGroups()) {
+      keys.put("worker", Map.of("environment", Map.of(FIRST_WORLD_SIZE, "" + first.workers())));
+    }
+    RunFiles.write(run.resized(), Map.of("muster", keys));
   }
 
   private static Settings read(List<Path> files, Map<String, String> changes)

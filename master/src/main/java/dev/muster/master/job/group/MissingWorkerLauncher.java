@@ -99,7 +99,7 @@ final class MissingWorkerLauncher {
         : Math.min(limit, shares.ofNode(spec.workers() + spec.spares(), fx.nowNs()));
   }
 
-  private void launchOn(Node node, Effects<JobEvent> fx) {
+  void launchOn(Node node, Effects<JobEvent> fx) {
     var worker = fleet.add(new WorkerId(node.id, node.nextWorkerNumber()), fx.nowNs());
     fx.note(new WorkerLaunched(worker.id).observation());
     orders.send(node.id, new ToAgent.Launch(worker.id, null), fx);

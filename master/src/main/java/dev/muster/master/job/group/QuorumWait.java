@@ -127,6 +127,13 @@ public final class QuorumWait {
     launching.launch(fx);
   }
 
+  /** Starts a worker in the place of one that has retired, even if lost ones are not replaced. */
+  void replace(NodeId node, Effects<JobEvent> fx) {
+    if (fleet.node(node).takesPart()) {
+      launching.launchOn(fleet.node(node), fx);
+    }
+  }
+
   /** What is to be done now; empty: it waits, and {@link JobEvent.Recheck} follows. */
   Optional<Rendezvous.Decision> decide(Effects<JobEvent> fx) {
     if (state.paused()) {

@@ -16,8 +16,10 @@ import dev.muster.protocol.NodeId;
 import dev.muster.protocol.WorkerId;
 import dev.muster.protocol.core.Buggify;
 import dev.muster.protocol.core.Effects;
+import dev.muster.protocol.core.Observation;
 import dev.muster.protocol.message.ToMaster;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 
 /**
@@ -326,9 +328,29 @@ public final class TrainingGroup implements GroupLife {
 
   @Override
   public void exited(ToMaster.WorkerExited exited, Worker worker, Effects<JobEvent> fx) {
+    var retirement = Retirement.reason(exited).filter(_ -> !worker.condemned());
+    if (retirement.isPresent()) {
+      retired(worker.id, retirement.get(), fx);
+      return;
+    }
     casualties
         .exited(exited, worker, fx)
         .ifPresentOrElse(casualty -> failed(casualty, fx), () -> gather(fx));
+  }
+
+  /** Mostly the consequence of a failure, which may be reported later. */
+  private void retired(WorkerId worker, String reason, Effects<JobEvent> fx) {
+    String text = "worker %s is replaced by a new process: %s".formatted(worker, reason);
+    fx.note(new Observation("worker.retired", text, Map.of("worker", worker.toString())));
+    gathering.replace(worker.node(), fx);
+    boolean member = state.group().contains(worker);
+    if (member && state.phase() == Phase.REVOKING) {
+      considerRevoked(fx);
+    } else if (member && (state.grouped() || state.phase() == Phase.ORDERED)) {
+      end(GroupEndCause.sign(text), fx);
+    } else {
+      gather(fx);
+    }
   }
 
   @Override

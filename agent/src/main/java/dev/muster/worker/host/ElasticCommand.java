@@ -1,0 +1,95 @@
+package dev.muster.worker.host;
+
+import dev.muster.worker.process.ProcessLauncher;
+import java.io.IOException;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
+import java.nio.file.InvalidPathException;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.List;
+import java.util.Optional;
+import java.util.regex.Pattern;
+
+/**
+ * Puts the Python module {@code muster._launch} in front of a script that runs under {@code
+ * --elastic} without calling {@code muster.elastic}. That module makes it a managed worker.
+ */
+final class ElasticCommand {
+  private static final List<String> LAUNCHER = List.of("-m", "muster._launch");
+  private static final int SOURCE_BYTES_MAX = 4 << 20;
+  private static final Pattern INTERPRETER = Pattern.compile("(.*/)?python[0-9.]*[a-z]*");
+  private static final Pattern FLAGS = Pattern.compile("-[bBdOPqRsuv]+|-[WX].+");
+  private static final Pattern SHEBANG =
+      Pattern.compile("#! *(?:/usr/bin/env +)?(\\S*python[0-9.]*) *\\R");
+
+  // As in muster/_launch/program.py, which also looks at the modules that the script imports.
+  private static final Pattern IMPORTS_MUSTER =
+      Pattern.compile("^[ \\t]*(import [\\w., ]*\\bmuster\\b|from muster\\b)", Pattern.MULTILINE);
+  private static final Pattern CALLS_ELASTIC = Pattern.compile("\\belastic\\s*\\(");
+
+  private ElasticCommand() {}
+
+  /** Returns the command with the launcher; empty if it is to be started as it stands. */
+  static Optional<List<String>> launched(List<String> command) {
+    var words = new ArrayList<>(command);
+    if (!INTERPRETER.matcher(words.getFirst()).matches() && !addInterpreter(words)) {
+      return Optional.empty();
+    }
+    int program = afterOptions(words);
+    if (program >= words.size()) {
+      return Optional.empty();
+    }
+    var word = words.get(program);
+    boolean module = word.equals("-m") && program + 1 < words.size();
+    if (!module && (word.startsWith("-") || callsElastic(source(word)))) {
+      return Optional.empty();
+    }
+    words.addAll(program, LAUNCHER);
+    return Optional.of(words);
+  }
+
+  /** Returns whether {@link #launched} has made this command. */
+  static boolean isLaunched(List<String> command) {
+    return Collections.indexOfSubList(command, LAUNCHER) > 0;
+  }
+
+  /** For an executable Python script, such as the command of an installed package. */
+  private static boolean addInterpreter(List<String> words) {
+    var path = ProcessLauncher.findOnPath(words.getFirst());
+    var shebang = SHEBANG.matcher(path == null ? "" : source(path));
+    if (!shebang.lookingAt()) {
+      return false;
+    }
+    words.set(0, path);
+    words.addFirst(shebang.group(1));
+    return true;
+  }
+
+  private static int afterOptions(List<String> words) {
+    int at = 1;
+    while (at < words.size()) {
+      if (words.get(at).equals("-W") || words.get(at).equals("-X")) {
+        at++;
+      } else if (!FLAGS.matcher(words.get(at)).matches()) {
+        break;
+      }
+      at++;
+    }
+    return at;
+  }
+
+  private static boolean callsElastic(String source) {
+    return IMPORTS_MUSTER.matcher(source).find() && CALLS_ELASTIC.matcher(source).find();
+  }
+
+  /** Empty if it cannot be read; Python then reports why. */
+  private static String source(String file) {
+    try (var in = Files.newInputStream(Path.of(file))) {
+      return new String(in.readNBytes(SOURCE_BYTES_MAX), StandardCharsets.ISO_8859_1);
+    } catch (IOException | InvalidPathException unreadable) {
+      return "";
+    }
+  }
+}

@@ -1,0 +1,172 @@
+package dev.muster.e2e;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import dev.muster.protocol.run.Result;
+import java.io.File;
+import java.io.IOException;
+import java.io.UncheckedIOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.TreeMap;
+import java.util.concurrent.TimeUnit;
+
+/**
+ * Runs of a script in {@code src/test/resources/frameworks}, under Muster and under torchrun. The
+ * script imports {@code probe.py}, which kills ranks at exact points and leaves the results.
+ */
+final class FrameworkRuns {
+  static final Path SCRIPTS = Path.of("src/test/resources/frameworks").toAbsolutePath();
+
+  private final MusterRuns muster;
+  private final List<String> command = new ArrayList<>();
+  private final Map<String, String> environment = new HashMap<>();
+  private final List<String> flags = new ArrayList<>();
+  private int ranks = Torch.RANKS;
+  private Map<String, String> expected; // null until torchrun has run
+
+  /** With the Python that has the frameworks. */
+  FrameworkRuns(MusterRuns muster, String script, String... arguments) {
+    this.muster = muster;
+    command.add(SCRIPTS.resolve(script).toString());
+    command.addAll(List.of(arguments));
+    environment("PYTHON_EXEC", python());
+    environment("PYTHONPATH", SCRIPTS + File.pathSeparator + SCRIPTS.resolve("toy"));
+    environment("HF_HOME", muster.directory().resolve("hf").toString());
+    environment("HF_HUB_OFFLINE", "1");
+    environment("HF_HUB_DISABLE_TELEMETRY", "1");
+    environment("PROBE_AWAITS_SPARE", "1");
+  }
+
+  static String python() {
+    return Objects.requireNonNullElse(
+        System.getenv("MUSTER_FRAMEWORKS_PYTHON"),
+        System.getProperty("user.home") + "/.cache/muster-ci/frameworks/bin/python");
+  }
+
+  /** For both launchers. */
+  FrameworkRuns environment(String name, String value) {
+    environment.put(name, value);
+    return this;
+  }
+
+  FrameworkRuns ranks(int count) {
+    ranks = count;
+    return this;
+  }
+
+  /** Further flags of {@code muster run}. */
+  FrameworkRuns flags(String... more) {
+    flags.addAll(List.of(more));
+    return this;
+  }
+
+  /** Kills then wait for no spare. */
+  FrameworkRuns withoutSpares() {
+    return flags("--spares", "0").environment("PROBE_AWAITS_SPARE", "");
+  }
+
+  /**
+   * Starts the script with {@code --elastic}.
+   *
+   * @param kills such as {@code 1@step=13}, or {@code 0@evaluating} for {@code probe.mark}
+   */
+  MusterProcess elastic(String... kills) {
+    environment.forEach(muster::environment);
+    muster.environment("PROBE_KILLS", String.join(" ", kills));
+    var words = new ArrayList<>(List.of("--elastic", "--nproc-per-node", "" + ranks));
+    words.addAll(flags);
+    words.addAll(command);
+    return muster.run(words.toArray(String[]::new));
+  }
+
+  /** Returns each rank's result of an undisturbed run, which is made once, in its own folder. */
+  Map<String, String> underTorchrun() {
+    if (expected == null) {
+      try {
+        expected = results(torchrun(Files.createTempDirectory(muster.directory(), "torchrun")));
+      } catch (IOException | InterruptedException e) {
+        throw new AssertionError(e);
+      }
+    }
+    return expected;
+  }
+
+  private Path torchrun(Path folder) throws IOException, InterruptedException {
+    var words = new ArrayList<>(List.of(environment.get("PYTHON_EXEC"), "-m"));
+    words.addAll(List.of("torch.distributed.run", "--nnodes=1", "--nproc-per-node=" + ranks));
+    words.addAll(List.of("--rdzv-backend=c10d", "--rdzv-endpoint=127.0.0.1:0"));
+    words.add("--local-addr=127.0.0.1");
+    words.addAll(command);
+    var log = folder.resolve("torchrun.log");
+    var builder = new ProcessBuilder(words).directory(folder.toFile()).redirectErrorStream(true);
+    builder.environment().putAll(environment);
+    var process = builder.redirectOutput(log.toFile()).start();
+    try {
+      boolean ended = process.waitFor(Await.LONG.toSeconds(), TimeUnit.SECONDS);
+      assertThat(ended && process.exitValue() == 0).as(Files.readString(log)).isTrue();
+    } finally {
+      process.descendants().forEach(ProcessHandle::destroyForcibly);
+      process.destroyForcibly();
+    }
+    return folder;
+  }
+
+  /** Waits for a successful end, in which each kill has happened. */
+  Result assertSucceeded(MusterProcess run, int kills) {
+    var result = run.awaitResult();
+    assertThat(result.exitCode()).as(run.output()).isZero();
+    assertThat(lines("steps.log")).filteredOn(line -> line.endsWith(" killed")).hasSize(kills);
+    return result;
+  }
+
+  /** Waits for a successful end, at which each rank has the result that it has under torchrun. */
+  Result assertSameAsTorchrun(MusterProcess run) {
+    var result = run.awaitResult();
+    assertThat(result.exitCode()).as(run.output()).isZero();
+    assertThat(results()).as(run.output()).hasSize(ranks).isEqualTo(underTorchrun());
+    return result;
+  }
+
+  /** What {@code probe.done} has left under Muster, by rank. */
+  Map<String, String> results() {
+    return results(muster.directory());
+  }
+
+  private static Map<String, String> results(Path folder) {
+    var byRank = new TreeMap<String, String>();
+    try (var files = Files.newDirectoryStream(folder, "result.*")) {
+      for (var file : files) {
+        byRank.put(file.getFileName().toString(), Files.readString(file));
+      }
+    } catch (IOException e) {
+      throw new UncheckedIOException(e);
+    }
+    return byRank;
+  }
+
+  /** The processes that have made steps as this rank, in their order. */
+  List<String> processesOf(int rank) {
+    return lines("steps.log").stream()
+        .map(line -> line.split(" "))
+        .filter(words -> words[1].equals("" + rank))
+        .map(words -> words[2])
+        .distinct()
+        .toList();
+  }
+
+  /** {@code starts.log} has a process per start; {@code steps.log} time, rank, process and step. */
+  List<String> lines(String file) {
+    try {
+      var path = muster.directory().resolve(file);
+      return Files.exists(path) ? Files.readAllLines(path) : List.of();
+    } catch (IOException e) {
+      throw new UncheckedIOException(e);
+    }
+  }
+}

@@ -1,0 +1,69 @@
+"""What a test script tells the Java class FrameworkRuns, through files in the working directory.
+
+$PROBE_KILLS lists where a rank kills itself, once each, such as `1@step=13 0@evaluating`; the rank `*` is every rank.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import json
+import os
+import signal
+import time
+from pathlib import Path
+from typing import Any
+
+
+def _append(file: str, *words: object) -> None:
+    with open(file, "a", encoding="utf-8") as log:
+        log.write(" ".join(map(str, words)) + "\n")
+
+
+def _rank() -> str:
+    return os.environ.copy().get("RANK", "0")  # from a copy, so that the script does not depend on its rank
+
+
+def _has_spare() -> bool:
+    """If spares run the script ahead, one that has done so."""
+    try:
+        progress = json.loads(Path("runs", os.environ["MUSTER_RUN_ID"], "progress.json").read_text())
+    except OSError:
+        return False
+    if progress["generation"] != int(os.environ["TORCHELASTIC_RESTART_COUNT"]) + 1 or not progress["spares"]:
+        return False
+    ahead = Path(os.environ["MUSTER_SOCKET"]).with_name("prelude").exists()
+    return not ahead or any(str(spare["pid"]) in Path("starts.log").read_text().split() for spare in progress["spareWorkers"])
+
+
+def mark(point: str) -> None:
+    """The script is at this point."""
+    for kill in {f"{_rank()}@{point}", f"*@{point}"} & set(os.environ.get("PROBE_KILLS", "").split()):
+        done = Path(f"killed.{_rank()}@{point}")
+        if not done.exists():
+            while os.environ.get("PROBE_AWAITS_SPARE") and not _has_spare():
+                time.sleep(0.02)
+            done.touch()
+            while kill.startswith("*") and len(list(Path().glob(f"killed.*@{point}"))) < int(os.environ.copy()["WORLD_SIZE"]):
+                time.sleep(0.001)
+            _append("steps.log", f"{time.time():.3f}", _rank(), os.getpid(), "killed")
+            os.kill(os.getpid(), signal.SIGKILL)
+
+
+def step(number: int) -> None:
+    """This step, counted from 1, has made its update."""
+    _append("steps.log", f"{time.time():.3f}", _rank(), os.getpid(), number)
+    mark(f"step={number}")
+
+
+def done(model: Any, history: Any = None) -> None:
+    """Leaves this rank's result: a digest of the model's state, and whatever else has to equal that under torchrun."""
+    import torch
+
+    hashed = hashlib.sha256()
+    for tensor in model.state_dict().values():
+        whole = tensor.full_tensor() if hasattr(tensor, "full_tensor") else tensor
+        hashed.update(bytes(whole.detach().cpu().contiguous().reshape(-1).view(torch.uint8).tolist()))
+    Path(f"result.{_rank()}").write_text(f"{hashed.hexdigest()[:16]} {history!r}\n", encoding="utf-8")
+
+
+_append("starts.log", os.getpid())

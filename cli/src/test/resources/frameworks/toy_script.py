@@ -1,0 +1,50 @@
+"""Trains with the framework `toy`. Its arguments name the habits of real scripts that it has."""
+
+import os
+import shutil
+import sys
+import time
+import uuid
+
+import probe
+import torch
+import torch.distributed as dist
+
+
+def main(habits):
+    import toy
+
+    dist.init_process_group("gloo")
+    print(f"rank {os.environ['RANK']} of {dist.get_world_size()} loads")
+    if "slow" in habits:
+        time.sleep(7)
+    if "clears" in habits:
+        shutil.rmtree("out", ignore_errors=True)
+    name = [uuid.uuid4().hex]
+    dist.broadcast_object_list(name)
+    probe.mark("loading")
+    dist.barrier()
+    os.makedirs("out", exist_ok=True)
+    if "subgroup" in habits:
+        dist.new_group()
+    if "main" in habits and dist.get_rank() == 0:
+        habits.append("reports")
+    torch.manual_seed(1)
+    model = torch.nn.Sequential(torch.nn.Linear(4, 8), torch.nn.Dropout(0.1), torch.nn.Linear(8, 4))
+    if "ranked" in habits:
+        torch.manual_seed(1 + int(os.environ["RANK"]))
+    trainer = toy.Trainer(model, torch.randn(60, 4), probe.step)
+    trainer.fit(30)
+    probe.mark("evaluating")
+    history = [trainer.evaluate()]
+    if "twice" in habits:
+        trainer.on_step = lambda step: probe.step(30 + step)
+        trainer.fit(5)
+    names = [None] * dist.get_world_size()
+    dist.all_gather_object(names, name[0])
+    dist.destroy_process_group()
+    probe.done(model, [history, len(set(names)), habits, os.environ["LOCAL_WORLD_SIZE"], os.environ["GROUP_RANK"]])
+
+
+if __name__ == "__main__":
+    main(sys.argv[1:])

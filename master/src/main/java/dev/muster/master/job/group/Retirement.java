@@ -1,0 +1,22 @@
+package dev.muster.master.job.group;
+
+import dev.muster.protocol.message.ToMaster;
+import java.util.Optional;
+
+/**
+ * The exit of a worker that asks to be replaced by a new process. A process runs an unchanged
+ * script only once, so it retires whenever the script has to run again. That is no failure.
+ */
+final class Retirement {
+  /** Begins the worker's last message; as in the Python module {@code muster._launch.worker}. */
+  private static final String TAG = "[retires] ";
+
+  private Retirement() {}
+
+  /** Returns why the worker has retired; empty if it has ended otherwise. */
+  static Optional<String> reason(ToMaster.WorkerExited exited) {
+    return Optional.of(exited.error())
+        .filter(error -> error.startsWith(TAG))
+        .map(error -> error.substring(TAG.length()));
+  }
+}

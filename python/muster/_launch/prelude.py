@@ -1,0 +1,95 @@
+"""Watches the part of a script before training."""
+
+from __future__ import annotations
+
+import gc
+import importlib
+import importlib.util
+import random
+from collections.abc import Callable, Collection, Iterable, Mapping
+from typing import Any
+
+import torch
+
+from .._groups import signing
+from .._state.rng import Defaults
+from .._tensors import garbage_collection
+from .digest import digest
+from .patches import Patches
+from .rank_reads import RankReads
+from .record import Outcome, Place, Tie
+
+SEED = "the random seed"
+
+
+class Prelude:
+    """Begins with its construction.
+
+    adapted: the packages that have an adapter, and those of the adapters
+    on_backward: called before each backward pass, by which a script shows that it trains without an adapter
+    """
+
+    def __init__(self, place: Place, adapted: Collection[str], on_backward: Callable[[], None]) -> None:
+        self.place = place
+        self.patches = Patches()
+        self._on_backward = on_backward
+        self._frozen = False
+        self._seed = _seed_generators(place.rank)
+        self._reads = RankReads(self.patches, adapted)
+        self.patches.wrap(torch.autograd, "backward", self._backward)
+        self.patches.wrap(torch.nn.parallel.DistributedDataParallel, "__init__", self._wrap_in_ddp)
+
+    def watch(self, owner: type, names: Iterable[str]) -> None:
+        """These attributes tell the rank."""
+        self._reads.watch(owner, dict.fromkeys(names, Tie.RANK))
+
+    def reads_world_size(self) -> bool:
+        """Whether the script's own code has done so."""
+        return self._reads.has(Tie.SIZE)
+
+    def end(self, inputs: Mapping[str, Any], ties: Mapping[Tie, str]) -> Outcome:
+        """The script is about to train.
+
+        ties: known from elsewhere"""
+        self.patches.undo()
+        seed = torch.initial_seed()
+        digests = {SEED: digest(None if seed == self._seed else seed), **{name: digest(value) for name, value in inputs.items()}}
+        outcome = Outcome({**self._reads.ties(), **ties}, digests, digest(Defaults(torch.device("cpu")).state_dict()))
+        self._freeze()
+        return outcome
+
+    def _backward(self, plain: Callable[..., Any], *arguments: Any, **named: Any) -> Any:
+        self._on_backward()
+        return plain(*arguments, **named)
+
+    def _wrap_in_ddp(self, plain: Callable[..., Any], *arguments: Any, **named: Any) -> Any:
+        self._freeze()
+        return plain(*arguments, **named)
+
+    def _freeze(self) -> None:
+        """Spares each recovery a collection over all that frameworks have loaded. It comes before the first DDP, whose
+        reducer has to be collected with its group."""
+        if not self._frozen:
+            self._frozen = True
+            gc.collect()
+            garbage_collection.keep()
+
+
+def _seed_generators(rank: int) -> int:
+    """As random as Python's own seeds, and different on each rank, but the same for a rank throughout a run. A replacement
+    therefore repeats an unseeded split of the data."""
+    seed = int.from_bytes(signing.mac(b"seed", str(rank).encode())[:8], "little") >> 1
+    random.seed(seed)
+    torch.default_generator.manual_seed(seed)
+    if importlib.util.find_spec("numpy"):
+        importlib.import_module("numpy.random").seed([seed >> 32, seed & 0xFFFFFFFF])
+    return seed
+
+
+def can_stand_in() -> bool:
+    """Registers the backend "fake", whose collectives send nothing. False if this PyTorch lacks it."""
+    try:
+        importlib.import_module("torch.testing._internal.distributed.fake_pg")
+    except ImportError:
+        return False
+    return True

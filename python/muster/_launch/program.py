@@ -1,0 +1,140 @@
+"""The user's script or module, run as Python itself would run it."""
+
+from __future__ import annotations
+
+import ast
+import builtins
+import importlib.machinery
+import importlib.util
+import os
+import re
+import runpy
+import sys
+import types
+from collections.abc import Callable, Iterator, Sequence
+from importlib.machinery import ModuleSpec
+from pathlib import Path
+from typing import Any
+
+FOLDER = os.path.dirname(os.path.abspath(__file__))
+SCANNED_FILES_MAX = 500
+USAGE = 2
+
+# As in the Java class ElasticCommand, which looks only at the script itself.
+IMPORTS_MUSTER = re.compile(rb"^[ \t]*(import [\w., ]*\bmuster\b|from muster\b)", re.MULTILINE)
+CALLS_ELASTIC = re.compile(rb"\belastic\s*\(")
+
+_launcher: list[types.ModuleType] = []  # keeps the former `__main__` alive
+
+
+class Program:
+    """Sets `sys.argv` and `sys.path` at once.
+
+    words: what follows Python's own options"""
+
+    def __init__(self, words: Sequence[str]) -> None:
+        self._module = words[1] if words[0] == "-m" else None
+        self._path = words[0]
+        sys.argv[:] = ["-m", *words[2:]] if self._module else words
+        if not self._module and not getattr(sys.flags, "safe_path", False):
+            sys.path[0] = os.path.dirname(os.path.realpath(self._path))
+
+    def calls_elastic(self) -> bool:
+        """Whether `muster.elastic` is called in the program, or in a module of the user's that it imports. Nothing is imported."""
+        package = self._module and self._module.partition(".")[0]
+        waiting = list(_sources(f"{self._module}.__main__")) if self._module else [("__main__", self._path)]
+        seen: set[str] = set()
+        asked: set[str] = set()
+        while waiting and len(seen) < SCANNED_FILES_MAX:
+            name, path = waiting.pop()
+            if path in seen or not os.path.isfile(path):
+                continue
+            seen.add(path)
+            source = Path(path).read_bytes()
+            if IMPORTS_MUSTER.search(source) and CALLS_ELASTIC.search(source):
+                return True
+            for imported in set(_imports(source, name, path)) - asked:
+                asked.add(imported)
+                top = imported.partition(".")[0]
+                waiting += [found for found in _sources(imported) if top == package or (top != "muster" and not is_installed(found[1]))]
+        return False
+
+    def run(self, rewrite: Callable[[ast.Module, str], ast.Module] = lambda tree, path: tree) -> None:
+        """Runs it as the module `__main__`."""
+        spec = _main_spec(self._module) if self._module else None
+        path = str(spec.origin) if spec else os.path.abspath(self._path)
+        if not spec and not os.path.exists(path):
+            print(f"{sys.executable}: can't open file {path!r}: [Errno 2] No such file or directory", file=sys.stderr)
+            sys.exit(USAGE)
+        if not os.path.isfile(path) or path.endswith((".pyc", ".pyz", ".zip")):
+            if self._module:
+                runpy.run_module(self._module, run_name="__main__", alter_sys=True)
+            else:
+                runpy.run_path(path, run_name="__main__")
+            return
+        main: Any = types.ModuleType("__main__")
+        loader = spec.loader if spec else importlib.machinery.SourceFileLoader("__main__", path)
+        vars(main).update(__file__=path, __spec__=spec, __loader__=loader, __builtins__=builtins, __annotations__={})
+        vars(main).update(__package__=spec and spec.parent, __cached__=spec and spec.cached)
+        _launcher.append(sys.modules["__main__"])
+        sys.modules["__main__"] = main
+        if spec:
+            sys.argv[0] = path
+        tree = compile(Path(path).read_bytes(), path, "exec", ast.PyCF_ONLY_AST, dont_inherit=True)
+        exec(compile(rewrite(tree, path), path, "exec", dont_inherit=True), vars(main))  # noqa: S102 - this is the script
+
+
+def report(error: Exception) -> None:
+    """Prints an exception of the script as Python would, without the frames above the script."""
+    trace = error.__traceback__
+    while trace and os.path.dirname(trace.tb_frame.f_code.co_filename) == FOLDER:
+        trace = trace.tb_next
+    trace = trace if trace or isinstance(error, SyntaxError) else error.__traceback__
+    sys.excepthook(type(error), error.with_traceback(trace), trace)
+
+
+def is_installed(path: str) -> bool:
+    """Whether the file belongs to Python or to an installed library."""
+    return path.startswith((os.path.dirname(os.__file__) + os.sep, "<")) or "/site-packages/" in path or "/dist-packages/" in path
+
+
+def _main_spec(module: str) -> ModuleSpec:
+    spec = importlib.util.find_spec(module)
+    if spec and spec.submodule_search_locations is not None:
+        module += ".__main__"
+        spec = importlib.util.find_spec(module)
+    if spec is None:
+        sys.exit(f"{sys.executable}: No module named {module}")
+    return spec
+
+
+def _sources(module: str) -> Iterator[tuple[str, str]]:
+    """The name and file of the module and of each package above it, as far as they exist."""
+    parts = module.split(".")
+    try:
+        spec = importlib.util.find_spec(parts[0])
+    except (ImportError, ValueError):
+        return
+    for count in range(1, len(parts) + 1):
+        if spec and spec.origin and spec.origin.endswith(".py"):
+            yield ".".join(parts[:count]), spec.origin
+        if not spec or not spec.submodule_search_locations or count == len(parts):
+            return
+        folders = list(spec.submodule_search_locations)
+        spec = importlib.machinery.PathFinder.find_spec(parts[count], folders)
+        if spec and spec.origin is None:  # a namespace package computes its folders from its full name
+            spec.submodule_search_locations = [os.path.join(folder, parts[count]) for folder in folders]
+
+
+def _imports(source: bytes, module: str, path: str) -> Iterator[str]:
+    try:
+        tree = ast.parse(source)
+    except (SyntaxError, ValueError):  # Python reports it when the module runs
+        return
+    package = module.split(".") if path.endswith("__init__.py") else module.split(".")[:-1]
+    for node in ast.walk(tree):
+        if isinstance(node, ast.Import):
+            yield from (alias.name for alias in node.names)
+        elif isinstance(node, ast.ImportFrom):
+            base = package[: len(package) + 1 - node.level] if node.level else []
+            yield from (".".join(filter(None, [*base, node.module, alias.name])) for alias in node.names)

@@ -1,0 +1,119 @@
+"""What is known about a script's prelude once all ranks have run it together."""
+
+from __future__ import annotations
+
+import enum
+import pickle
+from typing import Any, NamedTuple
+
+from .._agent.torchrun import local_world_size
+from .._groups import signing
+
+
+class Tie(enum.Enum):
+    """What the result of a prelude depends on."""
+
+    RANK = "rank"
+    MAIN = "main"  # only on whether the rank, or the local rank, is 0
+    SIZE = "size"
+    GROUP = "group"  # on the process group itself, so that no process can bring it into another
+
+
+class Place(NamedTuple):
+    """Where a process is, or pretends to be, in a group."""
+
+    rank: int
+    local_rank: int
+    size: int
+    local_size: int
+
+    @staticmethod
+    def of(form: dict[str, Any]) -> Place:
+        """The true one."""
+        return Place(form["rank"], form["localRank"], form["worldSize"], local_world_size(form))
+
+
+class Outcome(NamedTuple):
+    """What one process has when its prelude ends.
+
+    ties: each with its reason, a phrase that follows "because"
+    inputs: digests of what training starts from, by their names in plain words
+    generators: digest of the default random number generators
+    """
+
+    ties: dict[Tie, str]
+    inputs: dict[str, bytes]
+    generators: bytes
+
+
+class Record(NamedTuple):
+    """The same on all ranks.
+
+    generation: in which the ranks ran the prelude; it identifies the record
+    inputs, generators: by rank; a single entry stands for all ranks
+    collectives: the name and the pickled result of each collective
+    """
+
+    generation: int
+    size: int
+    local_size: int
+    ties: dict[Tie, str]
+    inputs: list[dict[str, bytes]]
+    generators: list[bytes]
+    collectives: list[tuple[str, bytes]]
+
+    @staticmethod
+    def of(generation: int, place: Place, outcomes: list[Outcome], collectives: list[tuple[str, bytes]]) -> Record:
+        """From the outcomes of all ranks."""
+        ties = {tie: reason for outcome in reversed(outcomes) for tie, reason in outcome.ties.items()}
+        inputs = [outcome.inputs for outcome in outcomes]
+        differing = next(filter(None, (_difference(inputs[0], other) for other in inputs)), None)
+        if differing:
+            ties.setdefault(Tie.RANK, f"the ranks differ in {differing}")
+        generators = [outcome.generators for outcome in outcomes]
+        return Record(generation, place.size, place.local_size, ties, inputs if differing else inputs[:1], generators, collectives)
+
+    def suits_spares(self) -> bool:
+        """Whether a process can run the prelude before it knows its rank."""
+        return not {Tie.RANK, Tie.GROUP} & self.ties.keys()
+
+    def difference(self, outcome: Outcome, rank: int) -> str | None:
+        """The name of an input that this rank had otherwise."""
+        return _difference(self.inputs[rank % len(self.inputs)], outcome.inputs)
+
+    def objection(self, outcome: Outcome, ran_as: Place, wanted: Place) -> str | None:
+        """Why a prelude that ran in one place does not hold for another."""
+        ties = {**outcome.ties, **self.ties}
+        if wanted.size != ran_as.size and ran_as.size == 1:
+            return "it was set up for a single process"
+        resized = wanted.size != ran_as.size
+        changed = {
+            Tie.RANK: resized or wanted[:2] != ran_as[:2],
+            Tie.MAIN: (wanted.rank == 0, wanted.local_rank == 0) != (ran_as.rank == 0, ran_as.local_rank == 0),
+            Tie.SIZE: resized,
+            Tie.GROUP: True,
+        }
+        return next((reason for tie, reason in ties.items() if changed[tie]), None)
+
+    def cost(self) -> str | None:
+        """What the ties mean for a recovery, as a line for the user."""
+        consequences = {
+            Tie.GROUP: "after a failure all ranks run the script again, and continue from the last step",
+            Tie.RANK: "spares cannot load ahead, and a recovery waits until a new process has run the script up to training",
+            Tie.MAIN: "a recovery of rank 0 waits until a new process has run the script up to training",
+        }
+        return next((f"{text}, because {self.ties[tie]}" for tie, text in consequences.items() if tie in self.ties), None)
+
+    def dumps(self) -> bytes:
+        """Signed, for the store and for the host's folder."""
+        return signing.sign(pickle.dumps(self))
+
+    @staticmethod
+    def loads(signed: bytes) -> Record:
+        """The inverse of `dumps`."""
+        record: Record = pickle.loads(signing.verify(signed))
+        return record
+
+
+def _difference(one: dict[str, bytes], other: dict[str, bytes]) -> str | None:
+    return next((name for name in {**one, **other} if one.get(name) != other.get(name)), None)

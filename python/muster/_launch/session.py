@@ -1,0 +1,250 @@
+"""One script in one process, from its first line to its last."""
+
+from __future__ import annotations
+
+import datetime
+import functools
+import inspect
+import os
+from collections.abc import Callable, Iterator, Mapping
+from types import TracebackType
+from typing import Any
+
+import torch
+import torch.distributed as dist
+
+from .. import steps
+from .._agent import script
+from .._groups.groups import default_backend
+from ..adapters._registry import Adapters
+from ..preload.muster_hooks import when_imported
+from ..run import GroupEnded, Run
+from .as_whole import Progress
+from .patches import Patches
+from .program import Program
+from .record import Tie
+from .start import Start, Way
+from .worker import ScriptWorker, Stage
+
+NO_ADAPTER = "it trains neither through a framework that has an adapter nor through muster.elastic"
+BACKWARD_PASSES_MAX = 256  # before an adapter's training, as in a search for the learning rate
+EXIT_PATIENCE = datetime.timedelta(seconds=30)  # for all ranks to call sys.exit in the same step
+
+
+class Attempt:
+    """The context of one group's training. It gives the `Run`, or `None` if the framework trains as it does without Muster, and
+    swallows the exception by which the group has ended."""
+
+    def __init__(self, run: Run | None = None, conclude: Callable[[BaseException | None], bool] = lambda error: False) -> None:
+        self._run = run
+        self._conclude = conclude
+
+    def __enter__(self) -> Run | None:
+        return self._run
+
+    def __exit__(self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None) -> bool:
+        return self._conclude(error)
+
+
+class Session:
+    """Its construction returns when the script may start."""
+
+    def __init__(self) -> None:
+        self._pid = os.getpid()
+        self._worker = ScriptWorker()
+        self._adapters = Adapters()
+        self._start = Start(self._worker, self._adapters.packages, self._backward)
+        self._progress = Progress(self._worker, self._stepped)
+        self._backward_passes = 0
+        self._result: dict[str, Any] | None = None  # of the training that an adapter has taken over
+        self._has_begun = False  # such a training
+
+    def run(self, program: Program) -> None:
+        """Returns, or raises what the script has raised, once the job has no further use for this process."""
+        script.session, steps._teller = self, self._progress
+        self._worker.before_retiring = self._explain_restart
+        self._intercept_groups()
+        if self._start.way is Way.TOGETHER and self._start.roll.as_whole:
+            self.restart_as_whole(self._start.roll.as_whole)
+        else:
+            self._adapters.activate(self._start.prelude.watch, self.restart_as_whole)
+        try:
+            program.run(self._adapters.rewrite)
+        except BaseException as error:
+            self._ended(None if _is_success(error) else error)
+            raise
+        self._ended(None)
+
+    def _ended(self, error: BaseException | None) -> None:
+        worker = self._worker
+        if os.getpid() != self._pid or worker.stage is Stage.OVER:
+            return
+        if worker.stands_in:
+            self._start.give_up(f"the script failed in a new process with {error!r:.200}" if error else "the script ended before training")
+        if error:
+            worker.fail(error)
+            return
+        if not self._has_begun:
+            self._explain_restart()
+            self._stop_watching()
+        try:
+            worker.finish(self._result or self._progress.result())
+        except RuntimeError as problem:
+            worker.fail(problem)
+            raise
+
+    # ---- the script's own process group
+
+    def _intercept_groups(self) -> None:
+        patches = Patches()
+        for module in (dist, dist.distributed_c10d):
+            patches.wrap(module, "init_process_group", self._init_process_group)
+            patches.wrap(module, "destroy_process_group", self._destroy_process_group)
+        when_imported("torch.distributed.device_mesh", lambda module: patches.set(module, "init_process_group", dist.init_process_group))
+
+    def _is_pytorchs(self) -> bool:
+        return self._worker.is_calling or self._worker.stage is Stage.OVER or os.getpid() != self._pid
+
+    def _init_process_group(self, plain: Callable[..., None], *arguments: Any, **named: Any) -> None:
+        if self._worker.stage is Stage.TRAINING and not self._is_pytorchs():
+            return
+        if self._is_pytorchs() or dist.is_initialized():
+            plain(*arguments, **named)
+            return
+        given = inspect.signature(plain).bind(*arguments, **named).arguments
+        if given.get("world_size") not in (None, -1, int(os.environ["WORLD_SIZE"])):
+            self.restart_as_whole("it makes a default process group of another size than the run's")
+            plain(*arguments, **named)
+            return
+        backend = given.get("backend") or ("cuda:nccl,cpu:gloo" if torch.cuda.is_available() else "gloo")
+        self._worker.use(str(backend), **{name: given[name] for name in ("timeout", "pg_options") if given.get(name)})
+        self._start.init_process_group()
+
+    def _destroy_process_group(self, plain: Callable[..., None], group: Any = None) -> None:
+        if self._is_pytorchs() or group not in (None, dist.group.WORLD):
+            plain(group)
+        elif self._worker.stage is not Stage.TRAINING:
+            self._start.uncounted(functools.partial(plain, group))
+
+    # ---- training through an adapter
+
+    def is_active(self) -> bool:
+        """Whether `attempts` would give a `Run`."""
+        return os.getpid() == self._pid and not (self._worker.as_whole or self._has_begun)
+
+    def is_ahead(self) -> bool:
+        """Whether this is a spare in its prelude."""
+        return self._worker.stands_in and self._start.way is Way.AHEAD
+
+    def own_world_size(self) -> int | None:
+        """The world size for which the script has set itself up, if it has looked at it."""
+        return self._start.prelude.place.size if self._start.prelude.reads_world_size() else None
+
+    def attempts(self, sharded: bool, backend: str | None, cpu: bool, inputs: Mapping[str, Any], reenter: bool) -> Iterator[Attempt]:
+        """One for each group, until training has ended in one."""
+        worker, start = self._worker, self._start
+        if not self.is_active():
+            if self._result and os.getpid() == self._pid:
+                worker.say("the script trains a second time; after a failure in that part, it continues from the end of its first training")
+            yield Attempt()
+            return
+        self._has_begun = True
+        if not worker.backend:
+            worker.use(backend or ("gloo" if cpu else default_backend()))
+        start.end(inputs, sharded, reenter)
+        while True:
+            run = worker.begin_training(start.roll, cpu)
+            if self._enters(run):
+                try:
+                    yield Attempt(run, functools.partial(self._conclude, run))
+                except GeneratorExit:
+                    if worker.stage is Stage.TRAINING:
+                        worker.leave(run, "its loop was left while the group ended")
+                    raise
+                if worker.stage is not Stage.TRAINING:
+                    return
+            worker.leave(run, start.record.ties.get(Tie.GROUP))
+            start.meet()
+
+    def _enters(self, run: Run) -> bool:
+        try:
+            self._worker.join(run)
+            self._start.trains(run.device)
+            self._worker.reset_generators(run)
+        except (GroupEnded, Exception) as error:
+            if not self._worker.survives(error, run):
+                raise
+            return False
+        return True
+
+    def _conclude(self, run: Run, error: BaseException | None) -> bool:
+        """Whether the error is swallowed."""
+        if error and not _is_success(error):
+            return self._worker.survives(error, run)
+        try:
+            if error:  # the end of the script only if all ranks exit
+                self._start.roll.barrier("exit", EXIT_PATIENCE)
+            self._result = self._worker.end_training(run)
+        except (GroupEnded, Exception) as late:
+            if not self._worker.survives(late, run):
+                raise
+            return True
+        return False
+
+    def elastic(self, train: Callable[[Run], Any], backend: str, sharded: bool) -> None:
+        """`muster.elastic`, called from a module that the launcher has not seen."""
+        for attempt in self.attempts(sharded, backend, False, {}, True):
+            with attempt as run:
+                if run is None:
+                    raise RuntimeError("muster.elastic must be the script's first training; import muster in the script itself")
+                train(run)
+
+    # ---- scripts that are restarted as a whole
+
+    def restart_as_whole(self, reason: str) -> None:
+        """No adapter takes over in this process."""
+        worker = self._worker
+        if worker.as_whole or self._result or os.getpid() != self._pid:
+            return
+        if worker.stands_in:
+            self._start.give_up(reason)
+        committed = worker.agent.page.step()
+        if committed:
+            worker.refuse(f"the script cannot continue from step {committed}, because {reason}; undo the change, or start a new run")
+        worker.say(_restarts(reason))
+        if self._has_begun:
+            worker.host.restart_as_whole(reason)
+            worker.retire(reason)
+        worker.as_whole = True
+        worker.signals.restore()
+        self._stop_watching()
+
+    def _stop_watching(self) -> None:
+        if self._start.prelude.patches.active:
+            self._start.prelude.patches.undo()
+            for milestone in ("restored", "stepped"):
+                self._worker.tell(milestone, step=self._worker.form["startStep"])
+
+    def _backward(self) -> None:
+        self._backward_passes += 1
+        if self._adapters.objection or not self._adapters.installed or self._backward_passes > BACKWARD_PASSES_MAX:
+            self.restart_as_whole(self._adapters.objection or NO_ADAPTER)
+
+    def _stepped(self) -> bool:
+        if not self._has_begun:
+            self.restart_as_whole(self._adapters.objection or NO_ADAPTER)
+        return self._worker.as_whole
+
+    def _explain_restart(self) -> None:
+        """For a script that has not shown in time that it has no adapter; any thread."""
+        undecided = self._worker.stage is Stage.SCRIPT and not (self._has_begun or self._worker.as_whole)
+        if undecided and (self._backward_passes or (not self._adapters.installed and self._start.has_communicated())):
+            self._worker.say(_restarts(self._adapters.objection or NO_ADAPTER))
+
+
+def _restarts(reason: str) -> str:
+    return f"the script does not recover in place, and is restarted as a whole after a failure, because {reason}"
+
+
+def _is_success(error: BaseException) -> bool:
+    return isinstance(error, SystemExit) and error.code in (None, 0)

@@ -1,0 +1,369 @@
+"""The managed worker behind an unchanged script: its groups, and what their end means at each stage of the script."""
+
+from __future__ import annotations
+
+import atexit
+import contextlib
+import enum
+import os
+import signal
+import sys
+import threading
+import time
+from collections.abc import Iterator
+from typing import Any, NoReturn
+
+import torch
+import torch.distributed as dist
+
+from .._agent import nccl, torchrun
+from .._agent.agent import FENCED, Agent, fence
+from .._agent.page import Phase
+from .._agent.signals import Signals
+from .._data import loader_tuning
+from .._groups import store_client
+from .._groups.groups import ProcessGroup
+from .._groups.sockets import Sockets
+from .._state import warmup
+from .._state.validation import NEVER_RESTART
+from .._tensors.heap import Heap
+from ..elastic import PEER_LOST, TRANSPORT, Worker, _mentions
+from ..run import GroupEnded, Run, _device
+from .host import HostNotes
+from .roll_call import RollCall
+
+RETIRES = "[retires]"  # as in the Java class Retirement
+PROGRESS_SECONDS = 0.25
+DOUBT_SECONDS = 5.0  # until a failure on another host has ended the group here
+SIGN_SECONDS = 0.5  # until the agent has reported the end of a group that an error may come from
+CPU = torch.device("cpu")
+
+
+class Stage(enum.Enum):
+    """What the main thread is doing."""
+
+    WAITING = enum.auto()  # for a group, or for its members
+    STANDING_IN = enum.auto()  # it runs the prelude in a stand-in group
+    SCRIPT = enum.auto()  # it runs code that cannot be entered again, in a true group
+    TRAINING = enum.auto()
+    OVER = enum.auto()  # the script has ended or failed
+
+
+class ScriptWorker(Worker):
+    """Its methods are called by the main thread, unless they say otherwise.
+
+    as_whole: the script has no adapter, and handles signals itself
+    """
+
+    def __init__(self) -> None:
+        self.stage = Stage.WAITING
+        self.as_whole = False
+        self._stages = threading.RLock()
+        self._patient = True
+        self._announced = False
+        self._options: dict[str, Any] = {}
+        self._calling = False
+        self.before_retiring = lambda: None
+        self.host = HostNotes(os.path.dirname(os.environ["MUSTER_SOCKET"]))
+        nccl.configure_watchdog()
+        super().__init__(None, False)
+        self.agent: Agent = self._agent
+        self._heap = Heap(self.agent.folder)
+        self.signals = Signals(self.agent.outlives)
+        self.agent.page.phase(Phase.RESTORING)
+        threading.Thread(target=self._show_progress, daemon=True, name="muster-prelude").start()
+
+    def _show_progress(self) -> None:
+        """Loading may take any time. The agent still finds a process that is stopped."""
+        while True:
+            if self._patient:
+                self.agent.page.progressed()
+            time.sleep(PROGRESS_SECONDS)
+
+    def announce(self) -> None:
+        """Ready for a rank; any thread. Without a unit the master keeps what it knows about the state."""
+        with self._stages:
+            if not self._announced:
+                self._announced = True
+                self._announce(unit="")
+
+    def prepare(self, sharded: bool) -> None:
+        """The prelude has ended, and the kind of state is known."""
+        self._sharded = sharded
+        loader_tuning.begin()
+        with self._stages:
+            self._announced = True
+            self._announce()
+
+    def warm_up(self) -> None:
+        """In a spare, before `prepare`."""
+        if not torch.cuda.is_available():  # a backward pass would start a thread on each GPU
+            warmup.update()
+
+    def idle(self) -> None:
+        """In a spare, after `prepare`."""
+        self._heap.prepare(self.agent.is_wanted)
+
+    def say(self, line: str, anywhere: bool = False) -> None:
+        """Shows a line once; any thread.
+
+        anywhere: only this host knows of it"""
+        if (anywhere or self.form["hostOf"][self.form["rank"]] == 0) and self.host.is_news(line):
+            self.agent.link.send("tuned", text=line)
+
+    def watch_for_hangs(self) -> None:
+        """From now on only the script's own progress counts."""
+        self._patient = False
+
+    # ---- groups
+
+    @property
+    def form(self) -> dict[str, Any]:
+        """Of the newest group."""
+        form: dict[str, Any] = self._group.form
+        return form
+
+    def open_next(self) -> None:
+        """Waits for the next group. It ends this process if the job ends first."""
+        form = self._next_form()
+        if form is None:
+            self._exit_stopped()
+        self._group = ProcessGroup(form, self._backend, self.agent.folder)
+        self._patient = True
+        self.agent.page.entered(form["generation"], form["startStep"])
+        self.agent.page.phase(Phase.RESTORING)
+
+    def roll_call(self) -> RollCall:
+        """In the newest group."""
+        if self.is_over():
+            raise GroupEnded()
+        return RollCall(self._group.store(), self.form)
+
+    def is_over(self, seconds: float | None = 0) -> bool:
+        """Whether the newest group has ended, at the latest after so long."""
+        return bool(self.agent.wait_for_end(self.form["generation"], seconds))
+
+    def has_ended_by(self, error: BaseException) -> bool:
+        """Whether the error comes from the end of the newest group."""
+        return _is_lost_peer(error) or self.is_over(SIGN_SECONDS)
+
+    def tell(self, kind: str, **fields: Any) -> None:
+        """A message about the newest group."""
+        self.agent.link.send(kind, generation=self.form["generation"], **fields)
+
+    def abandon(self) -> None:
+        """Leaves a group in which this process has not begun to train."""
+        with self.own_calls():
+            self._group.leave()
+        self._tell_left(self.form["generation"], self._run.held if self._run else -1)
+
+    def use(self, backend: str | None, **options: Any) -> None:
+        """The backend and the options of `init_process_group` from now on."""
+        self._backend, self._options = backend, options
+
+    @property
+    def backend(self) -> str | None:
+        """None until the script or the adapter has chosen one."""
+        backend: str | None = self._backend
+        return backend
+
+    def connect(self) -> None:
+        """Makes the default process group for the script's own code."""
+        self._connect(_device(self.form) if "nccl" in str(self._backend) else CPU)
+
+    def _connect(self, device: torch.device, **options: Any) -> None:
+        if not dist.is_initialized():
+            with self.own_calls():
+                super()._connect(device, backend=self._backend, **self._options)
+        elif device.type == "cuda":
+            torch.cuda.set_device(device)
+
+    @contextlib.contextmanager
+    def own_calls(self) -> Iterator[None]:
+        """Within it `init_process_group` and `destroy_process_group` are PyTorch's."""
+        former, self._calling = self._calling, True
+        try:
+            yield
+        finally:
+            self._calling = former
+
+    @property
+    def is_calling(self) -> bool:
+        """Whether this is within `own_calls`."""
+        return self._calling
+
+    # ---- stages
+
+    @property
+    def stands_in(self) -> bool:
+        """Whether the prelude is running in a stand-in group."""
+        return self.stage is Stage.STANDING_IN
+
+    def stand_in(self) -> None:
+        """From now on the prelude outlives the end of a group."""
+        with self._stages:
+            if self._group and self.is_over():
+                raise GroupEnded()
+            self.stage = Stage.STANDING_IN
+
+    def wait(self) -> None:
+        """The prelude in a stand-in group has ended."""
+        with self._stages:
+            self.stage = Stage.WAITING
+
+    def run_script(self) -> None:
+        """From now on the end of the group ends this process."""
+        with self._stages:
+            if self.is_over():
+                raise GroupEnded()
+            self.stage = Stage.SCRIPT
+
+    def begin_training(self, roll: RollCall, cpu: bool) -> Run:
+        """Returns the `Run` of the newest group, which is to be joined next."""
+        self._complete_form(roll)
+        torchrun.export(self.form)
+        with self._stages:
+            self._run = run = self._new_run(self.form)
+            run.device = CPU if cpu else run.device
+            self.stage, self._patient = Stage.TRAINING, False
+        return run
+
+    def _complete_form(self, roll: RollCall) -> None:
+        """The master and the agent may have made it before they knew the kind of state."""
+        form = self.form
+        if self._sharded:
+            every = form["saveEvery"] or roll.save_every()
+            form.update(sourceRank=-1, saveEvery=every, shard=form["rank"] if every else 0, shards=form["worldSize"] if every else 0)
+            self.agent.save_every = self.agent.save_every or every
+        elif form.get("restoreFrom") and form["sourceRank"] < 0:
+            form["sourceRank"] = 0
+
+    def join(self, run: Run) -> None:
+        """Raises what the training function could raise."""
+        self._join(run)
+        with self._stages:
+            self.host.trains(not self.is_over())
+
+    def reset_generators(self, run: Run) -> None:
+        """To their state at the first entry."""
+        self._reset_generators(run)
+
+    def end_training(self, run: Run) -> dict[str, Any]:
+        """Returns the result. The group stays for the rest of the script."""
+        result: dict[str, Any] = self._result(run)
+        self.run_script()
+        self.host.trains(False)
+        run.leaves()
+        return result
+
+    def survives(self, error: BaseException, run: Run) -> bool:
+        """Whether training goes on in the next group."""
+        survives = False
+        try:
+            survives = isinstance(error, (GroupEnded, Exception)) and self._survives(error, run)
+        finally:
+            self.stage = Stage.TRAINING if survives else Stage.OVER
+        return survives
+
+    def leave(self, run: Run, retiring: str | None) -> None:
+        """After training was interrupted.
+
+        retiring: why this process cannot enter another group"""
+        self.host.trains(False)
+        with self.own_calls():
+            self._leave(run)
+        self.stage = Stage.WAITING
+        if retiring and not self.agent.halts(run.generation):
+            self.retire(retiring)
+        self._tell_left(run.generation, run.held, run.asked)
+
+    def finish(self, result: dict[str, Any]) -> None:
+        """The script has ended. The master takes the word of rank 0 for the whole job, so all ranks meet first."""
+        if not nccl.backends():  # a rank that still waits for this one gets an error, as if the process had ended
+            with self.own_calls():
+                self._group.leave()
+        RollCall(store_client.connect(self.form, Sockets()), self.form).barrier("end")
+        with self._stages:
+            self.stage = Stage.OVER
+            self.agent.link.send("finished", **result)
+        self.is_over(None)
+        if not self._group.was_left():
+            with self.own_calls():
+                self._group.leave()
+        self._tell_left(self.form["generation"], self._run.held if self._run else -1)
+        if self._next_form():
+            self.retire("its script has ended")
+        self.signals.restore()
+
+    def fail(self, error: BaseException) -> None:
+        """The script has raised an exception outside of training. This returns unless another rank has failed first."""
+        with self._stages:
+            runs_script, self.stage = self.stage is Stage.SCRIPT, Stage.OVER
+        if runs_script and _is_lost_peer(error) and self.is_over(DOUBT_SECONDS):
+            self.retire("its group has ended")
+
+    def refuse(self, problem: str) -> NoReturn:
+        """Ends the run, since another start would end in the same way."""
+        self.stage = Stage.OVER
+        self.tell("failed", step=-1, error=problem)
+        _exit(NEVER_RESTART)
+
+    # ---- the end of a group, and of the process
+
+    def _ended(self, generation: int) -> None:
+        """On the thread of the orders."""
+        with self._stages:
+            self.host.trains(False)
+            group = self._group
+            if self.stage is Stage.STANDING_IN:
+                if self._agent.is_stopped():
+                    os._exit(0)
+                if group and not group.was_left():
+                    group.cut()
+                self._tell_left(generation, -1)
+            elif self.stage is not Stage.SCRIPT:
+                super()._ended(generation)
+            elif self.as_whole and (self._agent.halts(generation) or self._agent.is_stopped()):
+                self.stage = Stage.OVER
+                self._tell_left(generation, -1)
+                os.kill(os.getpid(), signal.SIGTERM)
+            elif self._agent.over(group.form["generation"]):
+                self.retire("its group has ended")
+
+    def _cut(self, group: ProcessGroup) -> None:
+        if self.stage is Stage.TRAINING:
+            super()._cut(group)
+        elif self.stage is not Stage.SCRIPT:
+            group.keep_cut()
+        elif not self.is_over(DOUBT_SECONDS):
+            fence(f"the process group has failed outside of training: {group.life.ended()}")
+
+    def retire(self, reason: str) -> NoReturn:
+        """Has this process replaced by a new one; any thread. The script's `finally` blocks do not run: they might save a
+        model that this process has not trained."""
+        self.before_retiring()
+        run = self._run
+        if self.stage is Stage.WAITING and run and run.left:
+            self._saver.bequeath(run)
+        with contextlib.suppress(OSError):
+            self._agent.link.send("failed", generation=0, step=-1, error=f"{RETIRES} {reason}")
+        _exit(FENCED)
+
+    def _exit_stopped(self) -> NoReturn:
+        """A spare, or the job was stopped before its end. Loggers of a rank still get to close."""
+        if self._run:
+            self.signals.restore()
+            with self.own_calls():
+                atexit._run_exitfuncs()
+        _exit(0)
+
+
+def _is_lost_peer(error: BaseException) -> bool:
+    return isinstance(error, GroupEnded) or bool(_mentions(error, PEER_LOST + TRANSPORT))
+
+
+def _exit(code: int) -> NoReturn:
+    for stream in (sys.stdout, sys.stderr):
+        with contextlib.suppress(Exception):
+            stream.flush()
+    os._exit(code)

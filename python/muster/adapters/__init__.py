@@ -1,0 +1,119 @@
+"""Adapters let a script that uses a training framework recover in place, with no line changed.
+
+Under `muster run --elastic`, an `Adapter` is installed when the script imports its framework. It replaces the framework's
+training method with one that calls `train`.
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from contextlib import AbstractContextManager, nullcontext
+from types import ModuleType
+from typing import Any, TypeVar
+
+from .._agent import script
+from ..run import Run
+
+__all__ = ["Adapter", "active", "ahead", "attempts", "first_world_size", "restart_as_whole", "train"]
+
+T = TypeVar("T")
+
+
+class Adapter:
+    """The base class of adapters.
+
+    Register a subclass in the entry point group `muster.adapters`, under the name of the module that activates it.
+
+    Attributes:
+        module: That module. Its code has run, but the packages around it may still be loading.
+    """
+
+    module: ModuleType
+
+    def __init__(self, module: ModuleType) -> None:
+        self.module = module
+
+    def check(self) -> str | None:
+        """Return why this version of the framework is unknown, or `None`. With a reason, nothing is installed."""
+        return None
+
+    def install(self) -> None:
+        """Patch the framework."""
+        raise NotImplementedError
+
+    def rank_attributes(self) -> Mapping[type, Iterable[str]]:
+        """Return the attributes by which a script learns its rank from the framework, by class."""
+        return {}
+
+
+def train(function: Callable[[Run], T], plain: Callable[[], T], **options: Any) -> T:
+    """Call `function` in each process group until it returns in one, and return its result.
+
+    Args:
+        function: Takes a `Run`, like the function of `muster.elastic`. It rebinds whatever the framework has derived from the
+            rank, the world size, the device or the process group.
+        plain: Trains as without Muster. It is called instead if `active` is false.
+        **options: As for `attempts`.
+
+    Note:
+        The process group remains for the rest of the script. After a failure there, new processes run the script again, and
+        `function` starts with the last step.
+    """
+    for attempt in attempts(**options):
+        with attempt as run:
+            result = plain() if run is None else function(run)
+    return result
+
+
+def attempts(
+    *,
+    sharded: bool = False,
+    backend: str | None = None,
+    cpu: bool = False,
+    inputs: Mapping[str, Any] | None = None,
+    reenter: bool = True,
+) -> Iterator[AbstractContextManager[Run | None]]:
+    """Like `train`, without callbacks: yield a context for each group. It gives the `Run`, or `None` if `active` is false.
+
+    Args:
+        sharded: Set for sharded state, such as FSDP's.
+        backend: Applies if the script has made no process group.
+        cpu: Train on the CPU although there is a GPU.
+        inputs: Datasets and settings by name, such as "the training data". Processes compare samples of their contents.
+        reenter: If false, all processes are replaced after a failure, and continue from the survivors' step.
+    """
+    if script.session is None:
+        return iter([nullcontext()])
+    found: Iterator[AbstractContextManager[Run | None]] = script.session.attempts(sharded, backend, cpu, inputs or {}, reenter)
+    return found
+
+
+def active() -> bool:
+    """Return whether `train` would recover in place: under `--elastic`, for the script's first training."""
+    return script.session is not None and bool(script.session.is_active())
+
+
+def ahead() -> bool:
+    """Return whether this process is a spare that runs the script up to `train` with a stand-in rank."""
+    return script.session is not None and bool(script.session.is_ahead())
+
+
+def restart_as_whole(reason: str) -> None:
+    """Give up recovery in place, and print one line that ends in "because" and the reason.
+
+    Note:
+        Within `train`, it restarts all processes. It stops the run if a step has been committed.
+    """
+    if script.session is not None:
+        script.session.restart_as_whole(reason)
+
+
+def first_world_size() -> int:
+    """Return the world size that the script's batch size was meant for.
+
+    Note:
+        That is the size with which the run was first started, unless the script itself has read the world size.
+    """
+    own = script.session and script.session.own_world_size()
+    return int(own or os.environ.get("MUSTER_FIRST_WORLD_SIZE") or os.environ.get("WORLD_SIZE", "1"))

@@ -1,0 +1,80 @@
+"""Finds the adapters, and installs each when the script imports its framework."""
+
+from __future__ import annotations
+
+import ast
+import functools
+import importlib
+import importlib.metadata
+from collections.abc import Callable, Iterable
+from types import ModuleType
+from typing import Any
+
+from ..preload.muster_hooks import when_imported
+
+ENTRY_POINTS = "muster.adapters"
+
+# Like the entry points: the module that activates an adapter, and the adapter's class.
+BUILT_IN: dict[str, str] = {}
+
+# Functions that take the main script's syntax tree and its path, and return another tree or None.
+REWRITERS: list[str] = []
+
+
+class Adapters:
+    """Those of one process.
+
+    installed: whether any adapter is
+    objection: why the first one that was not installed does not know its framework
+    packages: of the adapters so far, and of their frameworks
+    """
+
+    def __init__(self) -> None:
+        self.installed = False
+        self.objection: str | None = None
+        self.packages: set[str] = set()
+        self._active = False
+
+    def activate(self, watch: Callable[[type, Iterable[str]], None], give_up: Callable[[str], None]) -> None:
+        """Before the script starts.
+
+        watch: gets each class of a framework with its attributes that tell the rank
+        give_up: gets the reason if a framework may be patched only in part"""
+        self._active = True
+        for module, target in {**BUILT_IN, **_entry_points()}.items():
+            when_imported(module, functools.partial(self._install, target, watch, give_up))
+
+    def _install(self, target: str, watch: Callable[[type, Iterable[str]], None], give_up: Callable[[str], None], module: ModuleType) -> None:
+        self.packages.update(name.partition(":")[0].partition(".")[0] for name in (module.__name__, target))
+        try:
+            adapter = _load(target)(module)
+            objection = adapter.check()
+        except Exception as error:  # noqa: BLE001 - it imports a name that this version lacks, say
+            objection = f"the adapter {target} does not fit this version of {module.__name__}: {error!r}"
+        if objection:
+            self.objection = self.objection or objection
+            return
+        try:
+            adapter.install()
+            for owner, names in adapter.rank_attributes().items():
+                watch(owner, names)
+        except Exception as error:  # noqa: BLE001 - the script still runs
+            give_up(f"the adapter {target} failed with {error!r}")
+        self.installed = True
+
+    def rewrite(self, tree: ast.Module, path: str) -> ast.Module:
+        """Returns the tree that is compiled."""
+        for target in REWRITERS if self._active else ():
+            tree = _load(target)(tree, path) or tree
+        return tree
+
+
+def _entry_points() -> dict[str, str]:
+    found: Any = importlib.metadata.entry_points()
+    group = found.select(group=ENTRY_POINTS) if hasattr(found, "select") else found.get(ENTRY_POINTS, ())  # before Python 3.10
+    return {entry.name: entry.value for entry in group}
+
+
+def _load(target: str) -> Any:
+    module, _, name = target.partition(":")
+    return functools.reduce(getattr, name.strip().split("."), importlib.import_module(module.strip()))
