@@ -261,6 +261,8 @@ class _Epoch:
                 loader.update(kept)
 
     def _counting(self, batches: Iterator[Any]) -> Iterator[Any]:
+        if not (self._delivered or self._reader.has_workers or self._shape.is_wrapped):
+            self._counted = self._count()  # the sampler begins only now, and Lightning calls set_epoch after iter()
         for batch in batches:
             if self._step != self._run.step:  # a recovery goes back to the last commit, or to the batch before it
                 self._step = self._run.step
