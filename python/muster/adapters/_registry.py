@@ -15,7 +15,10 @@ from ..preload.muster_hooks import when_imported
 ENTRY_POINTS = "muster.adapters"
 
 # Like the entry points: the module that activates an adapter, and the adapter's class.
-BUILT_IN: dict[str, str] = {}
+BUILT_IN: dict[str, str] = {
+    "lightning.pytorch": "muster.adapters._lightning:LightningAdapter",
+    "pytorch_lightning": "muster.adapters._lightning:LightningAdapter",
+}
 
 # Functions that take the main script's syntax tree and its path, and return another tree or None.
 REWRITERS: list[str] = []

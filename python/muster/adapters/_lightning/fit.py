@@ -1,0 +1,168 @@
+"""One call of `Trainer.fit`, through all the process groups that it lives to see."""
+
+from __future__ import annotations
+
+import copy
+import os
+from collections.abc import Callable
+from typing import Any
+
+from torch.utils.data import Dataset
+
+from ... import adapters
+from ...run import Run
+from . import devices, support
+from .batches import Batches
+from .entry import Entry
+from .hooks import Hooks
+from .loggers import Logs
+from .own_state import OwnState
+from .package import Package
+from .patches import Patches
+from .progress import Counters, Flags
+
+
+class Fit:
+    """arguments: those of `Trainer._fit_impl`, by name"""
+
+    def __init__(self, package: Package, trainer: Any, plain: Callable[[], None], arguments: dict[str, Any]) -> None:
+        self._package, self._trainer, self._plain, self._arguments = package, trainer, plain, arguments
+        self._hooks = Hooks(package, trainer)
+        self._batches = Batches(package, trainer)
+        self._settings = devices.BatchSettings(package, trainer)
+        self._counters = Counters(trainer)
+        self._initial_counters = self._counters.state()
+        self._initial_flags: tuple[bytes, bytes] | None = None
+        self._own: OwnState | None = None
+        self._initial_own: dict[str, Any] = {}
+        self._token: str | None = None
+        self._shows_bar = getattr(trainer.progress_bar_callback, "is_enabled", False)
+
+    def train(self) -> None:
+        trainer = self._trainer
+        if not adapters.active():
+            adapters.train(self._enter, self._plain)
+            return
+        self._attach()
+        reason = support.why_unsupported(self._package, trainer, int(os.environ["WORLD_SIZE"]))
+        if reason:
+            adapters.restart_as_whole(reason)
+        sharded = support.is_sharded(self._package, trainer)
+        if adapters.active() and not sharded:  # `setup` may ask for the mesh
+            self._hooks.set_up_ahead(adapters.ahead())
+        strategy = trainer.strategy
+        adapters.train(
+            self._enter,
+            self._restarted_as_whole,
+            sharded=sharded,
+            reenter=not sharded,  # `fully_shard` binds the module to its mesh for good
+            cpu=strategy.root_device.type == "cpu",
+            backend=getattr(strategy, "_process_group_backend", None),
+            inputs={"the training data": self._datasets()},
+        )
+
+    def _attach(self) -> None:
+        trainer, given = self._trainer, self._arguments
+        loaders, datamodule = given.get("train_dataloaders"), given.get("datamodule")
+        if isinstance(loaders, self._package.root.LightningDataModule):
+            loaders, datamodule = None, loaders
+        trainer._data_connector.attach_data(given["model"], loaders, given.get("val_dataloaders"), datamodule=datamodule)
+        trainer.strategy.connect(given["model"])
+        trainer._callback_connector._attach_model_callbacks()
+
+    def _datasets(self) -> list[Any]:
+        """Those that exist before Lightning asks for its loaders."""
+        source = self._trainer.fit_loop._data_source
+        if source.is_module():
+            return [value for value in vars(source.instance).values() if isinstance(value, Dataset) or hasattr(value, "column_names")]
+        combined = self._package.root.utilities.CombinedLoader
+        loaders = source.instance if isinstance(source.instance, combined) else combined(source.instance)
+        return [getattr(loader, "dataset", None) for loader in loaders.flattened]
+
+    def _restarted_as_whole(self) -> None:
+        with Patches() as patches:
+            patches.skip(self._trainer._callback_connector, "_attach_model_callbacks")
+            self._hooks.skip_setup(patches)
+            self._plain()
+
+    def _enter(self, run: Run) -> None:
+        trainer = self._trainer
+        if run.world_size > 1 and not hasattr(trainer.strategy, "parallel_devices"):
+            adapters.restart_as_whole(f"the Trainer uses one device, and the run has grown to {run.world_size} ranks")
+        with Patches() as patches:
+            self._reset(run, patches)
+            logs = Logs(self._package, trainer, run, patches, self._token)
+            self._token = logs.token
+            self._hooks.install(run, patches)
+            self._batches.install(run, patches)
+            patches.skip(trainer._callback_connector, "_attach_model_callbacks")
+            patches.skip(trainer._signal_connector, "register_signal_handlers")  # Muster ends the run at a step
+            patches.wrap(trainer.strategy, "setup", lambda plain, _: self._wrap_module(plain, run))
+            patches.wrap(trainer, "_run_sanity_check", lambda plain: self._check_sanity(plain, run))
+            patches.wrap(trainer.fit_loop, "on_run_start", lambda plain: self._start_loop(plain, run, logs, patches))
+            if run.step:
+                patches.skip(trainer._checkpoint_connector, "_select_ckpt_path")
+                patches.set(trainer, "enable_autolog_hparams", False)
+            try:
+                self._plain()
+            except BaseException:
+                self._leave()
+                raise
+
+    def _reset(self, run: Run, patches: Patches) -> None:
+        """Makes the Trainer what it was when the script called `fit`, for this group."""
+        trainer = self._trainer
+        devices.bind(trainer, run)
+        self._settings.scale(run, adapters.first_world_size())
+        self._counters.load(self._initial_counters)
+        trainer.training = True
+        patches.keep(trainer.lightning_module, "forward")  # Lightning redirects it around each call of DDP
+        if self._shows_bar:  # Lightning disables it again on all ranks but 0
+            trainer.progress_bar_callback.enable()
+        for callback in trainer.callbacks:
+            if hasattr(callback, "already_saved") and run.generation != 1:  # SaveConfigCallback of LightningCLI
+                callback.already_saved, callback.overwrite = bool(run.step), True
+
+    def _wrap_module(self, plain: Callable[[Any], None], run: Run) -> None:
+        """DDP reduces the parameters that are trained when it is made."""
+        trainer = self._trainer
+        flags = Flags(trainer.lightning_module)
+        self._initial_flags = self._initial_flags or flags.state()
+        flags.load(self._initial_flags)
+        if run.step or run.generation != 1:  # DDP must not overwrite survivors with the weights of a new rank 0
+            run.register(model=trainer.lightning_module)
+        plain(trainer)
+
+    def _check_sanity(self, plain: Callable[[], None], run: Run) -> None:
+        trainer = self._trainer
+        if self._own is None:
+            self._own = OwnState(self._package, trainer)
+            self._initial_own = copy.deepcopy(self._own.state())
+        elif not run.step:
+            self._own.reset(self._initial_own)
+            self._own.load(copy.deepcopy(self._initial_own))
+        self._own.look()
+        if not run.step:
+            plain()
+        elif trainer.enable_validation and trainer.num_sanity_val_steps:
+            trainer.fit_loop.epoch_loop.val_loop.setup_data()
+
+    def _start_loop(self, plain: Callable[[], None], run: Run, logs: Logs, patches: Patches) -> None:
+        plain()
+        assert self._own
+        Entry(self._package, self._trainer, run, self._batches, self._own, logs, patches).begin()
+
+    def _leave(self) -> None:
+        """Drops what a step that was cut short leaves behind."""
+        trainer = self._trainer
+        module, bar = trainer.lightning_module, trainer.progress_bar_callback
+        trainer.strategy.model = module
+        module._current_fx_name = None
+        vars(trainer.strategy)["_pl_static_graph_delay_done"] = False
+        getattr(trainer.profiler, "current_actions", {}).clear()
+        getattr(trainer.scaler, "_per_optimizer_states", {}).clear()
+        if bar:
+            bar.reset_dataloader_idx_tracker()
+            getattr(bar, "_stop_progress", int)()
+            for name in ("_train_progress_bar", "_val_progress_bar"):
+                getattr(getattr(bar, name, None), "close", int)()

@@ -1,0 +1,191 @@
+"""Keeps one version folder for a run, in which each value is logged once.
+
+A marker file in the folder names the run, so that any later rank 0 finds it. The record of rank 0 says how long the logs
+were, and a recovery cuts off what follows, because those steps are computed and logged again.
+"""
+
+from __future__ import annotations
+
+import csv
+import functools
+import glob
+import json
+import os
+from collections.abc import Callable
+from typing import Any
+
+from ..._groups.spread import gather
+from ...run import Run
+from .package import Package
+from .patches import Patches
+
+MARKER = ".muster-run"
+
+
+def _run_id() -> str:
+    return os.environ["MUSTER_RUN_ID"]
+
+
+def _marker(folder: str) -> dict[str, Any] | None:
+    """None unless this run has written it."""
+    try:
+        with open(os.path.join(folder, MARKER), encoding="utf-8") as file:
+            content = json.load(file)
+    except (OSError, ValueError):
+        return None
+    return content if content.get("run") == _run_id() else None
+
+
+def _marked_version(logger: Any) -> int | None:
+    root = os.path.expanduser(os.path.expandvars(logger.root_dir))
+    folders = glob.glob(os.path.join(glob.escape(root), "version_*"))
+    own = [folder.rpartition("_")[2] for folder in folders if _marker(os.path.join(folder, getattr(logger, "sub_dir", None) or ""))]
+    return max((int(number) for number in own if number.isdigit()), default=None)
+
+
+def find_own_folders(package: Package, continues: Callable[[], bool]) -> None:
+    """Lets the loggers of a new process continue in the folder of this run.
+
+    continues: whether another process of the run may have logged what this one is about to log"""
+    for logger in (package.root.loggers.TensorBoardLogger, package.root.loggers.CSVLogger):
+
+        def next_version(self: Any, plain: Callable[[Any], int] = logger._get_next_version) -> int:
+            marked = _marked_version(self) if continues() else None
+            return plain(self) if marked is None else marked
+
+        logger._get_next_version = next_version
+    writer = package.part("loggers.csv_logs").ExperimentWriter
+    delete_earlier = writer._check_log_dir_exists
+
+    def continue_earlier(self: Any) -> None:
+        if not continues() or not _marker(self.log_dir):
+            delete_earlier(self)
+        else:
+            self.metrics_keys = next(iter(_rows(self.metrics_file_path)), [])
+
+    writer._check_log_dir_exists = continue_earlier
+
+
+def _rows(path: str) -> list[list[str]]:
+    if not os.path.exists(path):
+        return []
+    with open(path, newline="", encoding="utf-8") as file:
+        return list(csv.reader(file))
+
+
+class _Table:
+    """The file of a CSVLogger, whose length is its number of rows: a new column rewrites all of them."""
+
+    def __init__(self, logger: Any, patches: Patches) -> None:
+        self._writer = logger.experiment
+        self._writer.save()
+        self._count = max(0, len(_rows(self._writer.metrics_file_path)) - 1)
+        patches.wrap(self._writer, "log_metrics", self._log)
+
+    def _log(self, plain: Callable[..., None], *arguments: Any, **named: Any) -> None:
+        plain(*arguments, **named)
+        self._writer.save()
+        self._count += 1
+
+    def length(self) -> int:
+        return self._count
+
+    def cut(self, length: int) -> None:
+        path = self._writer.metrics_file_path
+        rows = _rows(path)[: length + 1]
+        self._count = max(0, len(rows) - 1)
+        if rows:
+            with open(f"{path}.new", "w", newline="", encoding="utf-8") as file:
+                csv.writer(file).writerows(rows)
+            os.replace(f"{path}.new", path)
+            self._writer.metrics_keys = rows[0]
+
+
+class _Events:
+    """The event files of a TensorBoardLogger. Those of this run end with its id, and no others are touched."""
+
+    def __init__(self, logger: Any, patches: Patches) -> None:
+        self._writer, self._folder = logger.experiment, logger.log_dir
+        self._suffix = f".{_run_id()}"
+        if not self._writer.filename_suffix.endswith(self._suffix):
+            self._writer.close()  # the next event opens a new file
+            self._writer.filename_suffix += self._suffix
+        self._sizes: dict[str, int] | None = None
+        patches.wrap(self._writer, "_get_file_writer", self._writes)
+
+    def _writes(self, plain: Callable[[], Any]) -> Any:
+        self._sizes = None
+        return plain()
+
+    def length(self) -> dict[str, int]:
+        if self._sizes is None:
+            self._writer.flush()
+            self._sizes = {entry.name: entry.stat().st_size for entry in os.scandir(self._folder) if entry.name.endswith(self._suffix)}
+        return self._sizes
+
+    def cut(self, length: dict[str, int]) -> None:
+        self._writer.close()
+        self._sizes = None
+        for name, size in self.length().items():
+            if name not in length:
+                os.remove(os.path.join(self._folder, name))
+            elif size > length[name]:
+                os.truncate(os.path.join(self._folder, name), length[name])
+        self._sizes = None
+
+
+class Logs:
+    """The loggers of a Trainer in one group. Called by all ranks, before anything asks for a version.
+
+    token: as in this process's former group, if any. It tells this run's marker from that of an earlier run of the same name
+    """
+
+    def __init__(self, package: Package, trainer: Any, run: Run, patches: Patches, token: str | None) -> None:
+        entered = token is not None
+        self.token = next(filter(None, gather(token)), None) or gather(os.urandom(8).hex())[0]
+        stock = package.root.loggers
+        kinds = {stock.TensorBoardLogger: _Events, stock.CSVLogger: _Table}
+        self._logs: dict[str, Any] = {}
+        for index, logger in enumerate(trainer.loggers):
+            kind = next((kind for known, kind in kinds.items() if isinstance(logger, known)), None)
+            if kind:
+                _agree_on_version(logger, entered)
+            if kind and "://" not in logger.log_dir:
+                if run.rank == 0:
+                    self._open(f"{type(logger).__name__}{index}", logger, functools.partial(kind, logger, patches), run)
+            elif not entered and not run.step and not isinstance(logger, stock.logger.DummyLogger):
+                run.say(f"{type(logger).__name__} may get a step twice after a recovery, and start anew when rank 0 is replaced")
+
+    def _open(self, name: str, logger: Any, make: Callable[[], Any], run: Run) -> None:
+        folder = logger.log_dir
+        marker = _marker(folder)
+        if not marker or marker["token"] != self.token:
+            marker = {"run": _run_id(), "token": self.token, "lengths": {}}
+        log = self._logs[name] = make()
+        if name not in marker["lengths"]:
+            marker["lengths"][name] = log.length()
+            with open(os.path.join(folder, f"{MARKER}.new"), "w", encoding="utf-8") as file:
+                json.dump(marker, file)
+            os.replace(file.name, os.path.join(folder, MARKER))
+        elif not run.step:
+            log.cut(marker["lengths"][name])
+
+    def state(self) -> dict[str, Any]:
+        return {"run": _run_id(), "lengths": {name: log.length() for name, log in self._logs.items()}}
+
+    def is_own(self, state: dict[str, Any]) -> bool:
+        """Whether this run has written it, and not another one whose checkpoint it continues."""
+        return bool(state["run"] == _run_id())
+
+    def load(self, state: dict[str, Any]) -> None:
+        if self.is_own(state):
+            for name in self._logs.keys() & state["lengths"].keys():
+                self._logs[name].cut(state["lengths"][name])
+
+
+def _agree_on_version(logger: Any, entered: bool) -> None:
+    """A spare may have counted the folders before the marker was there, and other hosts may not see them."""
+    offers = gather((entered, logger.version))
+    version = next((version for survivor, version in offers if survivor), offers[0][1])
+    if version != logger.version:
+        logger._version, logger._experiment = version, None

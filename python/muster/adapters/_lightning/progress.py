@@ -1,0 +1,136 @@
+"""The state that all ranks share beside model and optimizers: where the loops stand, and what Lightning's own checkpoints
+keep of callbacks, of the precision plugin and of `on_save_checkpoint`."""
+
+from __future__ import annotations
+
+import collections
+import copy
+from typing import Any
+
+from ..._state.collective_state_dict import collectives
+from .package import Package
+
+
+class Counters:
+    """The counters and flags of the loops. `fit_loop.state_dict()` has only some of them, and takes long for each step."""
+
+    def __init__(self, trainer: Any) -> None:
+        fit = trainer.fit_loop
+        epoch, validation = fit.epoch_loop, fit.epoch_loop.val_loop
+        optimizer = epoch.automatic_optimization.optim_progress.optimizer
+        self._loops = fit, epoch, validation, epoch.automatic_optimization, epoch.manual_optimization
+        progress = {
+            "epochs": fit.epoch_progress,
+            "batches": epoch.batch_progress,
+            "schedulers": epoch.scheduler_progress,
+            "updates": optimizer.step,
+            "zero_grad": optimizer.zero_grad,
+            "manual_updates": epoch.manual_optimization.optim_step_progress,
+            "validation_batches": validation.batch_progress,
+        }
+        trackers = {f"{name}.{part}": getattr(each, part) for name, each in progress.items() for part in ("total", "current")}
+        self._fields: dict[str, tuple[Any, tuple[str, ...]]] = {
+            **{name: (tracker, tuple(vars(tracker))) for name, tracker in trackers.items()},
+            "batches": (epoch.batch_progress, ("is_last_batch",)),
+            "validation_batches": (validation.batch_progress, ("is_last_batch",)),
+            "trainer": (trainer, ("should_stop",)),
+            "checkpoint": (trainer._checkpoint_connector, ("_ckpt_path", "_user_managed")),
+            "fit": (fit, ("_restarting", "_last_train_dl_reload_epoch")),
+            "epoch": (epoch, ("_batches_that_stepped", "_skip_next_val")),
+            "validation": (validation, ("_has_run", "_last_val_dl_reload_epoch")),
+        }
+
+    def state(self) -> dict[str, Any]:
+        state: dict[str, Any] = {name: [getattr(owner, each) for each in fields] for name, (owner, fields) in self._fields.items()}
+        state["validated"] = dict(self._loops[2]._seen_batches_per_dataloader)
+        return state
+
+    def load(self, state: dict[str, Any]) -> None:
+        for loop in self._loops:
+            loop.on_iteration_done()  # it is no restart in Lightning's sense
+        for name, (owner, fields) in self._fields.items():
+            vars(owner).update(zip(fields, state[name]))
+        self._loops[2]._seen_batches_per_dataloader = collections.defaultdict(int, state["validated"])
+
+
+class Flags:
+    """Which layers are in training mode and which parameters are trained. Hooks change both, and so does a validation or a
+    `toggle_optimizer` that is cut short."""
+
+    def __init__(self, module: Any) -> None:
+        self._module = module
+        self.look()
+
+    def look(self) -> None:
+        """Lightning replaces layers for `sync_batchnorm`."""
+        self._layers, self._parameters = list(self._module.modules()), list(self._module.parameters())
+
+    def state(self) -> tuple[bytes, bytes]:
+        return bytes([layer.training for layer in self._layers]), bytes([parameter.requires_grad for parameter in self._parameters])
+
+    def load(self, state: tuple[bytes, bytes]) -> None:
+        for layer, training in zip(self._layers, state[0]):
+            layer.training = bool(training)
+        for parameter, trained in zip(self._parameters, state[1]):
+            parameter.requires_grad = bool(trained)
+        self._module._param_requires_grad_state = {}
+
+
+class Plugins:
+    """The state of callbacks and of the precision plugin, and the entries that hooks add to a checkpoint.
+
+    `on_save_checkpoint` is called in each step, but only on objects that also have `on_load_checkpoint`: the others add
+    nothing that training needs, and often write files.
+    """
+
+    def __init__(self, package: Package, trainer: Any) -> None:
+        self._package, self._trainer = package, trainer
+        owners = [trainer.lightning_module, *trainer.callbacks]
+        self._hooked = [one for one in owners if all(package.is_scripts(one, f"on_{verb}_checkpoint") for verb in ("save", "load"))]
+        stateless = package.root.Callback.state_dict
+        self._callbacks = {one.state_key: one for one in trainer.callbacks if type(one).state_dict is not stateless}
+
+    def state(self) -> dict[str, Any]:
+        return {
+            "callbacks": {key: callback.state_dict() for key, callback in self._callbacks.items()},
+            "precision": self._trainer.precision_plugin.state_dict(),
+            "extras": self._extras() if self._hooked else {},
+        }
+
+    def why_unsupported(self) -> str | None:
+        """Called by all ranks, before the first step."""
+        before = collectives()
+        try:
+            self.state()
+        except (KeyError, IndexError, AttributeError, TypeError) as error:
+            return f"on_save_checkpoint or a callback's state_dict cannot be called between steps ({error!r})"
+        return "on_save_checkpoint or a callback's state_dict runs a collective" if collectives() != before else None
+
+    def load(self, state: dict[str, Any], same_run: bool) -> None:
+        trainer = self._trainer
+        if self._hooked:
+            self._call("on_load_checkpoint", {**self._checkpoint(), **copy.deepcopy(state["extras"])})
+        for key, callback in self._callbacks.items():
+            if state["callbacks"].get(key):
+                if isinstance(callback, self._package.root.callbacks.ModelCheckpoint) and same_run:
+                    callback.dirpath = state["callbacks"][key]["dirpath"]  # a script may name it after the time
+                callback.load_state_dict(copy.deepcopy(state["callbacks"][key]))
+        if state["precision"]:
+            trainer.precision_plugin.load_state_dict(state["precision"])
+
+    def _checkpoint(self) -> dict[str, Any]:
+        trainer = self._trainer
+        weights = trainer.lightning_module.state_dict()
+        version = self._package.root.__version__
+        return {"epoch": trainer.current_epoch, "global_step": trainer.global_step, "pytorch-lightning_version": version, "state_dict": weights}
+
+    def _extras(self) -> dict[str, Any]:
+        checkpoint = self._checkpoint()
+        stock = set(checkpoint)
+        self._call("on_save_checkpoint", checkpoint)
+        return {key: value for key, value in checkpoint.items() if key not in stock}
+
+    def _call(self, hook: str, checkpoint: dict[str, Any]) -> None:
+        module = self._trainer.lightning_module
+        for owner in self._hooked:
+            getattr(owner, hook)(*(() if owner is module else (self._trainer, module)), checkpoint)

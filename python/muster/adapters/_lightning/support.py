@@ -1,0 +1,77 @@
+"""The set-ups whose state the adapter cannot restore. Their scripts are restarted as a whole."""
+
+from __future__ import annotations
+
+import inspect
+from typing import Any
+
+from .package import Package
+
+PRECISIONS = ("Precision", "MixedPrecision", "HalfPrecision", "DoublePrecision")
+
+# They replace or swap weights, optimizers or loaders while training runs.
+CALLBACKS = (
+    "BaseFinetuning",
+    "BatchSizeFinder",
+    "LearningRateFinder",
+    "ModelPruning",
+    "SpikeDetection",
+    "StochasticWeightAveraging",
+    "ThroughputMonitor",
+    "WeightAveraging",
+)
+
+
+def is_sharded(package: Package, trainer: Any) -> bool:
+    return type(trainer.strategy) is package.root.strategies.ModelParallelStrategy
+
+
+def why_unsupported(package: Package, trainer: Any, world_size: int) -> str | None:
+    """What can be told before `fit` builds anything."""
+    module = trainer.lightning_module
+    reason = _strategy(package, trainer, world_size)
+    if reason:
+        return reason
+    if type(trainer.precision_plugin) not in [getattr(package.root.plugins, name) for name in PRECISIONS]:
+        return f"Muster does not know the precision plugin {type(trainer.precision_plugin).__name__}"
+    for callback in trainer.callbacks:
+        if isinstance(callback, tuple(getattr(package.root.callbacks, name) for name in CALLBACKS)):
+            return f"Muster cannot undo what the callback {type(callback).__name__} does"
+    if "dataloader_iter" in inspect.signature(module.training_step).parameters:
+        return "training_step fetches its own batches from dataloader_iter"
+    stock = package.root.loops
+    if type(trainer.fit_loop) is not stock._FitLoop or type(trainer.fit_loop.epoch_loop) is not stock._TrainingEpochLoop:
+        return "the script has replaced Lightning's training loop"
+    if type(trainer.strategy.checkpoint_io).__name__ == "AsyncCheckpointIO":
+        return "AsyncCheckpointIO may lose a checkpoint that ModelCheckpoint counts on"
+    return None
+
+
+def _strategy(package: Package, trainer: Any, world_size: int) -> str | None:
+    strategy, stock = trainer.strategy, package.root.strategies
+    if type(strategy) not in (stock.DDPStrategy, stock.ModelParallelStrategy, stock.SingleDeviceStrategy):
+        return f"Muster does not know the strategy {type(strategy).__name__}"
+    if strategy.root_device.type not in ("cpu", "cuda"):
+        return f"Muster does not know the device {strategy.root_device.type}"
+    devices = getattr(strategy, "parallel_devices", [strategy.root_device])
+    if any(device.index not in (None, index) for index, device in enumerate(devices)):
+        return "the Trainer names its own GPUs (use CUDA_VISIBLE_DEVICES)"
+    if type(strategy) is stock.SingleDeviceStrategy:
+        return f"the Trainer uses one device, and the run has {world_size} ranks" if world_size > 1 else None
+    if getattr(strategy, "_start_method", "popen") != "popen":
+        return "the strategy starts its own processes (use strategy='ddp')"
+    if getattr(strategy, "_ddp_comm_state", None) is not None:
+        return "DDP's communication hook has a state"
+    if type(strategy.cluster_environment) is not package.part("trainer.connectors.accelerator_connector").TorchElasticEnvironment:
+        return f"the Trainer takes its ranks from {type(strategy.cluster_environment).__name__}"
+    return None
+
+
+def why_unsupported_optimizers(trainer: Any) -> str | None:
+    """What only `configure_optimizers` shows."""
+    for optimizer in trainer.optimizers:
+        if type(optimizer).__name__ == "_MockOptimizer":
+            return "configure_optimizers returns no optimizer"
+        if hasattr(optimizer, "consolidate_state_dict"):
+            return f"{type(optimizer).__name__} is bound to one process group"
+    return None

@@ -1,0 +1,171 @@
+"""Packs Python values for the record of a rank. A record is written three times in a step, so a value is pickled only
+when it has changed, and of a list that grows only the new entries are."""
+
+from __future__ import annotations
+
+import collections
+import copy
+import enum
+import numbers
+import operator
+import os
+import pickle
+from collections.abc import Hashable
+from typing import Any, NamedTuple
+
+import torch
+
+from ..._state import records
+
+BYTES_MAX = 512 << 10  # of one value
+BYTES_PER_ENTRY = 64
+FEW = 16  # entries of a container that is looked into at each record
+NUMBERS_MAX = 4096  # the same for numbers
+PINNED = 3  # a recovery goes back to the last commit or to the end of a tail
+
+SCALARS = (type(None), bool, int, float, str)
+SEQUENCES = (list, collections.deque)
+CONTAINERS = (dict, tuple, set, *SEQUENCES)
+
+
+def stamp(value: Any, depth: int = 3) -> Any:
+    """Differs once the value has changed, provided that a `copied` of it is kept: it contains addresses."""
+    if type(value) in SCALARS:
+        return (value,)
+    if isinstance(value, torch.Tensor):
+        return id(value), 0 if value.is_inference() else value._version
+    if not isinstance(value, CONTAINERS):
+        return value.tobytes() if _is_array(value) and value.size <= NUMBERS_MAX else id(value)
+    entries = value.values() if isinstance(value, dict) else value
+    if depth and len(value) <= FEW:
+        return [stamp(entry, depth - 1) for entry in entries], isinstance(value, dict) and list(value)
+    last = _last(value)
+    return len(value), id(last), type(last) in SCALARS and len(value) <= NUMBERS_MAX and list(map(id, entries))
+
+
+def copied(value: Any, clone: bool = False, depth: int = 3) -> Any:
+    """Copies the containers, and with `clone` small tensors too."""
+    if clone and (type(value) is torch.Tensor or _is_array(value)) and size(value) <= BYTES_MAX:
+        return value.detach().clone() if isinstance(value, torch.Tensor) else value.copy()
+    if type(value) in (list, dict, collections.defaultdict) and depth and len(value) <= FEW:
+        same = copy.copy(value)
+        for key in value if isinstance(value, dict) else range(len(value)):
+            same[key] = copied(value[key], clone, depth - 1)
+        return same
+    return copy.copy(value) if type(value) in (dict, collections.defaultdict, set, *SEQUENCES) else value
+
+
+def size(value: Any, depth: int = 6) -> float:
+    """An estimate in bytes; infinite for anything but numbers, strings, tensors and containers of these."""
+    if type(value) in SCALARS or isinstance(value, (numbers.Number, enum.Enum)):
+        return BYTES_PER_ENTRY + (len(value) if isinstance(value, str) else 0)
+    if type(value) is torch.Tensor and value.layout == torch.strided:
+        return BYTES_PER_ENTRY + value.numel() * value.element_size()
+    if _is_array(value):
+        return BYTES_PER_ENTRY + value.nbytes
+    if not isinstance(value, CONTAINERS) or not depth:
+        return float("inf")
+    if len(value) > FEW:
+        return len(value) * size(_last(value), depth - 1)
+    return sum(size(entry, depth - 1) for entry in (value.values() if isinstance(value, dict) else value))
+
+
+def _last(container: Any) -> Any:
+    entries = container.values() if isinstance(container, dict) else container
+    return next(iter(entries) if isinstance(entries, set) else reversed(entries), None)
+
+
+def _is_array(value: Any) -> bool:
+    return type(value).__name__ == "ndarray" and not value.dtype.hasobject
+
+
+class _Entry(NamedTuple):
+    stamp: Any
+    value: Any
+    packed: tuple[Any, ...]
+
+
+class Packer:
+    """A packed value consists of built-in types only. One that is too large is packed as a ticket, with which this
+    process, and no other, can get it back."""
+
+    def __init__(self) -> None:
+        self._entries: dict[Hashable, _Entry] = {}
+        self._large: dict[Hashable, _Entry] = {}
+        self._pinned: collections.deque[dict[Hashable, _Entry]] = collections.deque(maxlen=PINNED)
+        self._process = os.urandom(8)
+        self._tickets = 0
+
+    def pack(self, key: Hashable, value: Any) -> Any:
+        if type(value) in SCALARS:
+            return value
+        before, now = self._entries.get(key), stamp(value)
+        if before and before.stamp == now:
+            return before.packed
+        packed = self._pickled(key, value, before) if size(value) <= BYTES_MAX else None
+        if packed is None:
+            self._tickets += 1
+        entry = self._entries[key] = _Entry(now, copied(value), packed or ("ticket", self._process, self._tickets, before is not None))
+        if packed is None:
+            self._large[key] = entry
+        else:
+            self._large.pop(key, None)
+        return entry.packed
+
+    def _pickled(self, key: Hashable, value: Any, before: _Entry | None) -> tuple[Any, ...] | None:
+        try:
+            if type(value) in (dict, collections.defaultdict) and len(value) <= FEW:
+                inner = {name: self.pack((key, name), entry) for name, entry in value.items()}
+                return None if any(map(is_ticket, inner.values())) else ("dict", inner)
+            if type(value) is not list:
+                return "value", records.dumps(value)
+            grown = before and before.packed[0] == "list" and FEW < len(before.value) < len(value)
+            known = before.packed[1] if before and grown and all(map(operator.is_, before.value, value)) else []
+            return "list", known + [records.dumps(entry) for entry in value[len(known) :]]
+        except (pickle.PicklingError, TypeError, AttributeError, RuntimeError):  # `size` looks only at some entries
+            return None
+
+    def pin(self) -> None:
+        """The tickets of the newest record stay valid for a while."""
+        self._pinned.append(dict(self._large))
+
+    def redeem(self, key: Hashable, ticket: tuple[Any, ...]) -> Any:
+        """Raises KeyError if another process has issued it, or this one long ago."""
+        for entries in (self._large, *self._pinned):
+            if key in entries and entries[key].packed == ticket:
+                return copied(entries[key].value)
+        raise KeyError(key)
+
+
+def is_ticket(packed: Any) -> bool:
+    return type(packed) is tuple and packed[0] == "ticket"
+
+
+def has_changed(ticket: tuple[Any, ...]) -> bool:
+    """Whether training has changed the value since it was first packed."""
+    return bool(ticket[3])
+
+
+def unpack(packed: Any, current: Any = None) -> Any:
+    """A list or dict in `current` is filled in place, because the script may have other references to it."""
+    if type(packed) is not tuple:
+        return packed
+    kind, content = packed
+    if kind == "value":
+        return pickle.loads(content)
+    if kind == "list":
+        return refill(current, [pickle.loads(entry) for entry in content])
+    known = current if isinstance(current, dict) else {}
+    return refill(current, {name: unpack(entry, known.get(name)) for name, entry in content.items()})
+
+
+def refill(current: Any, value: Any) -> Any:
+    """Returns `current` with the content of `value` if both are lists or dicts, else `value`."""
+    if current is not value and isinstance(current, list) and type(value) is list:
+        current[:] = value
+    elif current is not value and isinstance(current, dict) and isinstance(value, dict):
+        current.clear()
+        current.update(value)
+    else:
+        return value
+    return current
