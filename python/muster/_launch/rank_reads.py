@@ -48,7 +48,7 @@ ATTRIBUTES = {
 # Any other library counts as part of the script.
 FRAMEWORKS = {
     *("muster", "torch", "torchdata", "torchmetrics", "datasets", "huggingface_hub", "transformers", "accelerate", "trl", "peft"),
-    *("lightning", "pytorch_lightning", "lightning_fabric", "lightning_utilities"),
+    *("lightning", "pytorch_lightning", "lightning_fabric", "lightning_utilities", "fsspec"),
 }
 
 # They read on behalf of their caller.
