@@ -38,7 +38,7 @@ class Job:
         self.first = self.started("0", MUSTER_PRELOAD=f"learn:{notes}", PYTHONPATH=f"{FOLDER}:{self.libraries}")
         lines = notes.read_text().splitlines()
         names = " ".join(line.split()[1] for line in lines if line.startswith("import "))
-        self.agent.changes = [line for line in lines if line.startswith(("variable ", "path "))]
+        self.agent.changes = [line for line in lines if line.startswith(("variable ", "path ", "nested "))]
         for _ in range(12):
             kind, *reasons = self.agent.parent(self.command, names, " ".join(self.reasons), PYTHONPATH=f"{FOLDER}:{self.libraries}")
             self.reasons.update(reason.split(" ", 1) for reason in reasons)
@@ -89,6 +89,13 @@ SETUPS = {
     "seed": ("import random\nrandom.seed(3)", "import random\nvalue = random.random()", False),
     "output": ("print('first')", "value = print('second')", False),
     "seeded generator": ("", "import random\nvalue = random.Random(7).random()", True),
+    "output to a file": ("print('first', file=open(os.devnull, 'w'))", "value = print('second')", True),
+    "routine": ("import logging\nlogging.basicConfig()\nprint('lib' in [len(sys.modules)])", HUB, True),
+    "next to the script": ("os.environ['HUB'] = os.path.join(os.path.dirname(__file__), os.path.expanduser('~')[1:])", HUB, True),
+    "filtered": ("", "import os\nvalue = {k: v for k, v in os.environ.items() if k.lower().startswith('inherited')}", True),
+    "filtered for the rank": ("", "import os\nvalue = {k: v for k, v in os.environ.items() if k.endswith('RANK')}", False),
+    "all but some": ("", "import os\nkept = {k: v for k, v in os.environ.items() if not k.startswith('A')}\nvalue = kept['RANK']", False),
+    "formatted": ("", "import os\nvalue = 'RANK=1' in [f'{k}={v}' for k, v in os.environ.items() if not k.startswith('A')]", False),
     "temporary folder": ("", "import tempfile\nvalue = tempfile.gettempdir()", True),
 }
 
@@ -157,6 +164,59 @@ def test_given_tqdm_when_it_looks_for_its_variables_then_it_is_preloaded_unless_
     job.prepare(script + "print(tqdm.found, fsspec.found)", files)
     assert job.agent.rank(RANK="1")[1] == "{'TQDM_A': '1'} ['1']\n"
     assert job.reasons == dict.fromkeys(("fsspec", "fsspec.config"), "reads FSSPEC_A, which train.py:3 sets")
+
+
+# What the script does before `import peft`, that framework, and why it is not preloaded
+FRAMEWORKS = {
+    "setup": ("os.chdir('/')", "import time\nvalue = time.strftime('%Y')", ""),
+    "after an unshared library": ("import reader", "value = 1", ""),
+    "asks for an unshared library": ("import reader", "import importlib.util\nvalue = bool(importlib.util.find_spec('reader'))", ""),
+    "prepared": ("import preparer", "import sys\nvalue = sys.prepared", "it is imported by preparer, which is not preloaded"),
+    "after a call": ("import reader\nreader.f()", "value = 1", "train.py:3 runs before the import"),
+    "own generator": ("", "import random\nvalue = random.Random().random() < 1", "draws random numbers"),
+    "random bytes": ("", "import uuid\nvalue = len(uuid.uuid4().hex)", "draws random numbers"),
+    "unused patch": ("import torch\ntorch.load = len", "import torch\nvalue = torch.save", ""),
+    "used patch": ("import torch\ntorch.load = len", "from torch import load as value", "uses torch.load, which train.py:3 replaces"),
+    "log handler": ("import logging\nlogging.basicConfig()", "import logging\nvalue = logging.root.hasHandlers()", ""),
+}
+STAND_INS = {
+    "torch.py": "load = save = 0\nclass default_generator:\n  initial_seed = int\n  def get_state(): return memoryview(b'')",
+    "reader.py": "import os\nrank = os.environ['RANK']\ndef f(): pass",
+    "preparer.py": "import reader, sys\nsys.prepared = True\nimport peft",
+}
+
+
+@pytest.mark.parametrize("case", FRAMEWORKS)
+def test_given_a_framework_when_forked_then_it_is_preloaded_unless_it_would_differ(job: Job, case: str) -> None:
+    setup, library, reason = FRAMEWORKS[case]
+    files = {**STAND_INS, "peft.py": library + "\nimport os\nloader = os.readlink('/proc/self')"}
+    marker = job.agent.folder / "loader"
+    report = f"open({str(marker)!r}, 'w').write(str(peft.loader != os.readlink('/proc/self')))"
+    job.prepare(f"import os\n{setup}\nimport peft\nprint(peft.value)\n{report}", files)
+    assert job.started("1") == job.agent.rank(RANK="1")
+    assert (marker.read_text(), job.reasons.get("peft", "")) == (str(not reason), reason)
+
+
+def test_given_lightning_that_keeps_the_rank_in_an_unknown_way_then_it_is_not_preloaded(job: Job) -> None:
+    files = {f"lightning_fabric/{name}__init__.py": "" for name in ("", "utilities/")}
+    files["lightning_fabric/utilities/rank_zero.py"] = "import os\nrank = os.environ.get('RANK')"
+    job.prepare("from lightning_fabric.utilities.rank_zero import rank\nprint(rank)", files)
+    assert job.agent.rank(RANK="1")[1] == "1\n"
+    assert job.reasons == {"lightning_fabric.utilities.rank_zero": "reads RANK"}
+
+
+def test_given_a_ready_parent_when_told_of_more_then_it_imports_lazy_parts_but_no_import_that_it_has_passed(job: Job) -> None:
+    files = {"peft/__init__.py": "", "peft/lazy.py": "", "lib.py": ""}
+    job.prepare("import os, sys, peft\nprint('peft.lazy' in sys.modules)\nif os.environ['RANK'] == '9': import lib", files)
+    assert job.agent.rank(RANK="1")[1] == "False\n"
+    job.agent.say(job.agent.link, "more", "look", "peft peft.lazy")
+    while job.agent.hear(job.agent.link)[0] == "lowered":
+        pass
+    assert job.agent.rank(RANK="1")[1] == "True\n"
+    job.agent.say(job.agent.link, "more", "look", "peft peft.lazy lib")
+    while (answer := job.agent.hear(job.agent.link))[0] == "lowered":
+        pass
+    assert answer[0] == "outdated"
 
 
 @needs_torch

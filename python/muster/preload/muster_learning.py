@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import sys
 
-from muster_libraries import CORE, package
+from muster_libraries import CORE, FRAMEWORKS, framework, package
 
 TYPE_CHECKING = False  # a script is to find no module loaded for our sake
 if TYPE_CHECKING:
@@ -49,6 +49,17 @@ def executed(frame: Any) -> str:
     return name if name in sys.modules else ""
 
 
+def importers() -> list[str]:
+    """The libraries that are being imported at this moment, except the known ones and the frameworks."""
+    found = []
+    frame: Any = sys._getframe(1)
+    while frame:
+        if frame.f_code.co_name == "<module>" and place_of(frame.f_code.co_filename).startswith("libraries "):
+            found.append(package(str(frame.f_globals.get("__name__"))))
+        frame = frame.f_back
+    return [name for name in found if name not in CORE and not framework(name) and name != "__main__"]
+
+
 def clearing(frame: Any) -> bool:
     """Whether this frame removes a variable for a library's call of `os.environ.clear`."""
     callers = []
@@ -60,7 +71,7 @@ def clearing(frame: Any) -> bool:
 
 def begin(path: str) -> None:
     """From now on a line is added for each module that is looked for, in that order, for each environment variable that is
-    changed, and for each folder that is inserted into `sys.path`."""
+    changed, for each folder that is inserted into `sys.path`, and for each library that is the first to import a framework."""
     main = os.getpid()
     told: set[str] = set()
     getpid, open_file, write, close = os.getpid, os.open, os.write, os.close  # also while Python ends
@@ -94,6 +105,8 @@ def begin(path: str) -> None:
         if name and "import " + name not in told:
             last = name
             tell("import " + name)
+            for outer in importers() if name in FRAMEWORKS else ():
+                tell(f"nested {name} {outer}")
 
     def note_variable(name: str, by: str) -> None:
         if by and (name, by) not in variables and name.isprintable() and " " not in name:

@@ -11,6 +11,7 @@ import muster_variables
 from muster_draws import Draws
 from muster_iteration import Probe
 from muster_libraries import INSTALLED, known, modules_in, package
+from muster_patches import Patches
 from muster_schedule import Schedule
 from muster_source import Source
 from muster_traces import Traces
@@ -41,6 +42,7 @@ class Loading:
         self._own = own
         self._inserted = [line.partition(" ")[2] for line in changes if line.startswith("path ")]
         self._writes = [line.split(" ")[1:] for line in changes if line.startswith("variable ") and line.count(" ") == 3]
+        self.nested = [line.split(" ")[1:] for line in changes if line.startswith("nested ") and line.count(" ") == 2]
         self._ours = modules_in(own).union(*map(modules_in, self._inserted))
         self._homes = tuple(home.rstrip(os.sep) + os.sep for home in (own, os.getcwd()))
         self._excluded = set(excluded)
@@ -54,6 +56,7 @@ class Loading:
         self._probes: list[tuple[Probe, list[str], str]] = []  # with the modules that were being imported, and what a use means
         self._repaired: dict[str, str] = {}  # modules that are shared only if a rank can undo what they have done
         self._refusals = 0
+        self._patches = Patches()
         self.draws = Draws(self._blame_all, self._repaired.__setitem__)
         self.on_unsafe: Callable[[], None] = lambda: None  # called for the first module that cannot be shared
         self._binaries = muster_variables.binaries()
@@ -143,6 +146,16 @@ class Loading:
             return
         self._filters += [entry for entry in warnings.filters if entry not in before]
 
+    def watch_patch(self, target: str, where: str) -> bool:
+        """Libraries that use this attribute of a module from now on cannot be shared. Returns False if uses cannot be observed."""
+
+        def read() -> None:
+            importing = muster_variables.importing(self._folder)
+            if importing and not known(importing[0]):
+                self._blame_all(importing, f"uses {target}, which {where} replaces")
+
+        return self._patches.watch(target, read)
+
     def handle_logs(self) -> None:
         """Gives the root logger a handler for the following imports, as the script does. Lightning adds its own if there is none."""
         logging = __import__("logging")
@@ -154,6 +167,7 @@ class Loading:
         """Call in the rank, not before the fork: LLVM's OpenMP runtime reads the environment again during a fork."""
         for variable, value in self.assigned.items():
             muster_variables.assign(variable, value)
+        self._patches.undo()
         if self._handler:
             sys.modules["logging"].root.removeHandler(self._handler)
         if self._filters:
@@ -217,14 +231,11 @@ class Loading:
     def _is_installed(folder: str) -> bool:
         return any(mark in folder + os.sep for mark in INSTALLED)
 
-    def exists(self, name: str) -> bool:
-        top = package(name)
-        finders = [finder for finder in sys.meta_path if finder is not self and hasattr(finder, "find_spec")]
-        return top in self._ours or any(finder.find_spec(top, None) for finder in finders)
-
     def installed(self, name: str) -> bool:
         """Whether it is a library that exists and that no earlier parent has excluded."""
-        return self.exists(name) and not self._left_out(name) and not self._edited(package(name))
+        top = package(name)
+        exists = any(finder.find_spec(top, None) for finder in sys.meta_path if finder is not self and hasattr(finder, "find_spec"))
+        return exists and not self._left_out(name) and not self._edited(top)
 
     def share(self, name: str, names: tuple[str, ...]) -> bool:
         """Performs `from name import names`; returns False if that is left to the ranks."""

@@ -38,10 +38,9 @@ class Schedule:
         self._foreign = ""  # why no further framework is shared
         self._unknown = ""  # why no library is shared any longer
         self._patched = False  # whether the remaining parts of frameworks are left to the ranks
-        self._unshared = False  # whether the ranks import a library by themselves, which may prepare for frameworks that it imports
         self._withheld: dict[str, str] = {}  # frameworks that the ranks import, with the reason
         self._unsure = False  # whether the script may have loaded PyTorch, NumPy or a framework before this process does
-        self._late = 0  # how many of the modules have been considered for `_load_late`
+        self._tried: set[str] = set()  # late parts of frameworks, some of which fail to import
 
     def _know(self, modules: list[str]) -> None:
         self._modules = modules
@@ -73,19 +72,24 @@ class Schedule:
         self._loading.used = set(self._source.variables)
         self._load_frameworks(len(self._modules))
         self._vary_before(len(self._modules))
-        complete = not (self._patched or self._unshared or self._withheld)
+        complete = not (self._patched or self._withheld)
         for name in self._modules:
             if known(name) and name not in sys.modules and (complete or not name.startswith("muster.")):  # adapters import frameworks
                 self._load_known(name, ())
 
     def _load_frameworks(self, end: int) -> None:
-        for position in range(self._late, 0 if self._patched or self._unknown else end):
-            name = self._modules[position]
-            allowed = package(name) not in self._withheld and (package(name) in sys.modules or not self._unshared)
-            if framework(name) and name not in sys.modules and allowed:
+        for position, name in enumerate([] if self._patched or self._unknown else self._modules[:end]):
+            if framework(name) and name not in sys.modules and name not in self._tried and not self._obstacle(package(name)):
+                self._tried.add(name)
                 self._vary_before(position)
                 self._loading.share(name, ())
-        self._late = max(self._late, end)
+
+    def _obstacle(self, top: str) -> str:
+        """Why a framework is left to the ranks. A library that imports it may prepare for that, as Unsloth does."""
+        for inner, outer in self._loading.nested:
+            if inner == top and outer not in sys.modules and top not in sys.modules:
+                self._withheld.setdefault(top, f"it is imported by {outer}, which is not preloaded")
+        return self._withheld.get(top, "")
 
     def _prepare(self, step: Step) -> None:
         reason = f"{step.where} runs before the import"
@@ -100,6 +104,8 @@ class Schedule:
             self._loading.handle_logs()
         elif step.kind == HANDLER:
             self._withheld.update((name, reason) for name in LIGHTNING if name in self._packages and name not in sys.modules)
+        elif step.kind == PATCH and "torch" in sys.modules and self._loading.watch_patch(step.name, step.where):
+            self._setup = self._setup or reason
         else:
             self._setup = self._setup or reason
             if step.kind in (UNKNOWN, PATCH):
@@ -132,14 +138,15 @@ class Schedule:
                 self._unsure = True
         elif framework(name):
             self._import_framework(step, at)
-        elif self._setup or step.kind == MAY_IMPORT or not self._loading.share(name, step.value):
-            if name not in sys.modules:
+        else:
+            shared = not self._setup and step.kind == IMPORT and self._loading.share(name, step.value)
+            if not shared and name not in sys.modules:
                 self._leave(step, at, self._setup)
 
     def _import_framework(self, step: Step, at: int) -> None:
         top = package(step.name)
         loaded = top in sys.modules
-        obstacle = self._withheld.get(top) or (self._foreign if not loaded or self._patched else "")
+        obstacle = self._obstacle(top) or (self._foreign if not loaded or self._patched else "")
         if obstacle:
             self._withheld[top] = obstacle
             if not loaded:
@@ -153,11 +160,7 @@ class Schedule:
         """Leaves a library to the ranks. What it does at import is unknown, and may matter to later ones."""
         if reason and self._loading.installed(step.name):
             self.skipped.setdefault(package(step.name), reason)
-        after = f"it is imported after {package(step.name)}, which is not preloaded"
-        self._setup = self._setup or after
-        if self._loading.exists(step.name):
-            self._foreign = self._foreign or after
-            self._unshared = True
+        self._setup = self._setup or f"it is imported after {package(step.name)}, which is not preloaded"
         self._load_beneath(step, at)
 
     def _load_known(self, name: str, names: tuple[str, ...]) -> None:

@@ -13,7 +13,7 @@ import sys
 
 from muster_constants import Evaluation, children, descendants, immutable
 from muster_draws import LOGS, PRINTS
-from muster_libraries import framework, known, package
+from muster_libraries import CORE, framework, known, package
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -31,7 +31,7 @@ SEED = "seed"  # a global generator may be seeded
 HANDLER = "handler"  # a logger gets a handler; value: whether it is certain that the root logger does
 SETUP = "setup"  # a library might depend on it at import, but PyTorch, NumPy and the frameworks do not
 UNKNOWN = "unknown"  # any library might depend on it
-PATCH = "patch"  # as UNKNOWN, and so might the parts of a loaded framework that load later
+PATCH = "patch"  # as UNKNOWN, and so might the later parts of a framework; name: the attribute that is replaced, if known
 
 # How sure it is that a statement runs
 MAYBE, LIKELY, ALWAYS = range(3)
@@ -309,7 +309,7 @@ class Source:
         if self._origin(node, scope) == "sys.modules":
             self._add(UNKNOWN, node, scope)
         elif not isinstance(node.ctx, ast.Load):
-            self._add(self._stored(owner, self._origin(node, scope)), node, scope)
+            self._add(self._stored(owner, self._origin(node, scope)), node, scope, self._origin(node, scope))
 
     def _stored(self, owner: str, target: str) -> str:
         """The kind of step that assigns to an attribute or item of the owner."""
@@ -317,8 +317,10 @@ class Source:
             return ROUTINE
         if "()" in owner or target in ASSIGNABLE or owner.startswith(SETTINGS):
             return SETUP
-        of_module = not owner.rpartition(".")[2][:1].isupper()  # a patch of a class reaches all its users, whenever they were loaded
-        return PATCH if owner == "sys.modules" or of_module and (framework(owner) or package(owner) == "torch") else UNKNOWN
+        if not framework(owner) and package(owner) not in CORE:
+            return PATCH if owner == "sys.modules" else UNKNOWN
+        of_class = owner.rpartition(".")[2][:1].isupper()  # such a patch reaches all users of the class, whenever they were loaded
+        return SETUP if of_class else PATCH
 
     def _on_compare(self, node: Any, scope: Scope, sure: int) -> None:
         self._all(self._except_modules(children(node), scope), scope, min(sure, LIKELY))
@@ -361,7 +363,8 @@ class Source:
         elif function in ("os.environ.get", "os.getenv"):
             self._use(_text(first))
         elif function == "builtins.setattr" and self._stored(self._origin(first, scope), "") == PATCH:
-            self._add(PATCH, node, scope)
+            name = "".join(map(_text, node.args[1:2]))
+            self._add(PATCH, node, scope, name and f"{self._origin(first, scope)}.{name}")
         elif function == "importlib.import_module" and _text(first)[:1].isalpha():
             self._import(_text(first), (), self._where(node, scope), sure)
         else:

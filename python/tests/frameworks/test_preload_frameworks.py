@@ -23,7 +23,11 @@ warnings.filterwarnings("ignore")
 logging.basicConfig(level=logging.WARNING)
 print("starting", file=sys.stderr)
 
-import accelerate, datasets, fsspec, huggingface_hub, lightning, multiprocess, pandas, peft, pyarrow, torch, torchmetrics, tqdm
+import functools, torch
+torch.load = functools.partial(torch.load, weights_only=False)
+torch.save = functools.partial(torch.save)
+
+import accelerate, datasets, fsspec, huggingface_hub, lightning, multiprocess, pandas, peft, pyarrow, torchmetrics, tqdm
 import transformers
 from trl import SFTTrainer
 
@@ -44,6 +48,7 @@ logger = logging.getLogger("lightning.pytorch")
 same = {
     "variables": variables, "ranks": ranks, "loss": loss, "random": torch.rand(1).item(), "hub": huggingface_hub.constants.HF_HOME,
     "tqdm": tqdm.tqdm(file=open(os.devnull, "w")).mininterval, "fsspec": fsspec.config.conf, "urandom": repr(os.urandom),
+    "type": repr(type(torch).__mro__),
     "handlers": [str(logging.root.handlers), str(logger.handlers), logger.propagate],
 }
 own = [transformers.utils.hub.SESSION_ID, datasets.fingerprint.fingerprint_rng.random(), multiprocess.current_process().authkey.hex()]
@@ -70,7 +75,7 @@ def test_given_the_frameworks_when_a_rank_is_forked_then_all_are_preloaded_and_i
     first = subprocess.run(command, env=environment, capture_output=True, text=True, check=False)
     assert first.returncode == 0, first.stderr
     lines = notes.read_text().splitlines()
-    agent.changes = [line for line in lines if line.startswith(("variable ", "path "))]
+    agent.changes = [line for line in lines if line.startswith(("variable ", "path ", "nested "))]
     try:
         assert agent.parent(command, " ".join(line.split()[1] for line in lines if line.startswith("import "))) == ["ready"]
         ends = [agent.rank(RANK="3", LOCAL_RANK="1"), agent.rank(RANK="0", LOCAL_RANK="0")]

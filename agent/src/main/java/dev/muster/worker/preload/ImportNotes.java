@@ -12,7 +12,7 @@ import java.util.Map;
  * @param own files of the user that were executed, with the time of their last change, ms
  * @param libraries folders of installed modules that were executed
  * @param changes lines on the environment variables and the {@code sys.path} that the rank changed
- *     between its imports; only a parent interprets them
+ *     between its imports, and on libraries that import frameworks; only a parent interprets them
  */
 record ImportNotes(
     List<String> modules, Map<String, String> own, List<String> libraries, List<String> changes) {
@@ -33,7 +33,7 @@ record ImportNotes(
                     rest.substring(rest.indexOf(' ') + 1),
                     rest.substring(0, rest.indexOf(' ') + 1).strip());
             case "libraries" -> notes.libraries.add(rest);
-            case "variable", "path" -> notes.changes.add(line);
+            case "variable", "path", "nested" -> notes.changes.add(line);
             default -> {} // a disk was full in the midst of a line
           }
         });
