@@ -174,7 +174,10 @@ FRAMEWORKS = {
     "prepared": ("import preparer", "import sys\nvalue = sys.prepared", "it is imported by preparer, which is not preloaded"),
     "after a call": ("import reader\nreader.f()", "value = 1", "train.py:3 runs before the import"),
     "own generator": ("", "import random\nvalue = random.Random().random() < 1", "draws random numbers"),
-    "random bytes": ("", "import uuid\nvalue = len(uuid.uuid4().hex)", "draws random numbers"),
+    "random bytes": ("", "import uuid\nsession = uuid.uuid4().hex\nvalue = 1", "draws random numbers"),
+    "forgotten bytes": ("", "import uuid\nvalue = len(uuid.uuid4().hex)", ""),
+    "kept by a dependency": ("", "import session\nvalue = 1", "draws random numbers"),
+    "temporary folder": ("", "import tempfile\nfolder, value = tempfile.TemporaryDirectory(), 1", "creates a temporary folder"),
     "unused patch": ("import torch\ntorch.load = len", "import torch\nvalue = torch.save", ""),
     "used patch": ("import torch\ntorch.load = len", "from torch import load as value", "uses torch.load, which train.py:3 replaces"),
     "log handler": ("import logging\nlogging.basicConfig()", "import logging\nvalue = logging.root.hasHandlers()", ""),
@@ -182,6 +185,7 @@ FRAMEWORKS = {
 STAND_INS = {
     "torch.py": "load = save = 0\nclass default_generator:\n  initial_seed = int\n  def get_state(): return memoryview(b'')",
     "reader.py": "import os\nrank = os.environ['RANK']\ndef f(): pass",
+    "session.py": "import uuid\nclass Session: name = uuid.uuid4()",
     "preparer.py": "import reader, sys\nsys.prepared = True\nimport peft",
 }
 

@@ -6,8 +6,9 @@ import _frozen_importlib
 import os
 import sys
 
+import muster_kept
 import muster_repairs
-from muster_libraries import FORK_AWARE, framework, known, package, standard
+from muster_libraries import CORE, FORK_AWARE, framework, known, package, standard
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -50,8 +51,8 @@ def generators(loading: list[str]) -> list[object]:
 
 
 class Draws:
-    """Profiles the code that unknown libraries run at import. Known ones and frameworks run at full speed; of frameworks, only the
-    use of `os.urandom` and of generators is observed.
+    """Profiles the code that unknown libraries run at import. Known ones, frameworks and what these import run at full speed. Of
+    the latter two, only the use of generators counts, and random bytes that they keep.
 
     Python sets `_initializing` on a module's spec before and after it runs the module. A property in its place reports both
     moments without adding a frame to the stack, which would misdirect the `stacklevel` of warnings.
@@ -68,6 +69,7 @@ class Draws:
         self._states: list[object] | None = None
         self._unseeded_generators: dict[int, Any] = {}  # those that frameworks have made, by id
         self._fresh: list[tuple[Any, object]] = []  # the newest of them, with their states
+        self._draws: dict[str, list[bytes]] = {}  # the random bytes that they have taken, by module
         self._seed: Any = None  # the original `random.Random.seed`
 
     def during(self, imports: Callable[[], None]) -> None:
@@ -77,8 +79,10 @@ class Draws:
             return spec.__dict__.get("_initializing", False)
 
         def urandom(size: int) -> bytes:
-            self._drawn()
-            return original(size)
+            drawn = original(size)
+            if self._beneath_framework() and not known(self._running[-1]):
+                self._draws.setdefault(self._running[-1], []).append(drawn)
+            return drawn
 
         original, os.urandom = os.urandom, urandom  # type: ignore[assignment]
         _frozen_importlib.ModuleSpec._initializing = property(read, self._switch)  # type: ignore[attr-defined]
@@ -101,13 +105,18 @@ class Draws:
             generator.seed()
 
     def _beneath_framework(self) -> bool:
-        return any(map(framework, self._running))
+        return any(framework(name) or package(name) in CORE for name in self._running)
 
-    def _drawn(self) -> None:
-        if self._running and self._running[-1] in muster_repairs.DRAWING:
-            self._repairable(self._running[-1], RANDOM)
-        elif self._running and framework(self._running[-1]):
-            self._found(self._running[::-1], RANDOM)
+    def _judge(self, importing: list[str]) -> None:
+        """Looks at what the innermost module has kept, once its code has run."""
+        name = importing[0]
+        module, draws = sys.modules.get(name), self._draws.pop(name, [])
+        if draws and name in muster_repairs.DRAWING:
+            self._repairable(name, RANDOM)
+        elif draws and muster_kept.random_numbers(module, draws):
+            self._found(importing, RANDOM)
+        elif not known(name) and muster_kept.temporary_folder(module):
+            self._found(importing, "creates a temporary folder")
 
     def _watch_seeds(self) -> None:
         def seed(generator: Any, a: object = None, version: int = 2) -> None:
@@ -129,14 +138,16 @@ class Draws:
         if begins:
             self._running.append(spec.name)
         elif spec.name in self._running:
+            self._judge(before)
             self._running.remove(spec.name)
         self._watch_seeds()
         if any(id(generator) in self._unseeded_generators and generator.getstate() != state for generator, state in self._fresh):
             self._found(before, RANDOM)  # a new seed would not change what was drawn
         self._fresh.clear()
         now = self._running[-1] if self._running else ""
-        if before and framework(before[0]) and package(before[0]) == package(now):
-            return  # comparing the generators for each of a framework's modules would take a second
+        lenient = self._beneath_framework()
+        if before and lenient and package(before[0]) == package(now) and not {before[0], now} & muster_repairs.DRAWING.keys():
+            return  # comparing the generators for each of these modules would take a second
         if self._states is not None and self._states != generators(before):
             if before[0] in muster_repairs.DRAWING and not self.seeded:
                 self._repairable(before[0], GENERATOR)
@@ -145,7 +156,7 @@ class Draws:
         self._states = None
         if now and not known(now) and package(now) not in FORK_AWARE:
             self._states = generators(self._running)
-            if not framework(now):
+            if not lenient:
                 sys.setprofile(self._profile)
 
     def _profile(self, frame: FrameType, event: str, function: Any) -> None:
@@ -159,7 +170,6 @@ class Draws:
             elif what in (PROCESS, CLOCK):
                 caller = str(frame.f_globals.get("__name__"))
                 what = "" if known(caller) and caller not in REVEALING or package(caller) in FORK_AWARE else what
-                what = "" if what == CLOCK and self._beneath_framework() else what  # the year of a copyright, mostly
             elif name == "TextIOWrapper.write" and function.__self__ in (sys.stdout, sys.stderr):
                 what = self._noise("print")
             elif name in NOISES:
@@ -168,7 +178,7 @@ class Draws:
             name = frame.f_code.co_name
             if name in NOISES:
                 what = self._noise(name)
-            elif name == "__next__" or name == "seed" and not self._beneath_framework():
+            elif name in ("seed", "__next__"):
                 what = RANDOM if self._unseeded(frame) else ""
             else:
                 return
@@ -178,8 +188,9 @@ class Draws:
             self._found(self._running[::-1], what)
 
     def _noise(self, function: str) -> str:
+        """The agent's `Exclusions` recognizes this wording."""
         where = self.disturbed.get(NOISES[function])
-        return f"{NOISES[function]} at import, after {where}" if where and not self._beneath_framework() else ""
+        return f"{NOISES[function]} at import, after {where}" if where else ""
 
     @staticmethod
     def _unseeded(frame: FrameType) -> bool:

@@ -32,7 +32,7 @@ class Loading:
     folder: of this package
     own: folder where Python looks first for what the script imports; its modules are not shared, since
         people edit them
-    excluded: modules that are known not to be shareable
+    excluded: modules that are known not to be shareable; after `~`, those that only print or log, which a framework may import
     watched: environment variables that the agent sets for each rank
     changes: lines of `muster_learning` on what an earlier start has changed between its imports
     """
@@ -46,6 +46,7 @@ class Loading:
         self._ours = modules_in(own).union(*map(modules_in, self._inserted))
         self._homes = tuple(home.rstrip(os.sep) + os.sep for home in (own, os.getcwd()))
         self._excluded = set(excluded)
+        self._noisy = {name[1:] for name in self._excluded if name.startswith("~")}
         self._watched = set(watched)
         self._varying = dict.fromkeys(self._watched, "")  # with the code that sets each
         self.used: set[str] = set()  # environment variables that the script has used so far
@@ -225,7 +226,8 @@ class Loading:
         parts = name.split(".")
         if name in LEFT_TO_PYTHON or parts[0] in self._ours:
             return True
-        return any(".".join(parts[:n]) in self._excluded for n in range(1, len(parts) + 1))
+        packages = {".".join(parts[:n]) for n in range(1, len(parts) + 1)}
+        return bool(packages & self._excluded or packages & self._noisy)
 
     @staticmethod
     def _is_installed(folder: str) -> bool:

@@ -29,6 +29,16 @@ final class Exclusions {
         .map(line -> line + more);
   }
 
+  /**
+   * Returns the names as a parent takes them. A module that only prints or logs is marked, so that
+   * it does not take with it the frameworks that import it.
+   */
+  static List<String> forParent(Map<String, String> unsafe) {
+    return unsafe.entrySet().stream()
+        .map(e -> (e.getValue().contains(" at import, after ") ? "~" : "") + e.getKey())
+        .toList();
+  }
+
   /** Returns a line for each module that is not preloaded, with the reason. */
   static List<String> details(Map<String, String> unsafe, Map<String, String> skipped) {
     var reasons = new TreeMap<>(skipped);

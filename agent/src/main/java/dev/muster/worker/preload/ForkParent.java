@@ -180,7 +180,7 @@ final class ForkParent implements AutoCloseable {
             task.own(),
             task.calm() ? "calm" : "awaited",
             String.join(" ", variables.watched(command)),
-            String.join(" ", task.learnt().unsafe().keySet()),
+            String.join(" ", Exclusions.forParent(task.learnt().unsafe())),
             String.join(" ", task.learnt().modules()),
             (command.module() ? "-m " : "") + command.program(),
             String.join("\n", task.learnt().changes())));

@@ -58,6 +58,17 @@ class ImportProfileTest {
   }
 
   @Test
+  void givenSeveralReasons_whenSummarized_thenOneLineNamesPyTorchAndTheFile() {
+    var unsafe = Map.of("a", "reads RANK", "d", "imports a");
+    var skipped = Map.of("torch", "t.py:2 runs before the import");
+    assertThat(Exclusions.summary(unsafe, skipped, Path.of("f")))
+        .contains("each rank imports torch by itself: t.py:2 runs before the import; more in f");
+    assertThat(Exclusions.details(unsafe, skipped))
+        .containsExactly(
+            "a: it reads RANK", "d: it imports a", "torch: t.py:2 runs before the import");
+  }
+
+  @Test
   void givenAnEditedFile_whenItsImportsAreTheSame_thenItCountsAsTheSame() {
     var before = ImportLines.of("import a\nlr = 0.1\nfrom b import (\n    c,\n)\n");
     assertThat(ImportLines.of("import a\n\nlr = 0.2\nfrom b import (\n    c,\n)\nx = 1\n"))

@@ -236,6 +236,74 @@ class PreloadingLauncherTest {
   }
 
   @Test
+  void givenAParentThatCannotShareAModule_whenItGoesOnImporting_thenNoRankWaitsForIt()
+      throws Exception {
+    Files.writeString(
+        libraries.resolve("library.py"),
+        """
+        import os, time
+        loaded_by = os.readlink('/proc/self')
+        if 'RANK' not in os.environ: time.sleep(999)
+        """);
+    var launcher = launcher();
+    start(launcher).printed();
+    assertThat(start(launcher).printed()).isEqualTo("True [] 1");
+    assertThat(start(launcher).printed()).isEqualTo("True [] 2");
+    // Had they waited until their patience was over, a third time would have turned preload off.
+    assertThat(start(launcher).printed()).isEqualTo("True [] 3");
+    launcher.close();
+    assertThat(notes).isEmpty();
+  }
+
+  @Test
+  void givenAnImportAfterTheParentIsReady_whenStartedAgain_thenThatParentHasItToo()
+      throws Exception {
+    // PEFT counts as a framework, whose late parts are preloaded.
+    var loads = folder.resolve("loads");
+    var peft = Files.createDirectory(libraries.resolve("peft"));
+    Files.writeString(peft.resolve("__init__.py"), "");
+    Files.writeString(
+        peft.resolve("late.py"),
+        "import os\nloaded_by = os.readlink('/proc/self')\n"
+            + "with open('%s', 'a') as file: print(loaded_by, file=file)\n".formatted(loads));
+    Files.writeString(
+        script,
+        """
+        import json, os, time, peft
+        while not os.path.exists('%s'): time.sleep(0.01)
+        parent = str(json.load(open('%<s'))['pid'])
+        if os.environ['RANK']: import peft.late
+        while parent not in open('%s').read().split(): time.sleep(0.01)
+        print(peft.late.loaded_by == parent)
+        """
+            .formatted(folder.resolve("n0.parent"), loads));
+    var launcher = launcher();
+    assertThat(start(launcher).printed()).isEqualTo("False");
+    assertThat(start(launcher).printed()).isEqualTo("True");
+  }
+
+  @Test
+  void givenALibraryThatOnlyPrints_whenAFrameworkImportsItToo_thenThatIsPreloaded()
+      throws Exception {
+    Files.writeString(libraries.resolve("noisy.py"), "print(end='')\n");
+    Files.writeString(libraries.resolve("peft.py"), "import noisy\nfrom library import *\n");
+    Files.writeString(
+        script,
+        "import os\nprint(end='')\nimport noisy, peft\n"
+            + "print(peft.loaded_by == os.readlink('/proc/self'))\n");
+    var launcher = launcher();
+    start(launcher).printed();
+    start(launcher).printed();
+    while (!Files.exists(folder.resolve("n0.parent"))) {
+      LockSupport.parkNanos(10_000_000); // until the time limit of the test
+      assertThat(Thread.interrupted()).isFalse();
+    }
+    assertThat(start(launcher).printed()).isEqualTo("False");
+    assertThat(notes)
+        .containsExactly("each rank imports noisy by itself: it prints at import, after t.py:2");
+  }
+
+  @Test
   void givenACommandThatIsNoScript_whenStarted_thenItIsStartedAsItStands() throws Exception {
     var heard = new Heard();
     heard.logs = folder.resolve("logs-shell");

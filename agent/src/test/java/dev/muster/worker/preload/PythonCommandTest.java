@@ -27,6 +27,18 @@ class PythonCommandTest {
   }
 
   @Test
+  void givenMustersLauncher_whenRead_thenTheProgramIsTheOneThatItRuns() {
+    var script = of("python -u -m muster._launch train.py a");
+    assertThat(script.launched()).isTrue();
+    assertThat(script.module()).isFalse();
+    assertThat(script.program()).isEqualTo("train.py");
+    var module = of("python -m muster._launch -m pkg.mod a");
+    assertThat(module.module()).isTrue();
+    assertThat(module.program()).isEqualTo("pkg.mod");
+    assertThat(module.arguments()).containsExactly("a");
+  }
+
+  @Test
   void givenWhatCannotBeForked_whenRead_thenTheReasonIsNamed() {
     assertThat(of("bash run.sh").problem()).isEqualTo("bash is no Python");
     assertThat(of("/opt/pythonista/run").problem()).contains("no Python");
