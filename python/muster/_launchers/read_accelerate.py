@@ -51,7 +51,7 @@ def read_config(path: str) -> dict[str, Any]:
         refuse(f"cannot read the configuration of Accelerate: file={os.path.abspath(path)} cause={error.strerror}")
     except (ValueError, yaml.YAMLError) as error:
         refuse(f"cannot parse the configuration of Accelerate: file={path} cause={' '.join(str(error).split())}")
-    if not isinstance(config, dict) or "distributed_type" not in config:
+    if not isinstance(config, dict) or config.get("distributed_type") is None:
         refuse(f"{path} is no configuration of Accelerate, as it has no distributed_type; `accelerate config` writes one")
     if config.get("compute_environment", "LOCAL_MACHINE") != "LOCAL_MACHINE":
         refuse(f"{path} has compute_environment {config['compute_environment']}, but Muster starts ranks only on LOCAL_MACHINE")

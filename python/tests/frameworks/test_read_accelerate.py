@@ -92,6 +92,7 @@ def test_words_that_yaml_reads_as_other_types() -> None:
     "config, advice",
     [
         (b"", "has no distributed_type"),
+        (b"distributed_type:", "has no distributed_type"),
         (b"a: [", "cannot parse"),
         ({**GPUS, "num_proceses": 2}, "at a.yaml had unknown keys"),
         ({**GPUS, "num_processes": "auto"}, "expected=a whole number actual=auto"),

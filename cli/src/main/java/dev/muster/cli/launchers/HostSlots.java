@@ -44,7 +44,7 @@ record HostSlots(SequencedMap<String, List<Integer>> slots) {
     return new HostSlots(slots);
   }
 
-  /** Keeps what {@code HOST[:SLOT,…][@…]} names. Its slots need not be among the host's first. */
+  /** Keeps what a filter such as {@code a@b:0,2} names. It may name any slot. */
   HostSlots include(String filter) {
     var named = parse("--include", filter);
     var kept = new LinkedHashMap<>(slots);
@@ -53,7 +53,7 @@ record HostSlots(SequencedMap<String, List<Integer>> slots) {
     return new HostSlots(kept);
   }
 
-  /** Removes what {@code HOST[:SLOT,…][@…]} names. */
+  /** Removes what a filter such as {@code a@b:0,2} names. */
   HostSlots exclude(String filter) {
     var kept = new LinkedHashMap<>(slots);
     parse("--exclude", filter)
