@@ -168,6 +168,7 @@ public final class Agent implements Core<AgentEvent> {
       case ToAgent.Launch o -> launch(o, fx);
       case ToAgent.Form o -> joining.form(o, fx);
       case ToAgent.Revoke o -> revoking.revoke(o, fx);
+      case ToAgent.Halt o when !link.terms().job().worker().managed() -> commands.halt(o, fx);
       case ToAgent.Halt o -> revoking.halt(o, fx);
       case ToAgent.SaveLast o -> revoking.saveLast(o, fx);
       case ToAgent.SaveEvery o -> checkpoints.saveEvery(o, fx);
@@ -180,6 +181,7 @@ public final class Agent implements Core<AgentEvent> {
       case ToAgent.CommitCheckpoint o -> checkpoints.commit(o, fx);
       case ToAgent.ListCheckpoints _ -> checkpoints.list(fx);
       case ToAgent.OpenStore o -> store.open(o, fx);
+      case ToAgent.CloseStore _ when stopping && commands.halted() -> {} // it ends with the agent
       case ToAgent.CloseStore o -> store.close(o, fx);
       case ToAgent.TryPeers(var trial, var peers) -> {
         var others = peers.stream().filter(p -> !p.node().equals(settings.node())).toList();

@@ -2,6 +2,7 @@ package dev.muster.worker.agent;
 
 import dev.muster.protocol.Member;
 import dev.muster.protocol.core.Effects;
+import dev.muster.protocol.local.ToWorker;
 import dev.muster.protocol.message.ToAgent;
 import java.util.Comparator;
 import java.util.List;
@@ -19,6 +20,7 @@ final class CommandDuty {
   private final HangWatch hangs;
   private final FaultDuty faults;
   private LocalGroup group; // null: not all ranks tell their steps
+  private boolean halted;
 
   /**
    * @param faults arms those of the job
@@ -68,6 +70,24 @@ final class CommandDuty {
       group = null;
       hangs.end(fx);
     }
+  }
+
+  /**
+   * The ranks are about to be asked to end, and all of them live: they may agree on a last step.
+   */
+  void halt(ToAgent.Halt order, Effects<AgentEvent> fx) {
+    var halt = new ToWorker.Halt(order.generation().number());
+    for (var rank : crew.all()) {
+      if (rank.connected() && Crew.generationOf(rank).equals(order.generation())) {
+        halted = true;
+        fx.perform(new AgentAction.Tell(rank.id(), halt));
+      }
+    }
+  }
+
+  /** Whether ranks have been told to halt. They agree through the store. */
+  boolean halted() {
+    return halted;
   }
 
   Optional<LocalGroup> group() {

@@ -151,6 +151,10 @@ final class Crew {
       update(id, LocalWorker::withLost);
       fx.perform(new AgentAction.Signal(id, KILL));
     } else {
+      if (worker.place() != null && worker.connected()) { // it may catch the signal to save
+        var revoke = new ToWorker.Revoke(worker.place().generation().number(), reason);
+        fx.perform(new AgentAction.Tell(id, revoke));
+      }
       fx.perform(
           worker.place() == null
               ? new AgentAction.Signal(id, TERM)

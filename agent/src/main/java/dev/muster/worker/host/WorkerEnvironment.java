@@ -150,6 +150,18 @@ final class WorkerEnvironment {
     }
   }
 
+  /**
+   * Makes the Python of a plain rank load {@code muster_hooks}, which takes both variables out of
+   * the script's environment again.
+   *
+   * @param hook folder of its {@code sitecustomize}
+   */
+  static void addFrameworkHooks(Map<String, String> all, Path hook, Path run, JobSpec job) {
+    double stopSeconds = Math.min(job.graceNs(), job.stopWithinNs()) / 1e9;
+    all.put("MUSTER_HOOKS", stopSeconds + ":" + run);
+    all.merge(PYTHON_PATH, hook.toString(), (others, ours) -> ours + File.pathSeparator + others);
+  }
+
   /** With a virtual one each rank sees its own GPU alone, as the first. */
   private void localRank(int localRank, JobSpec job, Map<String, String> all) {
     if (!ScriptStart.of(job.worker()).virtualLocalRank()) {

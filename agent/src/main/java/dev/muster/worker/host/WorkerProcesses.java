@@ -277,6 +277,11 @@ final class WorkerProcesses implements AutoCloseable {
             ? environment.managed(a.run(), id, socket, token, job)
             : environment.plain(a.run(), id, socket, token, a.place(), logs, job);
     variables.putAll(access.variables(job.worker()));
+    var python = settings.shipped().python();
+    if (python != null && a.place() != null && ScriptStart.hooksFrameworks(job.worker())) {
+      var run = settings.folder().root();
+      WorkerEnvironment.addFrameworkHooks(variables, python.resolve(PRELOAD), run, job);
+    }
     a.gpus()
         .ifPresent(sound -> variables.putAll(WorkerEnvironment.onlyGpus(sound, a.place(), job)));
     var command = settings.shipped().command(WorkerEnvironment.command(job.worker(), a.place()));

@@ -7,6 +7,7 @@ import dev.muster.protocol.Exit;
 import dev.muster.protocol.Generation;
 import dev.muster.protocol.local.ControlPage.Phase;
 import dev.muster.protocol.local.FromWorker;
+import dev.muster.protocol.local.ToWorker;
 import dev.muster.protocol.message.ToAgent;
 import dev.muster.protocol.message.ToMaster;
 import org.junit.jupiter.api.BeforeEach;
@@ -59,6 +60,18 @@ class AgentCommandTest {
         .containsExactly(
             new AgentAction.Signal(worker(0), AgentAction.Signal.Kind.TERM, 10),
             new AgentAction.Signal(worker(1), AgentAction.Signal.Kind.TERM, 10));
+  }
+
+  @Test
+  void givenConnectedRanks_whenHaltedOrRestarted_thenTheyAreToldWhichItIs() {
+    tellsSteps(0);
+    a.clear().order(new ToAgent.Halt(new Generation(2)));
+    a.order(new ToAgent.Halt(new Generation(3)));
+    a.order(new ToAgent.Kill(worker(0), 5_000 * AgentFixture.MS, "rank 1 failed"));
+    assertThat(a.fx.performed(AgentAction.Tell.class))
+        .containsExactly(
+            new AgentAction.Tell(worker(0), new ToWorker.Halt(3)),
+            new AgentAction.Tell(worker(0), new ToWorker.Revoke(3, "rank 1 failed")));
   }
 
   @Test

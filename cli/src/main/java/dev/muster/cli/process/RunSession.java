@@ -121,7 +121,7 @@ public final class RunSession {
       if (next != 0) {
         signal = next;
         signalledNs = System.nanoTime();
-        display.say("stopping at the next step");
+        display.say(managed ? "stopping at the next step" : "stopping: the ranks get the signal");
         processes.stop(passedOn.contains(next) ? next : 0);
       }
       offerToKill();

@@ -144,7 +144,8 @@ final class JobEventRouter {
               fitness);
     }
 
-    workers = new WorkerLifecycle(state, fleet, orders, hung, figures, groupLife, ending, closing);
+    workers =
+        new WorkerLifecycle(state, steps, fleet, orders, hung, figures, groupLife, ending, closing);
     var witnesses = new DeadHostDetector(HostProbes.silenceNs(config.beatNs()));
     nodes =
         new NodeLiveness(

@@ -8,6 +8,7 @@ import dev.muster.master.job.group.GroupLife;
 import dev.muster.master.job.state.Drain;
 import dev.muster.master.job.state.JobEvent;
 import dev.muster.master.job.state.JobView;
+import dev.muster.master.job.state.Phase;
 import dev.muster.protocol.NodeId;
 import dev.muster.protocol.core.Effects;
 import dev.muster.protocol.message.ToAgent;
@@ -92,6 +93,10 @@ final class LeavingNodes {
 
   /** In order: it ends its workers, and tells when they have ended if it can. */
   private void leaves(Node node, String reason, Effects<JobEvent> fx) {
+    boolean trains = job.phase() == Phase.TRAINING && job.group().spans(node.id);
+    if (trains && !job.spec().worker().managed()) { // its ranks may still save their step
+      orders.send(job.group(), new ToAgent.Halt(job.group().generation()), fx);
+    }
     orders.send(node.id, new ToAgent.Shutdown(job.spec().graceNs(), reason), fx);
     nodes.giveUp(node, reason, 0, fx);
   }

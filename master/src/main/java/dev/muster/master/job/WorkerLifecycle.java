@@ -7,6 +7,7 @@ import dev.muster.master.job.fleet.Fleet;
 import dev.muster.master.job.group.GroupLife;
 import dev.muster.master.job.state.JobEvent;
 import dev.muster.master.job.state.JobState;
+import dev.muster.master.job.state.StepProgress;
 import dev.muster.master.job.state.TrainingFigures;
 import dev.muster.master.job.state.WorkerNote;
 import dev.muster.protocol.Exit;
@@ -19,6 +20,7 @@ import java.util.Set;
 /** Single workers: who is ready, who has ended, and who does not come. */
 final class WorkerLifecycle {
   private final JobState state;
+  private final StepProgress steps;
   private final Fleet fleet;
   private final AgentCommands orders;
   private final Set<WorkerId> hung;
@@ -35,6 +37,7 @@ final class WorkerLifecycle {
    */
   WorkerLifecycle(
       JobState state,
+      StepProgress steps,
       Fleet fleet,
       AgentCommands orders,
       Set<WorkerId> hung,
@@ -43,6 +46,7 @@ final class WorkerLifecycle {
       JobEndDecision ending,
       JobShutdown closing) {
     this.state = state;
+    this.steps = steps;
     this.fleet = fleet;
     this.orders = orders;
     this.hung = hung;
@@ -69,6 +73,9 @@ final class WorkerLifecycle {
     hung.remove(exited.worker());
     fx.cancel("start/" + exited.worker());
     if (state.ending()) {
+      if (!state.spec().worker().managed() && state.group().contains(exited.worker())) {
+        steps.reached(exited.appliedStep()); // it may have made a step since its last heartbeat
+      }
       worker.ifPresentOrElse(
           w -> closing.exited(w, exited.exit(), exited.error(), fx), () -> closing.workerGone(fx));
     } else if (worker.isEmpty() && !ending.explained(exited, fx)) {

@@ -16,6 +16,7 @@ public record ScriptStart(boolean macros, boolean virtualLocalRank, Optional<Boo
   public static final String MACROS = "macros";
   public static final String VIRTUAL_LOCAL_RANK = "virtual-local-rank";
   public static final String PRELOAD = "preload";
+  public static final String FRAMEWORK_HOOKS = "framework-hooks";
 
   /** Set for scripts that only take note of SIGTERM, as JAX does: a restart does not wait. */
   public static final String IGNORES_SIGTERM = "ignores-sigterm";
@@ -36,6 +37,11 @@ public record ScriptStart(boolean macros, boolean virtualLocalRank, Optional<Boo
   /** Returns whether a job's ranks keep running after SIGTERM. */
   public static boolean ignoresSigterm(JobSpec.WorkerSpec worker) {
     return says(worker.settings(), IGNORES_SIGTERM);
+  }
+
+  /** Whether Muster acts in the ranks of this unmanaged command when they import a framework. */
+  public static boolean hooksFrameworks(JobSpec.WorkerSpec worker) {
+    return !worker.managed() && !"false".equalsIgnoreCase(worker.settings().get(FRAMEWORK_HOOKS));
   }
 
   private static boolean says(Map<String, String> settings, String name) {

@@ -19,6 +19,7 @@ import dev.muster.protocol.core.Effects;
 import dev.muster.protocol.message.ToAgent;
 import dev.muster.protocol.run.FirstCause;
 import dev.muster.protocol.run.Result;
+import dev.muster.protocol.run.RunState;
 import java.util.Locale;
 import java.util.stream.Collectors;
 
@@ -112,6 +113,10 @@ public final class JobShutdown {
       persisting.lost().ifPresent(this::lost);
     } else if (persisting.fails()) {
       persisting.lost().ifPresent(what -> outcome = outcome.with("; " + what));
+    }
+    boolean whole = state.phase() == Phase.TRAINING && outcome.state() == RunState.CANCELLED;
+    if (whole && !state.spec().worker().managed()) {
+      orders.send(state.group(), new ToAgent.Halt(state.group().generation()), fx);
     }
     state.enter(Phase.ENDING);
     String how = outcome.state().name().toLowerCase(Locale.ROOT);
