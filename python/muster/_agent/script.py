@@ -3,6 +3,8 @@ the environment gives."""
 
 import multiprocessing
 import os
+import queue
+import threading
 from typing import Any
 
 from ..preload import muster_ending, muster_stack
@@ -24,14 +26,40 @@ class Script:
         if self.welcome is None:
             raise OSError("the agent refused this process; see agents/NODE.log in the run folder")
         self.generation = int(of["MUSTER_GENERATION"])
+        self._receive = self.link.receive
         muster_ending.begin()
         muster_stack.begin()
 
+    def listen(self, told):
+        """From now on a thread reads the connection, and calls `told` with `halt` or `revoke` when the agent sends that."""
+        answers = queue.SimpleQueue()
+
+        def read():
+            try:
+                for message in iter(self.link.receive, None):
+                    if message["type"] in ("halt", "revoke"):
+                        told(message["type"])
+                    else:
+                        answers.put(message)
+            except OSError:
+                pass  # as if the agent had closed it
+            finally:
+                answers.put(None)
+
+        def receive():
+            message = answers.get()
+            if message is None:
+                answers.put(None)
+            return message
+
+        self._receive = receive
+        threading.Thread(target=read, daemon=True, name="muster-read").start()
+
     def answer(self, kind):
         """Waits for it."""
-        message = self.link.receive()
+        message = self._receive()
         while message is not None and message["type"] != kind:
-            message = self.link.receive()
+            message = self._receive()
         if message is None:
             raise OSError(f"the agent closed the connection before it replied ({kind}); see agents/NODE.log in the run folder")
         return message

@@ -12,6 +12,46 @@ if TYPE_CHECKING:
     from types import ModuleType
     from typing import Any
 
+# The modules that Muster acts on in a script that is restarted as a whole, with their kind in `muster._restart.hooks`.
+FRAMEWORKS = {
+    "transformers.trainer_utils": "",
+    "transformers.trainer": "trainer",
+    "lightning.pytorch.trainer.trainer": "lightning",
+    "pytorch_lightning.trainer.trainer": "lightning",
+    "accelerate.accelerator": "accelerate",
+    "lightning.fabric.fabric": "fabric",
+    "lightning_fabric.fabric": "fabric",
+    "torch.distributed.checkpoint": "dcp",
+}
+LAUNCHER = "accelerate.commands.launch"  # the script runs in a child of its process
+
+
+def begin(setting: str, folder: str) -> None:
+    """Sets the hooks in a rank of an unmanaged command.
+
+    setting: the value of MUSTER_HOOKS, SECONDS:FOLDER, which are the time that a stop may take and the run folder
+    folder: of `sitecustomize`
+    """
+    seconds, _, run = setting.partition(":")
+    if not os.environ.get("TORCHELASTIC_ERROR_FILE", "").startswith(run + os.sep):
+        return  # a rank of a torchrun that the rank has started
+
+    def hand_on(_: ModuleType | None = None) -> None:
+        os.environ["MUSTER_HOOKS"] = setting
+        os.environ["PYTHONPATH"] = os.pathsep.join(filter(None, [folder, os.environ.get("PYTHONPATH")]))
+
+    def attach(module: ModuleType) -> None:
+        if "torch" in sys.modules:
+            hooks = __import__("muster._restart.hooks", fromlist=["imported"])
+            hooks.imported(FRAMEWORKS[module.__name__], module, float(seconds), run)
+
+    for name in FRAMEWORKS:
+        when_imported(name, attach)
+    if LAUNCHER in getattr(sys, "orig_argv", ()):  # `python -m` runs a module without importing it
+        hand_on()
+    else:
+        when_imported(LAUNCHER, hand_on)
+
 
 def when_imported(name: str, action: Callable[[ModuleType], object]) -> None:
     """Calls the action once with the module: now if it is loaded, else as soon as its code has run.

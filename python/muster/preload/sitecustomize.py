@@ -5,6 +5,8 @@ stands in for the `sitecustomize` that Python would have found otherwise.
 MUSTER_PRELOAD says what this process is:
     learn:FILE      a rank; what it imports is written into the file
     parent:SOCKET   a parent: it imports what ranks will, and they are forked from it at the agent's order
+
+MUSTER_HOOKS is set for ranks of an unmanaged command, in which Muster acts when they import a framework (`muster_hooks`).
 """
 
 import os
@@ -21,19 +23,27 @@ def withdraw() -> None:
     sys.path_importer_cache.pop(FOLDER, None)
     for name in set(sys.modules) - KNOWN | {"sitecustomize"}:
         del sys.modules[name]
-    first, _, others = os.environ.get("PYTHONPATH", "").partition(os.pathsep)
-    if os.path.abspath(first) == FOLDER:
-        del os.environ["PYTHONPATH"]
+    folders = os.environ.get("PYTHONPATH", "").split(os.pathsep)
+    others = [folder for folder in folders if os.path.abspath(folder) != FOLDER]
+    if others != folders:
+        os.environ.pop("PYTHONPATH", None)
         if others:
-            os.environ["PYTHONPATH"] = others
+            os.environ["PYTHONPATH"] = os.pathsep.join(others)
 
 
 role, _, place = os.environ.pop("MUSTER_PRELOAD", "").partition(":")
+hooks = os.environ.pop("MUSTER_HOOKS", "") if sys.version_info >= (3, 8) else ""
+if hooks:
+    import muster_hooks
 if role == "parent":
     import muster_parent
 
     withdraw()
-    muster_parent.serve(place, FOLDER)  # returns in ranks alone
+    try:
+        muster_parent.serve(place, FOLDER)  # returns in ranks alone
+    finally:  # it raises what the user's `sitecustomize` did
+        if hooks:
+            muster_hooks.begin(hooks, FOLDER)
 else:
     learns = role == "learn" and sys.version_info >= (3, 8)
     if learns:
@@ -45,4 +55,6 @@ else:
         muster_ending.begin()
         muster_stack.begin()
         muster_learning.begin(place)
+    if hooks:
+        muster_hooks.begin(hooks, FOLDER)
     import sitecustomize  # noqa: F401  # the user's or the system's; Python takes its absence from here as well

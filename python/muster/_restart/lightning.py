@@ -1,0 +1,171 @@
+"""Lightning's Trainer in a script that is restarted as a whole. It serves `lightning.pytorch` and `pytorch_lightning`."""
+
+from __future__ import annotations
+
+import importlib
+import math
+import os
+import signal
+import sys
+from collections.abc import Mapping
+from types import ModuleType
+from typing import Any, Callable, NoReturn
+
+from . import lightning_resume, progress, rank, saves, stop
+from .rank import around, tolerated
+from .saves import Save
+from .training import Training
+
+
+def attach(module: ModuleType) -> None:
+    package = module.__name__.rsplit(".", 2)[0]
+    base = importlib.import_module(f"{package}.callbacks").Callback
+    callback = type("MusterCallback", (Events, base), {"__reduce__": lambda _: (base, ())})
+
+    @around(module.Trainer, "fit")
+    def fit(original: Callable[..., Any], trainer: Any, *arguments: Any, **named: Any) -> Any:
+        if Training.current:
+            return original(trainer, *arguments, **named)
+        Training.current = training = Training()
+        trainer.callbacks.append(callback(package, training))
+        try:
+            return original(trainer, *arguments, **named)
+        finally:
+            Training.current = None
+            stop.leave()
+            training.ends()
+            trainer.callbacks = [each for each in trainer.callbacks if not isinstance(each, Events)]
+
+    @around(module.Trainer, "save_checkpoint")
+    def save(original: Callable[..., Any], trainer: Any, filepath: Any, *arguments: Any, **named: Any) -> Any:
+        progress.pause()
+        for events in _events(trainer):
+            events.saves()
+        weights_only = arguments[0] if arguments else named.get("weights_only")
+        with saves.logged(describe(trainer.strategy, filepath, None if weights_only else trainer.global_step)):
+            return original(trainer, filepath, *arguments, **named)
+
+    @around(importlib.import_module(f"{package}.loops")._TrainingEpochLoop, "on_run_start")
+    def begin_epoch(original: Callable[..., Any], loop: Any, *arguments: Any, **named: Any) -> None:
+        """No callback runs between the making of an epoch's iterator and its first batch."""
+        original(loop, *arguments, **named)
+        for events in _events(loop.trainer):
+            events.reads(loop.trainer)
+
+
+def _events(trainer: Any) -> list[Events]:
+    return [each for each in trainer.callbacks if isinstance(each, Events)]
+
+
+@tolerated("log a save of Lightning")
+def describe(strategy: Any, path: Any, step: int | None) -> Save | None:
+    """A checkpoint is a file, or with sharded strategies a folder whose `meta.pt` is written last. Fabric's are the same."""
+    if "://" in os.fspath(path) or "DeepSpeed" in type(strategy).__name__ or "XLA" in type(strategy).__name__:
+        return None
+    sharded = getattr(strategy, "_state_dict_type", "") == "sharded" or getattr(strategy, "_save_distributed_checkpoint", False)
+    return Save(path, [".metadata", "meta.pt"] if sharded else [], rank.this().number == 0, step=step)
+
+
+class Events:
+    """The methods of a `Callback`."""
+
+    def __init__(self, package: str, training: Training) -> None:
+        self._package, self._training = package, training
+        self._script_handles = signal.getsignal(signal.SIGTERM) != signal.SIG_DFL  # Lightning chains its own handler to it
+        self._step = 0
+        self._total: int | None = None
+        self._samples = 0
+        self._random: list[Any] | None = None
+        self._resumed = False
+
+    def saves(self) -> None:
+        """A save ends with a barrier, so all ranks get here, except after an error."""
+        self._random = None if sys.exc_info()[1] else _gather()
+
+    def on_save_checkpoint(self, trainer: Any, module: Any, checkpoint: dict[str, Any]) -> None:
+        if self._random:
+            checkpoint[lightning_resume.KEY], self._random = self._random, None
+
+    def on_load_checkpoint(self, trainer: Any, module: Any, checkpoint: dict[str, Any]) -> None:
+        self._random, self._resumed = checkpoint.get(lightning_resume.KEY), True
+
+    def reads(self, trainer: Any) -> None:
+        if self._resumed:
+            lightning_resume.mend(trainer, trainer.fit_loop._data_fetcher, self._random)
+            self._random, self._resumed = None, False
+
+    def on_train_start(self, trainer: Any, module: Any) -> None:
+        """Lightning's handler is replaced: it starts a broadcast in the midst of a step, and saves nothing."""
+        self._step = trainer.global_step
+        self._training.begins(self._step, 'to resume, use ModelCheckpoint(save_last=True) and call fit(ckpt_path="last")')
+        self._plan(trainer)
+        stop.enter(framework_handler=not self._script_handles and type(signal.getsignal(signal.SIGTERM)).__name__ == "_HandlersCompose")
+
+    @tolerated("show the total of steps")
+    def _plan(self, trainer: Any) -> None:
+        total = trainer.estimated_stepping_batches
+        if trainer.max_steps != total:  # every update of several optimizers counts as a step
+            total *= len(trainer.optimizers) or 1
+        self._total = int(total) if 0 < total < math.inf else None
+        self._samples = (getattr(trainer.train_dataloader, "batch_size", 0) or 0) * trainer.accumulate_grad_batches * trainer.world_size
+
+    def on_train_batch_start(self, trainer: Any, module: Any, batch: Any, index: int) -> None:
+        progress.resume()
+
+    def on_train_batch_end(self, trainer: Any, module: Any, outputs: Any, batch: Any, index: int) -> None:
+        if trainer.global_step != self._step:
+            self._step = trainer.global_step
+            loss = outputs.get("loss") if isinstance(outputs, Mapping) else outputs
+            parts = [] if loss is None else [loss] * trainer.accumulate_grad_batches  # Lightning has divided it
+            self._training.stepped(self._step, parts, self._samples, self._total)
+            if stop.reached() and self._step != self._total:  # a finished training may export its model
+                module.on_train_batch_end(outputs, batch, index)  # it follows the callbacks, and may update an average
+                self._end(trainer, module)
+        if trainer.is_last_batch:
+            progress.pause()
+
+    def on_validation_start(self, trainer: Any, module: Any) -> None:
+        progress.pause()
+
+    def on_train_epoch_end(self, trainer: Any, module: Any) -> None:
+        progress.pause()
+
+    def on_train_end(self, trainer: Any, module: Any) -> None:
+        progress.pause()
+        stop.leave()
+
+    def _end(self, trainer: Any, module: Any) -> NoReturn:
+        try:
+            line = f"stopped after step {self._step}, which is saved in {self._save(trainer)}"
+            exception = importlib.import_module(f"{self._package}.utilities.exceptions").SIGTERMException()
+            for callback in trainer.callbacks:  # as after Lightning's own handler
+                callback.on_exception(trainer, module, exception)
+            trainer.strategy.checkpoint_io.teardown()  # waits for an asynchronous save
+            for logger in trainer.loggers:
+                logger.save()
+        except Exception as error:  # noqa: BLE001  # the script must not go on
+            rank.say(f"stopped after step {self._step}, but saving it failed: {error!r}")
+            os._exit(128 + signal.SIGTERM)
+        stop.end(line)
+
+    def _save(self, trainer: Any) -> str:
+        """Saves under the names that the script's `ModelCheckpoint` uses, but not among the best by a metric."""
+        kind = importlib.import_module(f"{self._package}.callbacks").ModelCheckpoint
+        savers = [each for each in trainer.checkpoint_callbacks if isinstance(each, kind) and not each.save_weights_only]
+        path = ""
+        for saver in [each for each in savers if each.save_last or (each.monitor is None and each.save_top_k)] or savers[:1]:
+            if saver._last_global_step_saved != self._step:
+                metrics = saver._monitor_candidates(trainer)
+                if saver.monitor is None and saver.save_top_k:
+                    saver._save_topk_checkpoint(trainer, metrics)
+                elif saver.save_last is not True:
+                    saver._save_checkpoint(trainer, saver._get_metric_interpolated_filepath_name(metrics, trainer))
+                saver._save_last_checkpoint(trainer, metrics)
+            path = saver._last_checkpoint_saved
+        if not path:
+            path = os.path.join(trainer.default_root_dir, f"stopped-step={self._step}.ckpt")
+            trainer.save_checkpoint(path)
+        return path
+
+
+_gather = tolerated("save the random states of all ranks")(lightning_resume.gather_random_states)

@@ -1,0 +1,83 @@
+"""Reports a rank's steps to its agent, which shows them and finds ranks that hang."""
+
+from __future__ import annotations
+
+import os
+import threading
+import time
+
+from .._agent import script
+from .._agent.page import ControlPage, Phase
+from .._agent.watch import LOOK_SECONDS, MOVES_SECONDS, PhaseWatch
+from .._data.nonfinite_loss import LossWatch
+
+_progress: Progress | None = None
+
+
+class Progress:
+    """Made by the training thread after its first step; hang detection begins with it."""
+
+    def __init__(self) -> None:
+        self._agent = agent = script.connected()
+        self.by_script = False  # the script calls `muster.step`, and its numbers win over those of a hook
+        self._of: int | None = None
+        self._losses = LossWatch()
+        self._first = os.environ.get("RANK") == "0"
+        self._entered, self.phase = time.monotonic(), Phase.COMPUTING
+        self._page = ControlPage(agent.welcome["controlPage"])
+        self._page.entered(agent.generation, 0)
+        self._page.phase(Phase.COMPUTING)
+        agent.link.send("ready", unit="samples")
+        self._since_ns = time.monotonic_ns()
+        self._phases = PhaseWatch(self._page, threading.get_ident(), threading.get_native_id())
+        threading.Thread(target=self._watch, daemon=True, name="muster-watch").start()
+
+    def _watch(self) -> None:
+        while True:
+            self._phases.look()
+            if self.phase == Phase.TAIL and time.monotonic() - self._entered < MOVES_SECONDS:
+                self._page.progressed()  # an evaluation may wait for another program, as it can under torchrun
+            time.sleep(LOOK_SECONDS)
+
+    def step(self, number: int, loss: float | None, units: float, of: int | None, shown: float = float("nan")) -> None:
+        """Reports a finished step. `shown` is displayed if the loss of this step is not known."""
+        if of not in (None, self._of):
+            self._of = of
+            self._agent.link.send("planned", steps=of)
+        now_ns = time.monotonic_ns()
+        duration_ns = max(1, now_ns - self._since_ns)
+        self._since_ns = now_ns
+        told = self._losses.after(number, loss) if self._first else None
+        if told:
+            self._agent.link.send("lossNotFinite", generation=self._agent.generation, **told)
+        self._page.begins(number + 1)
+        self._page.applied(number, duration_ns, shown if loss is None else loss, units * 1e9 / duration_ns)
+
+    def enter(self, phase: Phase) -> None:
+        if phase != self.phase:
+            self._entered, self.phase = time.monotonic(), phase
+            self._page.phase(phase)
+
+
+def reporter() -> Progress:
+    global _progress
+    _progress = _progress or Progress()
+    return _progress
+
+
+def pause() -> None:
+    """An evaluation or a save begins, which may take much longer than a step."""
+    if _progress and _progress.phase != Phase.FINISHED:
+        _progress.enter(Phase.TAIL)
+
+
+def finish() -> None:
+    """Training is over, and what follows may take any time."""
+    if _progress:
+        _progress.enter(Phase.FINISHED)
+
+
+def resume() -> None:
+    """A step begins."""
+    if _progress:
+        _progress.enter(Phase.COMPUTING)

@@ -1,0 +1,93 @@
+"""What the hooks know about the rank that they run in, and how they report."""
+
+from __future__ import annotations
+
+import functools
+import os
+import sys
+from pathlib import Path
+from typing import Any, Callable, TypeVar
+
+T = TypeVar("T")
+
+_rank: Rank | None = None
+_said: set[str] = set()
+
+
+class Rank:
+    """A process that the agent has started for an unmanaged command. It keeps the variables, which a script may change."""
+
+    def __init__(self, stop_seconds: float, run_folder: str) -> None:
+        self.stop_seconds = stop_seconds
+        self.run_folder = Path(run_folder)
+        self.process = os.getpid()
+        self.number = int(os.environ["RANK"])
+        self.restarted = int(os.environ["MUSTER_GENERATION"]) > 1
+        size = int(os.environ["LOCAL_WORLD_SIZE"])
+        first = self.number - int(os.environ["LOCAL_RANK"])
+        self.neighbors = range(first, min(first + size, int(os.environ["WORLD_SIZE"])))  # the ranks of this node
+
+    @property
+    def first_of_node(self) -> bool:
+        return self.number == self.neighbors.start
+
+
+def adopt(rank: Rank) -> None:
+    global _rank
+    _rank = rank
+
+
+def hooked() -> bool:
+    """Whether the hooks act in this process. They do not in its forks, such as data loader workers."""
+    return _rank is not None and _rank.process == os.getpid()
+
+
+def this() -> Rank:
+    assert _rank is not None
+    return _rank
+
+
+def say(line: str) -> None:
+    """Prints with one write, so that a progress bar cannot get into the line."""
+    sys.stderr.write(f"muster: {line}\n")
+    sys.stderr.flush()
+
+
+def say_for_all(line: str) -> None:
+    """Prints on rank 0 what every rank has found."""
+    if this().number == 0:
+        say(line)
+
+
+def tolerated(what: str) -> Callable[[Callable[..., T]], Callable[..., T | None]]:
+    """Makes a failure of the decorated function cost one line, and return None. `what` follows "cannot"."""
+
+    def decorate(function: Callable[..., T]) -> Callable[..., T | None]:
+        @functools.wraps(function)
+        def call(*arguments: Any, **named: Any) -> T | None:
+            try:
+                return function(*arguments, **named)
+            except Exception as error:  # noqa: BLE001  # training does not depend on it
+                if what not in _said:
+                    _said.add(what)
+                    say(f"cannot {what}, and the script continues without that: {error!r}")
+                return None
+
+        return call
+
+    return decorate
+
+
+def around(owner: Any, name: str) -> Callable[[Callable[..., Any]], None]:
+    """Replaces a function of a class or module by the decorated one, which gets the original as its first argument."""
+
+    def replace(replacement: Callable[..., Any]) -> None:
+        original = getattr(owner, name)
+
+        @functools.wraps(original)
+        def call(*arguments: Any, **named: Any) -> Any:
+            return replacement(original, *arguments, **named) if hooked() else original(*arguments, **named)
+
+        setattr(owner, name, call)
+
+    return replace

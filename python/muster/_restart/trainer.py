@@ -1,0 +1,191 @@
+"""Hugging Face's Trainer, and so TRL and PEFT, in a script that is restarted as a whole."""
+
+from __future__ import annotations
+
+import os
+import re
+import sys
+from pathlib import Path
+from types import ModuleType
+from typing import Any, Callable, NoReturn
+
+import torch.distributed as dist
+
+from . import progress, rank, saves, stop, torn
+from .rank import around, tolerated
+from .saves import Save
+from .training import Training
+
+STATE = "trainer_state.json"  # written last
+FOLDER = re.compile(r"checkpoint-(\d+)")
+
+
+def attach(module: ModuleType) -> None:
+    callback = type("MusterCallback", (Events, sys.modules["transformers.trainer_callback"].TrainerCallback), {})
+
+    @around(module.Trainer, "train")
+    def train(original: Callable[..., Any], trainer: Any, resume_from_checkpoint: Any = None, *arguments: Any, **named: Any) -> Any:
+        if Training.current:
+            return original(trainer, resume_from_checkpoint, *arguments, **named)
+        trial = arguments[0] if arguments else named.get("trial")
+        Training.current = training = Training()
+        events = callback(trainer, training, trial)
+        try:
+            events.attach()
+            if trial is None:
+                (resume_from_checkpoint,) = _choose(trainer.args, training, resume_from_checkpoint) or (resume_from_checkpoint,)
+            return original(trainer, resume_from_checkpoint, *arguments, **named)
+        finally:
+            Training.current = None
+            events.detach()
+
+    @around(module.Trainer, "_save_checkpoint")
+    def save(original: Callable[..., Any], trainer: Any, *arguments: Any, **named: Any) -> Any:
+        progress.pause()
+        with saves.logged(_describe(trainer, arguments[1] if len(arguments) > 1 else named.get("trial"))):
+            return original(trainer, *arguments, **named)
+
+
+def _folder_of_step(trainer: Any, trial: Any) -> str:
+    return os.path.join(trainer._get_output_dir(trial), f"checkpoint-{trainer.state.global_step}")
+
+
+@tolerated("log a save of Trainer")
+def _describe(trainer: Any, trial: Any) -> Save:
+    args, folder = trainer.args, _folder_of_step(trainer, trial)
+    if Training.current:  # Trainer makes one step too many after it has resumed from its last one
+        Training.current.saves(folder, trainer.state.global_step, not (trainer.control.should_training_stop or args.save_only_model))
+    ranks = rank.this().neighbors if args.world_size > 1 and not args.save_only_model else ()
+    return Save(folder, [STATE], args.should_save, [f"rng_state_{number}.pth" for number in ranks], f"rng_state_{args.process_index}.pth")
+
+
+@tolerated("choose the checkpoint to resume from")
+def _choose(args: Any, training: Training, asked: Any) -> tuple[Any]:
+    """What `train` is to resume from, in a tuple, given what the script has asked for."""
+    folder = Path(os.path.abspath(args.output_dir))
+    path = Path(os.path.abspath(asked)) if isinstance(asked, (str, os.PathLike)) else None
+    if asked is True or (path and _is_torn_newest(path, folder)):
+        chosen = _newest_whole(folder)
+        if chosen is None:
+            rank.say_for_all(f"{folder} has no checkpoint to resume from yet, so training starts at step 0")
+        return (chosen,)
+    if not rank.this().restarted or args.ignore_data_skip:
+        return (asked,)
+    own = _own_newest(args, training, path)
+    if own:
+        rank.say_for_all(f"resuming from {own}, the newest checkpoint of this run, although the script does not ask for it")
+    return (own or asked,)
+
+
+def _numbered(folder: Path) -> list[Path]:
+    """The checkpoints in the folder, the newest first."""
+    paths = [path for path in folder.glob("checkpoint-*") if FOLDER.fullmatch(path.name)]
+    return sorted(paths, key=lambda path: -int(path.name.partition("-")[2]))
+
+
+def _is_torn_newest(path: Path, folder: Path) -> bool:
+    """Another rank may have set it aside a moment ago."""
+    return path.parent == folder and ((_numbered(folder)[:1] == [path] and not torn.is_whole(path / STATE)) or torn.was_set_aside(path))
+
+
+def _newest_whole(folder: Path) -> str | None:
+    """Sets aside the newer ones, on which Trainer would fail. The log of saves lacks those of a run under torchrun."""
+    for path in _numbered(folder):
+        if torn.is_whole(path / STATE):
+            return str(path)
+        target = torn.set_aside(path)
+        if target:
+            rank.say(f"{path} is torn, because it has no complete {STATE}; moved it to {target}")
+    return None
+
+
+def _own_newest(args: Any, training: Training, asked: Path | None) -> str | None:
+    """Rank 0 chooses, since each node has its own run folder. Every rank has to see the checkpoint."""
+    own = training.checkpoints() if args.process_index == 0 else {}
+    whole = [path for path in own if torn.is_whole(Path(path, STATE))]
+    follows_run = asked is not None and (str(asked) in own or any(asked.stat().st_mtime > os.stat(path).st_mtime for path in whole[-1:]))
+    chosen = [None if follows_run else max(whole, key=own.__getitem__, default=None)]
+    if args.world_size <= 1:
+        return chosen[0]
+    dist.broadcast_object_list(chosen)
+    seen: list[Any] = [None] * dist.get_world_size()
+    dist.all_gather_object(seen, bool(chosen[0] and torn.is_whole(Path(chosen[0], STATE))))
+    return chosen[0] if all(seen) else None
+
+
+class Events:
+    """The methods of a `TrainerCallback`. It is the last one, so it sees what the others have decided."""
+
+    def __init__(self, trainer: Any, training: Training, trial: Any) -> None:
+        self._trainer, self._training, self._trial = trainer, training, trial
+        self._losses: list[Any] = []
+        self._first_step = 0
+        self._stopping = False
+        self._own_step: Any = None  # a `training_step` that the script has set on the object
+
+    @tolerated("follow Trainer")
+    def attach(self) -> None:
+        """Callbacks get the loss only every `logging_steps`, by default 500, so it is taken from `training_step`."""
+        self._own_step = vars(self._trainer).get("training_step")
+        step = self._trainer.training_step
+
+        def training_step(*arguments: Any, **named: Any) -> Any:
+            loss = step(*arguments, **named)
+            self._losses.append(loss)
+            return loss
+
+        self._trainer.training_step = training_step
+        self._trainer.add_callback(self)
+
+    @tolerated("follow Trainer")
+    def detach(self) -> None:
+        stop.leave()
+        self._training.ends()
+        del self._trainer.training_step
+        if self._own_step:
+            self._trainer.training_step = self._own_step
+        self._trainer.remove_callback(self)
+
+    def on_train_begin(self, args: Any, state: Any, control: Any, **_: Any) -> None:
+        self._first_step = state.global_step
+        self._training.begins(state.global_step, _why_not_resumed(args))
+        stop.enter()
+
+    def on_step_begin(self, args: Any, state: Any, control: Any, **_: Any) -> None:
+        progress.resume()
+
+    def on_step_end(self, args: Any, state: Any, control: Any, **_: Any) -> None:
+        losses, self._losses = self._losses, []
+        samples = args.train_batch_size * args.gradient_accumulation_steps * args.world_size
+        self._training.stepped(state.global_step, losses, samples, state.max_steps)
+        if stop.reached() and not control.should_training_stop:  # a finished training may export its model
+            self._stopping = control.should_save = True
+            control.should_evaluate = False  # it could outlast the grace period
+        if control.should_evaluate or control.should_save or control.should_training_stop or state.epoch % 1 == 0:
+            progress.pause()
+
+    def on_epoch_end(self, args: Any, state: Any, control: Any, **_: Any) -> None:
+        progress.pause()
+
+    def on_prediction_step(self, args: Any, state: Any, control: Any, **_: Any) -> None:
+        """A stop does not wait for the end of Trainer's own evaluation. A script's own may have swapped the weights."""
+        progress.pause()
+        stock = getattr(self._trainer.evaluate, "__module__", "").startswith(("transformers.", "trl."))
+        if control.should_evaluate and stock and state.global_step > self._first_step and stop.reached() and not control.should_training_stop:
+            self._stopping = True
+            self._trainer._save_checkpoint(self._trainer.model_wrapped, self._trial)
+            self._trainer.callback_handler.on_save(args, state, control)
+
+    def on_save(self, args: Any, state: Any, control: Any, **_: Any) -> None:
+        if self._stopping:
+            self._end(state.global_step)
+
+    def _end(self, step: int) -> NoReturn:
+        stop.end(f"stopped after step {step}, which is saved in {_folder_of_step(self._trainer, self._trial)}")
+
+
+def _why_not_resumed(args: Any) -> str:
+    for option in ("save_only_model", "ignore_data_skip"):
+        if getattr(args, option, False):
+            return f"with {option}, Muster does not resume by itself; pass resume_from_checkpoint to train()"
+    return "this run has no whole checkpoint that all ranks can read; lower save_steps to lose less"

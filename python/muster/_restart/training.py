@@ -1,0 +1,91 @@
+"""One training of a script, such as a call of `train()`, and what earlier starts in this run have noted about it."""
+
+from __future__ import annotations
+
+import json
+import os
+from typing import Any
+
+from . import progress, rank
+from .losses import LossReader
+from .rank import tolerated
+
+_count = 0
+
+
+class Training:
+    """Each start of a script makes its trainings in the same order, so their number tells them apart.
+
+    The first rank of each node keeps the notes in the run folder: the newest step, and a line for each checkpoint.
+    """
+
+    current: Training | None = None  # of a framework's trainer, whose inner calls are not those of a script's own loop
+
+    def __init__(self) -> None:
+        global _count
+        self._number, _count = _count, _count + 1
+        self._folder = rank.this().run_folder / "restart"
+        self._losses = LossReader()
+        self._step_file: int | None = None
+
+    @tolerated("count the steps that a restart has lost")
+    def begins(self, step: int | None, advice: str) -> None:
+        """Says what a restart has cost. `step` is where training begins, if known; `advice` tells how to resume."""
+        if not rank.this().first_of_node:
+            return
+        self._folder.mkdir(exist_ok=True)
+        self._step_file = os.open(self._folder / f"step-{self._number}", os.O_RDWR | os.O_CREAT, 0o600)
+        reached = int(os.pread(self._step_file, 20, 0) or 0)
+        if step == 0 and reached:
+            rank.say_for_all(f"training begins again at step 0 and has lost {reached} steps: {advice}")
+        elif step and reached > step:
+            rank.say_for_all(f"training resumes after step {step}; it had reached step {reached}")
+
+    @tolerated("report the steps")
+    def stepped(self, step: int, loss: list[Any], units: float = 0, of: int | None = None) -> None:
+        """Reports a finished step, whose loss is the sum of the given parts."""
+        reporter = progress.reporter()
+        if not reporter.by_script:
+            reporter.step(step, self._read(loss), units, of, self._losses.newest)
+        if self._step_file is not None:
+            os.pwrite(self._step_file, b"%20d" % step, 0)
+
+    @tolerated("show the loss")
+    def _read(self, loss: list[Any]) -> float | None:
+        return self._losses.read(loss)
+
+    def ends(self) -> None:
+        progress.finish()
+        if self._step_file is not None:
+            os.close(self._step_file)
+            self._step_file = None
+
+    @tolerated("note a checkpoint in the run folder")
+    def saves(self, path: str, step: int, resumable: bool = True) -> None:
+        """Notes a checkpoint before it is written."""
+        if rank.this().first_of_node:
+            self._folder.mkdir(exist_ok=True)
+            note = {"path": os.path.abspath(path), "step": step, "training": self._number, "resumable": resumable}
+            with open(self._folder / "checkpoints.jsonl", "a", encoding="utf-8") as file:
+                file.write("\n" + json.dumps(note))
+
+    def checkpoints(self) -> dict[str, int]:
+        """The step of each checkpoint that this training has begun to write in this run, and can resume from."""
+        notes = {note["path"]: note for note in read_lines(self._folder / "checkpoints.jsonl")}
+        return {path: note["step"] for path, note in notes.items() if note["training"] == self._number and note["resumable"]}
+
+
+def read_lines(path: os.PathLike[str]) -> list[dict[str, Any]]:
+    """The JSON objects of a file, one a line, without a line that a kill has cut short."""
+    try:
+        with open(path, encoding="utf-8") as file:
+            lines = file.read().splitlines()
+    except FileNotFoundError:
+        return []
+    objects = []
+    for line in lines:
+        try:
+            objects.append(json.loads(line))
+        except ValueError:
+            continue
+    return objects
