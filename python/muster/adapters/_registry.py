@@ -18,6 +18,7 @@ ENTRY_POINTS = "muster.adapters"
 BUILT_IN: dict[str, str] = {
     "lightning.pytorch": "muster.adapters._lightning:LightningAdapter",
     "pytorch_lightning": "muster.adapters._lightning:LightningAdapter",
+    "transformers.trainer": "muster.adapters._transformers:TrainerAdapter",
 }
 
 # Functions that take the main script's syntax tree and its path, and return another tree or None.

@@ -1,0 +1,154 @@
+"""One call of `train()` by the script, through all process groups."""
+
+from __future__ import annotations
+
+import os
+from typing import Any, Callable, NamedTuple
+
+import torch
+import transformers
+
+from ... import adapters
+from ..._groups.spread import gather
+from ...run import Run
+from .. import _accelerate_state as accelerate_state
+from .._positions import DataPosition
+from . import checkpoints
+from .attributes import Attributes
+from .callbacks import Callbacks
+from .loop import Kept, TrainingLoop
+from .patches import Patches
+from .sharding import Unsharded
+from .tensorboard import TensorBoard
+from .weights import FrozenBase
+
+# Arguments that depend on the rank or on when the process started.
+OF_THE_PROCESS = ("local_rank", "output_dir", "logging_dir", "run_name", "resume_from_checkpoint", "hub_token", "hub_model_id")
+
+
+class Settings(NamedTuple):
+    """What a spare, which ran the script later, may have computed differently."""
+
+    checkpoint: Any
+    output_dir: str
+    tensorboard: str | None
+
+
+class TrainCall:
+    """Enters Trainer's own `train()` in each group, with the same Trainer.
+
+    train_from: calls it with a `resume_from_checkpoint`
+    """
+
+    def __init__(self, trainer: Any, train_from: Callable[[Any], Any], checkpoint: Any) -> None:
+        self._trainer, self._train_from, self._checkpoint = trainer, train_from, checkpoint
+        attributes = Attributes()
+        callbacks = Callbacks(trainer, attributes)
+        self._kept = Kept(attributes, callbacks, TensorBoard(trainer, callbacks), DataPosition(), FrozenBase())
+        self._settings: Settings | None = None
+        self._main = (False, False)  # whether this process was the first of the world, and of its host
+        self._unsharded: Unsharded | None = None
+        self._unwrap: Callable[[], None] | None = None
+        self._trainable = [(parameter, parameter.requires_grad) for parameter in trainer.model.parameters()]
+
+    def run(self) -> Any:
+        trainer = self._trainer
+        arguments = {name: value for name, value in vars(trainer.args).items() if isinstance(value, (bool, int, float, str))}
+        arguments = {name: value for name, value in arguments.items() if name not in OF_THE_PROCESS and not name.startswith("_")}
+        return adapters.train(
+            self._enter,
+            lambda: self._train_from(self._checkpoint),
+            sharded=trainer.is_fsdp_enabled,
+            cpu=trainer.args.device.type == "cpu",
+            inputs={"the training data": trainer.train_dataset, "the training arguments": arguments},
+        )
+
+    def _enter(self, run: Run) -> Any:
+        self._leave()
+        self._rebind(run)
+        first = self._agree(run)
+        self._unwrap = self._note_wrappers()
+        try:
+            with Patches() as patches:
+                if self._trainer.is_fsdp_enabled:
+                    patches.wrap(self._trainer, "_prepare_for_training", self._shard)
+                loop = TrainingLoop(run, self._trainer, self._kept, patches, first)
+                return self._train_from(loop.install() if run.step else loop.install_fresh(self._checkpoint))
+        except BaseException:
+            self._leave()
+            raise
+
+    def _shard(self, prepare: Callable[..., Any], *arguments: Any) -> Any:
+        self._unsharded = self._unsharded or Unsharded(self._trainer.model)
+        prepared = prepare(*arguments)
+        self._unsharded.release()
+        return prepared
+
+    def _rebind(self, run: Run) -> None:
+        trainer, args = self._trainer, self._trainer.args
+        accelerate_state.rebind(run, args.distributed_state, trainer.accelerator.state)
+        vars(args)["_setup_devices"] = run.device
+        if args.local_rank != -1:
+            args.local_rank = run.local_rank
+        main = run.rank == 0, run.local_rank == 0
+        if any(now and not before for now, before in zip(main, self._main)):  # callbacks prepare more in such a process
+            self._kept.callbacks.forget()
+            transformers.logging.set_verbosity(args.get_process_log_level())
+        self._main = main
+        if not run.step:
+            self._kept.attributes.reset()
+
+    def _agree(self, run: Run) -> bool:
+        """New processes take the settings of those that have trained. Returns whether none has."""
+        trainer, kept = self._trainer, self._kept
+        own = self._settings or Settings(self._checkpoint, trainer.args.output_dir, kept.tensorboard.own_folder())
+        offers = gather((self._settings is not None, tuple(own), kept.callbacks.collective))
+        known = [settings for has_trained, settings, _ in offers if has_trained]
+        self._settings = Settings(*(known[0] if known else offers[0][1]))
+        self._checkpoint, trainer.args.output_dir = self._settings.checkpoint, self._settings.output_dir
+        kept.tensorboard.folder = kept.tensorboard.folder or self._settings.tensorboard
+        kept.callbacks.collective.update(*(collective for _, _, collective in offers))
+        if trainer.args.should_save:
+            os.makedirs(trainer.args.output_dir, exist_ok=True)
+        if trainer.args.push_to_hub and run.rank == 0 and trainer.hub_model_id is None:
+            trainer.init_hf_repo()
+        if self._checkpoint is True and not run.step:
+            if trainer.args.should_save:
+                checkpoints.clean(trainer, 0)
+            gather(None)  # no rank looks for the newest checkpoint before that
+        return not known
+
+    def _note_wrappers(self) -> Callable[[], None]:
+        """Returns a function that takes off what `train()` puts on the model, which it would put on twice."""
+        trainer, model = self._trainer, self._trainer.model
+        before = {name: vars(model).get(name) for name in ("forward", "_original_forward", "_is_accelerate_prepared")}
+
+        def unwrap() -> None:
+            for name, value in before.items():
+                vars(trainer.model).pop(name, None)
+                if value is not None and trainer.model is model:
+                    vars(model)[name] = value
+            trainer.model_wrapped = trainer.model
+            for parameter, requires_grad in self._trainable:  # DDP must be made of the same parameters on all ranks
+                parameter.requires_grad_(requires_grad)
+
+        return unwrap
+
+    def _leave(self) -> None:
+        """Lets go of DDP, which holds the group, and of what an interrupted step has left."""
+        trainer, unwrap, self._unwrap = self._trainer, self._unwrap, None
+        if unwrap is None:
+            return
+        accelerator = trainer.accelerator
+        accelerator._models, accelerator._optimizers, accelerator._dataloaders = [], [], []
+        accelerate_state.abandon_step(trainer.optimizer)
+        if self._unsharded:
+            self._unsharded.put_back()
+            trainer.optimizer = trainer.lr_scheduler = trainer.callback_handler.optimizer = trainer.callback_handler.lr_scheduler = None
+        unwrap()
+        evaluating = trainer.callback_handler.eval_dataloader  # `gather_for_metrics` would take it for the loader in use
+        loaders = accelerator.gradient_state.dataloader_references
+        accelerator.gradient_state.dataloader_references = [None, *(each for each in loaders if each is not None and each is not evaluating)]
+        hook = getattr(trainer, "neftune_hook_handle", None)
+        if isinstance(hook, torch.utils.hooks.RemovableHandle):
+            hook.remove()

@@ -1,0 +1,96 @@
+"""Delivers Trainer's events so that callbacks notice a recovery as little as possible."""
+
+from __future__ import annotations
+
+import collections
+import copy
+from typing import Any, Callable
+
+from transformers.trainer_callback import ExportableState
+
+from ..._state.collective_state_dict import collectives
+from .attributes import Attributes
+
+
+class Callbacks:
+    """Of one process, through all its groups.
+
+    collective: pairs of event and callback that have run a collective, so that all ranks must take part when one repeats them
+    """
+
+    def __init__(self, trainer: Any, attributes: Attributes) -> None:
+        self._trainer, self._attributes = trainer, attributes
+        self.collective: set[tuple[str, str]] = set()
+        self._begun: set[tuple[str, str]] = set()
+        self._epoch: int | None = None
+        self._logged: set[tuple[str, int, int]] = set()  # callback, step and length of the history
+
+    def named(self) -> dict[str, Any]:
+        """By names that are the same in every process."""
+        counts: dict[str, int] = collections.Counter()
+        found = {}
+        for callback in self._trainer.callback_handler.callbacks:
+            kind = type(callback).__name__
+            counts[kind] += 1
+            found[kind if counts[kind] == 1 else f"{kind}_{counts[kind]}"] = callback
+        return found
+
+    def watch(self) -> None:
+        """Progress bars and integrations have only state that belongs to their process."""
+        for name, callback in self.named().items():
+            if isinstance(callback, ExportableState):
+                self._attributes.watch(name, callback, set(), tuple(callback.state().get("attributes", ())))
+            elif not type(callback).__module__.startswith("transformers.") and hasattr(callback, "__dict__"):
+                self._attributes.watch(name, callback, set())
+
+    def forget(self) -> None:
+        """The next group begins training for the callbacks again."""
+        self._begun, self._epoch, self._logged = set(), None, set()
+
+    def train_begins(self, held_back: Callable[[Any], bool]) -> None:
+        """Once in each process."""
+        self._begin("on_train_begin", held_back)
+        for callback in self._trainer.callback_handler.callbacks:
+            bar = getattr(callback, "prediction_bar", None)  # of an evaluation that was cut short
+            if bar is not None:
+                bar.close()
+                callback.prediction_bar = None
+
+    def epoch_begins(self, epoch: int, resumed: bool) -> None:
+        """resumed: the epoch began before the last commit, so a process that was there has seen that"""
+        if not resumed or epoch != self._epoch:
+            self._begun = {each for each in self._begun if each[0] != "on_epoch_begin"}
+        self._epoch = epoch
+        self._begin("on_epoch_begin", lambda _: False)
+
+    def _begin(self, event: str, held_back: Callable[[Any], bool]) -> None:
+        for name, callback in self.named().items():
+            key = event, name
+            if not held_back(callback) and (key not in self._begun or key in self.collective):
+                before = collectives()
+                try:
+                    self.deliver(callback, event)
+                finally:
+                    if collectives() != before:
+                        self.collective.add(key)
+                self._begun.add(key)
+
+    def log(self, logs: dict[str, Any], held_back: Callable[[Any], bool]) -> None:
+        """When a tail is repeated, callbacks that only passed the line on do not get it again."""
+        trainer = self._trainer
+        step = trainer.state.global_step
+        self._logged = {each for each in self._logged if each[1] == step}
+        for name, callback in self.named().items():
+            key = name, step, len(trainer.state.log_history)
+            if held_back(callback) or key in self._logged:
+                continue
+            before = collectives(), dict(vars(trainer.control)), list(logs)
+            self.deliver(callback, "on_log", logs=logs)
+            if before == (collectives(), vars(trainer.control), list(logs)) and not self._attributes.has_state(name):
+                self._logged.add(key)
+
+    def deliver(self, callback: Any, event: str, **named: Any) -> None:
+        trainer = self._trainer
+        handler = copy.copy(trainer.callback_handler)
+        handler.callbacks = [callback]
+        trainer.control = type(handler).call_event(handler, event, trainer.args, trainer.state, trainer.control, **named)

@@ -1,0 +1,75 @@
+"""Where Trainer's loop stands: the part of its state that all ranks share and that is no tensor."""
+
+from __future__ import annotations
+
+import time
+from typing import Any
+
+import torch
+
+from ..._tensors.parts import DTensor
+
+OF_THIS_RUN = ("is_local_process_zero", "is_world_process_zero", "max_steps", "num_train_epochs", "train_batch_size")
+INTERVALS = ("logging_steps", "eval_steps", "save_steps")
+SUMS = ("_total_loss_scalar", "_globalstep_last_logged", "_initial_num_input_tokens_seen")
+
+
+class Progress:
+    """
+    epoch, steps: the epoch of the last commit, and how many of its steps are done
+    closed: that epoch's `on_epoch_end` is done, with the evaluation that follows
+    step_end_due: the callbacks' `on_step_end` belongs to the tail and has not run
+    grad_norm, learning_rate: of the last step, for its log line
+    started: when training would have begun, had it never been stopped
+    """
+
+    def __init__(self, trainer: Any) -> None:
+        self._trainer = trainer
+        self.epoch = self.steps = 0
+        self.closed = self.step_end_due = False
+        self.grad_norm: Any = None
+        self.learning_rate: float | None = None
+        self.started = time.time()
+        self._parameters: list[torch.Tensor] = []
+
+    def watch(self) -> None:
+        """The model is prepared."""
+        self._parameters = list(self._trainer.model.parameters())
+
+    def stepped(self, grad_norm: Any, learning_rate: float | None) -> None:
+        self.steps += 1
+        self.grad_norm, self.learning_rate = grad_norm.to_local() if isinstance(grad_norm, DTensor) else grad_norm, learning_rate
+
+    def save(self) -> dict[str, Any]:
+        trainer = self._trainer
+        return {
+            "position": (self.epoch, self.steps, self.closed, self.step_end_due),
+            "last_step": (self.grad_norm, self.learning_rate),
+            "seconds": time.time() - self.started,
+            "state": vars(trainer.state),
+            "control": vars(trainer.control),
+            "sums": {name: getattr(trainer, name) for name in SUMS if hasattr(trainer, name)},
+            "training": trainer.model.training,
+            "requires_grad": [parameter.requires_grad for parameter in self._parameters],
+        }
+
+    def load(self, saved: dict[str, Any], steps_per_epoch: int) -> None:
+        """May be called again: Trainer resets some of this before its first epoch."""
+        trainer = self._trainer
+        self.epoch, self.steps, self.closed, self.step_end_due = saved["position"]
+        self.grad_norm, self.learning_rate = saved["last_step"]
+        self.started = time.time() - saved["seconds"]
+        state, control = trainer.state, trainer.control
+        callbacks = {**state.stateful_callbacks, **saved["state"]["stateful_callbacks"]}  # `--resume` may have added one
+        vars(state).update({name: value for name, value in saved["state"].items() if name not in OF_THIS_RUN + INTERVALS})
+        state.stateful_callbacks = callbacks
+        vars(control).update(saved["control"])
+        vars(trainer).update(saved["sums"])
+        trainer.model.train(saved["training"])  # TRL logs the metrics of the mode that the model is in
+        for parameter, requires_grad in zip(self._parameters, saved["requires_grad"]):
+            parameter.requires_grad_(requires_grad)
+        if state.global_step >= state.max_steps:
+            control.should_training_stop = True
+        elif state.global_step >= saved["state"]["max_steps"]:  # a finished run is resumed with more steps
+            control.should_training_stop = False
+            self.closed = self.closed and self.steps >= steps_per_epoch

@@ -1,0 +1,109 @@
+"""Which versions and set-ups of Trainer recover in place. Each function returns the reason against it, or None."""
+
+from __future__ import annotations
+
+import inspect
+import os
+import sys
+from typing import Any
+
+import torch
+
+# By version of transformers, the private methods that only it has, with their first parameters.
+VERSIONS: dict[str, dict[str, tuple[str, ...]]] = {
+    "4.57": {"_load_callback_state": (), "compare_trainer_and_checkpoint_args": (), "_rotate_checkpoints": ("use_mtime", "output_dir")},
+    "5.18": {
+        "_init_training_state": ("max_steps", "num_update_steps_per_epoch", "num_train_epochs", "resume_from_checkpoint"),
+        "_prepare_for_training": ("max_steps", "train_dataloader", "resume_from_checkpoint"),
+        "_run_epoch": ("model", "epoch", "train_dataloader"),
+    },
+}
+HOOKS = {
+    "train": ("resume_from_checkpoint", "trial"),
+    "get_batch_samples": ("epoch_iterator", "num_batches", "device"),
+    "set_initial_training_values": ("args", "dataloader"),
+    "_maybe_log_save_evaluate": ("tr_loss", "grad_norm", "model", "trial", "epoch", "ignore_keys_for_eval", "start_time", "learning_rate"),
+    "_evaluate": ("trial",),
+    "_get_train_sampler": (),
+    "_save_checkpoint": ("model",),
+    "_load_rng_state": ("checkpoint",),
+}
+LOOPS = ("_inner_training_loop", "_run_epoch", "_init_training_state")
+
+# TRL's other trainers keep generated batches, or a generation engine, between steps.
+TRL_TRAINERS = ("SFTTrainer", "DPOTrainer", "BaseTrainer", "_BaseTrainer")
+
+
+def unknown_version(module: Any) -> str | None:
+    """module: transformers.trainer"""
+    version = module.__version__
+    private = VERSIONS.get(".".join(version.split(".")[:2]))
+    if private is None:
+        return f"Muster knows the Trainer of transformers {' and '.join(VERSIONS)}, not of {version}"
+    for name, first in {**HOOKS, **private}.items():
+        method = getattr(module.Trainer, name, None)
+        if method is None or tuple(inspect.signature(method).parameters)[1 : 1 + len(first)] != first:
+            return f"Trainer.{name} of transformers {version} is not as Muster knows it"
+    return None
+
+
+def unsupported(trainer: Any, trial: Any) -> str | None:
+    """Decided before the first step, and alike on all ranks."""
+    feature = _feature(trainer, trial)
+    return f"Trainer does not recover in place with {feature}" if feature else _subclass(trainer) or _not_distributed(trainer)
+
+
+def _feature(trainer: Any, trial: Any) -> str | None:
+    args, accelerator, model = trainer.args, trainer.accelerator, trainer.model
+    fsdp = getattr(accelerator.state, "fsdp_plugin", None)
+    optimizers = [value for name, value in vars(trainer).items() if name != "optimizer" and isinstance(value, torch.optim.Optimizer)]
+    used = {
+        "a hyperparameter search": trial is not None,
+        "DeepSpeed": trainer.is_deepspeed_enabled,
+        "FSDP1": fsdp is not None and fsdp.fsdp_version != 2,
+        "FSDP2 before transformers 5": fsdp is not None and not hasattr(trainer, "_run_epoch"),
+        "FSDP2 and cpu_ram_efficient_loading or cpu_offload": fsdp is not None and (fsdp.cpu_ram_efficient_loading or _offloads(fsdp)),
+        "FSDP2 and model_init, torch_compile or a reference model": fsdp is not None
+        and (trainer.model_init or args.torch_compile or getattr(trainer, "ref_model", None) is not None),
+        "FSDP2 and an optimizer or scheduler that the script has made": fsdp is not None and (trainer.optimizer or trainer.lr_scheduler),
+        "tensor, context or model parallelism": getattr(accelerator, "parallelism_config", None) is not None
+        or getattr(model, "_device_mesh", None) is not None
+        or trainer.is_model_parallel,
+        f"{args.device.type} devices": args.device.type not in ("cpu", "cuda"),
+        "a quantized model": getattr(model, "hf_quantizer", None) is not None,
+        "FP8": accelerator.mixed_precision == "fp8",
+        "auto_find_batch_size": args.auto_find_batch_size,
+        "enable_jit_checkpoint": getattr(args, "enable_jit_checkpoint", False),
+        "past_index": getattr(args, "past_index", -1) >= 0,
+        "dataloader_in_order=False": not getattr(args, "dataloader_in_order", True),
+        "the sampling strategy batch_rebalance": getattr(args, "train_sampling_strategy", None) == "batch_rebalance",
+        "an optimizer that updates during the backward pass": any(word in str(args.optim).lower() for word in ("lomo", "layerwise")),
+        "a second optimizer": any(each is not trainer.optimizer for each in optimizers),
+    }
+    return next((name for name, is_used in used.items() if is_used), None)
+
+
+def _offloads(fsdp: Any) -> bool:
+    return fsdp.cpu_offload is True or type(fsdp.cpu_offload).__name__ == "CPUOffloadPolicy"
+
+
+def _subclass(trainer: Any) -> str | None:
+    classes = type(trainer).__mro__
+    for each in classes[: classes.index(sys.modules["transformers.trainer"].Trainer)]:
+        if each.__module__.startswith("trl.") and each.__name__ not in TRL_TRAINERS:
+            return f"of TRL's trainers only SFTTrainer and DPOTrainer recover in place, not {each.__name__}"
+        for name in LOOPS:
+            if name in vars(each):
+                return f"{each.__name__} has a training loop of its own ({name})"
+    return None
+
+
+def _not_distributed(trainer: Any) -> str | None:
+    """The ranks would train different models, as they do under torchrun, and none could stand in for another."""
+    if int(os.environ.get("WORLD_SIZE", "1")) == 1:
+        return None
+    if trainer.args.world_size == 1:
+        return "Trainer runs each rank alone (without a GPU it needs use_cpu=True)"
+    if getattr(trainer.model_wrapped, "_is_accelerate_prepared", False) and trainer.model_wrapped is trainer.model:
+        return "Accelerate prepared the model before train(), for evaluate() or predict(), and will not wrap it in DDP"
+    return None
