@@ -644,6 +644,8 @@ class Run:
         self._note_own()
         if self._saver:
             self._saver.before_update(self)
+        if self.own:
+            self.own.mirror()
         if self._agreement:
             self._agreement.reach(self.step + 1)
 

@@ -30,8 +30,8 @@ class PerRank:
     Note:
         For example, `run.restore(model=model, buffer=muster.PerRank(replay_buffer))`.
 
-        If the records of some ranks were lost with their host, these ranks take what `resize` makes of the other ranks'
-        states, provided that `early` is set.
+        With `early`, on several hosts each rank sends its state to one rank of another host before each update. If both are
+        lost, its successor takes what `resize` makes of the other ranks' states.
     """
 
     def __init__(self, value: Any, resize: Callable[[list[Any]], Any] | None = None, early: bool = False) -> None:

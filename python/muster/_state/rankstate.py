@@ -12,6 +12,7 @@ from typing import Any, NamedTuple
 import torch
 from torch.utils.data import DataLoader, IterableDataset
 
+from .._groups.mirror import Mirror
 from .._groups.spread import gather, spread
 from . import later, rankplan, records, rng, tail, validation, zero
 from .perrank import Kind, Own, is_large, taken_as_shared
@@ -61,6 +62,7 @@ class RankState:
         self._built = self._values([name for name, each in own.items() if not _is_costly(each)])
         self._wanted: dict[str, Wanted] = {}
         self._neighbors = [run.rank]  # the ranks of this node
+        self._mirror: Mirror | None = None
         self._committed: Record | None = None
         self._before_tail: Record | None = None  # if `_committed` is from after it
         self._open: list[Record] = []  # taken during this step
@@ -110,6 +112,8 @@ class RankState:
             self._wanted[name] = Wanted(kind, differs, resizes, without, early)
             if differs and kind is Kind.GUESSED and not run.step:
                 run.say(f"`{name}` differs between ranks, so each rank keeps its own")
+        if len(run.form.get("hosts") or ()) > 1 and not run.sharded and any(want.early for want in self._wanted.values()):
+            self._mirror = Mirror(run.rank, run.form["hostOf"])
         if run.step:
             self._resume(offers, mine)
 
@@ -231,6 +235,13 @@ class RankState:
         self._open.append(record)
         if backward:
             self._last_backward = record
+
+    def mirror(self) -> None:
+        """Called by all ranks after the last `note` of a step, and before they agree to update. A record that is final by then
+        makes up for a lost host; the snapshots of a sharded state are copied to other hosts anyway."""
+        if self._mirror and self._open:
+            for content in self._mirror.exchange(records.encode(self._open[-1])):
+                self._files.write_mirrored(records.decode(content))
 
     def commit(self, step: int, with_tail: bool = False) -> None:
         """This step is complete on this rank, except for its tail."""

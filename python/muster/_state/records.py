@@ -133,6 +133,10 @@ class RecordFiles:
         """The record of the commit stays, since another rank may not get to the end of the tail."""
         _write(self._path(record, f"done{record.step % COMMITS_KEPT}"), record)
 
+    def write_mirrored(self, record: Record) -> None:
+        """Of a rank on another host."""
+        _write(self._path(record, f"mirrored{record.step % COMMITS_KEPT}"), record)
+
     def replace(self, record: Record) -> None:
         """For a committed record whose file may hold the only other record of the same step."""
         self._replace(record, record.step % COMMITS_KEPT)
