@@ -2,15 +2,15 @@
 
 from __future__ import annotations
 
-import contextlib
 import json
 import re
 import shutil
-import tempfile
 from pathlib import Path
 from typing import Any
 
 from transformers import trainer_utils
+
+from ..._restart import torn
 
 STATE = "trainer_state.json"  # written last
 
@@ -20,22 +20,13 @@ def clean(trainer: Any, step: int) -> None:
     folder = Path(trainer.args.output_dir)
     found = {int(match[1]): path for path in folder.glob("checkpoint-*") if (match := re.fullmatch(r"checkpoint-(\d+)", path.name))}
     for number, path in found.items():
-        if number >= step and not _is_whole(path):
+        if number >= step and not torn.is_whole(path / STATE):
             if number == step and step:
                 shutil.rmtree(path, ignore_errors=True)
             else:
-                with contextlib.suppress(FileNotFoundError):  # another host was faster
-                    path.rename(Path(tempfile.mkdtemp(prefix=".torn-", dir=folder), path.name))
+                torn.set_aside(path)
     if step in found and found[step].exists() and max(found) == step:
         _finish_rotation(trainer, json.loads((found[step] / STATE).read_bytes()).get("best_model_checkpoint"))
-
-
-def _is_whole(checkpoint: Path) -> bool:
-    try:
-        json.loads((checkpoint / STATE).read_bytes())
-    except (OSError, ValueError):
-        return False
-    return True
 
 
 def _finish_rotation(trainer: Any, best: str | None) -> None:
