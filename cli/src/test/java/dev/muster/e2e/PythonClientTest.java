@@ -21,12 +21,17 @@ class PythonClientTest {
   @Test
   @Tag("smoke")
   void givenThePackage_whenItsQuickTestsRun_thenAllPass() throws Exception {
-    pytest(Torch.python(), "-m", "not slow", REPORT + "quick.xml");
+    pytest(Torch.python(), "tests", "-m", "not slow", REPORT + "quick.xml");
   }
 
   @Test
   void givenThePackage_whenItsSlowTestsRun_thenAllPass() throws Exception {
-    pytest(Torch.python(), "-m", "slow", REPORT + "slow.xml");
+    pytest(Torch.python(), "tests", "-m", "slow", REPORT + "slow.xml");
+  }
+
+  @Test
+  void givenTheFrameworks_whenTheirTestsRun_thenAllPass() throws Exception {
+    pytest(FrameworkRuns.python(), "tests/frameworks", REPORT + "frameworks.xml");
   }
 
   @Test
@@ -34,6 +39,7 @@ class PythonClientTest {
     // These two files use no PyTorch.
     pytest(
         Torch.oldest(),
+        "tests",
         "-m",
         "not slow",
         "--ignore=tests/test_preload.py",
@@ -45,7 +51,7 @@ class PythonClientTest {
         Programs.output(List.of(python, "-c", "import pytest"), Await.LONG).isPresent(),
         "no pytest for " + python);
     var command = new ArrayList<>(List.of(python, "-m", "pytest", "-p", "no:cacheprovider"));
-    command.addAll(List.of("--durations=5", "tests"));
+    command.add("--durations=5");
     command.addAll(List.of(flags));
     var builder =
         new ProcessBuilder(command).directory(new File("../python")).redirectErrorStream(true);
