@@ -21,13 +21,15 @@ PAGE = HOME / "docs" / "reference" / "python-api.md"
 API = {
     "elastic": [],
     "Run": ["restore", "steps", "report", "mesh", "batch", "register", "start_at", "plan", "begin_step", "commit_step"]
-    + ["begin_tail", "end_tail", "guard_parameters", "end_steps"],
+    + ["begin_tail", "end_tail", "guard_parameters", "end_steps", "agree_on_updates"],
     "GroupEnded": [],
     "Samples": ["weight", "share", "indices", "epoch"],
     "PerRank": [],
     "PlainState": ["of"],
     "Part": [],
     "step": [],
+    "training_loop": [],
+    "stateless": [],
     "checkpoint.save": [],
     "checkpoint.load": [],
     "checkpoint.Saved": [],

@@ -20,10 +20,11 @@ from ._data.dataset import Samples
 from ._state.perrank import PerRank
 from ._state.plain import PlainState
 from ._tensors.parts import Part
+from .adapters._loops.explicit import stateless, training_loop
 from .elastic import elastic
 from .run import GroupEnded, Run
 from .steps import step
 
-__all__ = ["GroupEnded", "Part", "PerRank", "PlainState", "Run", "Samples", "checkpoint", "elastic", "optim", "step"]
+__all__ = ["GroupEnded", "Part", "PerRank", "PlainState", "Run", "Samples", "checkpoint", "elastic", "optim", "stateless", "step", "training_loop"]
 
 _aliases.install()

@@ -425,6 +425,16 @@ class Run:
         self.state.begins(self.tail_pending)
         self._stepping, self._in_step = True, False
 
+    def agree_on_updates(self) -> None:
+        """Let no rank update before all have recorded their own state. Call it on all ranks, before `restore`.
+
+        Note:
+            A `PerRank` that changes between the backward pass and the update then costs no rollback. It adds a small
+            collective to each step, and saves the record in each backward pass.
+        """
+        if self._agent and self.world_size > 1 and not self._agreement:
+            self._agreement = Agreement(self._agent, self.generation)
+
     def plan(self, total: int) -> None:
         """Report the step at which training ends."""
         if self._agent and self.rank == 0:

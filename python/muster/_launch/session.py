@@ -136,6 +136,10 @@ class Session:
         """Whether this is a spare in its prelude."""
         return self._worker.stands_in and self._start.way is Way.AHEAD
 
+    def will_be_restored(self) -> bool:
+        """Whether training is past step 0, or will be by the time this process trains."""
+        return self.is_ahead() or self._worker.form["startStep"] > 0
+
     def own_world_size(self) -> int | None:
         """The world size for which the script has set itself up, if it has looked at it."""
         return self._start.prelude.place.size if self._start.prelude.reads_world_size() else None

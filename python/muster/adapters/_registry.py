@@ -22,7 +22,7 @@ BUILT_IN: dict[str, str] = {
 }
 
 # Functions that take the main script's syntax tree and its path, and return another tree or None.
-REWRITERS: list[str] = []
+REWRITERS = ["muster.adapters._loops.rewriting:rewrite"]
 
 
 class Adapters:

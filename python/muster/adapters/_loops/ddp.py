@@ -1,0 +1,61 @@
+"""Moves a DDP wrapper to another process group. The script refers to the wrapper, so it must remain the same object."""
+
+from __future__ import annotations
+
+import functools
+import inspect
+from typing import Any
+
+import torch
+from torch.nn.parallel import DistributedDataParallel
+
+from ... import adapters
+
+ARGUMENTS = "_muster_arguments"
+
+
+def watch_constructor() -> None:
+    """Notes the arguments of each wrapper. A spare has neither a real group nor a GPU, so its wrapper only forwards calls."""
+    plain = DistributedDataParallel.__init__
+
+    @functools.wraps(plain)
+    def construct(wrapper: Any, module: torch.nn.Module, *arguments: Any, **named: Any) -> None:
+        if adapters.ahead():
+            torch.nn.Module.__init__(wrapper)
+            wrapper.module, wrapper.forward, wrapper._comm_hooks = module, module.__call__, []
+        else:
+            plain(wrapper, module, *arguments, **named)
+        setattr(wrapper, ARGUMENTS, None if arguments else named)
+
+    DistributedDataParallel.__init__ = construct  # type: ignore[method-assign, assignment]
+
+
+def objection(wrapper: Any) -> str | None:
+    named = getattr(wrapper, ARGUMENTS, None)
+    if "init_sync" not in inspect.signature(DistributedDataParallel.__init__).parameters:
+        return f"DDP of PyTorch {torch.__version__} cannot be moved to another group"
+    if named is None or any(
+        named.get(name) for name in ("process_group", "device_mesh", "mixed_precision", "delay_all_reduce_named_params")
+    ):
+        return "its DDP wrapper has a process group or a gradient reduction of its own"
+    return "its DDP wrapper has a communication hook" if wrapper._comm_hooks else None
+
+
+def detach(wrapper: Any) -> None:
+    """The group must outlive the reducer, which would wait for the group's threads without releasing the interpreter."""
+    attributes = vars(wrapper)
+    if "reducer" in attributes:
+        wrapper.reducer._remove_autograd_hooks()
+    for name in ("logger", "reducer", "process_group", "forward"):
+        attributes.pop(name, None)
+
+
+def attach(wrapper: Any, device: torch.device) -> None:
+    """Without communication: `run.restore` makes the parameters equal."""
+    detach(wrapper)
+    named = {**getattr(wrapper, ARGUMENTS), "init_sync": False}
+    if named.get("device_ids"):
+        named.update(device_ids=[device.index], output_device=device.index)
+    of_module = {name: vars(wrapper)[name] for name in vars(torch.nn.Module())}  # such as the script's hooks
+    wrapper.__init__(wrapper.module, **named)
+    vars(wrapper).update(of_module)

@@ -1,0 +1,79 @@
+"""What the loop needs of the object through which a script uses its framework."""
+
+from __future__ import annotations
+
+import functools
+import os
+from typing import Any, Callable
+
+from ...run import Run
+from .inventory import Inventory
+
+
+class Framework:
+    """Wraps an `Accelerator` or a `Fabric`.
+
+    loss: of the latest backward pass
+    logged: how often the script has logged
+    """
+
+    def __init__(self, owner: Any) -> None:
+        self.owner = owner
+        self.loss: Any = None
+        self.logged = 0
+        self.run: Run | None = None
+
+    def objection(self) -> str | None:
+        """Why this version or set-up cannot recover in place."""
+        raise NotImplementedError
+
+    def survey(self, inventory: Inventory) -> None:
+        """Adds the state that the script's variables need not lead to, and wraps the methods that the loop calls."""
+        inventory.keep("framework", self, "logged")
+        self.wrap("backward", self._backward)
+
+    def join(self, run: Run) -> None:
+        """Before the state is restored: replaces what the framework has cached about rank and device."""
+        self.run = run
+
+    def restored(self) -> None:
+        """After the state is restored."""
+
+    def leave(self) -> None:
+        """The group has ended, perhaps in the middle of a step."""
+        self.loss = None
+
+    def derive(self, loader: Any) -> Any:
+        """For a loader that the framework has made from another one: a function and its arguments, the first of which is
+        that other loader."""
+
+    def wrap(self, name: str, around: Callable[..., Any]) -> None:
+        plain = getattr(self.owner, name)
+        setattr(self.owner, name, functools.wraps(plain)(lambda *arguments, **named: around(plain, *arguments, **named)))
+
+    def _backward(self, plain: Callable[..., Any], *arguments: Any, **named: Any) -> Any:
+        self.loss = arguments[0].detach() if arguments and arguments[0].numel() == 1 else None
+        return plain(*arguments, **named)
+
+    def log_once(self, plain: Callable[..., Any], *arguments: Any, **named: Any) -> None:
+        """Leaves out the calls that a recovery repeats. Their count is in a file, which outlives rank 0."""
+        self.logged += 1
+        if not self.run or self.run.rank:
+            plain(*arguments, **named)
+            return
+        file = os.open(os.path.join(self.run._agent.folder, "logged"), os.O_CREAT | os.O_RDWR, 0o600)
+        try:
+            if self.logged > int.from_bytes(os.pread(file, 8, 0), "little"):
+                plain(*arguments, **named)
+                os.pwrite(file, self.logged.to_bytes(8, "little"), 0)
+        finally:
+            os.close(file)
+
+
+def unknown_version(name: str, version: str, oldest: tuple[int, int], needed: dict[Any, tuple[str, ...]]) -> str | None:
+    """needed: the private attributes that the adapter uses, by their owner"""
+    major, minor = (int(part) for part in version.split(".")[:2])
+    if major != oldest[0] or minor < oldest[1]:
+        return f"Muster does not know {name} {version}"
+    missing = [attribute for owner, attributes in needed.items() for attribute in attributes if not hasattr(owner, attribute)]
+    return f"{name} {version} has no `{missing[0]}`" if missing else None
