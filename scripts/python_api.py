@@ -30,6 +30,8 @@ API = {
     "step": [],
     "training_loop": [],
     "stateless": [],
+    "adapters.Adapter": ["check", "install", "rank_attributes"],
+    **{f"adapters.{name}": [] for name in ("train", "attempts", "active", "ahead", "restart_as_whole", "first_world_size")},
     "checkpoint.save": [],
     "checkpoint.load": [],
     "checkpoint.Saved": [],
@@ -71,6 +73,8 @@ def signature(name: str, function: Any) -> str:
     names = [each.arg for each in function.args.args if each.arg != "self"]
     required = len(names) - len(function.args.defaults)
     words = names[:required] + [f"{each}={literal(value)}" for each, value in zip(names[required:], function.args.defaults)]
+    if function.args.kwonlyargs:
+        words += ["*", *(f"{each.arg}={literal(value)}" for each, value in zip(function.args.kwonlyargs, function.args.kw_defaults))]
     if function.args.kwarg:
         words.append(f"**{function.args.kwarg.arg}")
     return f"`{name}({', '.join(words)})`"

@@ -72,7 +72,7 @@ def load(into: typing.Optional[typing.Mapping[str, typing.Any]] = None) -> typin
 
 
 def _where():
-    if script.in_groups():
+    if script.in_groups() or script.session:
         raise RuntimeError("muster.checkpoint is not available under --elastic: pass the objects to run.restore, and Muster saves them")
     global _place
     _place = _place or (HostStates(script.connected()) if script.started_by_muster() else Files())

@@ -23,6 +23,8 @@ def step(number: int, loss: Any = None, units: float = 0, of: Optional[int] = No
     Note:
         It does nothing unless Muster started the script.
     """
+    if script.session:
+        script.session.reports_steps()
     if script.started_by_muster():
         reporter = progress.reporter()
         reporter.by_script = True

@@ -28,6 +28,7 @@ class Agent:
         self.folder = os.path.dirname(self.welcome["controlPage"])  # all workers of this host have one
         self.samples = SampleLog(self.welcome["sampleLog"])
         self._on_revoke = on_revoke
+        self.on_halt = lambda: None
         self._news = threading.Condition()
         self._form = None  # newest that was not taken yet
         self._revoked = 0  # newest generation that is over
@@ -196,6 +197,7 @@ class Agent:
             self._news.notify_all()
         if kind == "halt":
             self._tell_halted(message["generation"])
+            self.on_halt()
         if kind in ("revoke", "stop"):
             self._on_revoke(self._revoked)
 

@@ -46,6 +46,11 @@ class ProcessGroup:
             self._store = connect(self.form, self._sockets)
         return self._store
 
+    @property
+    def store_endpoint(self) -> Any:
+        """Its host and port, once it has been reached."""
+        return self._sockets.store
+
     def join(self, connect: Callable[..., Any] = store_client.connect, backend: str | None = None, **options: Any) -> None:
         """Makes it; an error when it is cut meanwhile.
 

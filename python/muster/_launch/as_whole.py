@@ -1,51 +1,49 @@
-"""The progress of a script that runs under `--elastic` and is restarted as a whole all the same."""
+"""Lets a script that runs under `--elastic` without an adapter be a rank of an unmanaged command in its own eyes, so that
+`muster.step` and the hooks of `muster._restart` show its progress, stop it at a saved step and set torn checkpoints aside."""
 
 from __future__ import annotations
 
-import math
-import time
+import os
+import signal
 from collections.abc import Callable
 from typing import Any
 
-from .._agent.page import Phase
-from .._data.nonfinite_loss import LossWatch
+from .._agent import script
+from ..preload import muster_hooks
 from .worker import ScriptWorker
 
+HOOKS_VARIABLE = "MUSTER_FALLBACK_HOOKS"  # what MUSTER_HOOKS would be
 
-class Progress:
-    """Takes the calls of `muster.step`.
 
-    counts: called at each step; whether the script's own steps count"""
+class Unmanaged:
+    """Takes the place of `script.Script`, and of its link, from its construction on."""
 
-    def __init__(self, worker: ScriptWorker, counts: Callable[[], bool]) -> None:
+    def __init__(self, worker: ScriptWorker) -> None:
         self._worker = worker
-        self._counts = counts
-        self._losses = LossWatch()
-        self._planned: int | None = None
-        self._since_ns = time.monotonic_ns()
-        self._step = 0
-        self._loss: float | None = None
+        self._told: Callable[[str], None] = lambda kind: None
+        self.link = self
+        self.welcome = worker.agent.welcome
+        self.generation = worker.form["generation"]
+        os.environ["MUSTER_GENERATION"] = str(self.generation)
+        script._script = self  # type: ignore[assignment]
+        worker.restart_as_whole(self._stop)
+        if HOOKS_VARIABLE in os.environ:
+            muster_hooks.begin(os.environ[HOOKS_VARIABLE], os.path.dirname(muster_hooks.__file__))
 
-    def step(self, number: int, loss: Any, units: float, of: int | None) -> None:
-        """As `muster.step`."""
-        if not self._counts():
-            return
-        worker, now_ns = self._worker, time.monotonic_ns()
-        if of not in (None, self._planned):
-            self._planned = of
-            worker.agent.link.send("planned", steps=of)
-        duration_ns, self._since_ns = max(1, now_ns - self._since_ns), now_ns
-        self._step, self._loss = number, None if loss is None else float(loss)
-        not_finite = self._losses.after(number, self._loss) if worker.form["rank"] == 0 else None
-        if not_finite:
-            worker.tell("lossNotFinite", **not_finite)
-        worker.watch_for_hangs()
-        page = worker.agent.page
-        page.phase(Phase.FINISHED if number == self._planned else Phase.COMPUTING)
-        page.begins(number + 1)
-        page.applied(number, duration_ns, math.nan if self._loss is None else self._loss, units * 1e9 / duration_ns)
+    def send(self, kind: str, **fields: Any) -> None:
+        """As `Link.send`. Such a rank is ready after its first step."""
+        if kind == "ready":
+            self._worker.watch_for_hangs()
+        else:
+            self._worker.agent.link.send(kind, **fields)
 
-    def result(self) -> dict[str, Any]:
-        """The fields of the message `finished`."""
-        loss = self._loss if self._loss is not None and math.isfinite(self._loss) else None
-        return {"generation": self._worker.form["generation"], "step": self._step, "loss": loss, "parametersDigest": "", "report": []}
+    def listen(self, told: Callable[[str], None]) -> None:
+        """As `Script.listen`."""
+        self._told = told
+
+    def _stop(self, halts: bool) -> None:
+        """On a thread of its own. Ranks that halt agree on their last step through the store at these variables."""
+        host, port = self._worker.store_endpoint
+        os.environ.update(MASTER_ADDR=host, MASTER_PORT=str(port))
+        os.kill(os.getpid(), signal.SIGTERM)
+        self._told("halt" if halts else "revoke")

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import dis
 import functools
 import inspect
 import os
@@ -113,11 +114,13 @@ class RankReads:
 
     def _note(self, what: str, tie: Tie) -> None:
         frame: FrameType | None = sys._getframe(1)
+        is_direct = True
         while frame and frame.f_globals.get("__name__") in OWN + GO_BETWEENS:
             if frame.f_code.co_name in WHOLE_ENVIRONMENT:
                 return
+            is_direct = is_direct and frame.f_globals["__name__"] in OWN
             frame = frame.f_back
-        if frame is None or not self._is_script(frame):
+        if frame is None or not self._is_script(frame) or (is_direct and what in VARIABLES and not _subscripts(frame)):
             return
         callers = tuple((each.f_code, each.f_lasti) for each in (frame, frame.f_back, frame.f_back and frame.f_back.f_back) if each)
         if (what, callers) in self._seen:
@@ -131,6 +134,12 @@ class RankReads:
         package, path = str(frame.f_globals.get("__name__")).partition(".")[0], frame.f_code.co_filename
         is_python = is_installed(path) and "-packages/" not in path
         return not (is_python or package in FRAMEWORKS or package in self._adapted)
+
+
+def _subscripts(frame: FrameType) -> bool:
+    """Whether it evaluates `os.environ[name]`, rather than `dict(os.environ)` or the like."""
+    names = (dis.opname[code] for code in reversed(frame.f_code.co_code[: frame.f_lasti + 1 : 2]))
+    return next(name for name in names if name != "CACHE") in ("BINARY_SUBSCR", "BINARY_OP")
 
 
 def _runs_on_rank_zero(module: ModuleType, name: str) -> bool:

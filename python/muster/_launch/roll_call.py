@@ -3,14 +3,17 @@ backend of the process group, and a new process has not begun the script yet."""
 
 from __future__ import annotations
 
-import datetime
+import math
+import time
+from collections.abc import Callable
 from typing import Any
 
 import torch.distributed as dist
 
+from ..run import GroupEnded
 from .record import Record
 
-PATIENCE = datetime.timedelta(days=7)  # the end of the group ends the wait
+PAUSE_SECONDS_MIN, PAUSE_SECONDS_MAX = 0.0005, 0.05
 PASSED = "passed"
 
 # The answers of all members are summed in one counter.
@@ -18,15 +21,17 @@ PRESENT, NEW, AS_WHOLE = 1, 1 << 20, 1 << 40
 
 
 class RollCall:
-    """Each method raises `RuntimeError` once the group has ended.
+    """Each method raises `GroupEnded` or `RuntimeError` once the group has ended.
 
+    is_over: whether it has, at the latest after so many seconds
     newcomers: the number of members that have yet to run the prelude
     as_whole: why the script is restarted as a whole, if any member knows that it is
     """
 
-    def __init__(self, store: Any, form: dict[str, Any]) -> None:
+    def __init__(self, store: Any, form: dict[str, Any], is_over: Callable[[float], bool]) -> None:
         self._store = dist.PrefixStore("muster", store)
         self._form = form
+        self._is_over = is_over
         self._barriers = 0
         self.newcomers = 0
         self.as_whole: str | None = None
@@ -73,16 +78,22 @@ class RollCall:
         verdict = self._get("verdict").decode()
         return None if verdict == PASSED else verdict
 
-    def barrier(self, name: str, patience: datetime.timedelta = PATIENCE) -> None:
+    def barrier(self, name: str, seconds: float = math.inf) -> None:
         """Of all members."""
-        self._meet(name, self._form["worldSize"], patience=patience)
+        self._meet(name, self._form["worldSize"], seconds=seconds)
 
-    def _meet(self, name: str, count: int, amount: int = PRESENT, patience: datetime.timedelta = PATIENCE) -> int:
+    def _meet(self, name: str, count: int, amount: int = PRESENT, seconds: float = math.inf) -> int:
         total = self._store.add(name, amount)
         if total % NEW == count:
             self._store.set(f"{name}/all", str(total))
-        return int(self._get(f"{name}/all", patience))
+        return int(self._get(f"{name}/all", seconds))
 
-    def _get(self, key: str, patience: datetime.timedelta = PATIENCE) -> bytes:
-        self._store.wait([key], patience)
+    def _get(self, key: str, seconds: float = math.inf) -> bytes:
+        started = time.monotonic()
+        while not self._store.check([key]):
+            waited = time.monotonic() - started
+            if self._is_over(min(max(waited / 10, PAUSE_SECONDS_MIN), PAUSE_SECONDS_MAX)):
+                raise GroupEnded()
+            if waited > seconds:
+                raise TimeoutError(f"not all ranks have come to the script's {key.partition('/')[0]} within {seconds:.0f} s")
         return bytes(self._store.get(key))

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import datetime
 import functools
 import inspect
 import os
@@ -13,13 +12,12 @@ from typing import Any
 import torch
 import torch.distributed as dist
 
-from .. import steps
 from .._agent import script
 from .._groups.groups import default_backend
 from ..adapters._registry import Adapters
 from ..preload.muster_hooks import when_imported
 from ..run import GroupEnded, Run
-from .as_whole import Progress
+from .as_whole import Unmanaged
 from .patches import Patches
 from .program import Program
 from .record import Tie
@@ -28,7 +26,7 @@ from .worker import ScriptWorker, Stage
 
 NO_ADAPTER = "it trains neither through a framework that has an adapter nor through muster.elastic"
 BACKWARD_PASSES_MAX = 256  # before an adapter's training, as in a search for the learning rate
-EXIT_PATIENCE = datetime.timedelta(seconds=30)  # for all ranks to call sys.exit in the same step
+EXIT_SECONDS = 30.0  # for all ranks to call sys.exit in the same step
 
 
 class Attempt:
@@ -54,14 +52,13 @@ class Session:
         self._worker = ScriptWorker()
         self._adapters = Adapters()
         self._start = Start(self._worker, self._adapters.packages, self._backward)
-        self._progress = Progress(self._worker, self._stepped)
         self._backward_passes = 0
         self._result: dict[str, Any] | None = None  # of the training that an adapter has taken over
         self._has_begun = False  # such a training
 
     def run(self, program: Program) -> None:
         """Returns, or raises what the script has raised, once the job has no further use for this process."""
-        script.session, steps._teller = self, self._progress
+        script.session = self
         self._worker.before_retiring = self._explain_restart
         self._intercept_groups()
         if self._start.way is Way.TOGETHER and self._start.roll.as_whole:
@@ -77,7 +74,7 @@ class Session:
 
     def _ended(self, error: BaseException | None) -> None:
         worker = self._worker
-        if os.getpid() != self._pid or worker.stage is Stage.OVER:
+        if os.getpid() != self._pid or worker.stage in (Stage.OVER, Stage.STOPPING):
             return
         if worker.stands_in:
             self._start.give_up(f"the script failed in a new process with {error!r:.200}" if error else "the script ended before training")
@@ -88,8 +85,8 @@ class Session:
             self._explain_restart()
             self._stop_watching()
         try:
-            worker.finish(self._result or self._progress.result())
-        except RuntimeError as problem:
+            worker.finish(self._result)
+        except (GroupEnded, RuntimeError) as problem:
             worker.fail(problem)
             raise
 
@@ -187,7 +184,7 @@ class Session:
             return self._worker.survives(error, run)
         try:
             if error:  # the end of the script only if all ranks exit
-                self._start.roll.barrier("exit", EXIT_PATIENCE)
+                self._start.roll.barrier("exit", EXIT_SECONDS)
             self._result = self._worker.end_training(run)
         except (GroupEnded, Exception) as late:
             if not self._worker.survives(late, run):
@@ -216,12 +213,11 @@ class Session:
         if committed:
             worker.refuse(f"the script cannot continue from step {committed}, because {reason}; undo the change, or start a new run")
         worker.say(_restarts(reason))
+        worker.host.restart_as_whole(reason)
         if self._has_begun:
-            worker.host.restart_as_whole(reason)
             worker.retire(reason)
-        worker.as_whole = True
-        worker.signals.restore()
         self._stop_watching()
+        Unmanaged(worker)
 
     def _stop_watching(self) -> None:
         if self._start.prelude.patches.active:
@@ -234,10 +230,10 @@ class Session:
         if self._adapters.objection or not self._adapters.installed or self._backward_passes > BACKWARD_PASSES_MAX:
             self.restart_as_whole(self._adapters.objection or NO_ADAPTER)
 
-    def _stepped(self) -> bool:
+    def reports_steps(self) -> None:
+        """The script calls `muster.step`."""
         if not self._has_begun:
             self.restart_as_whole(self._adapters.objection or NO_ADAPTER)
-        return self._worker.as_whole
 
     def _explain_restart(self) -> None:
         """For a script that has not shown in time that it has no adapter; any thread."""

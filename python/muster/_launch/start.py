@@ -143,7 +143,7 @@ class Start:
 
     def _barrier(self) -> None:
         if self.way is Way.ALONE and self.roll.newcomers > 1 and not self._worker.is_over():
-            with contextlib.suppress(RuntimeError):  # the prelude is still good for the next group
+            with contextlib.suppress(GroupEnded, RuntimeError):  # the prelude is still good for the next group
                 self.roll.barrier_of_newcomers()
 
     def give_up(self, reason: str) -> NoReturn:

@@ -6,11 +6,10 @@ import atexit
 import contextlib
 import enum
 import os
-import signal
 import sys
 import threading
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import Any, NoReturn
 
 import torch
@@ -28,6 +27,7 @@ from .._state import warmup
 from .._state.validation import NEVER_RESTART
 from .._tensors.heap import Heap
 from ..elastic import PEER_LOST, TRANSPORT, Worker, _mentions
+from ..preload import muster_ending
 from ..run import GroupEnded, Run, _device
 from .host import HostNotes
 from .roll_call import RollCall
@@ -46,18 +46,16 @@ class Stage(enum.Enum):
     STANDING_IN = enum.auto()  # it runs the prelude in a stand-in group
     SCRIPT = enum.auto()  # it runs code that cannot be entered again, in a true group
     TRAINING = enum.auto()
+    STOPPING = enum.auto()  # the job ends, and a script that is restarted as a whole may still save
     OVER = enum.auto()  # the script has ended or failed
 
 
 class ScriptWorker(Worker):
-    """Its methods are called by the main thread, unless they say otherwise.
-
-    as_whole: the script has no adapter, and handles signals itself
-    """
+    """Its methods are called by the main thread, unless they say otherwise."""
 
     def __init__(self) -> None:
         self.stage = Stage.WAITING
-        self.as_whole = False
+        self._stop: Callable[[bool], None] | None = None
         self._stages = threading.RLock()
         self._patient = True
         self._announced = False
@@ -111,6 +109,25 @@ class ScriptWorker(Worker):
         if (anywhere or self.form["hostOf"][self.form["rank"]] == 0) and self.host.is_news(line):
             self.agent.link.send("tuned", text=line)
 
+    def restart_as_whole(self, stop: Callable[[bool], None]) -> None:
+        """Leaves signals to the script.
+
+        stop: called on a thread of its own when the job ends, with whether all ranks are told to halt"""
+        self.signals.restore()
+        self._stop = stop
+        self.agent.on_halt = lambda: self._stops(halts=True)
+
+    @property
+    def as_whole(self) -> bool:
+        """Since `restart_as_whole`."""
+        return self._stop is not None
+
+    def _stops(self, halts: bool) -> None:
+        with self._stages:
+            if self._stop and self.stage is Stage.SCRIPT:
+                self.stage = Stage.STOPPING
+                threading.Thread(target=self._stop, args=(halts,), daemon=True, name="muster-stop").start()
+
     def watch_for_hangs(self) -> None:
         """From now on only the script's own progress counts."""
         self._patient = False
@@ -122,6 +139,12 @@ class ScriptWorker(Worker):
         """Of the newest group."""
         form: dict[str, Any] = self._group.form
         return form
+
+    @property
+    def store_endpoint(self) -> tuple[str, int]:
+        """Of the newest group."""
+        endpoint: tuple[str, int] = self._group.store_endpoint
+        return endpoint
 
     def open_next(self) -> None:
         """Waits for the next group. It ends this process if the job ends first."""
@@ -137,7 +160,7 @@ class ScriptWorker(Worker):
         """In the newest group."""
         if self.is_over():
             raise GroupEnded()
-        return RollCall(self._group.store(), self.form)
+        return RollCall(self._group.store(), self.form, self.is_over)
 
     def is_over(self, seconds: float | None = 0) -> bool:
         """Whether the newest group has ended, at the latest after so long."""
@@ -277,12 +300,17 @@ class ScriptWorker(Worker):
             self.retire(retiring)
         self._tell_left(run.generation, run.held, run.asked)
 
-    def finish(self, result: dict[str, Any]) -> None:
+    def finish(self, result: dict[str, Any] | None) -> None:
         """The script has ended. The master takes the word of rank 0 for the whole job, so all ranks meet first."""
+        self._patient = True
+        result = result or {"generation": self.form["generation"], "step": self.agent.page.step(), "parametersDigest": "", "report": []}
+        threading._shutdown()  # type: ignore[attr-defined]  # an asynchronous save may still need the group
+        atexit._run_exitfuncs()
+        muster_ending.begin()
         if not nccl.backends():  # a rank that still waits for this one gets an error, as if the process had ended
             with self.own_calls():
                 self._group.leave()
-        RollCall(store_client.connect(self.form, Sockets()), self.form).barrier("end")
+        RollCall(store_client.connect(self.form, Sockets()), self.form, self.is_over).barrier("end")
         with self._stages:
             self.stage = Stage.OVER
             self.agent.link.send("finished", **result)
@@ -318,23 +346,25 @@ class ScriptWorker(Worker):
             if self.stage is Stage.STANDING_IN:
                 if self._agent.is_stopped():
                     os._exit(0)
-                if group and not group.was_left():
-                    group.cut()
                 self._tell_left(generation, -1)
-            elif self.stage is not Stage.SCRIPT:
                 super()._ended(generation)
-            elif self.as_whole and (self._agent.halts(generation) or self._agent.is_stopped()):
-                self.stage = Stage.OVER
-                self._tell_left(generation, -1)
-                os.kill(os.getpid(), signal.SIGTERM)
-            elif self._agent.over(group.form["generation"]):
+            elif self.stage is Stage.SCRIPT and self.as_whole and self._agent.is_stopped():
+                self._stops(halts=False)
+            elif self.stage is Stage.SCRIPT and self._agent.over(group.form["generation"]):
                 self.retire("its group has ended")
+            elif self.stage not in (Stage.SCRIPT, Stage.STOPPING):
+                super()._ended(generation)
 
     def _cut(self, group: ProcessGroup) -> None:
+        """On a thread of its own."""
         if self.stage is Stage.TRAINING:
             super()._cut(group)
         elif self.stage is not Stage.SCRIPT:
-            group.keep_cut()
+            time.sleep(SIGN_SECONDS)  # a roll call ends by itself, and PyTorch prints a stack for a call that is cut
+            if self.stands_in and not group.was_left():
+                group.cut()  # once, since the prelude goes on
+            else:
+                group.keep_cut()
         elif not self.is_over(DOUBT_SECONDS):
             fence(f"the process group has failed outside of training: {group.life.ended()}")
 

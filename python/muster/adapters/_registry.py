@@ -6,11 +6,13 @@ import ast
 import functools
 import importlib
 import importlib.metadata
-from collections.abc import Callable, Iterable
+from collections.abc import Iterable
 from types import ModuleType
-from typing import Any
+from typing import Any, Callable
 
 from ..preload.muster_hooks import when_imported
+
+Watch = Callable[[type, "Iterable[str]"], None]
 
 ENTRY_POINTS = "muster.adapters"
 
@@ -23,6 +25,9 @@ BUILT_IN: dict[str, str] = {
 
 # Functions that take the main script's syntax tree and its path, and return another tree or None.
 REWRITERS = ["muster.adapters._loops.rewriting:rewrite"]
+
+# Other frameworks import these, so their version matters only once a script trains through them.
+OFTEN_UNUSED = ("accelerate", "lightning.fabric", "lightning_fabric")
 
 
 class Adapters:
@@ -39,16 +44,16 @@ class Adapters:
         self.packages: set[str] = set()
         self._active = False
 
-    def activate(self, watch: Callable[[type, Iterable[str]], None], give_up: Callable[[str], None]) -> None:
+    def activate(self, watch: Watch, give_up: Callable[[str], None]) -> None:
         """Before the script starts.
 
         watch: gets each class of a framework with its attributes that tell the rank
-        give_up: gets the reason if a framework may be patched only in part"""
+        give_up: gets the reason if a framework is unknown, or may be patched only in part"""
         self._active = True
         for module, target in {**BUILT_IN, **_entry_points()}.items():
             when_imported(module, functools.partial(self._install, target, watch, give_up))
 
-    def _install(self, target: str, watch: Callable[[type, Iterable[str]], None], give_up: Callable[[str], None], module: ModuleType) -> None:
+    def _install(self, target: str, watch: Watch, give_up: Callable[[str], None], module: ModuleType) -> None:
         self.packages.update(name.partition(":")[0].partition(".")[0] for name in (module.__name__, target))
         try:
             adapter = _load(target)(module)
@@ -57,6 +62,8 @@ class Adapters:
             objection = f"the adapter {target} does not fit this version of {module.__name__}: {error!r}"
         if objection:
             self.objection = self.objection or objection
+            if not module.__name__.startswith(OFTEN_UNUSED):
+                give_up(objection)
             return
         try:
             adapter.install()

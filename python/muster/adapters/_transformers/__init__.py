@@ -33,7 +33,8 @@ class TrainerAdapter(adapters.Adapter):
                     from .call import TrainCall
 
                     return TrainCall(trainer, train_from, resume_from_checkpoint).run()
-                adapters.restart_as_whole(reason)
+                adapters.restart_as_whole(reason)  # it has wrapped this method in the hooks that show progress
+                return self.module.Trainer.train(trainer, resume_from_checkpoint, trial, *arguments, **named)
             as_written = functools.partial(train_from, resume_from_checkpoint)
             return adapters.train(lambda _: as_written(), as_written)
 

@@ -1,8 +1,7 @@
-"""Trains with the framework `toy`. Its arguments name the habits of real scripts that it has."""
+"""Trains with the framework `toy`. $TOY_HABITS names the habits of real scripts that it has."""
 
 import os
 import shutil
-import sys
 import time
 import uuid
 
@@ -11,10 +10,17 @@ import torch
 import torch.distributed as dist
 
 
+def report(step):
+    import muster
+
+    muster.step(step, of=30)
+    probe.step(step)
+
+
 def main(habits):
     import toy
 
-    dist.init_process_group("gloo")
+    dist.init_process_group("nccl" if torch.cuda.is_available() else "gloo")
     print(f"rank {os.environ['RANK']} of {dist.get_world_size()} loads")
     if "slow" in habits:
         time.sleep(7)
@@ -33,7 +39,7 @@ def main(habits):
     model = torch.nn.Sequential(torch.nn.Linear(4, 8), torch.nn.Dropout(0.1), torch.nn.Linear(8, 4))
     if "ranked" in habits:
         torch.manual_seed(1 + int(os.environ["RANK"]))
-    trainer = toy.Trainer(model, torch.randn(60, 4), probe.step)
+    trainer = toy.Trainer(model, torch.randn(60, 4), report if "steps" in habits else probe.step)
     trainer.fit(30)
     probe.mark("evaluating")
     history = [trainer.evaluate()]
@@ -47,4 +53,4 @@ def main(habits):
 
 
 if __name__ == "__main__":
-    main(sys.argv[1:])
+    main(os.environ.get("TOY_HABITS", "").split())

@@ -15,7 +15,7 @@ class ToyAdapter(adapters.Adapter):
 
         def fit(trainer, steps):
             def train(run):
-                trainer.rank, trainer.world_size = run.rank, run.world_size
+                trainer.rank, trainer.world_size, trainer.device = run.rank, run.world_size, run.device
                 run.say(f"the first world size was {adapters.first_world_size()}")
                 run.restore(model=trainer.model, optimizer=trainer.optimizer)
                 trainer.loop(run.steps(steps))

@@ -288,6 +288,8 @@ final class WorkerProcesses implements AutoCloseable {
     if (job.worker().ownGroups()) {
       command = ElasticCommand.launched(command).orElse(command);
       variables.put("TORCHELASTIC_ERROR_FILE", WorkerEnvironment.errorFile(logs).toString());
+      double savingSeconds = Math.max(0, job.stopWithinNs() - job.graceNs()) / 1e9;
+      variables.put("MUSTER_FALLBACK_HOOKS", savingSeconds + ":" + settings.folder().root());
     }
     boolean script = !job.worker().managed() || job.worker().ownGroups();
     boolean preload = script && ScriptStart.of(job.worker()).preloads();

@@ -1,0 +1,151 @@
+"""What Muster finds out about the part of an unchanged script before its training."""
+
+from __future__ import annotations
+
+import os
+import runpy
+import subprocess
+import sys
+from pathlib import Path
+from typing import NoReturn
+
+import pytest
+import torch
+import torch.distributed as dist
+from muster._launch.collectives import Recorder
+from muster._launch.digest import digest
+from muster._launch.host import HostNotes
+from muster._launch.patches import Patches
+from muster._launch.program import Program
+from muster._launch.rank_reads import RankReads
+from muster._launch.record import Outcome, Place, Record, Tie
+from muster._launch.spare import FileGuard
+from torch.utils.data import Subset, TensorDataset
+
+PYTHON = Path(__file__).resolve().parents[1]
+
+
+class Arguments:
+    def __init__(self) -> None:
+        self.process_index = 1
+
+    @property
+    def should_log(self) -> bool:
+        return False
+
+
+@pytest.mark.skipif(sys.version_info < (3, 11), reason="older Pythons tell only the line of a read")
+@pytest.mark.parametrize(
+    ("code", "ties"),
+    [
+        ('logger.warning(\n    f"rank {args.process_index}" + f" of {os.environ[\'WORLD_SIZE\']}"\n)', []),
+        ("if args.should_log:\n    print(1)\n    os.makedirs('.', exist_ok=True)", []),
+        ("everything = dict(os.environ), os.environ.copy(), 'RANK' in os.environ", []),
+        ("distributed = int(os.environ.get('RANK', -1)) != -1 and int(os.environ['WORLD_SIZE']) > 1", []),
+        ("def rank():\n    return int(os.getenv('RANK'))\nprint(rank())", []),
+        ("if args.should_log:\n    tracker = 1", [Tie.MAIN]),
+        ("def is_main():\n    return int(os.environ['RANK']) == 0\nif is_main():\n    tracker = 1", [Tie.MAIN]),
+        ("def rank():\n    return int(os.getenv('RANK'))\nprint(rank())\nseed = 1 + rank()", [Tie.RANK]),
+        ("rank = os.environ['RANK']", [Tie.RANK]),
+        ("even = args.process_index % 2 == 0", [Tie.RANK]),
+        ("accumulation = 8 // int(os.environ['WORLD_SIZE'])", [Tie.SIZE]),
+    ],
+)
+def test_a_read_ties_the_script_unless_it_only_logs(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, code: str, ties: list[Tie]) -> None:
+    monkeypatch.setenv("RANK", "1")
+    monkeypatch.setenv("WORLD_SIZE", "2")
+    (tmp_path / "train.py").write_text(f"import logging, os\nlogger = logging.getLogger()\n{code}\n")
+    patches = Patches()
+    reads = RankReads(patches, ())
+    reads.watch(Arguments, {"process_index": Tie.RANK, "should_log": Tie.MAIN})
+    try:
+        runpy.run_path(str(tmp_path / "train.py"), {"args": Arguments()})
+    finally:
+        patches.undo()
+    assert list(reads.ties()) == ties
+    assert "process_index" not in vars(Arguments)
+
+
+def test_digests_tell_splits_and_contents_apart() -> None:
+    rows = torch.arange(3000.0).reshape(1000, 3)
+
+    def data(indices: range, features: torch.Tensor = rows) -> bytes:
+        return digest(Subset(TensorDataset(features.clone()), list(indices)))
+
+    assert data(range(500)) == data(range(500))
+    assert len({data(range(500)), data(range(1, 501)), data(range(499)), data(range(500), rows + 1)}) == 4
+
+
+def test_ranks_whose_inputs_differ_are_tied_to_their_places() -> None:
+    outcomes = [Outcome({}, {"the training data": digest(rank)}, b"") for rank in range(2)]
+    record = Record.of(1, Place(0, 0, 2, 2), outcomes, [])
+    assert not record.suits_spares()
+    assert record.objection(outcomes[1], Place(1, 1, 2, 2), Place(1, 1, 2, 2)) is None
+    assert record.objection(outcomes[1], Place(1, 1, 2, 2), Place(0, 0, 2, 2)) == "the ranks differ in the training data"
+    assert (record.difference(outcomes[1], 1), record.difference(outcomes[1], 0)) == (None, "the training data")
+
+
+@pytest.mark.skipif(torch.__version__ < "2.1", reason="it has no stand-in groups")
+def test_a_collective_that_cannot_be_replayed_is_noticed() -> None:
+    patches = Patches()
+    recorder = Recorder(patches)
+    recorder.uncounted(dist.init_process_group, "gloo", store=dist.HashStore(), rank=0, world_size=1)
+    try:
+        dist.barrier()
+        dist.broadcast(torch.ones(2), 0)
+        assert (recorder.ties(), [name for name, _ in recorder.results]) == ({}, ["broadcast"])
+        dist.reduce(torch.ones(2), 0)
+        assert list(recorder.ties()) == [Tie.GROUP]
+    finally:
+        patches.undo()
+        dist.destroy_process_group()
+
+
+def test_a_spare_gives_up_before_it_destroys_a_file_of_the_ranks(tmp_path: Path) -> None:
+    def give_up(reason: str) -> NoReturn:
+        raise InterruptedError(reason)
+
+    theirs, own = tmp_path / "metrics.csv", tmp_path / "scratch"
+    theirs.write_text("1")
+    guard = FileGuard(give_up)
+    try:
+        for text in "ab":
+            own.write_text(text)
+        own.unlink()
+        with theirs.open("a") as file:
+            file.write("2")
+        with pytest.raises(InterruptedError, match=r"metrics\.csv"):
+            theirs.write_text("")
+    finally:
+        guard.end()
+    assert theirs.read_text() == "12"
+
+
+def test_a_line_is_news_once_per_host(tmp_path: Path) -> None:
+    assert [HostNotes(str(tmp_path)).is_news(line) for line in "aab"] == [True, False, True]
+
+
+@pytest.mark.parametrize("words", [["train.py"], ["-m", "project"]])
+@pytest.mark.parametrize(("loop", "calls"), [("import muster\nmuster.elastic(print)", True), ("import muster\nmuster.step(1)", False)])
+def test_a_call_of_elastic_is_found_in_the_users_modules(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, words: list[str], loop: str, calls: bool
+) -> None:
+    (tmp_path / "project").mkdir()
+    for name, text in {"train": "import project.__main__", "project/__main__": "from . import loop", "project/loop": loop}.items():
+        (tmp_path / f"{name}.py").write_text(text)
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr(sys, "path", [str(tmp_path), *sys.path])
+    monkeypatch.setattr(sys, "argv", [])
+    assert Program(words).calls_elastic() is calls
+
+
+def test_a_module_runs_as_it_does_without_the_launcher(tmp_path: Path) -> None:
+    (tmp_path / "project").mkdir()
+    shown = "import pickle, sys\nclass A: pass\nprint(__name__, __file__, __package__, sys.argv, sys.path[0], pickle.dumps(A()))\n1 / 0\n"
+    (tmp_path / "project" / "__main__.py").write_text(shown)
+    options = {"cwd": tmp_path, "env": {**os.environ, "PYTHONPATH": str(PYTHON)}, "capture_output": True, "text": True}
+    commands = ([sys.executable, *via, "-m", "project", "-x"] for via in ([], ["-m", "muster._launch"]))
+    plain, launched = (subprocess.run(command, check=False, **options) for command in commands)
+    assert (launched.returncode, launched.stdout) == (1, plain.stdout)
+    assert "ZeroDivisionError" in launched.stderr
+    assert "_launch" not in launched.stderr
