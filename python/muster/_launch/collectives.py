@@ -42,6 +42,7 @@ class Recorder:
         self._ties: dict[Tie, str] = {}
         self._room = RECORDED_BYTES_MAX
         self._counted = 0
+        self._within = False  # a call that is accounted for, such as the one that connects NCCL's ranks
         for name in RECORDED:
             patches.wrap(dist, name, functools.partial(self._record, name))
         for name in BARRIERS:
@@ -63,15 +64,17 @@ class Recorder:
 
     @contextlib.contextmanager
     def _accounted(self) -> Iterator[None]:
-        self.ties()
+        if not self._within:
+            self.ties()
+        former, self._within = self._within, True
         try:
             yield
         finally:
-            self._counted = _count()
+            self._counted, self._within = _count(), former
 
     def _record(self, name: str, plain: Callable[..., Any], *arguments: Any, **named: Any) -> Any:
         output, is_plain = _output(plain, arguments, named)
-        if not is_plain or Tie.GROUP in self._ties:
+        if self._within or not is_plain or Tie.GROUP in self._ties:
             return plain(*arguments, **named)
         result = self.uncounted(plain, *arguments, **named)
         if not name.startswith("broadcast"):

@@ -23,7 +23,7 @@ from .tensorboard import TensorBoard
 from .weights import FrozenBase
 
 # Arguments that depend on the rank or on when the process started.
-OF_THE_PROCESS = ("local_rank", "output_dir", "logging_dir", "run_name", "resume_from_checkpoint", "hub_token", "hub_model_id")
+OF_THE_PROCESS = ("local_rank", "output_dir", "logging_dir", "run_name", "resume_from_checkpoint", "hub_token", "disable_tqdm")
 
 
 class Settings(NamedTuple):
