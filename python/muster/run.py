@@ -17,7 +17,7 @@ from ._data.nonfinite_loss import LossWatch
 from ._groups import completion, replicas
 from ._groups.spread import gather
 from ._groups.update_barrier import Agreement
-from ._state import ddp_sync, initial_values, perrank, records, validation
+from ._state import ddp_sync, initial_values, perrank, records, running_statistics, validation
 from ._state.rankplan import LostError
 from ._state.rankstate import RankState
 from ._state.state import State
@@ -179,6 +179,8 @@ class Run:
             self._heap.note(self.state.trained())
         if self._former:
             self.state.follows(self._former.state)
+        if not self.sharded and any(each.early for each in given.own.values()):  # other scripts do not pay for this
+            given.own.update(running_statistics.as_own(self.state.layers()))
         own = RankState(self, self._agent, given.own) if self._agent else None
         try:
             self._prepare_former(own)

@@ -156,6 +156,25 @@ def test_a_rank_that_dies_in_its_update_costs_no_rollback(tmp_path: Path) -> Non
     assert ranks(2, work) == [0, 0]
 
 
+def test_a_new_rank_0_gets_the_running_statistics_of_the_dead_one(tmp_path: Path) -> None:
+    def restored(run: muster.Run, norm: torch.nn.Module) -> muster.Run:
+        run.restore(model=norm, own=muster.PerRank(muster.PlainState(dict, dict), early=True))
+        return run
+
+    def work(rank: int) -> None:
+        form = {"rank": rank, "localRank": rank, "worldSize": 2}
+        norm, new = torch.nn.BatchNorm1d(2, momentum=1), torch.nn.BatchNorm1d(2)
+        first = restored(entered(tmp_path, 0, **form), norm)
+        for _ in first.steps(1):
+            norm(torch.full((4, 2), rank + 1.0))
+        first.leaves()
+        torch.distributed.barrier()
+        restored(entered(tmp_path, 1, first if rank else None, sourceRank=1, needState=[0], **form), new)
+        assert new.running_mean.tolist() == [rank + 1.0] * 2
+
+    assert ranks(2, work) == [0, 0]
+
+
 def test_a_first_step_other_than_0_is_held_only_once_a_step_has_committed(tmp_path: Path) -> None:
     for cut, held in ((("forward", 3), 0), (("forward", 4), 4)):
         run = entered(tmp_path, 0)

@@ -14,7 +14,7 @@ from torch.utils.data import DataLoader, IterableDataset
 
 from .._groups.mirror import Mirror
 from .._groups.spread import gather, spread
-from . import later, rankplan, records, rng, tail, validation, zero
+from . import later, rankplan, records, rng, running_statistics, tail, validation, zero
 from .perrank import Kind, Own, is_large, taken_as_shared
 from .plain import PlainState
 from .rankplan import LostError, Wanted
@@ -143,7 +143,7 @@ class RankState:
         generation = next((offer.generation for offer in offers if offer.generation is not None), None)
         now = rankplan.newest(seen, run.step, generation)
         names = {name for record in now.values() for name in record.values}
-        unused = names - {name for offer in offers for name in (*offer.own, *offer.named)}
+        unused = names - {running_statistics.NAME} - {name for offer in offers for name in (*offer.own, *offer.named)}
         if unused:
             raise validation.removed(min(unused))
         values = self._unrecorded(names, {name: value for offer in offers for name, value in offer.shared.items()})
@@ -161,7 +161,7 @@ class RankState:
     def _unrecorded(self, recorded: set[str], shared: dict[str, bytes]) -> dict[str, bytes]:
         """Objects of which no rank has a record: they are new, or were saved as part of the shared state."""
         run = self._run
-        for name in sorted(self._own.keys() - recorded - {later.NAME}):
+        for name in sorted(self._own.keys() - recorded - {later.NAME, running_statistics.NAME}):
             if name == RANDOM:
                 run.say("the saved state has no random number generators; they keep their initial state")
             elif name in shared and run.world_size > 1:

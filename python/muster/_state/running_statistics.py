@@ -1,0 +1,45 @@
+"""The running means and variances of batch normalization. Each rank has its own after a forward pass, and DDP gives all
+ranks those of rank 0, so a new rank 0 must not take a survivor's."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import torch
+from torch.nn.modules.batchnorm import _NormBase
+
+from .perrank import GUESSED_BYTES_MAX, Kind, Own
+
+NAME = "muster.running_statistics"
+
+
+def as_own(layers: list[torch.nn.Module]) -> dict[str, Own]:
+    """The object of each rank, if these layers have such statistics and they are small enough to record in each step."""
+    norms = [layer for layer in dict.fromkeys(layers) if isinstance(layer, _NormBase) and not isinstance(layer, torch.nn.SyncBatchNorm)]
+    statistics = _Statistics([layer for layer in norms if type(layer.running_mean) is torch.Tensor])
+    size = sum(tensor.numel() * tensor.element_size() for tensor in statistics.tensors())
+    return {NAME: Own(statistics, Kind.BOUND, _first, True, statistics)} if 0 < size <= GUESSED_BYTES_MAX else {}
+
+
+def _first(states: list[Any]) -> Any:
+    return states[0]
+
+
+class _Statistics:
+    """In one tensor, which leaves a GPU in one copy."""
+
+    def __init__(self, layers: list[Any]) -> None:
+        self._layers = layers
+
+    def tensors(self) -> list[torch.Tensor]:
+        return [tensor for layer in self._layers for tensor in (layer.running_mean, layer.running_var)]
+
+    def state_dict(self) -> torch.Tensor:
+        tensors = self.tensors()
+        return torch.cat([tensor.to(tensors[0].device) for tensor in tensors])
+
+    @torch.no_grad()
+    def load_state_dict(self, state: torch.Tensor) -> None:
+        tensors = self.tensors()
+        for tensor, values in zip(tensors, state.split([len(tensor) for tensor in tensors])):
+            tensor.copy_(values)
