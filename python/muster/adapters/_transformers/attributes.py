@@ -144,7 +144,9 @@ class Attributes:
                 continue
             if attribute not in ignored and (name, attribute) not in self._moving:
                 outline = _outline(value)
-                if outline is None:
+                if before is not None and before.outline is None:  # it was an object, such as the optimizer
+                    ignored.add(attribute)
+                elif outline is None:
                     made.append(attribute)
                 elif before is None or outline != before.outline:
                     changed.append((attribute, value))

@@ -1,0 +1,212 @@
+"""Trainer's adapter on two ranks that are forks of this process. An exception on both stands for a kill, after which one of them
+builds the script's objects anew."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import random
+import sys
+import types
+from pathlib import Path
+from typing import Any
+from unittest import mock
+
+import datasets
+import pytest
+import torch
+import transformers
+from muster import Run, adapters
+from muster.adapters._transformers import support
+from muster.adapters._transformers.batch import Split, split
+from muster.adapters._transformers.call import TrainCall
+from transformers import LlamaConfig, LlamaForCausalLM, Trainer, TrainerCallback, TrainingArguments, set_seed
+
+sys.path.insert(0, str(Path(__file__).parents[1]))
+from processes import ranks
+
+ROWS = torch.randint(32, (44, 8), generator=torch.Generator().manual_seed(0))  # 3 steps of an epoch, the last one short
+
+
+class Killed(BaseException):
+    pass
+
+
+class Job:
+    """kills: the point, the step, and the rank that dies there"""
+
+    def __init__(self, rank: int, kills: list[tuple[str, int, int]]) -> None:
+        self.rank, self.kills = rank, list(kills)
+        self.former: Run | None = None
+        self.form = {"rank": rank, "localRank": rank, "worldSize": 2, "generation": 0, "startStep": 0, "sourceRank": 0, "needState": []}
+        self.lines: list[int] = []
+
+    def reach(self, point: str, step: int) -> None:
+        if self.kills and self.kills[0][:2] == (point, step):
+            raise Killed
+
+    def train(self, function: Any, *_: Any, **__: Any) -> Any:
+        """Instead of `adapters.train`. Raises Killed on the rank that dies."""
+        generators = torch.get_rng_state(), random.getstate()
+        while True:
+            torch.set_rng_state(generators[0])
+            random.setstate(generators[1])
+            self.form["generation"] += 1
+            run = Run(dict(self.form), mock.MagicMock(folder=".", **{"over.return_value": False}), mock.MagicMock(), self.former)
+            with contextlib.suppress(Killed):
+                return function(run)
+            dead = self.kills.pop(0)[2]
+            self.form.update(startStep=run.leaves(), sourceRank=1 - dead, needState=[dead])
+            self.former = None if dead == self.rank else run
+            assert run.held >= 0
+            torch.distributed.barrier()
+            if dead == self.rank:
+                raise Killed
+
+
+class Points(TrainerCallback):
+    """Has no state: all that it keeps is in the job."""
+
+    def __init__(self, job: Job) -> None:
+        self.job = job
+
+    def on_step_begin(self, args: Any, state: Any, control: Any, **_: Any) -> None:
+        self.job.reach("step", state.global_step + 1)
+
+    def on_prediction_step(self, args: Any, state: Any, control: Any, **_: Any) -> None:
+        self.job.reach("evaluation", state.global_step)
+
+    def on_save(self, args: Any, state: Any, control: Any, **_: Any) -> None:
+        self.job.reach("save", state.global_step)
+
+    def on_train_end(self, args: Any, state: Any, control: Any, **_: Any) -> None:
+        self.job.reach("end", 0)
+
+    def on_log(self, args: Any, state: Any, control: Any, logs: Any, **_: Any) -> None:
+        self.job.lines += [state.global_step] if "loss" in logs else []
+
+
+class Counts(TrainerCallback):
+    def __init__(self, job: Job, communicates: bool) -> None:
+        self.job, self.communicates, self.begun, self.epochs, self.own = job, communicates, 0, 0, []
+
+    def on_train_begin(self, args: Any, state: Any, control: Any, **_: Any) -> None:
+        self.begun += 1
+        if self.communicates:
+            torch.distributed.all_reduce(torch.ones(1))
+            self.begun = 1
+
+    def on_epoch_begin(self, args: Any, state: Any, control: Any, **_: Any) -> None:
+        self.epochs += 1
+
+    def on_step_end(self, args: Any, state: Any, control: Any, **_: Any) -> None:
+        if self.communicates:
+            torch.distributed.all_reduce(torch.ones(1))
+            self.job.reach("callback", state.global_step)
+
+    def on_evaluate(self, args: Any, state: Any, control: Any, **_: Any) -> None:
+        self.own += [random.random()] if state.is_world_process_zero else []
+
+
+def collate(rows: list[dict[str, Any]]) -> dict[str, torch.Tensor]:
+    tokens = torch.stack([torch.as_tensor(row["input_ids"]) for row in rows])
+    return {"input_ids": tokens.masked_fill(torch.rand(tokens.shape) < 0.2, 0), "labels": tokens}
+
+
+def llama() -> LlamaForCausalLM:
+    sizes = {"hidden_size": 8, "intermediate_size": 8, "num_hidden_layers": 1, "num_attention_heads": 2}
+    return LlamaForCausalLM(LlamaConfig(vocab_size=32, attention_dropout=0.1, **sizes))
+
+
+def build(job: Job, folder: str, stream: bool = False, communicates: bool = False, init: bool = False, **arguments: Any) -> Trainer:
+    set_seed(1)
+    usual = {"max_steps": 8, "per_device_train_batch_size": 4, "gradient_accumulation_steps": 2, "logging_steps": 2, "learning_rate": 0.01}
+    intervals = {"eval_strategy": "steps", "eval_steps": 2, "save_steps": 4}
+    args = TrainingArguments(folder, use_cpu=True, report_to="none", disable_tqdm=True, **{**usual, **intervals, **arguments})
+    data = datasets.Dataset.from_dict({"input_ids": ROWS.tolist()})
+    training = data.select(range(36)).to_iterable_dataset(num_shards=2) if stream else data.select(range(40))
+    model = {"model_init": llama} if init else {"model": llama()}
+    callbacks = [Counts(job, communicates), Points(job)]
+    return Trainer(args=args, data_collator=collate, train_dataset=training, eval_dataset=data.select(range(8)), callbacks=callbacks, **model)
+
+
+def outcome(trainer: Trainer) -> Any:
+    history = [{key: value for key, value in line.items() if "second" not in key and "time" not in key} for line in trainer.state.log_history]
+    counts = next(each for each in trainer.callback_handler.callbacks if isinstance(each, Counts))
+    return history, counts.begun, counts.epochs, counts.own, [each.tolist() for each in trainer.model.parameters()], random.random()
+
+
+EPOCHS = {"eval_strategy": "epoch", "save_strategy": "epoch", "logging_strategy": "epoch", "load_best_model_at_end": True}
+CASES: dict[str, tuple[dict[str, Any], list[tuple[str, int, int]]]] = {
+    "steps": (
+        {"eval_on_start": True, "include_num_input_tokens_seen": "all"},
+        [("step", 1, 0), ("step", 2, 0), ("evaluation", 2, 1), ("step", 4, 1), ("save", 4, 0), ("evaluation", 6, 0), ("end", 0, 1)],
+    ),
+    "epochs": (
+        {**EPOCHS, "lr_scheduler_type": "reduce_lr_on_plateau", "lr_scheduler_kwargs": {"patience": 0, "threshold": 0.5}, "init": True},
+        [("evaluation", 3, 0), ("step", 4, 1), ("save", 6, 1), ("evaluation", 8, 0)],
+    ),
+    "stream": ({"stream": True}, [("step", 2, 0), ("evaluation", 2, 1), ("step", 4, 0), ("step", 5, 1), ("evaluation", 6, 0)]),
+    "collectives in callbacks": (
+        {"communicates": True, "bf16": True, "gradient_checkpointing": True, "neftune_noise_alpha": 5},
+        [("callback", 2, 0), ("step", 3, 1), ("callback", 6, 1)],
+    ),
+    "own checkpoint": ({"checkpoint": "calm/checkpoint-4"}, [("step", 5, 0), ("step", 6, 1), ("evaluation", 6, 0), ("step", 7, 1)]),
+}
+
+
+@pytest.mark.parametrize("case", CASES)
+def test_trainer_ends_as_if_no_rank_had_died(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, case: str) -> None:
+    monkeypatch.chdir(tmp_path)
+    options, kills = CASES[case]
+    options = dict(options)
+    checkpoint = options.pop("checkpoint", None)
+
+    def work(rank: int) -> None:
+        os.environ.update(RANK=str(rank), LOCAL_RANK=str(rank), WORLD_SIZE="2", LOCAL_WORLD_SIZE="2", OMP_NUM_THREADS="1")
+        torch.set_num_threads(1)
+        if checkpoint:
+            build(Job(rank, []), "calm", **options).train()
+            torch.distributed.barrier()
+        calm, job = Job(rank, []), Job(rank, kills)
+        trainer = build(calm, "reference", **options)
+        trainer.train(checkpoint)
+        expected = outcome(trainer)
+        with mock.patch.multiple(adapters, train=job.train, first_world_size=lambda: 2):
+            while True:
+                trainer = build(job, "out", **options)
+                with contextlib.suppress(Killed):
+                    TrainCall(trainer, trainer.train, checkpoint).run()
+                    break
+        assert job.kills == []
+        assert outcome(trainer) == expected
+        if case == "steps":  # only a process that replaces one which died in a tail gets that tail's line again
+            assert job.lines == [[2, 4, 4, 6, 6, 8], [2, 2, 4, 6, 8]][rank]
+
+    assert ranks(2, work) == [0, 0]
+
+
+@pytest.mark.parametrize(("world_size", "expected"), [(4, (8, 2)), (2, (8, 4)), (8, (8, 1)), (16, (4, 1)), (5, (6, 2)), (7, (4, 2))])
+def test_the_global_batch_is_kept_or_shrinks_a_little(world_size: int, expected: tuple[int, int]) -> None:
+    assert split(Split(8, 2), 4, world_size) == expected
+
+
+def test_an_unknown_version_or_hook_is_named() -> None:
+    assert support.unknown_version(transformers.trainer) is None
+    assert "not of 9.0.0" in support.unknown_version(types.SimpleNamespace(__version__="9.0.0", Trainer=Trainer))
+    with mock.patch.object(Trainer, "get_batch_samples", lambda self, batches: None):
+        assert "Trainer.get_batch_samples" in support.unknown_version(transformers.trainer)
+
+
+def test_a_set_up_that_cannot_recover_in_place_is_named(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    class OwnLoop(Trainer):
+        def _inner_training_loop(self) -> None:
+            pass
+
+    trainer = build(Job(0, []), str(tmp_path))
+    assert support.unsupported(trainer, None) is None
+    assert "hyperparameter search" in support.unsupported(trainer, {"learning_rate": 0.1})
+    assert "auto_find_batch_size" in support.unsupported(build(Job(0, []), str(tmp_path), auto_find_batch_size=True), None)
+    assert "OwnLoop has a training loop of its own" in support.unsupported(OwnLoop(trainer.model, trainer.args, eval_dataset=[]), None)
+    monkeypatch.setenv("WORLD_SIZE", "2")
+    assert "use_cpu=True" in support.unsupported(trainer, None)
