@@ -122,8 +122,8 @@ final class JobFlags {
       names = "--fail",
       paramLabel = "rank=R@step=S",
       description =
-          "Send SIGKILL to a rank at a given step, once. Repeatable. A script must"
-              + " report its steps with muster.step or muster.elastic.")
+          "Send SIGKILL to a rank at a given step, once. Repeatable. A script must use Trainer,"
+              + " Lightning, Accelerate, Fabric, muster.step or muster.elastic.")
   private List<String> faults = List.of();
 
   @Option(
@@ -135,7 +135,7 @@ final class JobFlags {
       names = "--elastic",
       description =
           "When a rank dies, the others recover without a restart. COMMAND is a script that uses"
-              + " Trainer, Lightning, Accelerate or muster.elastic.")
+              + " Trainer, Lightning, Accelerate, Fabric or muster.elastic.")
   private boolean elastic;
 
   @Option(
