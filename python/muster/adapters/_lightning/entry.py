@@ -19,6 +19,7 @@ from ...run import Run
 from . import own_state, support
 from .batches import Batches
 from .checkpoints import CheckpointFiles
+from .first_start import FirstStart
 from .loggers import Logs
 from .package import Package
 from .patches import Patches
@@ -41,9 +42,13 @@ class Entry:
             adapters.restart_as_whole(reason)
         self._steps.install(patches)
 
-    def begin(self) -> None:
-        """Returns where an epoch begins, or where the loop is done."""
+    def begin(self, start: FirstStart | None) -> None:
+        """Returns where an epoch begins, or where the loop is done.
+
+        start: at step 0"""
         trainer, run = self._trainer, self._run
+        if start:
+            self._files.load(start.recall("files", self._files.state))
         run.restore(
             model=trainer.lightning_module,
             **{f"optimizer{index}": optimizer for index, optimizer in enumerate(trainer.optimizers)},

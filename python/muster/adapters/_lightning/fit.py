@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import copy
+import functools
 import os
 from collections.abc import Callable
 from typing import Any
@@ -14,6 +15,7 @@ from ...run import Run
 from . import devices, support
 from .batches import Batches
 from .entry import Entry
+from .first_start import FirstStart
 from .hooks import Hooks
 from .loggers import Logs
 from .own_state import OwnState
@@ -35,7 +37,7 @@ class Fit:
         self._initial_flags: tuple[bytes, bytes] | None = None
         self._own: OwnState | None = None
         self._initial_own: dict[str, Any] = {}
-        self._token: str | None = None
+        self._entered = False
         self._shows_bar = getattr(trainer.progress_bar_callback, "is_enabled", False)
 
     def train(self) -> None:
@@ -47,13 +49,16 @@ class Fit:
         reason = support.why_unsupported(self._package, trainer, int(os.environ["WORLD_SIZE"]))
         if reason:
             adapters.restart_as_whole(reason)
+            given = {name: value for name, value in self._arguments.items() if name != "self"}
+            self._package.root.Trainer.fit(trainer, **given)  # again, through the hooks of scripts that are restarted
+            return
         sharded = support.is_sharded(self._package, trainer)
-        if adapters.active() and not sharded:  # `setup` may ask for the mesh
+        if not sharded:  # `setup` may ask for the mesh
             self._hooks.set_up_ahead(adapters.ahead())
         strategy = trainer.strategy
         adapters.train(
             self._enter,
-            self._restarted_as_whole,
+            self._plain,
             sharded=sharded,
             reenter=not sharded,  # `fully_shard` binds the module to its mesh for good
             cpu=strategy.root_device.type == "cpu",
@@ -79,28 +84,26 @@ class Fit:
         loaders = source.instance if isinstance(source.instance, combined) else combined(source.instance)
         return [getattr(loader, "dataset", None) for loader in loaders.flattened]
 
-    def _restarted_as_whole(self) -> None:
-        with Patches() as patches:
-            patches.skip(self._trainer._callback_connector, "_attach_model_callbacks")
-            self._hooks.skip_setup(patches)
-            self._plain()
-
     def _enter(self, run: Run) -> None:
         trainer = self._trainer
         if run.world_size > 1 and not hasattr(trainer.strategy, "parallel_devices"):
             adapters.restart_as_whole(f"the Trainer uses one device, and the run has grown to {run.world_size} ranks")
         with Patches() as patches:
             self._reset(run, patches)
-            logs = Logs(self._package, trainer, run, patches, self._token)
-            self._token = logs.token
+            logs = Logs(self._package, trainer, run, patches, self._entered)
+            self._entered = True
+            start = None if run.step else FirstStart()
             self._hooks.install(run, patches)
             self._batches.install(run, patches)
             patches.skip(trainer._callback_connector, "_attach_model_callbacks")
             patches.skip(trainer._signal_connector, "register_signal_handlers")  # Muster ends the run at a step
             patches.wrap(trainer.strategy, "setup", lambda plain, _: self._wrap_module(plain, run))
             patches.wrap(trainer, "_run_sanity_check", lambda plain: self._check_sanity(plain, run))
-            patches.wrap(trainer.fit_loop, "on_run_start", lambda plain: self._start_loop(plain, run, logs, patches))
-            if run.step:
+            patches.wrap(trainer.fit_loop, "on_run_start", lambda plain: self._start_loop(plain, run, logs, start, patches))
+            if start:
+                logs.load(start.recall("logs", logs.state))
+                patches.wrap(trainer._checkpoint_connector, "_select_ckpt_path", functools.partial(_first_checkpoint, start))
+            else:
                 patches.skip(trainer._checkpoint_connector, "_select_ckpt_path")
                 patches.set(trainer, "enable_autolog_hparams", False)
             try:
@@ -147,10 +150,10 @@ class Fit:
         elif trainer.enable_validation and trainer.num_sanity_val_steps:
             trainer.fit_loop.epoch_loop.val_loop.setup_data()
 
-    def _start_loop(self, plain: Callable[[], None], run: Run, logs: Logs, patches: Patches) -> None:
+    def _start_loop(self, plain: Callable[[], None], run: Run, logs: Logs, start: FirstStart | None, patches: Patches) -> None:
         plain()
         assert self._own
-        Entry(self._package, self._trainer, run, self._batches, self._own, logs, patches).begin()
+        Entry(self._package, self._trainer, run, self._batches, self._own, logs, patches).begin(start)
 
     def _leave(self) -> None:
         """Drops what a step that was cut short leaves behind."""
@@ -166,3 +169,10 @@ class Fit:
             getattr(bar, "_stop_progress", int)()
             for name in ("_train_progress_bar", "_val_progress_bar"):
                 getattr(getattr(bar, name, None), "close", int)()
+
+
+def _first_checkpoint(start: FirstStart, plain: Callable[..., Any], *arguments: Any, **named: Any) -> str | None:
+    """With `ckpt_path="last"`, a run that starts over would find a checkpoint of the steps that were rolled back."""
+    found = plain(*arguments, **named)
+    path: str | None = start.recall("ckpt_path", lambda: found and os.fspath(found))
+    return path

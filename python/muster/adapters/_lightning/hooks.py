@@ -82,12 +82,12 @@ class Hooks:
         patches.wrap(call, "_call_lightning_module_hook", self._module_hook)
         patches.wrap(call, "_call_callback_hooks", self._callback_hooks)
         patches.wrap(trainer.fit_loop, "setup_data", self._set_up_data)
-        self.skip_setup(patches)
+        self._skip_setup(patches)
         if not trainer.reload_dataloaders_every_n_epochs:
             for source in (trainer.fit_loop._data_source, trainer.fit_loop.epoch_loop.val_loop._data_source):
                 patches.wrap(source, "dataloader", lambda plain, name=source.name: self._once(name, plain))
 
-    def skip_setup(self, patches: Patches) -> None:
+    def _skip_setup(self, patches: Patches) -> None:
         """Leaves out what `set_up_ahead` has done."""
         generators = self._after_setup
         if generators:

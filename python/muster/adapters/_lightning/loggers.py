@@ -7,11 +7,10 @@ were, and a recovery cuts off what follows, because those steps are computed and
 from __future__ import annotations
 
 import csv
-import functools
 import glob
-import json
 import os
 from collections.abc import Callable
+from pathlib import Path
 from typing import Any
 
 from ..._groups.spread import gather
@@ -26,20 +25,17 @@ def _run_id() -> str:
     return os.environ["MUSTER_RUN_ID"]
 
 
-def _marker(folder: str) -> dict[str, Any] | None:
-    """None unless this run has written it."""
+def _is_marked(folder: str) -> bool:
     try:
-        with open(os.path.join(folder, MARKER), encoding="utf-8") as file:
-            content = json.load(file)
-    except (OSError, ValueError):
-        return None
-    return content if content.get("run") == _run_id() else None
+        return Path(folder, MARKER).read_text(encoding="utf-8") == _run_id()
+    except OSError:
+        return False
 
 
 def _marked_version(logger: Any) -> int | None:
     root = os.path.expanduser(os.path.expandvars(logger.root_dir))
     folders = glob.glob(os.path.join(glob.escape(root), "version_*"))
-    own = [folder.rpartition("_")[2] for folder in folders if _marker(os.path.join(folder, getattr(logger, "sub_dir", None) or ""))]
+    own = [folder.rpartition("_")[2] for folder in folders if _is_marked(os.path.join(folder, getattr(logger, "sub_dir", None) or ""))]
     return max((int(number) for number in own if number.isdigit()), default=None)
 
 
@@ -58,12 +54,24 @@ def find_own_folders(package: Package, continues: Callable[[], bool]) -> None:
     delete_earlier = writer._check_log_dir_exists
 
     def continue_earlier(self: Any) -> None:
-        if not continues() or not _marker(self.log_dir):
+        if not continues() or not _is_marked(self.log_dir):
             delete_earlier(self)
         else:
             self.metrics_keys = next(iter(_rows(self.metrics_file_path)), [])
 
     writer._check_log_dir_exists = continue_earlier
+    connector = package.part("trainer.connectors.logger_connector.logger_connector")._LoggerConnector
+    configure = connector.configure_logger
+
+    def name_event_files(self: Any, logger: Any) -> None:
+        """A new rank 0 repeats what the script logs before `fit`, and `Logs` has to recognize those files too."""
+        configure(self, logger)
+        for each in self.trainer.loggers:
+            if isinstance(each, package.root.loggers.TensorBoardLogger):
+                suffix = each._kwargs.get("filename_suffix", "")
+                each._kwargs["filename_suffix"] = suffix if suffix.endswith(f".{_run_id()}") else f"{suffix}.{_run_id()}"
+
+    connector.configure_logger = name_event_files
 
 
 def _rows(path: str) -> list[list[str]]:
@@ -124,6 +132,8 @@ class _Events:
         return self._sizes
 
     def cut(self, length: dict[str, int]) -> None:
+        if self.length() == length:
+            return
         self._writer.close()
         self._sizes = None
         for name, size in self.length().items():
@@ -137,12 +147,10 @@ class _Events:
 class Logs:
     """The loggers of a Trainer in one group. Called by all ranks, before anything asks for a version.
 
-    token: as in this process's former group, if any. It tells this run's marker from that of an earlier run of the same name
+    entered: whether this process has been in a group before
     """
 
-    def __init__(self, package: Package, trainer: Any, run: Run, patches: Patches, token: str | None) -> None:
-        entered = token is not None
-        self.token = next(filter(None, gather(token)), None) or gather(os.urandom(8).hex())[0]
+    def __init__(self, package: Package, trainer: Any, run: Run, patches: Patches, entered: bool) -> None:
         stock = package.root.loggers
         kinds = {stock.TensorBoardLogger: _Events, stock.CSVLogger: _Table}
         self._logs: dict[str, Any] = {}
@@ -152,23 +160,11 @@ class Logs:
                 _agree_on_version(logger, entered)
             if kind and "://" not in logger.log_dir:
                 if run.rank == 0:
-                    self._open(f"{type(logger).__name__}{index}", logger, functools.partial(kind, logger, patches), run)
+                    self._logs[f"{type(logger).__name__}{index}"] = kind(logger, patches)
+                    if not _is_marked(logger.log_dir):
+                        Path(logger.log_dir, MARKER).write_text(_run_id(), encoding="utf-8")
             elif not entered and not run.step and not isinstance(logger, stock.logger.DummyLogger):
                 run.say(f"{type(logger).__name__} may get a step twice after a recovery, and start anew when rank 0 is replaced")
-
-    def _open(self, name: str, logger: Any, make: Callable[[], Any], run: Run) -> None:
-        folder = logger.log_dir
-        marker = _marker(folder)
-        if not marker or marker["token"] != self.token:
-            marker = {"run": _run_id(), "token": self.token, "lengths": {}}
-        log = self._logs[name] = make()
-        if name not in marker["lengths"]:
-            marker["lengths"][name] = log.length()
-            with open(os.path.join(folder, f"{MARKER}.new"), "w", encoding="utf-8") as file:
-                json.dump(marker, file)
-            os.replace(file.name, os.path.join(folder, MARKER))
-        elif not run.step:
-            log.cut(marker["lengths"][name])
 
     def state(self) -> dict[str, Any]:
         return {"run": _run_id(), "lengths": {name: log.length() for name, log in self._logs.items()}}

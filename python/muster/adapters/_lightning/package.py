@@ -18,6 +18,7 @@ PRIVATE = {
     "trainer.connectors.callback_connector": ("_CallbackConnector._attach_model_callbacks",),
     "trainer.connectors.checkpoint_connector": ("_CheckpointConnector._select_ckpt_path",),
     "trainer.connectors.data_connector": ("_DataConnector._prepare_dataloader", "_DataLoaderSource.dataloader"),
+    "trainer.connectors.logger_connector.logger_connector": ("_LoggerConnector.configure_logger",),
     "trainer.connectors.logger_connector.result": ("_Metadata", "_ResultMetric", "_Sync"),
     "loops.fit_loop": ("_select_data_fetcher", "_set_sampler_epoch", "_FitLoop.on_run_start", "_FitLoop.on_run_end"),
     "loops.training_epoch_loop": ("_TrainingEpochLoop.on_advance_end", "_TrainingEpochLoop._broadcast_sigterm_tensor"),

@@ -7,6 +7,8 @@ import collections
 import copy
 from typing import Any
 
+import torch
+
 from ..._state.collective_state_dict import collectives
 from .package import Package
 
@@ -99,6 +101,11 @@ class Plugins:
 
     def why_unsupported(self) -> str | None:
         """Called by all ranks, before the first step."""
+        inner = set(self._trainer.lightning_module.modules())
+        for callback in self._trainer.callbacks:
+            outer = [name for name, value in vars(callback).items() if isinstance(value, torch.nn.Module) and value not in inner]
+            if outer and callback not in (*self._callbacks.values(), *self._hooked):
+                return f"the callback {type(callback).__name__} holds the module `{outer[0]}`, and has no state_dict"
         before = collectives()
         try:
             self.state()
@@ -121,8 +128,8 @@ class Plugins:
     def _checkpoint(self) -> dict[str, Any]:
         trainer = self._trainer
         weights = trainer.lightning_module.state_dict()
-        version = self._package.root.__version__
-        return {"epoch": trainer.current_epoch, "global_step": trainer.global_step, "pytorch-lightning_version": version, "state_dict": weights}
+        counters = {"epoch": trainer.current_epoch, "global_step": trainer.global_step}
+        return {**counters, "pytorch-lightning_version": self._package.root.__version__, "state_dict": weights}
 
     def _extras(self) -> dict[str, Any]:
         checkpoint = self._checkpoint()

@@ -40,7 +40,9 @@ def stamp(value: Any, depth: int = 3) -> Any:
     if depth and len(value) <= FEW:
         return [stamp(entry, depth - 1) for entry in entries], isinstance(value, dict) and list(value)
     last = _last(value)
-    return len(value), id(last), type(last) in SCALARS and len(value) <= NUMBERS_MAX and list(map(id, entries))
+    if type(last) in SCALARS:
+        return len(value), id(last), len(value) <= NUMBERS_MAX and list(map(id, entries))
+    return len(value), stamp(last, 0) if isinstance(last, torch.Tensor) else id(last)
 
 
 def copied(value: Any, clone: bool = False, depth: int = 3) -> Any:
@@ -65,9 +67,10 @@ def size(value: Any, depth: int = 6) -> float:
         return BYTES_PER_ENTRY + value.nbytes
     if not isinstance(value, CONTAINERS) or not depth:
         return float("inf")
-    if len(value) > FEW:
-        return len(value) * size(_last(value), depth - 1)
-    return sum(size(entry, depth - 1) for entry in (value.values() if isinstance(value, dict) else value))
+    entries = value.values() if isinstance(value, dict) else value
+    if len(value) > (NUMBERS_MAX if isinstance(value, dict) else FEW):
+        return len(value) * max(size(next(iter(entries)), depth - 1), size(_last(value), depth - 1))
+    return sum(size(entry, depth - 1) for entry in entries)
 
 
 def _last(container: Any) -> Any:
