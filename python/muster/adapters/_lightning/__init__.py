@@ -1,4 +1,4 @@
-"""Recovery in place for Lightning's Trainer. `fit` is the place to begin reading."""
+"""Recovery in place for Lightning's Trainer. Read `fit`, `entry` and `steps` first."""
 
 from __future__ import annotations
 

@@ -26,7 +26,8 @@ class CheckpointFiles:
 
     def _listed(self) -> set[str]:
         callbacks = [each for each in self._callbacks if self._lists and each.dirpath and each._fs.isdir(each.dirpath)]
-        return {os.path.join(each.dirpath, os.path.basename(path)) for each in callbacks for path in each._fs.ls(each.dirpath, detail=False)}
+        found = [(each.dirpath, path) for each in callbacks for path in each._fs.ls(each.dirpath, detail=False)]
+        return {os.path.join(folder, os.path.basename(path)) for folder, path in found}
 
     def _exists(self, plain: Callable[..., bool], path: str, trainer: Any) -> bool:
         exists = plain(path, trainer)

@@ -1,4 +1,4 @@
-"""One entry into `fit`: it lasts as long as one process group.
+"""One entry into `fit`, which lasts as long as one process group.
 
 Every rank takes Lightning's way from the start of `fit` to the start of its loop, with the counters at 0. There Muster
 restores the state, and the rest of the interrupted epoch runs. Lightning's own resume is not used, because it begins the
@@ -30,7 +30,9 @@ from .steps import Steps
 class Entry:
     """Made by all ranks, just before the loop of `fit` begins."""
 
-    def __init__(self, package: Package, trainer: Any, run: Run, batches: Batches, own: own_state.OwnState, logs: Logs, patches: Patches) -> None:
+    def __init__(
+        self, package: Package, trainer: Any, run: Run, batches: Batches, own: own_state.OwnState, logs: Logs, patches: Patches
+    ) -> None:
         self._package, self._trainer, self._run, self._batches, self._own, self._logs = package, trainer, run, batches, own, logs
         self._counters, self._flags = Counters(trainer), Flags(trainer.lightning_module)
         self._plugins = Plugins(package, trainer)

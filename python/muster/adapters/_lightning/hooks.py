@@ -136,7 +136,8 @@ class Hooks:
         if former and key in BUILDERS:  # later hooks may hold on to what it built
             self._calls = {name: each for name, each in self._calls.items() if name in BUILDERS}
         module = self._trainer.lightning_module
-        trained = {name: tensor.to(HOST, copy=True) for name, tensor in _tensors(module).items()} if former and former.writes and run.step else {}
+        overwrites = former and former.writes and run.step
+        trained = {name: tensor.to(HOST, copy=True) for name, tensor in _tensors(module).items()} if overwrites else {}
         self._calls[key] = self._observed(hook, place)
         with torch.no_grad():
             for name, tensor in _tensors(module).items() if trained else ():
