@@ -121,6 +121,7 @@ class Inventory:
                 self.add(f"{path}.iterable", value.iterable if passes.is_loader(value.iterable) else None)
             if "evaluate.module." in modules:
                 self.keep(path, value, "writer")  # None between evaluations; it discards the batches of an interrupted one
+                self.add(f"{path}.evaluation_modules", vars(value).get("evaluation_modules"))
         elif isinstance(value, torch.Tensor):
             if size_of(value) > SMALL_BYTES:
                 self.versions[id(value)] = value._version

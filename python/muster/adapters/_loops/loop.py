@@ -66,10 +66,12 @@ class Loop:
         self._scopes = [Scope(access, self._plan.shared, only_globals=True), Scope(access, self._plan.frames[0])]
         try:
             self._state = LoopState(self._plan, [scope.read() for scope in self._scopes])
-        except UnkeepableError as problem:
+            options = self._state.options()
+        except Exception as error:  # noqa: BLE001  # the script's objects may raise anything when they are looked at
+            problem = error if isinstance(error, UnkeepableError) else UnkeepableError(f"looking at its objects raised {error!r}")
             adapters.restart_as_whole(self._describe(problem))
-            return adapters.attempts()
-        return adapters.attempts(**self._state.options())
+            options = {}
+        return adapters.attempts(**options)
 
     @contextlib.contextmanager
     def entered(self, run: Run | None) -> Iterator[bool]:

@@ -140,7 +140,10 @@ def follow_bars(tqdm: Any) -> None:
 
 
 def new_bar(kind: type, iterable: Any, settings: dict[str, Any]) -> Any:
-    return kind(iterable, **settings)
+    """Some bars would call `iter` on an iterable that they are given, which begins another pass."""
+    bar = kind(**settings)
+    bar.iterable = iterable
+    return bar
 
 
 def reduce_bar(bar: Any) -> tuple[Any, ...]:
