@@ -1,0 +1,310 @@
+"""Loops of many shapes, interrupted at each of their marks in one process. A stand-in for `Run` keeps copies of the state."""
+
+from __future__ import annotations
+
+import ast
+import contextlib
+import copy
+import importlib
+import itertools
+import sys
+import textwrap
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import muster
+import pytest
+import torch
+import torch.distributed as dist
+from accelerate.state import AcceleratorState, GradientState
+from muster._agent import script
+from muster.adapters._loops.rewriting import rewrite
+
+SET_UP = """
+import itertools, threading, torch, muster
+from accelerate import Accelerator
+from lightning.fabric import Fabric
+from torch.nn.parallel import DistributedDataParallel
+from torch.utils.data import DataLoader
+from tqdm import tqdm
+torch.manual_seed(1)
+model = DistributedDataParallel(torch.nn.Sequential(torch.nn.Linear(3, 4), torch.nn.Dropout(0.3), torch.nn.Linear(4, 1)).eval())
+optimizer = torch.optim.Adam(model.parameters(), lr=0.1)
+scheduler = torch.optim.lr_scheduler.ExponentialLR(optimizer, 0.9)
+loader, held_out = DataLoader(torch.randn(9, 3), 2, shuffle=True), DataLoader(torch.randn(3, 3), 2, shuffle=True)
+result = []
+"""
+ACCELERATE = """
+accelerator = Accelerator(cpu=True, gradient_accumulation_steps=2)
+model, optimizer, scheduler, loader, held_out = accelerator.prepare(model, optimizer, scheduler, loader, held_out)
+"""
+FABRIC = """
+fabric = Fabric(accelerator="cpu", devices=1)
+model, optimizer = fabric.setup(model, optimizer)
+loader, held_out = fabric.setup_dataloaders(loader, held_out)
+"""
+STEP = "accelerator.backward(model(batch).sum()); optimizer.step(); optimizer.zero_grad()"
+
+SHAPES = {
+    "accumulation and skipped batches": ACCELERATE + """
+step = 0
+while step < 5:
+    model.train()
+    total = torch.zeros(())
+    bar = tqdm(enumerate(accelerator.skip_first_batches(loader, 0 if step else 1)), disable=True)
+    for index, batch in bar:
+        with accelerator.accumulate(model):
+            outputs = model(batch)
+            accelerator.backward(outputs.sum())
+            mark()
+            optimizer.step()
+            scheduler.step()
+            optimizer.zero_grad()
+        total += outputs.detach().sum() * index
+        step += accelerator.sync_gradients
+        del batch
+        mark()
+    model.eval()
+    model.module[1].p = 0.1
+    result.append((total.item(), [(mark(), model(batch).sum().item()) for batch in held_out]))
+""",
+    "functions and a return": FABRIC + """
+steps = 0
+def train(batches, losses):
+    global steps
+    model.train()
+    for batch in itertools.islice(batches, 3):
+        loss = model(batch).sum()
+        fabric.backward(loss)
+        mark()
+        optimizer.step()
+        optimizer.zero_grad()
+        steps += 1
+        losses.append(loss.item())
+    return len(losses)
+def fit(losses):
+    for epoch in range(5):
+        losses.append(train(loader, losses))
+        scheduler.step()
+        mark()
+        if steps > 5:
+            return epoch
+last = fit(result)
+result.append(last)
+""",
+    "a class with an iterator of its own": FABRIC + """
+class Training:
+    def __init__(self):
+        self.fabric, self.step, self.batches, self.norms = fabric, 0, iter(loader), result
+    def fetch(self):
+        try:
+            return next(self.batches)
+        except StopIteration:
+            self.batches = iter(loader)
+            return next(self.batches)
+    def train(self):
+        while True:
+            model.train()
+            optimizer.zero_grad()
+            self.fabric.backward(model(self.fetch()).sum())
+            mark()
+            optimizer.step()
+            self.norms.append(sum(each.grad.norm().item() for each in model.parameters()))
+            self.step += 1
+            if self.step == 7:
+                break
+Training().train()
+""",
+    "two optimizers, of which one accumulates": """
+accelerator = Accelerator(cpu=True)
+head = torch.nn.Linear(1, 1)
+head_optimizer = torch.optim.SGD(head.parameters(), lr=0.1)
+lock = muster.stateless(threading.Lock())
+for epoch in tqdm(range(2), disable=True):
+    for index, (batch, other) in enumerate(zip(loader, itertools.repeat(2))):
+        accelerator.backward(head(model(batch * other)).sum())
+        with lock:
+            mark()
+        optimizer.step()
+        optimizer.zero_grad()
+        if index % 2:
+            head_optimizer.step()
+            head_optimizer.zero_grad()
+    result.append(head.weight.item())
+""",
+}
+
+
+class Interrupted(BaseException):
+    pass
+
+
+class Session:
+    """Stands for the launcher and for the `Run` of each group."""
+
+    rank = local_rank = 0
+    world_size = 1
+    device = torch.device("cpu")
+
+    def __init__(self, survives: bool = True) -> None:
+        self.survives, self.reason, self.step, self.form = survives, "", 0, {}
+        self.saved: dict[str, Any] = {}
+        self.in_tail = False
+
+    def is_active(self) -> bool:
+        return not self.reason
+
+    def is_ahead(self) -> bool:
+        return False
+
+    def restart_as_whole(self, reason: str) -> None:
+        self.reason = self.reason or reason
+
+    def attempts(self, *_: Any) -> Iterator[Any]:
+        self.finished, self.seed = False, torch.get_rng_state()
+        while not self.finished:
+            yield self._attempt()
+
+    @contextlib.contextmanager
+    def _attempt(self) -> Iterator[Any]:
+        with contextlib.suppress(*[Interrupted] * self.survives):
+            yield self if self.is_active() else None
+            self.finished = True
+
+    def restore(self, **objects: Any) -> None:
+        self.objects = {name: each.value if isinstance(each, muster.PerRank) else each for name, each in objects.items()}
+        for name, state in self.saved.items():
+            self.objects[name].load_state_dict(copy.deepcopy(state))
+        for each in self.objects.values():
+            if isinstance(each, torch.optim.Optimizer):
+                each.zero_grad()
+                each.register_step_pre_hook(lambda *_: self.objects["muster.loop"].state_dict() and None)
+        self.pending = self.random if self.step else self.seed
+        if not self.saved:
+            self._save()
+
+    def _save(self) -> None:
+        self.saved = {name: copy.deepcopy(each.state_dict()) for name, each in self.objects.items()}
+        self.random = torch.get_rng_state()
+
+    def begin_tail(self) -> None:
+        if self.pending is not None:
+            torch.set_rng_state(self.pending)
+        self.pending = None
+
+    def begin_step(self) -> None:
+        self.begin_tail()
+        self.end_steps()
+
+    def commit_step(self, tail: bool) -> None:
+        self.step, self.in_tail = self.step + 1, tail
+        self._save()
+
+    def end_steps(self) -> None:
+        if self.in_tail:
+            self.in_tail = False
+            self._save()
+
+    def ignore(self, *_: Any) -> None:
+        pass
+
+    report = guard_parameters = agree_on_updates = say = ignore
+
+
+@pytest.fixture(autouse=True)
+def alone(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
+    monkeypatch.setenv("WORLD_SIZE", "1")
+    monkeypatch.setenv("RANK", "0")
+    monkeypatch.setattr(script, "session", None)
+    dist.init_process_group("gloo", store=dist.HashStore(), rank=0, world_size=1)
+    yield
+    dist.destroy_process_group()
+
+
+def play(text: str, session: Session | None, interrupted_at: int = -1) -> tuple[Any, int]:
+    """Returns what the script has computed, and how many marks it has passed."""
+    script.session, marks = session, itertools.count()
+
+    def mark() -> None:
+        if next(marks) == interrupted_at:
+            raise Interrupted
+
+    tree = ast.parse(SET_UP + text)
+    code = compile((session and rewrite(tree, "train.py")) or tree, "train.py", "exec")
+    while True:
+        AcceleratorState._reset_state(reset_partial_state=True)
+        GradientState._reset_state()
+        names: dict[str, Any] = {"mark": mark, "__name__": "__main__"}
+        with contextlib.suppress(Interrupted):
+            exec(code, names)  # noqa: S102
+            return (names["result"], [each.tolist() for each in names["model"].parameters()]), next(marks)
+
+
+@pytest.mark.parametrize("survives", [True, False])
+@pytest.mark.parametrize("shape", SHAPES)
+def test_a_loop_computes_the_same_wherever_it_is_interrupted(shape: str, survives: bool) -> None:
+    expected, marks = play(SHAPES[shape], None)
+    for at in range(marks):
+        session = Session(survives)
+        found, passed = play(SHAPES[shape], session, at)
+        assert (session.reason, found) == ("", expected), f"at mark {at}"
+        assert marks < passed <= marks + 5
+
+
+@pytest.mark.parametrize("shape", SHAPES)
+def test_a_loop_that_has_ended_is_not_run_again(shape: str) -> None:
+    session = Session()
+    expected, _ = play(SHAPES[shape], session)
+    steps = session.step
+    assert play(SHAPES[shape], session)[0] == expected
+    assert session.step == steps > 0
+
+
+def test_a_resumed_loop_takes_more_epochs() -> None:
+    text = ACCELERATE + f"epochs = %d\nfor epoch in range(epochs):\n for batch in loader:\n  {STEP}\n result.append(epoch)"
+    session = Session()
+    play(text % 2, session)
+    assert play(text % 3, session) == play(text % 3, None)
+
+
+@pytest.mark.parametrize(
+    ("text", "reason"),
+    [
+        (f"for batch in loader:\n try:\n  {STEP}\n except RuntimeError:\n  pass", "line 18 would hide"),
+        (f"for batch in loader:\n {STEP}\nfor batch in held_out:\n {STEP}", "line 19 also updates"),
+        (f"for batch in (each for each in loader):\n {STEP}", "its iterator cannot be copied"),
+        (f"lock = threading.Lock()\nfor batch in loader:\n with lock:\n  {STEP}", "`lock` cannot be copied"),
+        (f"table = bytearray(5 << 20)\nfor batch in loader:\n {STEP}\n table[0] = 1", "`table` is too large"),
+        (f"for fold in range(2):\n accelerator.prepare(held_out)\n for batch in loader:\n  {STEP}", "sets up models"),
+    ],
+)
+def test_a_loop_that_cannot_be_kept_is_restarted_as_a_whole(text: str, reason: str) -> None:
+    session = Session()
+    assert play(ACCELERATE + text, session) == play(ACCELERATE + text, None)
+    assert reason in session.reason
+    assert "train.py:" in session.reason
+
+
+def test_a_loop_in_another_module_takes_a_decorator(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    module = f"""
+        import muster
+        @muster.training_loop
+        def fit(accelerator, model, optimizer, loader, mark):
+            for _ in range(2):
+                train(accelerator, model, optimizer, loader, mark)
+        def train(accelerator, model, optimizer, loader, mark):
+            for batch in loader:
+                {STEP}
+                mark()
+    """
+    (tmp_path / "engine.py").write_text(textwrap.dedent(module))
+    monkeypatch.syspath_prepend(tmp_path)
+    importlib.invalidate_caches()
+    text = ACCELERATE + "import engine\nengine.fit(accelerator, model, optimizer, loader, mark)"
+    expected, marks = play(text, None)
+    del sys.modules["engine"]
+    session = Session()
+    assert play(text, session, 7) == (expected, marks + 1)
+    assert session.step == 10
+    del sys.modules["engine"]
