@@ -19,4 +19,5 @@ def test_the_page_has_every_public_name() -> None:
         for name, value in vars(getattr(muster, prefix)).items():
             if not name.startswith("_") and getattr(value, "__module__", "").startswith(f"muster.{prefix}"):
                 names.add(f"{prefix}.{name}")
+    names |= {f"adapters.{name}" for name in muster.adapters.__all__}
     assert names == set(SCRIPT["API"])
