@@ -17,7 +17,7 @@ from ..run import Run
 
 __all__ = ["Adapter", "active", "ahead", "attempts", "first_world_size", "restart_as_whole", "train"]
 
-T = TypeVar("T")
+_T = TypeVar("_T")
 
 
 class Adapter:
@@ -47,7 +47,7 @@ class Adapter:
         return {}
 
 
-def train(function: Callable[[Run], T], plain: Callable[[], T], **options: Any) -> T:
+def train(function: Callable[[Run], _T], plain: Callable[[], _T], **options: Any) -> _T:
     """Call `function` in each process group until it returns in one, and return its result.
 
     Args:
