@@ -74,10 +74,10 @@ def _codes(code: types.CodeType) -> Iterator[types.CodeType]:
 
 
 def _functions(module: types.ModuleType) -> Iterator[Any]:
-    members = list(vars(module).values())
+    members: list[Any] = list(vars(module).values())
     members += [inner for each in members if isinstance(each, type) and each.__module__ == module.__name__ for inner in vars(each).values()]
     for member in members:
         if isinstance(member, (types.FunctionType, staticmethod, classmethod)):
-            function = inspect.unwrap(getattr(member, "__func__", member))
+            function = inspect.unwrap(member if isinstance(member, types.FunctionType) else member.__func__)
             if isinstance(function, types.FunctionType):
                 yield function

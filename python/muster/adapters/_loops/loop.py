@@ -169,7 +169,8 @@ class Loop:
     def _extend(self, epochs: Any) -> None:
         saved = self._iterators[0]
         if isinstance(epochs, range) and isinstance(saved, RANGE_ITERATOR):
-            _, (former,), index = saved.__reduce__()
+            reduced: Any = saved.__reduce__()
+            _, (former,), index = reduced
             self._iterators[0] = iter(range(former.start + (index or 0) * former.step, epochs.stop, former.step))
 
     def repeats(self, number: int) -> bool:

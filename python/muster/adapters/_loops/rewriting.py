@@ -89,9 +89,9 @@ def transform(script: Script, nest: Nest, path: str) -> Plan:
     reached = script.reached([root])
     plan = _plan(script, nest, frames, reached, path)
     places = [(script.block_of(statement), statement) for statement in nest.path]
-    for statement in (each for each in reached if isinstance(each, (ast.Expr, ast.With)) and _swaps_weights(each)):
-        block = script.block_of(statement)
-        block.insert(block.index(statement), _statement(statement, f"{LOOP}.swaps_weights()"))
+    for swap in (each for each in reached if isinstance(each, (ast.Expr, ast.With)) and _swaps_weights(each)):
+        block = script.block_of(swap)
+        block.insert(block.index(swap), _statement(swap, f"{LOOP}.swaps_weights()"))
     loops = [each for each in nest.path[: nest.path.index(nest.batch_loop) + 1] if isinstance(each, LOOPS)]
     for index, (block, statement) in enumerate(places[1:], 1):
         if statement is nest.path[-1]:

@@ -9,7 +9,7 @@ import pickle
 import sys
 import types
 from collections.abc import Iterator, MutableMapping
-from typing import Any, Callable
+from typing import Any, Callable, NoReturn
 
 import torch
 
@@ -154,7 +154,7 @@ class _Writer(_Pickler):
         return super().reducer_override(value)
 
 
-def _refuse_loader() -> None:
+def _refuse_loader() -> NoReturn:
     raise TypeError("its loader was made inside the loop")
 
 
