@@ -80,7 +80,7 @@ class Program:
         sys.modules["__main__"] = main
         if spec:
             sys.argv[0] = path
-        tree = compile(Path(path).read_bytes(), path, "exec", ast.PyCF_ONLY_AST, dont_inherit=True)
+        tree: Any = compile(Path(path).read_bytes(), path, "exec", ast.PyCF_ONLY_AST, dont_inherit=True)
         exec(compile(rewrite(tree, path), path, "exec", dont_inherit=True), vars(main))  # noqa: S102 - this is the script
 
 

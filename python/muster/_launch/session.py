@@ -17,6 +17,7 @@ from .._groups.groups import default_backend
 from ..adapters._registry import Adapters
 from ..preload.muster_hooks import when_imported
 from ..run import GroupEnded, Run
+from . import first_training
 from .as_whole import Unmanaged
 from .patches import Patches
 from .program import Program
@@ -146,6 +147,7 @@ class Session:
         worker, start = self._worker, self._start
         if not self.is_active():
             if self._result and os.getpid() == self._pid:
+                first_training.note(start.record)
                 worker.say("the script trains a second time; after a failure in that part, it continues from the end of its first training")
             yield Attempt()
             return
@@ -153,6 +155,8 @@ class Session:
         if not worker.backend:
             worker.use(backend or ("gloo" if cpu else default_backend()))
         start.end(inputs, sharded, reenter)
+        if worker.form["startStep"] and first_training.differs(start.record):
+            worker.refuse("the saved state is that of the script's first training, and it now begins with another; start a new run")
         while True:
             run = worker.begin_training(start.roll, cpu)
             if self._enters(run):

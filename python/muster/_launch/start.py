@@ -5,6 +5,8 @@ from __future__ import annotations
 import contextlib
 import enum
 import os
+import shutil
+import tempfile
 import threading
 from collections.abc import Callable, Collection, Mapping
 from typing import Any, NoReturn
@@ -59,6 +61,8 @@ class Start:
             os.environ["LOCAL_RANK"] = str(form["device"])
         read_rank()
         self.prelude = Prelude(Place.of(form), adapted, on_backward)
+        if form.get("startStep"):
+            self.prelude.patches.wrap(shutil, "rmtree", self._remove_tree)
         if self.way is Way.TOGETHER:
             self._recorder = Recorder(self.prelude.patches)
         else:
@@ -119,6 +123,12 @@ class Start:
             worker.stand_in()
 
     # ---- while the prelude runs
+
+    def _remove_tree(self, plain: Callable[..., Any], path: Any, *arguments: Any, **named: Any) -> Any:
+        """A script that clears its output folder at its start does so again in a replacement."""
+        if os.path.isdir(path) and not os.path.abspath(os.fsdecode(path)).startswith(os.path.join(tempfile.gettempdir(), "tmp")):
+            self._worker.say(f"the script deletes {path} again in a new process, with all that this run has written there", anywhere=True)
+        return plain(path, *arguments, **named)
 
     def init_process_group(self) -> None:
         """For the script's own code, also after the prelude."""
