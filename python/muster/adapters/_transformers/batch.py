@@ -57,7 +57,8 @@ class GlobalBatch:
         if self.samples == self._planned:
             say(f"Trainer keeps its global batch of {self.samples} at world size {self._world_size}, with {now}")
         else:
-            say(f"Trainer's global batch of {self._planned} does not divide by {self._world_size} ranks: it is {self.samples} now, with {now}")
+            smaller = f"it is {self.samples} now, with {now}"
+            say(f"Trainer's global batch of {self._planned} does not divide by {self._world_size} ranks: {smaller}")
 
     def _set(self, patches: Patches, to: Split) -> None:
         patches.set(self._trainer.args, "per_device_train_batch_size", to.size)

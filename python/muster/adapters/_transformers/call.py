@@ -114,7 +114,7 @@ class TrainCall:
             trainer.init_hf_repo()
         if self._checkpoint is True and not run.step:
             if trainer.args.should_save:
-                checkpoints.clean(trainer, 0)
+                checkpoints.set_aside_newest(trainer, run.say)
             gather(None)  # no rank looks for the newest checkpoint before that
         return not known
 
@@ -147,8 +147,8 @@ class TrainCall:
             trainer.optimizer = trainer.lr_scheduler = trainer.callback_handler.optimizer = trainer.callback_handler.lr_scheduler = None
         unwrap()
         evaluating = trainer.callback_handler.eval_dataloader  # `gather_for_metrics` would take it for the loader in use
-        loaders = accelerator.gradient_state.dataloader_references
-        accelerator.gradient_state.dataloader_references = [None, *(each for each in loaders if each is not None and each is not evaluating)]
+        loaders = [each for each in accelerator.gradient_state.dataloader_references if each is not None and each is not evaluating]
+        accelerator.gradient_state.dataloader_references = [None, *loaders]
         hook = getattr(trainer, "neftune_hook_handle", None)
         if isinstance(hook, torch.utils.hooks.RemovableHandle):
             hook.remove()

@@ -4,9 +4,8 @@ from __future__ import annotations
 
 import json
 import re
-import shutil
 from pathlib import Path
-from typing import Any
+from typing import Any, Callable
 
 from transformers import trainer_utils
 
@@ -15,18 +14,29 @@ from ..._restart import torn
 STATE = "trainer_state.json"  # written last
 
 
-def clean(trainer: Any, step: int) -> None:
-    """On the ranks that save. Training continues after `step`, and saves that step again if its tail was cut short."""
-    folder = Path(trainer.args.output_dir)
-    found = {int(match[1]): path for path in folder.glob("checkpoint-*") if (match := re.fullmatch(r"checkpoint-(\d+)", path.name))}
-    for number, path in found.items():
-        if number >= step and not torn.is_whole(path / STATE):
-            if number == step and step:
-                shutil.rmtree(path, ignore_errors=True)
-            else:
-                torn.set_aside(path)
-    if step in found and found[step].exists() and max(found) == step:
+def prepare_repeat(trainer: Any, step: int) -> None:
+    """On the ranks that save, before the tail of `step` is repeated. Its save overwrites what a kill has torn."""
+    found = _numbered(trainer)
+    if step not in found:
+        return
+    for unfinished in found[step].glob(".tmp??????"):  # safetensors writes under such a name
+        unfinished.unlink(missing_ok=True)
+    if max(found) == step and torn.is_whole(found[step] / STATE):
         _finish_rotation(trainer, json.loads((found[step] / STATE).read_bytes()).get("best_model_checkpoint"))
+
+
+def set_aside_newest(trainer: Any, say: Callable[[str], None]) -> None:
+    """On the ranks that save, before `resume_from_checkpoint=True` takes the newest checkpoint and fails if that is torn."""
+    found = [path for _, path in sorted(_numbered(trainer).items())]
+    if len(found) > 1 and not torn.is_whole(found[-1] / STATE) and torn.is_whole(found[-2] / STATE):
+        moved = torn.set_aside(found[-1])
+        if moved:
+            say(f"{found[-1]} has no complete {STATE}, so it was moved to {moved}; Trainer resumes from {found[-2]}")
+
+
+def _numbered(trainer: Any) -> dict[int, Path]:
+    paths = Path(trainer.args.output_dir).glob("checkpoint-*")
+    return {int(match[1]): path for path in paths if (match := re.fullmatch(r"checkpoint-(\d+)", path.name))}
 
 
 def _finish_rotation(trainer: Any, best: str | None) -> None:

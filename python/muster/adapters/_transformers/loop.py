@@ -17,7 +17,6 @@ import torch
 from transformers import Trainer
 
 from ... import adapters
-from ..._groups.spread import gather
 from ..._state.collective_state_dict import collectives
 from ..._state.perrank import PerRank
 from ..._state.plain import PlainState
@@ -189,9 +188,8 @@ class TrainingLoop:
         if folder and output_dir == trainer.args.output_dir:
             kept.tensorboard.folder = folder
         kept.tensorboard.begin(run.step + (not run.tail_pending))
-        if trainer.args.should_save:
-            checkpoints.clean(trainer, run.step)
-        gather(None)  # no rank saves before that
+        if run.tail_pending and trainer.args.should_save:
+            checkpoints.prepare_repeat(trainer, run.step)
         return self._progress.epoch, self._progress.steps
 
     def _load_progress(self) -> None:

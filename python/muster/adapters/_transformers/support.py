@@ -63,14 +63,15 @@ def _feature(trainer: Any, trial: Any) -> str | None:
         "FSDP1": fsdp is not None and fsdp.fsdp_version != 2,
         "FSDP2 before transformers 5": fsdp is not None and not hasattr(trainer, "_run_epoch"),
         "FSDP2 and cpu_ram_efficient_loading or cpu_offload": fsdp is not None and (fsdp.cpu_ram_efficient_loading or _offloads(fsdp)),
-        "FSDP2 and model_init, torch_compile or a reference model": fsdp is not None
-        and (trainer.model_init or args.torch_compile or getattr(trainer, "ref_model", None) is not None),
+        "FSDP2 and model_init or a reference model": fsdp is not None
+        and (trainer.model_init or getattr(trainer, "ref_model", None) is not None),
         "FSDP2 and an optimizer or scheduler that the script has made": fsdp is not None and (trainer.optimizer or trainer.lr_scheduler),
         "tensor, context or model parallelism": getattr(accelerator, "parallelism_config", None) is not None
         or getattr(model, "_device_mesh", None) is not None
         or trainer.is_model_parallel,
         f"{args.device.type} devices": args.device.type not in ("cpu", "cuda"),
         "a quantized model": getattr(model, "hf_quantizer", None) is not None,
+        "torch_compile": args.torch_compile,
         "FP8": accelerator.mixed_precision == "fp8",
         "auto_find_batch_size": args.auto_find_batch_size,
         "enable_jit_checkpoint": getattr(args, "enable_jit_checkpoint", False),
