@@ -26,7 +26,8 @@ from . import rank, saves
 from .rank import tolerated
 
 VOTE_SECONDS = 5.0
-SIGNAL_SECONDS = 0.5  # for the signal that follows `halt`
+SIGNAL_SECONDS = 5.0  # for the main thread to handle the signal that follows `halt`
+PASSED_ON = (*ASK_FOR_THE_END, signal.SIGUSR1, signal.SIGUSR2)  # a stop may reach the ranks as any of these
 REFUSED = 0  # the vote of a rank that cannot end at a point
 
 _stop: Stop | None = None
@@ -141,14 +142,18 @@ class Stop:
         return obstacle()
 
     def _stand_aside(self, seconds: float) -> None:
-        """Lets the signal have its usual effect, also while the main thread is blocked and runs no handler."""
+        """Lets the signal have its usual effect, also while the main thread is blocked and runs no handler.
+
+        seconds: how long to wait first; 0 at a restart, whose signal is always SIGTERM
+        """
         self._passive = True
         if self._heard == signal.SIGINT and self._handles(signal.SIGINT):
             os.kill(os.getpid(), signal.SIGINT)
         elif self._heard:
             self._exit()
         time.sleep(seconds)
-        if self._heard != signal.SIGINT and self._handles(signal.SIGTERM):
+        theirs = seconds and any(not self._handles(number) and callable(signal.getsignal(number)) for number in PASSED_ON)
+        if self._heard != signal.SIGINT and self._handles(signal.SIGTERM) and not theirs:
             self._exit()
 
 

@@ -103,7 +103,8 @@ def _own_newest(args: Any, training: Training, asked: Path | None) -> str | None
     """Rank 0 chooses, since each node has its own run folder. Every rank has to see the checkpoint."""
     own = training.checkpoints() if args.process_index == 0 else {}
     whole = [path for path in own if torn.is_whole(Path(path, STATE))]
-    follows_run = asked is not None and (str(asked) in own or any(asked.stat().st_mtime > os.stat(path).st_mtime for path in whole[-1:]))
+    changed = asked.stat().st_mtime if asked and asked.exists() else 0  # `save_total_limit` may have deleted it
+    follows_run = str(asked) in whole or any(changed > os.stat(path).st_mtime for path in whole[-1:])
     chosen = [None if follows_run else max(whole, key=own.__getitem__, default=None)]
     if args.world_size <= 1:
         return chosen[0]

@@ -42,6 +42,7 @@ def rank(work: Callable[[], object], generation: int = 1) -> int:
             os.environ.update(RANK="0", LOCAL_RANK="0", WORLD_SIZE="1", LOCAL_WORLD_SIZE="1", MUSTER_GENERATION=str(generation))
             link = SimpleNamespace(send=lambda *_, **__: None)
             script._script = SimpleNamespace(link=link, welcome={"controlPage": "page"}, generation=generation, listen=id)
+            stop.SIGNAL_SECONDS = 0.01
             for name in FRAMEWORKS.keys() & sys.modules.keys():
                 hooks.imported(FRAMEWORKS[name], sys.modules[name], 25, os.path.abspath("runs/run"))
             for name in ("RANK", "LOCAL_RANK", "WORLD_SIZE", "LOCAL_WORLD_SIZE"):
@@ -172,6 +173,12 @@ def test_trainer_resumes_from_this_run_only_and_not_from_its_last_step(capfd: py
     os.remove("runs/run/restart/checkpoints.jsonl")
     assert rank(lambda: trainer(save_steps=2).train(), 3) == 0
     assert "training begins again at step 0 and has lost 6 steps" in capfd.readouterr().err
+
+
+def test_trainer_goes_on_when_the_checkpoint_that_it_began_from_is_rotated_away(capfd: pytest.CaptureFixture[str]) -> None:
+    assert rank(lambda: trainer(save_steps=2).train()) == 0
+    assert rank(lambda: trainer().train("out/checkpoint-1"), 2) == 0
+    assert "checkpoint-4, the newest checkpoint of this run" in capfd.readouterr().err
 
 
 @pytest.mark.parametrize("resume", [True, "out/checkpoint-5"])
