@@ -25,7 +25,7 @@ from .training import read_lines
 
 NEWEST = 3  # of a process's saves are checked: asynchronous ones overlap
 STATE_FILES = (".bin", ".distcp", ".pkl", ".pt", ".pth", ".safetensors")
-STEP_FOLDER = re.compile(r"((global_)?step|iter|checkpoint|ckpt|epoch)?[-_=]?\d+")
+STEP_FOLDER = re.compile(r"((global_)?step|iter|checkpoint|ckpt|epoch)[-_=]?\d+")
 
 _log: IO[str] | None = None
 _writing = threading.Lock()
@@ -164,7 +164,7 @@ def _lacking(save: Save, parts: list[Save]) -> list[str]:
 
 def _set_aside(save: Save, earlier: list[Save]) -> None:
     path = save.path
-    if STEP_FOLDER.fullmatch(path.parent.name) and not re.search(r"\d", path.name) and save.step is None and not save.before:
+    if _is_of_one_step(path.parent) and not re.search(r"\d", path.name) and save.step is None and not save.before:
         path = path.parent  # as in step-30/model: the folder above is what a script looks for
     elif save.needs and any(path.glob(f"*/{save.needs[-1]}")):
         rank.say(f"the save into {path} did not finish; the folder stays, because it also holds other checkpoints")
@@ -183,6 +183,11 @@ def _set_aside(save: Save, earlier: list[Save]) -> None:
         copy.rename(path)
         line += f", and put a copy of {twin.path.name}, which holds the same step, in its place"
     rank.say(line)
+
+
+def _is_of_one_step(folder: Path) -> bool:
+    """A bare number may be a job's id or a seed, so the name has to say what it counts."""
+    return bool(STEP_FOLDER.fullmatch(folder.name)) and not any(re.search(r"\d", path.name) for path in folder.iterdir() if path.is_dir())
 
 
 def _has_whole_sibling(save: Save) -> bool:

@@ -28,7 +28,7 @@ def attach(module: ModuleType) -> None:
         if Training.current:
             return original(trainer, resume_from_checkpoint, *arguments, **named)
         trial = arguments[0] if arguments else named.get("trial")
-        Training.current = training = Training()
+        Training.current = training = Training(_identity(trainer))
         events = callback(trainer, training, trial)
         try:
             events.attach()
@@ -44,6 +44,11 @@ def attach(module: ModuleType) -> None:
         progress.pause()
         with saves.logged(_describe(trainer, arguments[1] if len(arguments) > 1 else named.get("trial"))):
             return original(trainer, *arguments, **named)
+
+
+def _identity(trainer: Any) -> str:
+    options = (getattr(trainer.args, name, None) for name in ("learning_rate", "max_steps", "num_train_epochs"))
+    return repr((type(trainer).__name__, os.path.abspath(trainer.args.output_dir or ""), *options))
 
 
 def _folder_of_step(trainer: Any, trial: Any) -> str:

@@ -4,26 +4,30 @@ from __future__ import annotations
 
 import json
 import os
+import sys
+import zlib
 from typing import Any
 
 from . import progress, rank
 from .losses import LossReader
 from .rank import tolerated
 
-_count = 0
+_identities: list[str] = []  # of the trainings of this process
 
 
 class Training:
-    """Each start of a script makes its trainings in the same order, so their number tells them apart.
+    """A restarted script may skip the trainings that it has finished, so checkpoints are matched by `identity`, not by order.
 
     The first rank of each node keeps the notes in the run folder: the newest step, and a line for each checkpoint.
     """
 
     current: Training | None = None  # of a framework's trainer, whose inner calls are not those of a script's own loop
 
-    def __init__(self) -> None:
-        global _count
-        self._number, _count = _count, _count + 1
+    def __init__(self, identity: str = "") -> None:
+        self._identity = f"{sys.argv[0]} {identity}"
+        self._repeats = self._identity in _identities
+        self._step_name = f"step-{zlib.crc32(os.fsencode(sys.argv[0])):08x}-{len(_identities)}"
+        _identities.append(self._identity)
         self._folder = rank.this().run_folder / "restart"
         self._losses = LossReader()
         self._step_file: int | None = None
@@ -34,7 +38,9 @@ class Training:
         if not rank.this().first_of_node:
             return
         self._folder.mkdir(exist_ok=True)
-        self._step_file = os.open(self._folder / f"step-{self._number}", os.O_RDWR | os.O_CREAT, 0o600)
+        self._step_file = os.open(self._folder / self._step_name, os.O_RDWR | os.O_CREAT, 0o600)
+        if self._repeats:
+            self._note(path="", training=self._identity, repeats=True)
         reached = int(os.pread(self._step_file, 20, 0) or 0)
         if step == 0 and reached:
             rank.say_for_all(f"training begins again at step 0 and has lost {reached} steps: {advice}")
@@ -65,14 +71,19 @@ class Training:
         """Notes a checkpoint before it is written."""
         if rank.this().first_of_node:
             self._folder.mkdir(exist_ok=True)
-            note = {"path": os.path.abspath(path), "step": step, "training": self._number, "resumable": resumable}
-            with open(self._folder / "checkpoints.jsonl", "a", encoding="utf-8") as file:
-                file.write("\n" + json.dumps(note))
+            self._note(path=os.path.abspath(path), training=self._identity, step=step, resumable=resumable)
+
+    def _note(self, **note: Any) -> None:
+        with open(self._folder / "checkpoints.jsonl", "a", encoding="utf-8") as file:
+            file.write("\n" + json.dumps(note))
 
     def checkpoints(self) -> dict[str, int]:
         """The step of each checkpoint that this training has begun to write in this run, and can resume from."""
-        notes = {note["path"]: note for note in read_lines(self._folder / "checkpoints.jsonl")}
-        return {path: note["step"] for path, note in notes.items() if note["training"] == self._number and note["resumable"]}
+        lines = read_lines(self._folder / "checkpoints.jsonl")
+        if self._repeats or any(note.get("repeats") and note["training"] == self._identity for note in lines):
+            return {}  # two trainings look alike, and either may have written them
+        notes = {note["path"]: note for note in lines}
+        return {path: note["step"] for path, note in notes.items() if note["training"] == self._identity and note["resumable"]}
 
 
 def read_lines(path: os.PathLike[str]) -> list[dict[str, Any]]:
