@@ -42,7 +42,7 @@ def writer(homes: tuple[str, ...]) -> str:
 
 def executed(frame: Any) -> str:
     """The module whose code this frame of the import system runs. Lazy modules use `importlib`, which raises no `import` event."""
-    if frame.f_code.co_name != "_call_with_frames_removed":
+    if not frame or frame.f_code.co_name != "_call_with_frames_removed":  # no frame runs the script itself
         return ""
     names = frame.f_locals["args"][-1]
     name = names.get("__name__", "") if isinstance(names, dict) else ""
@@ -89,8 +89,8 @@ def begin(path: str) -> None:
             note_import(arguments[0])
         elif event == "exec" and hasattr(arguments[0], "co_filename"):
             place = place_of(arguments[0].co_filename)
-            if place.startswith("libraries "):
-                note_import(executed(sys._getframe(1)))
+            if place:
+                note_import(executed(sys._getframe().f_back))
             tell(place)
         elif event == "os.unsetenv" and clearing(sys._getframe(1)):
             cleared[arguments[0]] = os.environb.get(arguments[0])

@@ -5,7 +5,7 @@ import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 
-/** A rank that writes down what it imports, and how far that was read. One thread. */
+/** The ranks that write what they import into one file, and how far that was read. One thread. */
 final class ImportRecordingRank {
   private static final int CALM_LOOKS = 3; // a large library loads for a while without a word
 
@@ -13,7 +13,7 @@ final class ImportRecordingRank {
   private long size;
   private int calmLooks;
   private long read;
-  private boolean ended;
+  private int writers = 1;
 
   /**
    * Makes the file; a rank writes only into one that is there.
@@ -30,13 +30,23 @@ final class ImportRecordingRank {
     return file;
   }
 
-  /** Its process is gone. */
+  /** Another process writes into the file too. */
+  void join() {
+    writers++;
+  }
+
+  /** One of the processes is gone. */
+  void leave() {
+    writers--;
+  }
+
+  /** All processes are gone. */
   void end() {
-    ended = true;
+    writers = 0;
   }
 
   boolean ended() {
-    return ended;
+    return writers <= 0;
   }
 
   /** Whether there is something new, and nothing was added since the last calls. */

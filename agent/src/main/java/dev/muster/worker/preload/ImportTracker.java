@@ -144,6 +144,19 @@ final class ImportTracker {
     return learner;
   }
 
+  /**
+   * Lets one more process write into the current learner's file.
+   *
+   * @return null: there is no learner
+   */
+  ImportRecordingRank joinLearner() {
+    if (learner == null || learner.ended()) {
+      return null;
+    }
+    learner.join();
+    return learner;
+  }
+
   boolean learnsFrom(ImportRecordingRank rank) {
     return learner == rank;
   }

@@ -200,7 +200,7 @@ public final class PreloadingLauncher implements WorkerLauncher {
 
   /** The usual way; one of them writes down what it imports. */
   private void learn(Start start) {
-    var learner = known.newLearner();
+    var learner = learnerFor(start);
     if (learner == null) {
       usual(start);
       return;
@@ -209,7 +209,19 @@ public final class PreloadingLauncher implements WorkerLauncher {
     environment.merge("PYTHONPATH", places.hook.toString(), (users, ours) -> ours + ":" + users);
     environment.put("MUSTER_PRELOAD", "learn:" + learner.file());
     processes.start(start.spec.with(environment), new Learning(start.listener, learner));
+  }
+
+  /**
+   * Returns where this rank writes down its imports; null: nowhere. All processes of Muster's
+   * launcher do, because any of them may become a spare, which runs only a part of the script.
+   */
+  private ImportRecordingRank learnerFor(Start start) {
+    var learner = known.newLearner();
+    if (learner == null) {
+      return start.command.launched() ? known.joinLearner() : null;
+    }
     later(LOOK_MS, () -> look(learner));
+    return learner;
   }
 
   /** Again and again while somebody learns. */
@@ -219,7 +231,7 @@ public final class PreloadingLauncher implements WorkerLauncher {
     }
     boolean idle = waiting.isEmpty() && ordered.isEmpty();
     if (idle && learner.calm() && off.isEmpty()) {
-      boolean anything = known.digest();
+      boolean anything = known.digest() && begun();
       if (parent == null ? anything : parent.missesChangesOf(known.learnt())) {
         make(true);
       } else {
@@ -227,6 +239,12 @@ public final class PreloadingLauncher implements WorkerLauncher {
       }
     }
     later(LOOK_MS, () -> look(learner));
+  }
+
+  /** Whether the script has run. Muster's launcher imports PyTorch, and then waits for a group. */
+  private boolean begun() {
+    var command = newest.command;
+    return !command.launched() || command.module() || !known.learnt().own().isEmpty();
   }
 
   /** Has an idle parent import what ranks have imported since it was made. */
@@ -422,11 +440,10 @@ public final class PreloadingLauncher implements WorkerLauncher {
       boolean looks = ordered.isEmpty(); // else it has just looked for one that starts with this
       ordered.put(mark, start);
       try {
-        var learner = known.newLearner();
+        var learner = learnerFor(start);
         if (learner != null) {
           ordered.put(
               mark, new Start(start.spec, new Learning(start.listener, learner), start.command));
-          later(LOOK_MS, () -> look(learner));
         }
         parent.order(
             mark, looks, start.spec, start.command, learner == null ? null : learner.file());
@@ -542,14 +559,14 @@ public final class PreloadingLauncher implements WorkerLauncher {
 
     @Override
     public void startFailed(String reason) {
-      post(of::end);
+      post(of::leave);
       listener.startFailed(reason);
     }
 
     /** First, so that whoever is started in its place finds what it has learnt. */
     @Override
     public void ended(Exit exit, long noticedNs) {
-      post(of::end);
+      post(of::leave);
       listener.ended(exit, noticedNs);
     }
   }

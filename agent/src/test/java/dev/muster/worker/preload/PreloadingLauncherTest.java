@@ -43,6 +43,7 @@ class PreloadingLauncherTest {
   private final List<WorkerLauncher> launchers = new ArrayList<>();
   private final OutputFollower output = new OutputFollower((name, line) -> {});
   private Path script;
+  private List<String> program;
   private Path libraries;
   private int ranks;
 
@@ -81,6 +82,7 @@ class PreloadingLauncherTest {
         libraries.resolve("library.py"), "import os\nloaded_by = os.readlink('/proc/self')\n");
     script =
         Files.writeString(Files.createDirectory(folder.resolve("own")).resolve("t.py"), SCRIPT);
+    program = List.of(script.toString());
   }
 
   @AfterEach
@@ -100,7 +102,8 @@ class PreloadingLauncherTest {
   }
 
   private Heard start(WorkerLauncher by, String... arguments) {
-    var command = new ArrayList<>(List.of("python3", "-u", script.toString()));
+    var command = new ArrayList<>(List.of("python3", "-u"));
+    command.addAll(program);
     command.addAll(List.of(arguments));
     var variables = new HashMap<String, String>();
     variables.put("PYTHONPATH", libraries.toString());
@@ -301,6 +304,28 @@ class PreloadingLauncherTest {
     assertThat(start(launcher).printed()).isEqualTo("False");
     assertThat(notes)
         .containsExactly("each rank imports noisy by itself: it prints at import, after t.py:2");
+  }
+
+  @Test
+  void givenMustersLauncher_whenItsFirstProcessIsASpare_thenTheImportsOfTheOthersArePreloaded()
+      throws Exception {
+    var done = folder.resolve("done");
+    Files.writeString(
+        Files.createDirectory(libraries.resolve("muster")).resolve("_launch.py"),
+        """
+        import os, runpy, sys, time
+        if os.environ['RANK'] != '0': runpy.run_path(sys.argv[1])
+        while os.environ['RANK'] == '0' and not os.path.exists('%s'): time.sleep(0.01)
+        """
+            .formatted(done));
+    Files.createFile(libraries.resolve("muster").resolve("__init__.py"));
+    program = List.of("-m", "muster._launch", script.toString());
+    var launcher = launcher();
+    var spare = start(launcher);
+    assertThat(start(launcher).printed()).startsWith("True");
+    Files.createFile(done);
+    spare.exit.get();
+    assertThat(start(launcher).printed()).startsWith("False");
   }
 
   @Test
