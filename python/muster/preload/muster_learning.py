@@ -62,7 +62,7 @@ def importers() -> list[str]:
 
 def clearing(frame: Any) -> bool:
     """Whether this frame removes a variable for a library's call of `os.environ.clear`."""
-    callers = []
+    callers: list[Any] = []
     while frame and len(callers) < 4:
         callers.append(frame.f_code)
         frame = frame.f_back

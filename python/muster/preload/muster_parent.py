@@ -49,8 +49,7 @@ def _serve(link: Link, place: str, folder: str) -> BaseException | None:
         elif order[0] == "more":
             priority = _lower_priority(link, CALM)
             if not loading.load_more(order[2].split()):
-                link.send("outdated", program)
-                os._exit(0)
+                _end(link, "outdated", program)
             printed, changed = _report(link, loading, priority, before)
         elif _fork():
             link.close()
@@ -67,8 +66,7 @@ def _serve(link: Link, place: str, folder: str) -> BaseException | None:
 def _report(link: Link, loading: Loading, priority: int | None, before: dict[str, str]) -> tuple[list[bytes], dict[str, str | None]]:
     """Tells the agent how the imports have ended. Returns what they have printed, and the variables that they have changed."""
     if loading.unsafe:
-        link.send("unsafe", *(f"{name} {why}" for name, why in loading.unsafe.items()))
-        os._exit(0)
+        _end(link, "unsafe", *(f"{name} {why}" for name, why in loading.unsafe.items()))
     after = dict(os.environ)
     changed = {name: after.get(name) for name in {**before, **after} if before.get(name) != after.get(name)}
     changed = {name: value for name, value in changed.items() if name not in loading.assigned}
@@ -81,6 +79,14 @@ def _report(link: Link, loading: Loading, priority: int | None, before: dict[str
         os.setpriority(os.PRIO_PROCESS, 0, priority)
     link.send("ready", *(f"{name} {why}" for name, why in loading.skipped.items()))
     return printed, changed
+
+
+def _end(link: Link, *words: str) -> None:
+    """Waits until the agent has read the last words. It might otherwise notice the exit first, and take it for a failure."""
+    link.send(*words)
+    while link.receive():
+        pass
+    os._exit(0)
 
 
 def _lower_priority(link: Link, pace: str) -> int | None:
