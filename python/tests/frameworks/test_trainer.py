@@ -17,7 +17,7 @@ import pytest
 import torch
 import transformers
 from muster import Run, adapters
-from muster.adapters._transformers import support
+from muster.adapters._transformers import checkpoints, support
 from muster.adapters._transformers.batch import Split, split
 from muster.adapters._transformers.call import TrainCall
 from transformers import LlamaConfig, LlamaForCausalLM, Trainer, TrainerCallback, TrainingArguments, set_seed
@@ -210,3 +210,20 @@ def test_a_set_up_that_cannot_recover_in_place_is_named(tmp_path: Path, monkeypa
     assert "OwnLoop has a training loop of its own" in support.unsupported(OwnLoop(trainer.model, trainer.args, eval_dataset=[]), None)
     monkeypatch.setenv("WORLD_SIZE", "2")
     assert "use_cpu=True" in support.unsupported(trainer, None)
+
+
+def test_only_what_a_killed_save_has_left_is_cleaned_up(tmp_path: Path) -> None:
+    trainer, lines = build(Job(0, []), str(tmp_path / "out"), save_total_limit=2), []
+    files = ["2/config.json", "4/trainer_state.json", "6/trainer_state.json", "6/.tmpAbC123"]  # killed while deleting the oldest
+    for file in (tmp_path / "out" / f"checkpoint-{name}" for name in files):
+        file.parent.mkdir(exist_ok=True)
+        file.write_text("{}")
+    checkpoints.prepare_repeat(trainer, 6)
+    assert sorted(str(file.relative_to(tmp_path / "out")) for file in tmp_path.glob("out/*/*")) == [f"checkpoint-{name}" for name in files[1:3]]
+
+    (tmp_path / "out" / "checkpoint-8").mkdir()
+    checkpoints.prepare_repeat(trainer, 8)
+    assert (tmp_path / "out" / "checkpoint-8").exists()
+    checkpoints.set_aside_newest(trainer, lines.append)
+    assert transformers.trainer_utils.get_last_checkpoint(tmp_path / "out").endswith("checkpoint-6")
+    assert len(lines) == 1

@@ -40,7 +40,7 @@ def with_tensors(trainer: Any, callbacks: dict[str, Any], base: FrozenBase) -> d
     if trainer.accelerator.scaler is not None:
         found["scaler"] = trainer.accelerator.scaler
     known = {id(parameter) for parameter in trainer.model.parameters()}
-    constant = None if getattr(trainer.args, "sync_ref_model", False) else getattr(trainer, "ref_model", None)
+    constant = getattr(trainer, "ref_model", None)
     for owner_name, owner in {"trainer": trainer, **callbacks}.items():
         for name, value in getattr(owner, "__dict__", {}).items():
             if isinstance(value, torch.nn.Module) and value is not constant:

@@ -72,6 +72,7 @@ def _feature(trainer: Any, trial: Any) -> str | None:
         f"{args.device.type} devices": args.device.type not in ("cpu", "cuda"),
         "a quantized model": getattr(model, "hf_quantizer", None) is not None,
         "torch_compile": args.torch_compile,
+        "sync_ref_model": getattr(args, "sync_ref_model", False),
         "FP8": accelerator.mixed_precision == "fp8",
         "auto_find_batch_size": args.auto_find_batch_size,
         "enable_jit_checkpoint": getattr(args, "enable_jit_checkpoint", False),
