@@ -227,3 +227,42 @@ def test_only_what_a_killed_save_has_left_is_cleaned_up(tmp_path: Path) -> None:
     checkpoints.set_aside_newest(trainer, lines.append)
     assert transformers.trainer_utils.get_last_checkpoint(tmp_path / "out").endswith("checkpoint-6")
     assert len(lines) == 1
+
+
+def test_each_step_has_the_same_samples_when_the_group_shrinks_and_grows(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.chdir(tmp_path)
+
+    def made(job: Job, folder: str) -> Trainer:
+        trainer = build(job, folder)
+        trainer.model.model.layers[0].self_attn.attention_dropout = 0.0
+        trainer.data_collator = lambda rows: dict.fromkeys(("input_ids", "labels"), torch.tensor([row["input_ids"] for row in rows]))
+        return trainer
+
+    def work(rank: int) -> None:
+        os.environ.update(RANK=str(rank), LOCAL_RANK=str(rank), WORLD_SIZE="2", LOCAL_WORLD_SIZE="2", OMP_NUM_THREADS="1")
+        torch.set_num_threads(1)
+        calm, job = made(Job(rank, []), "reference"), Job(rank, [])
+        calm.train()
+        first, later = made(job, "out"), made(job, "out")
+
+        def train(function: Any, groups: list[tuple[int, int]]) -> None:
+            run = None
+            for size, step in groups:
+                if step:
+                    torch.distributed.destroy_process_group()
+                    torch.distributed.init_process_group("gloo", f"file://{tmp_path}/store{step}", rank=rank, world_size=size)
+                form = {**job.form, "worldSize": size, "startStep": step, "generation": step + 1, "needState": [1] if step == 4 else []}
+                run = Run(form, mock.MagicMock(folder=".", **{"over.return_value": False}), mock.MagicMock(), run)
+                job.kills = {0: [("step", 2, 1)], 1: [("step", 5, 1)], 4: []}[step]
+                with contextlib.suppress(Killed):
+                    function(run)
+                run.leaves()
+
+        for trainer, groups in [(first, [(2, 0)]), (later, [(2, 4)])] if rank else [(first, [(2, 0), (1, 1), (2, 4)])]:
+            with mock.patch.multiple(adapters, train=lambda f, *_, g=groups, **__: train(f, g), first_world_size=lambda: 2):
+                TrainCall(trainer, trainer.train, None).run()
+        losses = [[line["loss"] for line in each.state.log_history if "loss" in line] for each in (trainer, calm)]
+        assert losses[0] == pytest.approx(losses[1], rel=1e-5) and len(losses[0]) == 4
+        torch.testing.assert_close(trainer.model.state_dict(), calm.model.state_dict(), atol=1e-4, rtol=0)
+
+    assert ranks(2, work) == [0, 0]
