@@ -237,7 +237,7 @@ class CheckpointTest {
 
   @Test
   void givenEverythingIsDead_whenResumedOnTheHost_thenItGoesOnFromItsMemory() {
-    var run = start("--spares", "0", "-Dmuster.checkpoint.memory-every=5");
+    var run = start("--spares", "0", "--no-replace", "-Dmuster.checkpoint.memory-every=5");
     try (var workers = new LiveWorkers(run.folder())) {
       awaitStep(run, workers, 60);
       killEverything(run);

@@ -57,8 +57,13 @@ final class MissingWorkerLauncher {
             count.spares(),
             count.starting(),
             job.phase() == Phase.TRAINING,
-            job.firstGroup());
+            job.firstGroup() || resumesWithoutWorkers());
     return Staffing.launches(view, job.config().staffing());
+  }
+
+  /** The workers of a resumed run replace no lost ones, so they start under --no-replace too. */
+  private boolean resumesWithoutWorkers() {
+    return !job.config().staffing().replace() && job.nodesReturn() && fleet.count().members() == 0;
   }
 
   /** A spare on a node that has all the ranks it may have cannot take a rank of another node. */
