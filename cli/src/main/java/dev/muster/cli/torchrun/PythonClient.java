@@ -26,9 +26,6 @@ public final class PythonClient {
   /** Scripts evaluate and save in the midst of their steps. */
   private static final String HANG_FLOOR = "60s";
 
-  /** Whoever has NVIDIA's driver has it: ranks that were forked have not been tried with it. */
-  private static final Path GPUS = Path.of("/dev/nvidiactl");
-
   private PythonClient() {}
 
   /** Of scripts that are restarted as a whole, and may call {@code muster.step}. */
@@ -36,9 +33,6 @@ public final class PythonClient {
     var settings = new LinkedHashMap<String, String>();
     settings.put("muster.job.hang.floor", HANG_FLOOR);
     settings.put(GRACE, JobSpec.SCRIPT_GRACE_NS / 1_000_000_000L + "s");
-    if (Files.exists(GPUS)) {
-      settings.put(PRELOAD_KEY, "false");
-    }
     var path = environment.getOrDefault(PATH, "");
     if (!path.isEmpty()) { // whoever resumes the run may have another
       settings.put(PATH_KEY, path);
