@@ -25,3 +25,6 @@ install() {
 layer frameworks pytorch-2.13
 install frameworks 'torch==2.13.0+cpu' "${packages[@]}"
 layer frameworks-cuda pytorch-cuda frameworks pytorch-2.13
+
+# The CUDA build is installed without byte code; this caches the part that the frameworks import.
+env -u PYTHONDONTWRITEBYTECODE "$cache/frameworks-cuda/bin/python" -c 'import lightning; from transformers import LlamaForCausalLM, Trainer'
