@@ -33,6 +33,7 @@ class DataPosition:
         self._restored: dict[str, Any] | None = None  # is the position until a pass is open
         self._epoch: _Epoch | None = None
         self._former: _Epoch | None = None  # of the entry before
+        self._unused: dict[str, Any] | None = None  # the loader's generators before its first pass in this process
         self._said: set[str] = set()
 
     def state(self, run: Any) -> PerRank:
@@ -67,6 +68,8 @@ class DataPosition:
         """
         saved = self._restored
         current = _Epoch(self._run, loader, epoch, used, self._epoch, self._opened)
+        if not (saved or self._epoch):  # no pass has committed, but one may have drawn its order
+            self._unused = current.rewind(self._unused)
         if saved and saved["epoch"] == epoch:
             return current.resume(saved, self.batches(loader), self._former, self._say)
         return current.begin(saved, skip, self._say)
@@ -154,6 +157,11 @@ class _Epoch:
         for path in values.keys() & self._counters.keys():
             attributes, name = self._counters[path]
             attributes[name] = values[path]
+
+    def rewind(self, generators: dict[str, Any] | None) -> dict[str, Any]:
+        """Sets the loader's own generators, if states are given, and returns their states."""
+        self._pass.draws.load(generators or {})
+        return self._pass.draws.take_own()
 
     def begin(self, saved: dict[str, Any] | None, skip: int, say: Callable[[str], None]) -> Iterator[Any]:
         """saved: a position in an earlier epoch"""
