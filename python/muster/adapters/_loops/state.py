@@ -56,8 +56,6 @@ class LoopState:
         objection = self.framework.objection()
         if objection:
             raise UnkeepableError(objection)
-        if self.framework.owner.device.type != "cpu":
-            raise UnkeepableError("the model is on a GPU, where such loops have not been tested")
         self.inventory = inventory = Inventory(plan.attributes)
         inventory.note("framework", self.framework.owner)
         self.framework.survey(inventory)

@@ -55,6 +55,12 @@ final class FrameworkRuns {
     return this;
   }
 
+  /** With the CUDA build of PyTorch. */
+  FrameworkRuns onEmulatedGpus() {
+    environment.putAll(EmulatedGpus.environment());
+    return environment("PYTHON_EXEC", python().replace("/frameworks/", "/frameworks-cuda/"));
+  }
+
   FrameworkRuns ranks(int count) {
     ranks = count;
     return this;

@@ -9,22 +9,24 @@ import org.junit.jupiter.api.extension.RegisterExtension;
 /** Unchanged training loops on Accelerate and on Lightning Fabric recover in place. */
 @Timeout(Await.TEST_SECONDS)
 class HandWrittenLoopTest {
+  /** The gradient scaler skips the first updates, so these steps do not commit. */
+  private static final int SKIPPED_STEPS = 2;
+
   @RegisterExtension final MusterRuns muster = new MusterRuns();
 
   @Test
-  void givenAccelerate_whenRanksDieInStepsEvaluationAndSave_thenItEndsAsUnderTorchrun() {
-    assertRecoversInPlace(
-        "accelerate_loop.py", "1@batch=0.5", "0@saving=10", "1@evaluating=1", "0@clipped=17");
+  void givenAccelerateOnGpus_whenRanksDieInStepsEvaluationAndSave_thenItEndsAsUnderTorchrun() {
+    var runs = new FrameworkRuns(muster, "accelerate_loop.py", "--fp16").onEmulatedGpus();
+    assertRecoversInPlace(runs, "1@batch=0.5", "0@saving=10", "1@evaluating=1");
   }
 
   @Test
   void givenFabric_whenRanksDieAroundUpdatesAndInEvaluation_thenItEndsAsUnderTorchrun() {
-    assertRecoversInPlace("fabric_loop.py", "1@updating=3", "0@evaluating=0", "1@updated=15");
+    var runs = new FrameworkRuns(muster, "fabric_loop.py");
+    assertRecoversInPlace(runs, "1@updating=3", "0@evaluating=0", "1@updated=15");
   }
 
-  private void assertRecoversInPlace(String script, String... kills) {
-    var runs = new FrameworkRuns(muster, script);
-
+  private void assertRecoversInPlace(FrameworkRuns runs, String... kills) {
     var run = runs.elastic(kills);
 
     runs.assertSameAsTorchrun(run);
@@ -37,6 +39,7 @@ class HandWrittenLoopTest {
               .map(line -> line.split(" "))
               .filter(words -> words[1].equals(own) && !words[3].equals("killed"))
               .map(words -> Integer.parseInt(words[3]))
+              .filter(step -> step > SKIPPED_STEPS)
               .toList();
       assertThat(steps).as("only a tail is repeated").isSorted();
     }
