@@ -132,7 +132,13 @@ final class FrameworksCommand implements Callable<Integer> {
       int count = inPlace ? kills : restarts;
       // Under torchrun, the torn checkpoint of a kill in a save would end the job for good.
       var plan = Kill.random(count, inPlace, new Random(seed));
-      var record = launcher.run(python, framework, folder.resolve(launcher.name()), steps, plan);
+      var record =
+          launcher.run(
+              python,
+              framework,
+              folder.resolve(launcher.name()),
+              inPlace ? steps : Kill.stepsFor(count),
+              plan);
       if (!record.finished() || record.recoveries().size() != count) {
         file.say(framework + ": " + launcher + " did not train to the end through all kills");
         good = false;
@@ -151,6 +157,11 @@ final class FrameworksCommand implements Callable<Integer> {
         && record.recoveries().stream().allMatch(recovery -> recovery.redone() <= 1);
   }
 
+  private static String verdict(boolean equal) {
+    return equal ? "equal" : "differ";
+  }
+
+  /** Runs that restart are shorter than the undisturbed one, so only their losses are compared. */
   private static String row(
       Framework framework, Launcher launcher, TrainingRecord record, TrainingRecord calm) {
     var seconds = record.recoveries().stream().map(Recovery::seconds).toList();
@@ -162,8 +173,11 @@ final class FrameworksCommand implements Callable<Integer> {
         String.format(Locale.ROOT, "%.2f", Median.of(seconds)),
         String.format(Locale.ROOT, "%.2f", Collections.max(seconds)),
         record.recoveries().stream().mapToInt(Recovery::redone).max().orElseThrow(),
-        record.parameters().equals(calm.parameters()) ? "equal" : "differ",
-        record.losses().equals(calm.losses()) ? "equal" : "differ",
+        launcher == Launcher.ELASTIC ? verdict(record.parameters().equals(calm.parameters())) : "-",
+        verdict(
+            launcher == Launcher.ELASTIC
+                ? record.losses().equals(calm.losses())
+                : calm.losses().entrySet().containsAll(record.losses().entrySet())),
         String.format(
             Locale.ROOT, "%.1f ms, %+.1f %%", 1e3 * step, 100 * (step / calm.stepSeconds() - 1)));
   }

@@ -42,7 +42,7 @@ public enum Launcher {
     var plan = Stream.concat(Stream.of(Kill.PAUSE), kills.stream()).toList();
     Files.createDirectories(folder);
     Files.write(folder.resolve("kills.txt"), plan.stream().map(Kill::line).toList());
-    var record = Files.createFile(folder.resolve("record.log"));
+    final var record = Files.createFile(folder.resolve("record.log"));
     for (var name : Stream.concat(MODULES.stream(), Stream.of(framework.script())).toList()) {
       try (var resource = Launcher.class.getResourceAsStream(name)) {
         Files.copy(resource, folder.resolve(name));

@@ -16,6 +16,7 @@ ARGUMENTS: dict[str, Any] = {
     "per_device_train_batch_size": task.BATCH // 2,
     "gradient_accumulation_steps": 2,
     "learning_rate": 1e-3,
+    "lr_scheduler_type": "inverse_sqrt",
     "warmup_steps": 5,
     "logging_steps": 1,
     "eval_strategy": "steps",

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import torch
 
-VOCABULARY, WIDTH, LENGTH, BATCH = 256, 128, 64, 8
+VOCABULARY, WIDTH, LENGTH, BATCH = 256, 128, 32, 8
 
 
 def rows(count: int, seed: int) -> list[torch.Tensor]:

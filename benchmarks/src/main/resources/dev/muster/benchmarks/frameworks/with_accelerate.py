@@ -14,7 +14,7 @@ set_seed(1)
 model = task.LanguageModel()
 probe.watch(model)
 optimizer = torch.optim.AdamW(model.parameters(), lr=1e-3)
-scheduler = torch.optim.lr_scheduler.CosineAnnealingLR(optimizer, probe.STEPS * accelerator.num_processes)
+scheduler = torch.optim.lr_scheduler.ExponentialLR(optimizer, 0.995)
 model, optimizer, scheduler, training, held_out = accelerator.prepare(
     model, optimizer, scheduler, DataLoader(task.rows(752, 1), task.BATCH, shuffle=True), DataLoader(task.rows(32, 2), task.BATCH)
 )

@@ -15,7 +15,7 @@ fabric.seed_everything(1)
 model = task.LanguageModel()
 probe.watch(model)
 model, optimizer = fabric.setup(model, torch.optim.AdamW(model.parameters(), lr=1e-3))
-scheduler = torch.optim.lr_scheduler.CosineAnnealingLR(optimizer, probe.STEPS)
+scheduler = torch.optim.lr_scheduler.ExponentialLR(optimizer, 0.995)
 training, held_out = fabric.setup_dataloaders(
     DataLoader(task.rows(752, 1), task.BATCH, shuffle=True), DataLoader(task.rows(32, 2), task.BATCH)
 )
