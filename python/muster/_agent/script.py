@@ -1,16 +1,19 @@
 """The connection of a script that is restarted as a whole: a plain command of `muster run`, whose rank
 the environment gives."""
 
+from __future__ import annotations
+
 import multiprocessing
 import os
 import queue
 import threading
+from collections.abc import Callable
 from typing import Any
 
 from ..preload import muster_ending, muster_stack
 from .link import Link
 
-_script = None
+_script: Script | None = None
 
 # In a script that `muster._launch` runs as a managed worker, the `Session` of this process.
 session: Any = None
@@ -19,7 +22,7 @@ session: Any = None
 class Script:
     """Of this process; whoever asks also reads the answer."""
 
-    def __init__(self):
+    def __init__(self) -> None:
         of = os.environ
         self.link = Link(of["MUSTER_SOCKET"], of["MUSTER_WORKER"], of["MUSTER_TOKEN"])
         self.welcome = self.link.receive()
@@ -30,11 +33,11 @@ class Script:
         muster_ending.begin()
         muster_stack.begin()
 
-    def listen(self, told):
+    def listen(self, told: Callable[[str], Any]) -> None:
         """From now on a thread reads the connection, and calls `told` with `halt` or `revoke` when the agent sends that."""
-        answers = queue.SimpleQueue()
+        answers: queue.SimpleQueue[Any] = queue.SimpleQueue()
 
-        def read():
+        def read() -> None:
             try:
                 for message in iter(self.link.receive, None):
                     if message["type"] in ("halt", "revoke"):
@@ -46,7 +49,7 @@ class Script:
             finally:
                 answers.put(None)
 
-        def receive():
+        def receive() -> Any:
             message = answers.get()
             if message is None:
                 answers.put(None)
@@ -55,7 +58,7 @@ class Script:
         self._receive = receive
         threading.Thread(target=read, daemon=True, name="muster-read").start()
 
-    def answer(self, kind):
+    def answer(self, kind: str) -> Any:
         """Waits for it."""
         message = self._receive()
         while message is not None and message["type"] != kind:
@@ -75,16 +78,16 @@ def require_main_process(call: str) -> None:
         )
 
 
-def started_by_muster():
+def started_by_muster() -> bool:
     return "MUSTER_GENERATION" in os.environ
 
 
-def in_groups():
+def in_groups() -> bool:
     """A worker that `muster.elastic` brings into group after group."""
     return "MUSTER_SOCKET" in os.environ and not started_by_muster()
 
 
-def connected():
+def connected() -> Any:
     global _script
     _script = _script or Script()
     return _script

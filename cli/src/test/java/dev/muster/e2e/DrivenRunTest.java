@@ -20,7 +20,7 @@ class DrivenRunTest {
   @RegisterExtension final MusterRuns muster = new MusterRuns();
 
   private Path train(String name, List<String> layout, String... faults) throws IOException {
-    var folder = Files.createDirectories(muster.directory().resolve(name));
+    final var folder = Files.createDirectories(muster.directory().resolve(name));
     muster.environment("PYTHON_EXEC", Torch.current());
     var flags = new ArrayList<>(List.of("--elastic", "--spares", "0"));
     flags.add("-Dmuster.checkpoint.memory-every=3");
