@@ -286,6 +286,23 @@ def test_a_loop_that_cannot_be_kept_is_restarted_as_a_whole(text: str, reason: s
     assert "train.py:" in session.reason
 
 
+@pytest.mark.parametrize("survives", [True, False])
+def test_a_recovery_overwrites_only_the_checkpoints_of_its_own_run(tmp_path: Path, survives: bool) -> None:
+    text = ACCELERATE + f"""
+accelerator.project_configuration.set_directories({str(tmp_path)!r})
+accelerator.project_configuration.automatic_checkpoint_naming = True
+for batch in loader:
+    {STEP}
+    accelerator.save_state()
+    mark()
+"""
+    earlier = tmp_path / "checkpoints" / "checkpoint_3" / "of an earlier run"
+    earlier.mkdir(parents=True)
+    with pytest.raises(ValueError, match=r"checkpoint_3 \(3\) already exists"):
+        play(text, Session(survives), 2)
+    assert earlier.exists()
+
+
 def test_a_loop_in_another_module_takes_a_decorator(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     module = f"""
         import muster

@@ -71,6 +71,7 @@ class OnAccelerate(Framework):
         self._calls = vars(owner).setdefault(CALLS, {})
         self._rank = vars(owner.state)["process_index"]
         self._has_recovered = False
+        self._foreign = self._checkpoints()  # those that were there before the run's first step
 
     def objection(self) -> str | None:
         owner = self.owner
@@ -95,6 +96,7 @@ class OnAccelerate(Framework):
             inventory.add(f"scheduler{number or ''}", each.scheduler)
         inventory.add("scaler", owner.scaler)
         inventory.add("registered", tuple(owner._custom_objects))
+        inventory.keep("framework", self, "_foreign")
         inventory.keep("accelerator", owner, "step", "flag_tensor")
         inventory.keep("accelerator", owner.gradient_state, "sync_gradients")
         inventory.keep("accelerator", owner.project_configuration, "iteration")
@@ -140,13 +142,22 @@ class OnAccelerate(Framework):
         return None
 
     def _save_state(self, plain: Callable[..., Any], *arguments: Any, **named: Any) -> Any:
-        """With automatic names Accelerate refuses to write a checkpoint again, which a recovery may have to."""
+        """With automatic names Accelerate refuses to write a checkpoint again, which a recovery may have to. For one of
+        another run the refusal stands."""
         owner = self.owner
+        name = f"checkpoint_{owner.save_iteration}"
         if self._has_recovered and owner.project_configuration.automatic_checkpoint_naming:
-            if owner.is_local_main_process:
-                shutil.rmtree(os.path.join(owner.project_dir, "checkpoints", f"checkpoint_{owner.save_iteration}"), ignore_errors=True)
+            if owner.is_local_main_process and name not in self._foreign:
+                shutil.rmtree(os.path.join(owner.project_dir, "checkpoints", name), ignore_errors=True)
             owner.wait_for_everyone()
-        return plain(*arguments, **named)
+        saved = plain(*arguments, **named)
+        self._foreign = sorted({*self._foreign} & {*self._checkpoints()})  # `total_limit` may have deleted some
+        return saved
+
+    def _checkpoints(self) -> list[str]:
+        """Those with automatic names."""
+        folder = os.path.join(self.owner.project_dir or "", "checkpoints")
+        return os.listdir(folder) if self.owner.project_configuration.automatic_checkpoint_naming and os.path.isdir(folder) else []
 
 
 def _rebind(part: Any, run: Run) -> None:
