@@ -4,6 +4,7 @@ builds the script's objects anew."""
 from __future__ import annotations
 
 import contextlib
+import gc
 import os
 import random
 import sys
@@ -230,10 +231,11 @@ def test_only_what_a_killed_save_has_left_is_cleaned_up(tmp_path: Path) -> None:
 
 
 def test_each_step_has_the_same_samples_when_the_group_shrinks_and_grows(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    workers = {"dataloader_num_workers": 1, "dataloader_persistent_workers": True, "per_device_eval_batch_size": 4}
     monkeypatch.chdir(tmp_path)
 
     def made(job: Job, folder: str) -> Trainer:
-        trainer = build(job, folder)
+        trainer = build(job, folder, **workers)
         trainer.model.model.layers[0].self_attn.attention_dropout = 0.0
         trainer.data_collator = lambda rows: dict.fromkeys(("input_ids", "labels"), torch.tensor([row["input_ids"] for row in rows]))
         return trainer
@@ -249,6 +251,7 @@ def test_each_step_has_the_same_samples_when_the_group_shrinks_and_grows(tmp_pat
             run = None
             for size, step in groups:
                 if step:
+                    gc.collect()  # as Muster does: a loader's worker that collected the former DDP would never return
                     torch.distributed.destroy_process_group()
                     torch.distributed.init_process_group("gloo", f"file://{tmp_path}/store{step}", rank=rank, world_size=size)
                 form = {**job.form, "worldSize": size, "startStep": step, "generation": step + 1, "needState": [1] if step == 4 else []}
@@ -261,8 +264,9 @@ def test_each_step_has_the_same_samples_when_the_group_shrinks_and_grows(tmp_pat
         for trainer, groups in [(first, [(2, 0)]), (later, [(2, 4)])] if rank else [(first, [(2, 0), (1, 1), (2, 4)])]:
             with mock.patch.multiple(adapters, train=lambda f, *_, g=groups, **__: train(f, g), first_world_size=lambda: 2):
                 TrainCall(trainer, trainer.train, None).run()
-        losses = [[line["loss"] for line in each.state.log_history if "loss" in line] for each in (trainer, calm)]
-        assert losses[0] == pytest.approx(losses[1], rel=1e-5) and len(losses[0]) == 4
+        for name in ("loss", "eval_loss"):
+            losses = [[line[name] for line in each.state.log_history if name in line] for each in (trainer, calm)]
+            assert losses[0] == pytest.approx(losses[1], rel=1e-5) and len(losses[0]) == 4
         torch.testing.assert_close(trainer.model.state_dict(), calm.model.state_dict(), atol=1e-4, rtol=0)
 
     assert ranks(2, work) == [0, 0]

@@ -86,6 +86,8 @@ class TrainCall:
 
     def _rebind(self, run: Run) -> None:
         trainer, args = self._trainer, self._trainer.args
+        if (args.process_index, args.world_size) != (run.rank, run.world_size):
+            vars(trainer).pop("_eval_dataloaders", None)  # kept for their persistent workers, with the former rank's share
         accelerate_state.rebind(run, args.distributed_state, trainer.accelerator.state)
         vars(args)["_setup_devices"] = run.device
         if args.local_rank != -1:
