@@ -78,6 +78,7 @@ class Entry:
             "plugins": self._plugins.state(),
             "passes": self._batches.passes,
             "accumulation": self._trainer.accumulate_grad_batches,
+            "batch_size": self._batches.samples(),
             "finished": self._steps.finished,
             "repeats_epoch_start": self._steps.repeats_epoch_start,
         }
@@ -108,7 +109,22 @@ class Entry:
         if shared["finished"]:
             run.begin_step()  # sets the random numbers, in case the script now asks for more epochs
         else:
-            self._finish_epoch(shared["world_size"], before)
+            self._finish_epoch(self._batches_for_one(shared), before)
+
+    def _batches_for_one(self, shared: dict[str, Any]) -> Fraction | None:
+        """How many batches of this group have the samples of one restored batch; None at the same world size. Reports a
+        global batch that changes, since the script may derive its batch size from the world size."""
+        run, former, size = self._run, shared.get("batch_size"), self._batches.samples()
+        if shared["world_size"] == run.world_size:
+            return None
+        if not (former and size):
+            return Fraction(shared["world_size"], run.world_size)
+        before, now = former * shared["world_size"], size * run.world_size
+        totals = before * shared["accumulation"], now * self._trainer.accumulate_grad_batches
+        if totals[0] != totals[1]:
+            cause = f", because the script's batch size is {size} instead of {former}" if size != former else ""
+            run.say(f"the global batch changes from {totals[0]} to {totals[1]} after step {run.step}{cause}")
+        return Fraction(before, now)
 
     def _load(self, shared: dict[str, Any], own: dict[str, Any]) -> list[str]:
         """Returns the names of what is lost."""
@@ -137,17 +153,16 @@ class Entry:
         for group, settings in groups:
             group.update(settings)
 
-    def _finish_epoch(self, world_size: int, before: int) -> None:
-        """world_size: of the restored state
+    def _finish_epoch(self, factor: Fraction | None, before: int) -> None:
+        """factor: as from `_batches_for_one`
         before: the batches of the epoch that precede the position in the data"""
         fit, run = self._trainer.fit_loop, self._run
         epoch, repeats = fit.epoch_loop, run.tail_pending
-        resized = world_size != run.world_size
-        if resized:
-            self._convert_counters(Fraction(world_size, run.world_size))
+        if factor:
+            self._convert_counters(factor)
         batch = None
         if repeats and self._own.outputs is not None:
-            for _ in range(max(0, epoch.batch_progress.current.ready - before) if resized else 1):
+            for _ in range(max(0, epoch.batch_progress.current.ready - before) if factor else 1):
                 batch = next(fit._data_fetcher, (batch,))[0]
         self._batches.count_from(epoch.batch_progress.current.ready)
         if repeats:

@@ -1,0 +1,105 @@
+"""Lightning's adapter on ranks that are forks of this process. An exception on all of them stands for the end of a group."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import sys
+from pathlib import Path
+from typing import Any
+from unittest import mock
+
+import lightning
+import pytest
+import torch
+import torch.distributed as dist
+from muster import Run, adapters
+from muster.adapters._lightning import LightningAdapter
+from torch.utils.data import DataLoader
+
+sys.path.insert(0, str(Path(__file__).parents[1]))
+from processes import ranks
+
+SAMPLES = 24
+
+
+class Killed(BaseException):
+    pass
+
+
+class Job:
+    """groups: the world size of each, and the step in which it ends; None for the last"""
+
+    def __init__(self, rank: int, groups: list[tuple[int, int | None]]) -> None:
+        self.rank, self.groups, self.ends_in = rank, groups, None
+        self.lines: list[str] = []
+        self.seen: list[int] = []
+
+    def train(self, function: Any, *_: Any, **__: Any) -> None:
+        """Instead of `adapters.train`."""
+        run, step = None, 0
+        for generation, (size, ends_in) in enumerate(self.groups, 1):
+            if self.rank >= size:
+                return
+            self.ends_in = ends_in
+            self._export(size)
+            dist.destroy_process_group()
+            dist.init_process_group("gloo", f"file://{os.getcwd()}/store{generation}", rank=self.rank, world_size=size)
+            form = {"rank": self.rank, "localRank": self.rank, "worldSize": size, "generation": generation, "startStep": step}
+            agent = mock.MagicMock(folder=".", **{"over.return_value": False})
+            run = Run({**form, "sourceRank": 0, "needState": []}, agent, mock.MagicMock(), run)
+            run.say = self.lines.append
+            with contextlib.suppress(*(() if self.ends_in is None else (Killed, RuntimeError))):
+                function(run)
+            step = max(0, run.leaves())
+            dist.barrier()
+
+    def _export(self, size: int) -> None:
+        os.environ.update(RANK=str(self.rank), LOCAL_RANK=str(self.rank), WORLD_SIZE=str(size), LOCAL_WORLD_SIZE=str(size))
+
+    def fit(self, divides: bool = False, **options: Any) -> None:
+        first = self.groups[0][0]
+        self._export(first)
+        os.environ.update(TORCHELASTIC_RUN_ID="run", MUSTER_RUN_ID="run", MUSTER_SOCKET=os.path.abspath("socket"), GROUP_RANK="0")
+        torch.set_num_threads(1)
+        quiet = dict.fromkeys(("logger", "enable_checkpointing", "enable_progress_bar", "enable_model_summary"), False)
+        with mock.patch.multiple(adapters, train=self.train, active=lambda: True, first_world_size=lambda: first):
+            LightningAdapter(lightning.pytorch).install()
+            lightning.Trainer(accelerator="cpu", max_epochs=1, **quiet, **options).fit(Model(self, divides))
+
+
+class Model(lightning.LightningModule):
+    def __init__(self, job: Job, divides: bool) -> None:
+        super().__init__()
+        self.job, self.divides, self.layer = job, divides, torch.nn.Linear(1, 1)
+
+    def train_dataloader(self) -> DataLoader[Any]:
+        numbers = range(SAMPLES)
+        sampler = torch.utils.data.DistributedSampler(numbers, shuffle=False)
+        return DataLoader(numbers, 4 // self.trainer.world_size if self.divides else 2, sampler=sampler)
+
+    def training_step(self, batch: torch.Tensor) -> torch.Tensor:
+        if self.global_step + 1 == self.job.ends_in:
+            raise Killed
+        self.job.seen += batch.tolist()
+        return self.layer(batch.float()[:, None]).mean()
+
+    def configure_optimizers(self) -> Any:
+        return torch.optim.SGD(self.parameters(), lr=0.01)
+
+
+@pytest.mark.parametrize("divides", [False, True])
+def test_a_smaller_group_ends_the_epoch_and_reports_another_global_batch(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, divides: bool
+) -> None:
+    monkeypatch.chdir(tmp_path)
+
+    def work(rank: int) -> None:
+        job = Job(rank, [(2, 3), (1, None)])
+        job.fit(divides)
+        if rank == 0:
+            assert job.seen == [0, 2, 4, 6, *range(8, SAMPLES)], job.seen
+            change = "the global batch changes from 4 to 8 after step 2, because the script's batch size is 4 instead of 2"
+            assert [line for line in job.lines if "changes from 4" in line] == [change] * divides, job.lines
+
+    assert ranks(2, work) == [0, 0]
