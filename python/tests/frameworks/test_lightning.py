@@ -13,6 +13,7 @@ import lightning
 import pytest
 import torch
 import torch.distributed as dist
+from lightning.pytorch.cli import SaveConfigCallback
 from muster import Run, adapters
 from muster.adapters._lightning import LightningAdapter
 from torch.utils.data import DataLoader
@@ -103,3 +104,19 @@ def test_a_smaller_group_ends_the_epoch_and_reports_another_global_batch(
             assert [line for line in job.lines if "changes from 4" in line] == [change] * divides, job.lines
 
     assert ranks(2, work) == [0, 0]
+
+
+@pytest.mark.parametrize("foreign", [False, True])
+def test_a_new_start_overwrites_only_the_config_of_its_own_run(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, foreign: bool) -> None:
+    monkeypatch.chdir(tmp_path)
+    config = tmp_path / "config.yaml"
+    if foreign:
+        config.write_text("earlier")
+
+    def work(rank: int) -> None:
+        parser = mock.Mock(save=lambda text, path, **_: Path(path).write_text(text))
+        with pytest.raises(RuntimeError, match="to NOT exist") if foreign else contextlib.nullcontext():
+            Job(rank, [(2, 1), (2, None)]).fit(callbacks=[SaveConfigCallback(parser, "own")])
+
+    assert ranks(2, work) == [0, 0]
+    assert config.read_text() == ("earlier" if foreign else "own")

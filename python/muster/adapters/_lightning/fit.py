@@ -93,6 +93,7 @@ class Fit:
             logs = Logs(self._package, trainer, run, patches, self._entered)
             self._entered = True
             start = None if run.step else FirstStart()
+            self._save_config_once(run, start)
             self._hooks.install(run, patches)
             self._batches.install(run, patches)
             patches.skip(trainer._callback_connector, "_attach_model_callbacks")
@@ -122,8 +123,14 @@ class Fit:
         patches.keep(trainer.lightning_module, "forward")  # Lightning redirects it around each call of DDP
         if self._shows_bar:  # Lightning disables it again on all ranks but 0
             trainer.progress_bar_callback.enable()
-        for callback in trainer.callbacks:
-            if hasattr(callback, "already_saved") and run.generation != 1:  # SaveConfigCallback of LightningCLI
+
+    def _save_config_once(self, run: Run, start: FirstStart | None) -> None:
+        """The SaveConfigCallback of LightningCLI refuses a file that exists. For that of another run the refusal stands."""
+        trainer = self._trainer
+        for callback in (each for each in trainer.callbacks if hasattr(each, "already_saved")):
+            name = getattr(callback, "config_filename", "")
+            foreign = start and start.recall(f"config {name}", functools.partial(_is_in_log_dir, trainer, name))
+            if run.generation != 1 and not foreign:
                 callback.already_saved, callback.overwrite = bool(run.step), True
 
     def _wrap_module(self, plain: Callable[[Any], None], run: Run) -> None:
@@ -169,6 +176,11 @@ class Fit:
             getattr(bar, "_stop_progress", int)()
             for name in ("_train_progress_bar", "_val_progress_bar"):
                 getattr(getattr(bar, name, None), "close", int)()
+
+
+def _is_in_log_dir(trainer: Any, name: str) -> bool:
+    """Called by all ranks."""
+    return os.path.isfile(os.path.join(trainer.log_dir or "", name))
 
 
 def _first_checkpoint(start: FirstStart, plain: Callable[..., Any], *arguments: Any, **named: Any) -> str | None:
