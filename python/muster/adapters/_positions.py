@@ -70,6 +70,8 @@ class DataPosition:
         current = _Epoch(self._run, loader, epoch, used, self._epoch, self._opened)
         if not (saved or self._epoch):  # no pass has committed, but one may have drawn its order
             self._unused = current.rewind(self._unused)
+        if saved and saved.get("loses_draws"):
+            self._say("random numbers in the workers of the StatefulDataLoader start anew, so random augmentations may repeat or differ")
         if saved and saved["epoch"] == epoch:
             return current.resume(saved, self.batches(loader), self._former, self._say)
         return current.begin(saved, skip, self._say)
@@ -147,6 +149,7 @@ class _Epoch:
             "following": tuple(self._reader.following()),
             "generators": self._pass.draws.take_own(),
             "counters": (self._counted, self._count()),
+            "loses_draws": self._reader.loses_draws,
             "ended": ended and batches == self._delivered,
         }
 

@@ -56,10 +56,11 @@ class Reader:
 
     anchor: the latest point that is not after the next batch
     cause: why that may be far behind, for the user
+    loses_draws: it has worker processes whose random number generators are in no anchor
     """
 
     cause = "the loader cannot skip batches"
-    has_workers = False
+    has_workers = loses_draws = False
     is_stream = True
 
     def __init__(self, loader: Any) -> None:
@@ -209,6 +210,7 @@ class _StatefulReader(_LoaderReader):
             loader.load_state_dict(pickle.loads(anchor.state) if anchor.state else {})
         enveloped = self.has_workers and not self._persistent
         self._enveloped = enveloped and not loader._initial_iter_for_state_dict  # those workers are running already
+        self.loses_draws = self.has_workers and not self._enveloped
         self._begin(loader, anchor or self.following())
         if not self.anchor.state and not _is_hugging_face(loader.dataset):  # whose state is still that of the last epoch
             self._move_anchor()

@@ -133,6 +133,17 @@ def test_a_new_process_continues_exactly(name: str) -> None:
     assert bool(said) == (name in REREADING)
 
 
+def test_random_numbers_that_are_lost_with_persistent_workers_are_reported() -> None:
+    def make() -> Any:
+        return StatefulDataLoader(Augmented(), 2, num_workers=1, persistent_workers=True)
+
+    first, second = entered(), entered()
+    used, states = zip(*steps(built(make), DataPosition(), first))
+    batch, _ = next(steps(built(make), DataPosition(), second, states[2]))[0]
+    assert batch != used[3][0]
+    assert not first.said and len(second.said) == 1 and "start anew" in second.said[0]
+
+
 def test_skipped_samples_are_not_read() -> None:
     states = [state for _, state in steps(built(SKIPPING["shuffled"]), DataPosition(), entered())]
     read.clear()
