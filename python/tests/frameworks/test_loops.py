@@ -19,6 +19,7 @@ import torch
 import torch.distributed as dist
 from accelerate.state import AcceleratorState, GradientState
 from muster._agent import script
+from muster.adapters._loops import variables
 from muster.adapters._loops.rewriting import rewrite
 
 SET_UP = """
@@ -259,6 +260,25 @@ def test_a_loop_that_has_ended_is_not_run_again(shape: str) -> None:
     steps = session.step
     assert play(SHAPES[shape], session)[0] == expected
     assert session.step == steps > 0
+
+
+def test_the_names_in_stored_checkpoints_stay(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Checkpoints pickle these names. If one has to move, the old one must still lead to it."""
+    found, plain = set(), variables._Reader.find_class
+
+    def find_class(reader: Any, module: str, name: str) -> Any:
+        found.add(f"{module}.{name}")
+        return plain(reader, module, name)
+
+    monkeypatch.setattr(variables._Reader, "find_class", find_class)
+    play(SHAPES["accumulation and skipped batches"], Session(survives=False), 4)
+    assert {name for name in found if name.startswith("muster.")} == {
+        "muster.adapters._loops.on_accelerate._skipping",
+        "muster.adapters._loops.passes.BarPass",
+        "muster.adapters._loops.passes.Pass",
+        "muster.adapters._loops.passes.new_bar",
+        "muster.records._tensor",
+    }
 
 
 def test_a_resumed_loop_takes_more_epochs() -> None:
