@@ -10,6 +10,7 @@ import time
 import traceback
 from typing import TYPE_CHECKING
 
+import torch
 import torch.distributed as dist
 
 if TYPE_CHECKING:
@@ -28,6 +29,7 @@ def ranks(size: int, work: Callable[[int], None]) -> list[int]:
             if child == 0:
                 code = 1
                 try:
+                    torch.set_num_threads(1)  # a fork lacks the OpenMP threads of earlier tests, and would wait for them
                     store = dist.FileStore(os.path.join(folder, "store"), size)
                     dist.init_process_group("gloo", store=store, rank=rank, world_size=size)
                     work(rank)
