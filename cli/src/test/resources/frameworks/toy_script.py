@@ -41,6 +41,7 @@ def main(habits):
         torch.manual_seed(1 + int(os.environ["RANK"]))
     trainer = toy.Trainer(model, torch.randn(60, 4), report if "steps" in habits else probe.step)
     trainer.fit(30)
+    os.environ.pop("PROBE_AWAITS_SPARE", None)  # spares run ahead only during training
     probe.mark("evaluating")
     history = [trainer.evaluate()]
     if "twice" in habits:
