@@ -31,7 +31,11 @@ class PythonClientTest {
 
   @Test
   void givenTheFrameworks_whenTheirTestsRun_thenAllPass() throws Exception {
-    pytest(FrameworkRuns.python(), "tests/frameworks", REPORT + "frameworks.xml");
+    // Its ranks are forks of pytest, which must not have the state that the other files leave.
+    var forking = "tests/frameworks/test_restarted_loops.py";
+    var python = FrameworkRuns.python();
+    pytest(python, forking, REPORT + "restarted.xml");
+    pytest(python, "tests/frameworks", "--ignore=" + forking, REPORT + "frameworks.xml");
   }
 
   @Test
