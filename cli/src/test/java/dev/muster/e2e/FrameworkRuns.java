@@ -12,7 +12,6 @@ import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.Objects;
 import java.util.TreeMap;
 import java.util.concurrent.TimeUnit;
 
@@ -44,9 +43,12 @@ final class FrameworkRuns {
   }
 
   static String python() {
-    return Objects.requireNonNullElse(
-        System.getenv("MUSTER_FRAMEWORKS_PYTHON"),
-        System.getProperty("user.home") + "/.cache/muster-ci/frameworks/bin/python");
+    return Libraries.frameworks();
+  }
+
+  /** With another set of {@code scripts/libraries} than today's frameworks. */
+  FrameworkRuns libraries(String set) {
+    return environment("PYTHON_EXEC", Libraries.python(set));
   }
 
   /** For both launchers. */
@@ -55,10 +57,10 @@ final class FrameworkRuns {
     return this;
   }
 
-  /** With the CUDA build of PyTorch. */
+  /** With today's frameworks, since the emulator is built for their PyTorch. */
   FrameworkRuns onEmulatedGpus() {
     environment.putAll(EmulatedGpus.environment());
-    return environment("PYTHON_EXEC", python().replace("/frameworks/", "/frameworks-cuda/"));
+    return libraries("frameworks");
   }
 
   FrameworkRuns ranks(int count) {

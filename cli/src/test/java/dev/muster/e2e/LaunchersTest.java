@@ -91,9 +91,7 @@ class LaunchersTest {
             os.kill(os.getpid(), 9)
         print(os.environ["WORLD_SIZE"], os.environ["ACCELERATE_MIXED_PRECISION"], *sys.argv[1:])
         """);
-    var usual = System.getProperty("user.home") + "/.cache/muster-ci/frameworks/bin/python";
-    muster.environment(
-        "PYTHON_EXEC", System.getenv().getOrDefault("MUSTER_FRAMEWORKS_PYTHON", usual));
+    muster.environment("PYTHON_EXEC", Libraries.frameworks());
     var line = "--config_file a.yaml --max-restarts 0 --mixed_precision no train.py --workers 9";
     var run = muster.run(line.split(" "));
     assertThat(run.awaitExit()).isZero();

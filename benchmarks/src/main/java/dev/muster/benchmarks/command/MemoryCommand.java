@@ -45,7 +45,7 @@ final class MemoryCommand implements Callable<Integer> {
           "Interpreter with the emulator's PyTorch, Transformers and PEFT. Default: the one that"
               + " scripts/install-frameworks.sh installs.")
   private Path python =
-      Path.of(System.getProperty("user.home"), ".cache/muster-ci/frameworks-cuda/bin/python");
+      Path.of(System.getProperty("user.home"), ".cache/muster-ci/frameworks/bin/python");
 
   @Option(
       names = "--results",

@@ -2,10 +2,10 @@ package dev.muster.benchmarks.clusters;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.muster.e2e.Libraries;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.util.Objects;
 
 /** Runs the scenario of {@code muster bench clusters} under Muster, for each scheduler's test. */
 final class Scenarios {
@@ -13,10 +13,7 @@ final class Scenarios {
 
   /** The job's files and the cluster's logs stay below {@code target}. */
   static Workspace workspace() throws IOException {
-    var python =
-        Objects.requireNonNullElse(
-            System.getenv("MUSTER_FRAMEWORKS_PYTHON"),
-            System.getProperty("user.home") + "/.cache/muster-ci/frameworks/bin/python");
+    var python = Libraries.frameworks();
     return Workspace.create(Files.createTempDirectory(Path.of("target"), "cluster-"), python);
   }
 

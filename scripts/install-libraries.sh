@@ -1,0 +1,54 @@
+#!/usr/bin/env bash
+# install-libraries.sh SET…: installs sets of Python libraries for the tests from PyPI, each into ~/.cache/muster-ci/SET.
+# A set is a file in scripts/libraries. It also sees the packages of the sets after "# Extends:", in that order and behind its own,
+# so that they share one copy of PyTorch and of its byte code.
+set -euo pipefail
+sets=$(cd "$(dirname "${BASH_SOURCE[0]}")/libraries" && pwd)
+cache=${XDG_CACHE_HOME:-$HOME/.cache}/muster-ci
+# Debian's Python is an optimized build, and imports PyTorch a tenth faster than one that pyenv compiles.
+python=${PYTHON:-/usr/bin/python3}
+unset PYTHONDONTWRITEBYTECODE
+
+uv() {
+  if ! "$cache/uv/bin/uv" --version >/dev/null 2>&1; then
+    "$python" -m venv --clear "$cache/uv"
+    "$cache/uv/bin/python" -m pip install --quiet --disable-pip-version-check 'uv==0.13.15'
+  fi
+  UV_HTTP_TIMEOUT=${UV_HTTP_TIMEOUT:-300} "$cache/uv/bin/uv" --quiet "$@"
+}
+
+# Compiles what training imports, which is a small part of what is installed. Without this, the first test would wait for it.
+warm_up() {
+  "$1/bin/python" - <<'PYTHON'
+import importlib.util
+import pytest, torch, torch._dynamo, torch.distributed.checkpoint, torch.distributed.fsdp, torch.distributed.run
+if importlib.util.find_spec("transformers"):
+    import datasets, lightning, peft
+    from transformers import LlamaForCausalLM, Trainer
+PYTHON
+}
+
+install() {
+  local file=$sets/$1.txt venv=$cache/$1 bases base
+  [ -f "$file" ] || { echo "no set of libraries is named $1; there are: $(cd "$sets" && echo *.txt | sed 's/\.txt//g')" >&2; exit 2; }
+  bases=$(sed -n 's/^# Extends: //p' "$file")
+  for base in $bases; do install "$base"; done
+  if ! grep -q '==' "$file"; then
+    [ -x "$venv/bin/python" ] || uv venv --clear --python "$python" "$venv"
+    uv pip install --python "$venv/bin/python" --upgrade --requirement "$file"
+  elif cmp -s "$file" "$venv/installed.txt"; then
+    return
+  else
+    uv venv --clear --python "$python" "$venv"
+    for base in $bases; do echo "$cache/$base"/lib/python*/site-packages; done >"$(echo "$venv"/lib/python*/site-packages)/bases.pth"
+    uv pip install --python "$venv/bin/python" --no-deps --requirement "$file"
+  fi
+  warm_up "$venv"
+  cp "$file" "$venv/installed.txt"
+}
+
+[ $# -gt 0 ] || { echo "usage: $0 SET…" >&2; exit 2; }
+mkdir -p "$cache"
+exec 9>"$cache/lock"
+flock 9
+for name; do install "$name"; done
