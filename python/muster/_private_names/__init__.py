@@ -1,0 +1,70 @@
+"""The private names of other libraries that Muster relies on: one module lists those of one library.
+
+A library is accepted by what it has, not by its version. `missing` probes a list before anything uses its names. An entry is
+
+    "package.module:name"                       a function, class or variable
+    "package.module:Class.name"                 a method, or an attribute of the class or of its instances
+    "package.module:Class.method(first, next)"  a method that has these parameters, among others
+    "package.module:old | package.module:new"   names of which one is enough
+"""
+
+from __future__ import annotations
+
+import dis
+import importlib
+import inspect
+from collections.abc import Iterable, Iterator
+from types import CodeType
+from typing import Any
+
+_ABSENT = object()
+
+
+def missing(library: str, entries: Iterable[str]) -> str | None:
+    """Returns the reason against recovery in place if the library lacks an entry, such as "transformers 9.0 has no Trainer._x"."""
+    for entry in entries:
+        if not has(entry):
+            version = getattr(importlib.import_module(library), "__version__", "")
+            return f"{library} {version} has no {entry.split('|')[-1].partition(':')[2].strip()}, which Muster relies on"
+    return None
+
+
+def has(entry: str) -> bool:
+    """Whether the installed library has what the entry names. Imports the entry's module."""
+    return any(_has(alternative.strip()) for alternative in entry.split("|"))
+
+
+def _has(entry: str) -> bool:
+    module, _, rest = entry.partition(":")
+    path, _, parameters = rest.rstrip(")").partition("(")
+    *owners, name = path.split(".")
+    try:
+        owner: Any = importlib.import_module(module)
+        for each in owners:
+            owner = getattr(owner, each)
+    except (ImportError, AttributeError):
+        return False
+    found = getattr(owner, name, _ABSENT)
+    if found is _ABSENT:
+        return isinstance(owner, type) and not parameters and _instances_have(owner, name)
+    wanted = {each.strip() for each in parameters.split(",") if each.strip()}
+    return not wanted or (callable(found) and wanted <= set(inspect.signature(found).parameters))
+
+
+def _instances_have(owner: type, name: str) -> bool:
+    """An attribute that is declared, or that a method assigns."""
+    for base in owner.__mro__:
+        if name in vars(base).get("__annotations__", ()):
+            return True
+        for code in _methods(base):
+            if name in code.co_names and any(i.opname == "STORE_ATTR" and i.argval == name for i in dis.get_instructions(code)):
+                return True
+    return False
+
+
+def _methods(owner: type) -> Iterator[CodeType]:
+    for member in vars(owner).values():
+        for function in (member.fget, member.fset) if isinstance(member, property) else (member,):
+            if inspect.isfunction(function):
+                yield function.__code__
+                yield getattr(inspect.unwrap(function), "__code__", function.__code__)
