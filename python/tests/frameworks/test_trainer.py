@@ -152,6 +152,10 @@ CASES: dict[str, tuple[dict[str, Any], list[tuple[str, int, int]]]] = {
         {"communicates": True, "bf16": True, "gradient_checkpointing": True, "neftune_noise_alpha": 5},
         [("callback", 2, 0), ("step", 3, 1), ("callback", 6, 1)],
     ),
+    "ratios and callbacks from checkpoints": (
+        {"logging_steps": 0.25, "save_steps": 0.5, "restore_callback_states_from_checkpoint": True, "ignore_data_skip": True},
+        [("step", 3, 0), ("step", 5, 1)],
+    ),
     "own checkpoint": ({"checkpoint": "calm/checkpoint-4"}, [("step", 5, 0), ("step", 6, 1), ("evaluation", 6, 0), ("step", 7, 1)]),
 }
 
@@ -192,11 +196,19 @@ def test_the_global_batch_is_kept_or_shrinks_a_little(world_size: int, expected:
     assert split(Split(8, 2), 4, world_size) == expected
 
 
-def test_an_unknown_version_or_hook_is_named() -> None:
-    assert support.unknown_version(transformers.trainer) is None
-    assert "not of 9.0.0" in support.unknown_version(types.SimpleNamespace(__version__="9.0.0", Trainer=Trainer))
+def test_any_version_is_taken_and_what_it_lacks_is_named(monkeypatch: pytest.MonkeyPatch) -> None:
+    assert support.lacking(transformers.trainer) is None
+    assert support.lacking(types.SimpleNamespace(__version__="9.0.0", Trainer=Trainer)) is None
     with mock.patch.object(Trainer, "get_batch_samples", lambda self, batches: None):
-        assert "Trainer.get_batch_samples" in support.unknown_version(transformers.trainer)
+        assert "has no Trainer.get_batch_samples" in support.lacking(transformers.trainer)
+
+    def longer(self, tr_loss, grad_norm, model, trial, epoch, ignore_keys_for_eval, start_time, tokens, learning_rate=None):
+        pass
+
+    with mock.patch.object(Trainer, "_maybe_log_save_evaluate", longer):
+        assert "has other parameters" in support.lacking(transformers.trainer)
+    monkeypatch.delattr("accelerate.optimizer.patch_optimizer_step")
+    assert "has no patch_optimizer_step" in support.lacking(transformers.trainer)
 
 
 def test_a_set_up_that_cannot_recover_in_place_is_named(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

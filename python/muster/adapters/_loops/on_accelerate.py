@@ -8,19 +8,18 @@ import shutil
 from collections.abc import Iterator
 from typing import Any, Callable
 
-import accelerate
 from accelerate import Accelerator, DistributedType, data_loader
 from torch.utils.data import IterableDataset
 
-from ... import adapters
+from ... import _private_names, adapters
 from ..._agent import script
+from ..._private_names.accelerate import LOOPS, NAMES
 from ...run import Run
 from .. import _accelerate_state
 from . import passes
-from .framework import Framework, unknown_version
+from .framework import Framework
 from .inventory import Inventory, parts_of
 
-OLDEST = (1, 15)
 REPLICATED = (DistributedType.NO, DistributedType.MULTI_CPU, DistributedType.MULTI_GPU)
 CALLS = "_muster_calls"  # of an accelerator: the calls of the set-up whose effect depends on the rank, by method
 
@@ -75,12 +74,9 @@ class OnAccelerate(Framework):
 
     def objection(self) -> str | None:
         owner = self.owner
-        lists = ("_models", "_optimizers", "_schedulers", "_dataloaders", "_custom_objects", "step", "flag_tensor")
-        unknown = unknown_version(
-            "accelerate", accelerate.__version__, OLDEST, {owner: lists, owner.gradient_state: ("dataloader_references",)}
-        )
-        if unknown:
-            return unknown
+        missing = _private_names.missing("accelerate", NAMES + LOOPS)
+        if missing:
+            return missing
         if owner.distributed_type not in REPLICATED or owner.parallelism_config or owner.mixed_precision == "fp8":
             return "Accelerate is set up for FSDP, DeepSpeed, Megatron-LM, model parallelism or FP8"
         return None

@@ -17,7 +17,7 @@ class TrainerAdapter(adapters.Adapter):
     """Takes over `Trainer.train`."""
 
     def check(self) -> str | None:
-        return support.unknown_version(self.module)
+        return support.lacking(self.module)
 
     def install(self) -> None:
         plain = self.module.Trainer.train

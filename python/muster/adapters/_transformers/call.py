@@ -78,9 +78,9 @@ class TrainCall:
             self._leave()
             raise
 
-    def _shard(self, prepare: Callable[..., Any], *arguments: Any) -> Any:
+    def _shard(self, prepare: Callable[..., Any], *arguments: Any, **named: Any) -> Any:
         self._unsharded = self._unsharded or Unsharded(self._trainer.model)
-        prepared = prepare(*arguments)
+        prepared = prepare(*arguments, **named)
         self._unsharded.release()
         return prepared
 

@@ -23,13 +23,14 @@ from ..._state.plain import PlainState
 from ...run import Run
 from .. import _accelerate_state as accelerate_state
 from .._positions import DataPosition
-from . import checkpoints, objects, resuming
+from . import checkpoints, objects
 from .attributes import Attributes
 from .batch import GlobalBatch
 from .callbacks import Callbacks
 from .loader import Loader
 from .patches import Patches
-from .progress import Progress
+from .progress import Origin, Progress
+from .resuming import Position, Resume
 from .sums import RankSums
 from .tensorboard import TensorBoard
 from .weights import FrozenBase
@@ -59,6 +60,7 @@ class TrainingLoop:
         self._batch = GlobalBatch(trainer, adapters.first_world_size(), run.world_size)
         self._progress, self._sums = Progress(trainer), RankSums(trainer, kept.attributes)
         self._loader: Any = None
+        self._entry: Resume | None = None
         self._plan = (0, 0, 0)  # epochs, steps of each, and steps in all
         self._saved: dict[str, Any] = {}
         self._recovers = self._resumes = bool(run.step)  # the latter until the restored epoch is entered
@@ -79,8 +81,9 @@ class TrainingLoop:
         if trainer._created_lr_scheduler:  # else Trainer makes another
             patches.set(trainer, "_created_lr_scheduler", False)
         if not trainer.is_fsdp_enabled:
-            patches.mute(trainer.accelerator, "free_memory")  # it collects garbage, for tenths of a second
-        return resuming.resume(trainer, patches, self._recover, lambda: self._loader)
+            patches.set(trainer.accelerator, "free_memory", lambda *objects: objects)  # it collects garbage, for tenths of a second
+        self._entry = Resume(trainer, patches, self._run.step, self._recover)
+        return self._entry.checkpoint
 
     def _install(self) -> None:
         trainer, patches = self._trainer, self._patches
@@ -117,6 +120,8 @@ class TrainingLoop:
     def _set_initial_training_values(self, plain: Method, args: Any, loader: Any, *more: Any) -> Any:
         values = plain(args, self._loader.wrapped if loader is self._loader else loader, *more)
         self._plan = values[0], values[1], values[-1]
+        if self._entry:
+            self._entry.planned(values[-1], loader)
         return values
 
     def _prepare(self, plain: Method, *given: Any, **named: Any) -> Any:
@@ -130,10 +135,12 @@ class TrainingLoop:
     def _on_train_begin(self, _: Method, args: Any, state: Any, control: Any) -> Any:
         run = self._run
         self._trainer.callback_handler.train_dataloader = self._loader.wrapped
-        if self._recovers:
-            self._load_progress()
+        if self._entry:
+            self._entry.begins()
+            self._continue()
         else:
             control.should_training_stop = False
+            self._progress.origin = Origin(state.global_step, state.num_input_tokens_seen)
             self._restore()
             run.start_at(state.global_step)
             self._progress.epoch = state.global_step // self._plan[1]
@@ -146,9 +153,8 @@ class TrainingLoop:
         """Callbacks begin first, so that what they do to a new process's model is overwritten."""
         run, trainer, kept = self._run, self._trainer, self._kept
         kept.callbacks.train_begins(TensorBoard.takes)
-        if not run.step or not kept.attributes.watches():
-            objects.watch(trainer, kept.attributes)
-            kept.callbacks.watch()
+        if not run.step:
+            self._watch()
         self._progress.watch()
         run.restore(
             **objects.with_tensors(trainer, kept.callbacks.named(), kept.base),
@@ -158,6 +164,11 @@ class TrainingLoop:
         )
         accelerate_state.follow_step(trainer.optimizer)
         trainer.current_flos = self._sums.operations
+
+    def _watch(self) -> None:
+        """After Trainer's set-up, so that the attributes which that assigns do not count as changed by training."""
+        objects.watch(self._trainer, self._kept.attributes)
+        self._kept.callbacks.watch()
 
     def _save(self) -> dict[str, Any]:
         kept = self._kept
@@ -169,7 +180,7 @@ class TrainingLoop:
             "tensorboard": (self._trainer.args.output_dir, kept.tensorboard.folder),
         }
 
-    def _recover(self) -> tuple[int, int]:
+    def _recover(self) -> Position:
         run, trainer, kept = self._run, self._trainer, self._kept
         handler = trainer.callback_handler
         handler.model, handler.optimizer, handler.lr_scheduler = trainer.model, trainer.optimizer, trainer.lr_scheduler
@@ -184,6 +195,13 @@ class TrainingLoop:
             steps = math.ceil(kept.position.batches(self._loader.wrapped) / trainer.args.gradient_accumulation_steps)
             self._saved["position"] = (epoch, min(max(1, steps), self._plan[1]), *rest)
             run.say(f"Trainer's global batch changes from {self._saved['global_batch']} to {self._batch.samples} after step {run.step}")
+        epoch, steps, *_ = self._saved["position"]
+        return Position(epoch, steps, Origin.of(self._saved))
+
+    def _continue(self) -> None:
+        run, trainer, kept = self._run, self._trainer, self._kept
+        if not kept.attributes.watches():
+            self._watch()
         self._load_progress()
         output_dir, folder = self._saved["tensorboard"]
         if folder and output_dir == trainer.args.output_dir:
@@ -191,7 +209,6 @@ class TrainingLoop:
         kept.tensorboard.begin(run.step + (not run.tail_pending))
         if run.tail_pending and trainer.args.should_save:
             checkpoints.prepare_repeat(trainer, run.step)
-        return self._progress.epoch, self._progress.steps
 
     def _load_progress(self) -> None:
         self._progress.load(self._saved, self._plan[1])

@@ -12,6 +12,10 @@ class Patches(contextlib.ExitStack):
 
     def set(self, owner: Any, name: str, value: Any) -> None:
         own = vars(owner)
+        if isinstance(owner, type):  # whose dict is read-only
+            self.callback(setattr, owner, name, own[name])
+            setattr(owner, name, value)
+            return
         if name in own:
             self.callback(own.__setitem__, name, own[name])
         else:
@@ -21,7 +25,3 @@ class Patches(contextlib.ExitStack):
     def wrap(self, owner: Any, name: str, around: Callable[..., Any]) -> None:
         """around: is called with the former method, followed by the arguments"""
         self.set(owner, name, functools.partial(around, getattr(owner, name)))
-
-    def mute(self, owner: Any, *names: str) -> None:
-        for name in names:
-            self.set(owner, name, lambda *_, **__: None)

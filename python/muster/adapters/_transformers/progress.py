@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import time
-from typing import Any
+from typing import Any, NamedTuple
 
 import torch
 
@@ -11,11 +11,23 @@ from ..._tensors.parts import DTensor
 
 OF_THIS_RUN = ("is_local_process_zero", "is_world_process_zero", "max_steps", "num_train_epochs", "train_batch_size")
 INTERVALS = ("logging_steps", "eval_steps", "save_steps")
-SUMS = ("_total_loss_scalar", "_globalstep_last_logged", "_initial_num_input_tokens_seen")
+SUMS = ("_total_loss_scalar", "_globalstep_last_logged")  # attributes of Trainer, and keys of the stored format
+
+
+class Origin(NamedTuple):
+    """Where the script's call of `train()` began: at 0, or at its own checkpoint. Trainer's closing metrics count from there."""
+
+    step: int = 0
+    tokens: int = 0
+
+    @staticmethod
+    def of(saved: dict[str, Any]) -> Origin:
+        return Origin(*saved.get("origin", ()))
 
 
 class Progress:
-    """
+    """What it saves is plain data, so that every release of transformers can take it. Fields that are new there keep their defaults.
+
     epoch, steps: the epoch of the last commit, and how many of its steps are done
     closed: that epoch's `on_epoch_end` is done, with the evaluation that follows
     step_end_due: the callbacks' `on_step_end` belongs to the tail and has not run
@@ -30,6 +42,7 @@ class Progress:
         self.grad_norm: Any = None
         self.learning_rate: float | None = None
         self.started = time.time()
+        self.origin = Origin()
         self._parameters: list[torch.Tensor] = []
 
     def watch(self) -> None:
@@ -46,6 +59,7 @@ class Progress:
             "position": (self.epoch, self.steps, self.closed, self.step_end_due),
             "last_step": (self.grad_norm, self.learning_rate),
             "seconds": time.time() - self.started,
+            "origin": tuple(self.origin),
             "state": vars(trainer.state),
             "control": vars(trainer.control),
             "sums": {name: getattr(trainer, name) for name in SUMS if hasattr(trainer, name)},
@@ -54,17 +68,17 @@ class Progress:
         }
 
     def load(self, saved: dict[str, Any], steps_per_epoch: int) -> None:
-        """May be called again: Trainer resets some of this before its first epoch."""
+        """May be called again: callbacks change some of this when an epoch begins."""
         trainer = self._trainer
         self.epoch, self.steps, self.closed, self.step_end_due = saved["position"]
         self.grad_norm, self.learning_rate = saved["last_step"]
-        self.started = time.time() - saved["seconds"]
+        self.started, self.origin = time.time() - saved["seconds"], Origin.of(saved)
         state, control = trainer.state, trainer.control
         callbacks = {**state.stateful_callbacks, **saved["state"]["stateful_callbacks"]}  # `--resume` may have added one
         vars(state).update({name: value for name, value in saved["state"].items() if name not in OF_THIS_RUN + INTERVALS})
         state.stateful_callbacks = callbacks
         vars(control).update(saved["control"])
-        vars(trainer).update(saved["sums"])
+        vars(trainer).update({name: saved["sums"][name] for name in SUMS})
         trainer.model.train(saved["training"])  # TRL logs the metrics of the mode that the model is in
         for parameter, requires_grad in zip(self._parameters, saved["requires_grad"]):
             parameter.requires_grad_(requires_grad)

@@ -1,4 +1,4 @@
-"""Which versions and set-ups of Trainer recover in place. Each function returns the reason against it, or None."""
+"""Which releases and set-ups of Trainer recover in place. Each function returns the reason against it, or None."""
 
 from __future__ import annotations
 
@@ -9,41 +9,31 @@ from typing import Any
 
 import torch
 
-# By version of transformers, the private methods that only it has, with their first parameters.
-VERSIONS: dict[str, dict[str, tuple[str, ...]]] = {
-    "4.57": {"_load_callback_state": (), "compare_trainer_and_checkpoint_args": (), "_rotate_checkpoints": ("use_mtime", "output_dir")},
-    "5.18": {
-        "_init_training_state": ("max_steps", "num_update_steps_per_epoch", "num_train_epochs", "resume_from_checkpoint"),
-        "_prepare_for_training": ("max_steps", "train_dataloader", "resume_from_checkpoint"),
-        "_run_epoch": ("model", "epoch", "train_dataloader"),
-    },
-}
-HOOKS = {
-    "train": ("resume_from_checkpoint", "trial"),
-    "get_batch_samples": ("epoch_iterator", "num_batches", "device"),
-    "set_initial_training_values": ("args", "dataloader"),
-    "_maybe_log_save_evaluate": ("tr_loss", "grad_norm", "model", "trial", "epoch", "ignore_keys_for_eval", "start_time", "learning_rate"),
-    "_evaluate": ("trial",),
-    "_get_train_sampler": (),
-    "_save_checkpoint": ("model",),
-    "_load_rng_state": ("checkpoint",),
-}
-LOOPS = ("_inner_training_loop", "_run_epoch", "_init_training_state")
+from ... import _private_names
+from ..._private_names import accelerate, transformers
+
+# Methods by which a subclass leaves the loop that the adapter follows.
+LOOPS = ("_inner_training_loop", "_run_epoch", "_init_training_state", "get_resumed_dataloader")
 
 # TRL's other trainers keep generated batches, or a generation engine, between steps.
 TRL_TRAINERS = ("SFTTrainer", "DPOTrainer", "BaseTrainer", "_BaseTrainer")
 
 
-def unknown_version(module: Any) -> str | None:
+def lacking(module: Any) -> str | None:
     """module: transformers.trainer"""
-    version = module.__version__
-    private = VERSIONS.get(".".join(version.split(".")[:2]))
-    if private is None:
-        return f"Muster knows the Trainer of transformers {' and '.join(VERSIONS)}, not of {version}"
-    for name, first in {**HOOKS, **private}.items():
-        method = getattr(module.Trainer, name, None)
-        if method is None or tuple(inspect.signature(method).parameters)[1 : 1 + len(first)] != first:
-            return f"Trainer.{name} of transformers {version} is not as Muster knows it"
+    missing = _private_names.missing("transformers", transformers.NAMES)
+    return missing or _private_names.missing("accelerate", accelerate.NAMES + accelerate.MODEL_MARKS) or _other_parameters(module)
+
+
+def _other_parameters(module: Any) -> str | None:
+    """Further parameters do no harm if they come last and have defaults."""
+    for name, known in transformers.CALLED.items():
+        if hasattr(module.Trainer, name):
+            _, *parameters = inspect.signature(getattr(module.Trainer, name)).parameters.values()
+            first, further = parameters[: len(known)], parameters[len(known) :]
+            required = [each for each in further if each.default is each.empty and each.kind not in (each.VAR_POSITIONAL, each.VAR_KEYWORD)]
+            if required or tuple(each.name for each in first) != known:
+                return f"Trainer.{name} of transformers {module.__version__} has other parameters than Muster relies on"
     return None
 
 
@@ -61,7 +51,7 @@ def _feature(trainer: Any, trial: Any) -> str | None:
         "a hyperparameter search": trial is not None,
         "DeepSpeed": trainer.is_deepspeed_enabled,
         "FSDP1": fsdp is not None and fsdp.fsdp_version != 2,
-        "FSDP2 before transformers 5": fsdp is not None and not hasattr(trainer, "_run_epoch"),
+        "FSDP2 before transformers 5": fsdp is not None and not hasattr(trainer, "_prepare_for_training"),
         "FSDP2 and cpu_ram_efficient_loading or cpu_offload": fsdp is not None and (fsdp.cpu_ram_efficient_loading or _offloads(fsdp)),
         "FSDP2 and model_init or a reference model": fsdp is not None
         and (trainer.model_init or getattr(trainer, "ref_model", None) is not None),
@@ -69,6 +59,7 @@ def _feature(trainer: Any, trial: Any) -> str | None:
         "tensor, context or model parallelism": getattr(accelerator, "parallelism_config", None) is not None
         or getattr(model, "_device_mesh", None) is not None
         or trainer.is_model_parallel,
+        "a model that is sharded as it loads": getattr(trainer, "is_distributed_loading_by_transformers", False),
         f"{args.device.type} devices": args.device.type not in ("cpu", "cuda"),
         "a quantized model": getattr(model, "hf_quantizer", None) is not None,
         "torch_compile": args.torch_compile,
