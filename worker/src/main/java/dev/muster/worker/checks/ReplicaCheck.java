@@ -229,6 +229,9 @@ final class ReplicaCheck {
 
   private void stop(long step, Difference difference) {
     tainted = true;
+    // The report ends the group. A rank that is still in the comparison then would know of neither
+    // the taint nor the dispute.
+    peers.gather(0);
     var minority = difference.minority();
     var text =
         "replicas differ at step %d in %s: %s"

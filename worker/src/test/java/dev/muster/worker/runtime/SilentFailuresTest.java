@@ -4,6 +4,7 @@ import static dev.muster.worker.runtime.GlitchingTrainer.add;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.tuple;
 
+import dev.muster.collectives.GroupRevokedException;
 import dev.muster.collectives.Groups;
 import dev.muster.collectives.local.LocalGroups;
 import dev.muster.protocol.job.TrainingChecks;
@@ -142,6 +143,19 @@ class SilentFailuresTest {
   }
 
   @Test
+  void givenTwoReplicas_whenOneLagsBehindTheReport_thenTheWrongOneIsStillBlamed() throws Exception {
+    try (var run = new Run(2, true, once(140, t -> add(t.weights, 0.1f)))) {
+      run.lag = new Lag();
+      run.untilFound();
+      run.revoke();
+      run.finish();
+      assertThat(run.found)
+          .containsExactly(
+              found("replicas-differ", STEPS, 51), found("device-wrong", STEPS, STEPS, 1));
+    }
+  }
+
+  @Test
   void givenWrongSurvivor_whenGroupForms_thenItIsFoundBeforeStateIsCopied() throws Exception {
     Glitch glitch =
         always(
@@ -261,6 +275,40 @@ class SilentFailuresTest {
     }
   }
 
+  /**
+   * The slowest rank 1 that there can be in the first group: it returns from a call only once rank
+   * 0 has begun the next, and fails in it if the group ends first.
+   */
+  private static final class Lag {
+    private int begun; // calls of rank 0
+    private boolean revoked;
+
+    synchronized void at(Groups.Spec spec, int rank, int call, boolean after) {
+      if (spec.generation() != 1 || !spec.group().equals("dp")) {
+        return;
+      }
+      if (rank == 0) {
+        begun = call;
+        notifyAll();
+      }
+      while (rank == 1 && after && begun <= call) {
+        if (revoked) {
+          throw new GroupRevokedException(spec.group(), spec.generation(), "test");
+        }
+        try {
+          wait();
+        } catch (InterruptedException e) {
+          throw new AssertionError(e);
+        }
+      }
+    }
+
+    synchronized void revoke() {
+      revoked = true;
+      notifyAll();
+    }
+  }
+
   /** Workers of which rank 1 has the glitch. */
   private final class Run implements AutoCloseable {
     private final Map<String, String> checks = new HashMap<>(TrainingChecks.DEFAULT.toMap());
@@ -270,6 +318,7 @@ class SilentFailuresTest {
     private final LocalGroups groups = new LocalGroups();
     private final List<Thread> threads = new ArrayList<>();
     private final FakeAgent agent;
+    private volatile Lag lag; // null: none
     private int saveEvery;
     private long generation;
 
@@ -278,8 +327,12 @@ class SilentFailuresTest {
       var counted =
           new FaultyGroups(
               groups,
-              (spec, rank, _, after) ->
-                  calls.addAndGet(spec.group().equals("dp") && rank == 0 && !after ? 1 : 0));
+              (spec, rank, call, after) -> {
+                calls.addAndGet(spec.group().equals("dp") && rank == 0 && !after ? 1 : 0);
+                if (lag != null) {
+                  lag.at(spec, rank, call, after);
+                }
+              });
       for (int rank = 0; rank < world; rank++) {
         var connection = new Connection(agent.socket(), "n/" + rank, "token");
         var own = rank == 1 ? glitch : NONE;
@@ -337,6 +390,9 @@ class SilentFailuresTest {
       var spec = new Groups.Spec(agent.folder, "dp", generation, threads.size(), 0, 1 << 20);
       try (var monitor = groups.monitor(spec)) {
         monitor.revoke("test");
+      }
+      if (lag != null) {
+        lag.revoke();
       }
     }
 
