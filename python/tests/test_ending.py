@@ -1,4 +1,4 @@
-"""What a thread does that still computes as the script ends."""
+"""What becomes of threads that still compute, and of frozen objects, as the script ends."""
 
 import subprocess
 import sys
@@ -29,6 +29,27 @@ threading.Thread(target=work, daemon=True).start()
 begun.wait()
 """
 
+# nanobind reports as leaked whatever the interpreter's last collection has not freed.
+FROZEN = """
+import gc
+import os
+import sys
+sys.path[:0] = {folders!r}
+
+class Cycle:
+    def __del__(self, write=os.write):
+        write(1, b"freed")
+
+cycle = Cycle()
+cycle.itself = cycle
+{freezing}
+"""
+
+
+def left_by(freezing: str) -> str:
+    script = FROZEN.format(folders=[str(FOLDER), str(FOLDER.parent / "_tensors")], freezing=freezing)
+    return subprocess.run([sys.executable, "-c", script], capture_output=True, text=True, check=True).stdout
+
 
 def run(seconds: float, blocks: int) -> str:
     script = SCRIPT.format(folder=str(FOLDER), seconds=seconds, blocks=blocks)
@@ -41,6 +62,12 @@ class EndingTest(unittest.TestCase):
 
     def test_not_for_ever(self):
         self.assertEqual(run(seconds=0.01, blocks=1 << 40), "")
+
+    def test_what_a_preloading_parent_has_frozen_is_freed(self):
+        self.assertEqual(left_by("gc.freeze(); import muster_ending; muster_ending.begin()"), "freed")
+
+    def test_what_a_worker_has_frozen_is_freed(self):
+        self.assertEqual(left_by("import garbage_collection; garbage_collection.keep()"), "freed")
 
 
 if __name__ == "__main__":

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import atexit
 import contextlib
 import gc
 from collections.abc import Iterator
@@ -22,6 +23,9 @@ def without_collector() -> Iterator[None]:
 
 def keep() -> None:
     """What is there now stays, PyTorch above all: a collection does not look at it any more, which would take
-    140 ms of a processor whenever a group ends."""
+    140 ms of a processor whenever a group ends. The interpreter's last collection does, so that destructors run and
+    nanobind reports no leaks."""
     gc.collect(1)  # what has just become garbage
     gc.freeze()
+    atexit.unregister(gc.unfreeze)
+    atexit.register(gc.unfreeze)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import atexit
+import gc
 import os
 import time
 
@@ -13,6 +14,7 @@ CALM_LOOKS = 2
 
 def begin() -> None:
     """To be called before the script runs, so that what it registers itself comes first."""
+    atexit.register(gc.unfreeze)  # the last collection must see the parent's objects, or nanobind reports them as leaked
     atexit.register(let_threads_finish, PATIENCE_SECONDS)
 
 
