@@ -1,5 +1,6 @@
 package dev.muster.cli;
 
+import java.io.PrintWriter;
 import java.util.List;
 import java.util.concurrent.Callable;
 import picocli.CommandLine.Command;
@@ -27,7 +28,11 @@ final class CompletionCommand implements Callable<Integer> {
 
   @Override
   public Integer call() {
-    var out = spec.commandLine().getOut();
+    return print(shell, spec.commandLine().getOut());
+  }
+
+  /** Prints the script for a shell, and returns the exit code. */
+  static int print(String shell, PrintWriter out) {
     if (!List.of("bash", "zsh").contains(shell)) {
       throw UserError.usage("no completion for this shell: " + shell + "; expected bash or zsh");
     }

@@ -42,8 +42,10 @@ import java.util.concurrent.TimeUnit;
 import java.util.stream.IntStream;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
+import picocli.CommandLine.Model.CommandSpec;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
+import picocli.CommandLine.Spec;
 
 /** {@code muster run}. */
 @Command(
@@ -88,6 +90,7 @@ final class RunCommand implements Callable<Integer> {
   @Mixin private AutoFlag auto = new AutoFlag();
   @Mixin private HealthFlags health = new HealthFlags();
   @Mixin private SshFlags ssh = new SshFlags();
+  @Spec private CommandSpec spec;
 
   @Option(
       names = "--config",
@@ -164,6 +167,9 @@ final class RunCommand implements Callable<Integer> {
 
   @Override
   public Integer call() throws Exception {
+    if (torchrun.completionShell().isPresent()) {
+      return CompletionCommand.print(torchrun.completionShell().get(), spec.commandLine().getOut());
+    }
     if (ssh.given()) {
       return ssh.launch(command, screen);
     }
@@ -257,9 +263,7 @@ final class RunCommand implements Callable<Integer> {
 
   private int start() throws IOException, InterruptedException {
     var meeting = torchrun.meeting();
-    torchrun
-        .ignored()
-        .forEach(flag -> screen.line("ignored: " + flag + ", Muster has its own rendezvous"));
+    torchrun.ignored().stream().map(TorchrunFlags::ignoredLine).forEach(screen::line);
     Allocation.unusedNodes(System.getenv()).filter(_ -> meeting.isEmpty()).ifPresent(screen::line);
     var job = job();
     var at =

@@ -27,6 +27,15 @@ class CompletionCommandTest {
     return said.toString();
   }
 
+  @Test
+  void givenTheFlagOfTorchrun_whenRun_thenTheSameScriptIsPrinted() {
+    var line = MusterCommand.commandLine("run");
+    var said = new StringWriter();
+    line.setOut(new PrintWriter(said, true));
+    assertThat(line.execute("run", "--print_completion", "zsh")).isZero();
+    assertThat(said.toString()).isEqualTo(printed(0, "zsh"));
+  }
+
   /** Two runs, a folder that is none, and a script. */
   private void work() throws Exception {
     for (var run : List.of("20261221-101010-abcd", "my run")) {

@@ -2,6 +2,7 @@ package dev.muster.cli.launchers;
 
 import dev.muster.cli.UserError;
 import dev.muster.cli.torchrun.PetDefaults;
+import dev.muster.cli.torchrun.TorchrunFlags;
 import java.util.List;
 import java.util.Map;
 import java.util.stream.Stream;
@@ -49,7 +50,9 @@ final class TorchrunLine implements Launcher {
     }
     boolean delimiter = next < words.size() && words.get(next).equals("--");
     launch.command.addAll(words.subList(delimiter ? next + 1 : next, words.size()));
-    if (launch.command.isEmpty() && !launch.flags.containsKey("--help")) {
+    boolean onlyPrints =
+        Stream.of("--help", TorchrunFlags.PRINT_COMPLETION).anyMatch(launch.flags::containsKey);
+    if (launch.command.isEmpty() && !onlyPrints) {
       throw UserError.usage("the line of torchrun names no script; add it after the flags");
     }
     launch.ranksTyped = launch.flags.containsKey(Launch.RANKS);

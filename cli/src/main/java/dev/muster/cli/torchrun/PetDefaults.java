@@ -31,6 +31,9 @@ public final class PetDefaults implements IDefaultValueProvider {
     if (!ofTorchrun || ((OptionSpec) argument).longestName().contains("_")) {
       return null;
     }
+    if (((OptionSpec) argument).longestName().equals(TorchrunFlags.PRINT_COMPLETION)) {
+      return null;
+    }
     var value = environment.getOrDefault(variable((OptionSpec) argument), UNSET);
     return value.equals(UNSET) ? null : argument.typeInfo().isBoolean() ? flag(value) : value;
   }

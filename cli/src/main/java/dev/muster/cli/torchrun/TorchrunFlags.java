@@ -25,11 +25,27 @@ public final class TorchrunFlags {
   /** The flag by which a rewritten line of another launcher names that launcher's Python. */
   public static final String INTERPRETER = "--interpreter";
 
+  /** The flag that runs nothing, and has no {@code PET_} variable. */
+  public static final String PRINT_COMPLETION = "--print-completion";
+
+  private static final String EXIT_BARRIER_TIMEOUT = "--exit-barrier-timeout";
   private static final String ENVIRONMENT = "muster.worker.environment.";
   private static final String SETTINGS = "muster.worker.settings.";
   private static final int PORT = 29500; // those of torchrun
   private static final int ENDPOINT_PORT = 29400;
   private static final String HANDLED = "SIGTERM,SIGINT,SIGHUP,SIGQUIT";
+
+  /** Why a flag has no effect, unless it is one of the rendezvous. */
+  private static final Map<String, String> WHY_IGNORED =
+      Map.ofEntries(
+          Map.entry(EXIT_BARRIER_TIMEOUT, "a node stays until the ranks of all nodes have ended"),
+          Map.entry("--start-method", "Muster starts the ranks itself"),
+          Map.entry("--monitor-interval", "Muster notices the end of a rank at once"),
+          Map.entry("--numa-binding", "Muster binds no rank to a NUMA node"),
+          Map.entry("--event-log-handler", "events go to events.jsonl in the run folder"),
+          Map.entry("--logs-specs", "logs go to the run folder, and to --log-dir"),
+          Map.entry("--duplicate-stdout-filters", "Muster writes no filtered logs"),
+          Map.entry("--duplicate-stderr-filters", "Muster writes no filtered logs"));
 
   @Option(
       names = "--nproc-per-node",
@@ -175,8 +191,17 @@ public final class TorchrunFlags {
         "--duplicate-stderr-filters"
       },
       hidden = true,
-      description = "Accepted and ignored: Muster has its own rendezvous.")
+      description = "Accepted and ignored.")
   private List<String> withoutEffect = List.of();
+
+  @Option(names = EXIT_BARRIER_TIMEOUT, hidden = true, description = "Accepted and ignored.")
+  private double exitBarrierSeconds;
+
+  @Option(
+      names = PRINT_COMPLETION,
+      paramLabel = "bash|zsh",
+      description = "Print a shell completion script and exit, as muster completion does.")
+  private String completionShell;
 
   @Option(names = "--run-path", hidden = true, description = "Accepted and ignored.")
   private boolean runPath;
@@ -194,6 +219,7 @@ public final class TorchrunFlags {
     require(
         !standalone || nodes == null || nodes.max() == 1,
         "--standalone runs one node and cannot be combined with --nnodes");
+    require(exitBarrierSeconds >= 0, EXIT_BARRIER_TIMEOUT + " must be 0 or more seconds");
     meeting();
     signals(); // unknown names are refused before anything is written
     var overrides = new LinkedHashMap<String, String>();
@@ -289,6 +315,7 @@ public final class TorchrunFlags {
       names.addAll(List.of("--node-rank", "--master-addr", "--master-port", "--rdzv-endpoint"));
     }
     names.addAll(List.of(spec.findOption("--rdzv-backend").names()));
+    names.add(EXIT_BARRIER_TIMEOUT);
     int ofCommand =
         line.matchedPositionals().stream()
             .distinct()
@@ -300,6 +327,17 @@ public final class TorchrunFlags {
         .filter(word -> names.contains(word.replace('_', '-')))
         .distinct()
         .toList();
+  }
+
+  /** Returns the line that says why one of {@link #ignored} has no effect. */
+  public static String ignoredLine(String flag) {
+    var why = WHY_IGNORED.getOrDefault(flag.replace('_', '-'), "Muster has its own rendezvous");
+    return "ignored: " + flag + ", " + why;
+  }
+
+  /** Returns the shell whose completion script is asked for instead of a run. */
+  public Optional<String> completionShell() {
+    return Optional.ofNullable(completionShell);
   }
 
   /** How COMMAND is started; empty stays empty. */

@@ -181,6 +181,24 @@ class TorchrunFlagsTest {
   }
 
   @Test
+  void givenAnExitBarrierTimeout_whenRead_thenItIsCheckedAndSaidToHaveNoEffect() {
+    var flags = parsed(Map.of(), "--exit-barrier-timeout 0.5 --rdzv-conf a=b train.py").flags;
+    assertThat(flags.overrides()).isEmpty();
+    assertThat(flags.ignored().stream().map(TorchrunFlags::ignoredLine))
+        .containsExactly(
+            "ignored: --exit-barrier-timeout, a node stays until the ranks of all nodes have ended",
+            "ignored: --rdzv-conf, Muster has its own rendezvous");
+    assertThatThrownBy(() -> overrides("--exit-barrier-timeout=-1"))
+        .isInstanceOf(UserError.class)
+        .hasMessageContaining("0 or more seconds");
+  }
+
+  @Test
+  void givenPetPrintCompletion_whenRead_thenTheScriptRunsAsUnderTorchrun() {
+    assertThat(parsed(Map.of("PET_PRINT_COMPLETION", "zsh"), "").flags.completionShell()).isEmpty();
+  }
+
+  @Test
   void givenAScript_whenStarted_thenPythonRunsItUnbuffered() throws IOException {
     var script = Files.createFile(temp.resolve("train.py")).toString();
     var starts = new Script(Map.of("PYTHON_EXEC", "/opt/python"));
