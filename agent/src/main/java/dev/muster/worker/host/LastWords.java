@@ -10,6 +10,8 @@ import java.io.RandomAccessFile;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.regex.Pattern;
+import java.util.stream.Collectors;
 
 /**
  * What a plain command left about its failure: the error file that scripts write through PyTorch's
@@ -21,6 +23,21 @@ final class LastWords {
   private static final int ERROR_FILE_BYTES_MAX = 1 << 20;
   private static final int STDERR_BYTES = 4 * 1024;
   private static final int TEXT_MAX = 16 * 1024;
+  private static final int NOISE_BYTES_MAX = 64 * 1024;
+
+  /** What libraries print while the interpreter ends, whatever the reason for that. */
+  private static final Pattern EXIT_NOISE =
+      Pattern.compile(
+          String.join(
+              "|",
+              "^nanobind: (leaked |this is likely caused)",
+              "^ - (leaked |\\.\\.\\. skipped remainder)",
+              "^See https://nanobind\\.",
+              "destroy_process_group\\(\\) was not called before program exit",
+              "resource_tracker: There appear to be "));
+
+  /** PyTorch puts it before each line of a traceback. */
+  private static final Pattern RANK_PREFIX = Pattern.compile("^\\[rank\\d+]: ");
 
   private static final JsonMapper JSON =
       new JsonMapper(
@@ -41,7 +58,22 @@ final class LastWords {
     }
     var recorded = recorded(WorkerEnvironment.errorFile(logs));
     boolean said = !recorded.isEmpty() || exit.signal() != 0;
-    return said ? recorded : endOf(logs.resolve("stderr.log"));
+    return said ? recorded : errorIn(logs.resolve("stderr.log"));
+  }
+
+  private static String errorIn(Path stderr) {
+    var text =
+        endOf(stderr, STDERR_BYTES + NOISE_BYTES_MAX)
+            .lines()
+            .filter(EXIT_NOISE.asPredicate().negate())
+            .map(line -> RANK_PREFIX.matcher(line).replaceFirst(""))
+            .collect(Collectors.joining("\n"));
+    int from = text.length() - STDERR_BYTES;
+    return (from <= 0 ? text : withoutFirstLine(text.substring(from))).strip();
+  }
+
+  private static String withoutFirstLine(String text) {
+    return text.substring(text.indexOf('\n') + 1);
   }
 
   private static String recorded(Path file) {
@@ -63,13 +95,17 @@ final class LastWords {
   }
 
   static String endOf(Path file) {
+    return endOf(file, STDERR_BYTES);
+  }
+
+  private static String endOf(Path file, int bytesMax) {
     try (var log = new RandomAccessFile(file.toFile(), "r")) {
-      long from = Math.max(0, log.length() - STDERR_BYTES);
+      long from = Math.max(0, log.length() - bytesMax);
       var bytes = new byte[(int) (log.length() - from)];
       log.seek(from);
       log.readFully(bytes);
       var text = new String(bytes, StandardCharsets.UTF_8);
-      return (from == 0 ? text : text.substring(text.indexOf('\n') + 1)).strip();
+      return (from == 0 ? text : withoutFirstLine(text)).strip();
     } catch (IOException none) {
       return "";
     }

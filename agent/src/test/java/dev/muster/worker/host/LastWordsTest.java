@@ -36,6 +36,21 @@ class LastWordsTest {
   }
 
   @Test
+  void givenLibrariesThatReportAtExit_whenRead_thenTheErrorBeforeThem() throws IOException {
+    Files.writeString(
+        logs.resolve("stderr.log"),
+        "[rank1]: Traceback (most recent call last):\n[rank1]: KeyError: 'x'\n"
+            + "[rank1]:[W1228] Warning: destroy_process_group() was not called before program exit\n"
+            + "nanobind: leaked 300 types!\n"
+            + " - leaked type \"triton._C.libtriton.ir.value\"\n".repeat(300)
+            + " - ... skipped remainder\n"
+            + "nanobind: this is likely caused by a reference counting issue in the binding code.\n"
+            + "See https://nanobind.readthedocs.io/en/latest/refleaks.html\n");
+    assertThat(LastWords.of(logs, FAILED))
+        .isEqualTo("Traceback (most recent call last):\nKeyError: 'x'");
+  }
+
+  @Test
   void givenAPlainMessage_whenRead_thenIt() throws IOException {
     leaves("{\"message\": \"gone wrong\"}");
     assertThat(LastWords.of(logs, FAILED)).isEqualTo("gone wrong");
