@@ -3,19 +3,20 @@ they form a new group with the one that replaces it and enter the training funct
 
 from __future__ import annotations
 
+import contextlib
 import math
 import os
 import sys
 import threading
 import time
 import traceback
-from typing import Any, Callable, Optional
+from typing import Any, Callable, NoReturn, Optional
 
 import torch
 import torch.distributed as dist
 
 from ._agent import nccl, script, torchrun
-from ._agent.agent import Agent, fence
+from ._agent.agent import FENCED, Agent, fence
 from ._agent.page import Phase
 from ._agent.signals import Signals
 from ._checks.collective_watch import CollectiveWatch, Membership
@@ -25,6 +26,7 @@ from ._groups import completion
 from ._groups.groups import ProcessGroup, default_backend, forget_meshes
 from ._groups.hang_detection import GpuStuckWatch, StuckWatch
 from ._groups.store_client import locate, own_endpoint
+from ._private_names.torch import OF_WORKERS, RECOVERY
 from ._saving.saver import Saver
 from ._state import warmup
 from ._state.rng import Defaults
@@ -54,6 +56,7 @@ PEER_LOST = (
 TRANSPORT = ("gloo/transport", "gloo connectfullmesh")
 
 DEBUG = "MUSTER_DEBUG"
+RETIRES = "[retires]"  # as in the Java class Retirement
 
 # Who is not wanted for so long is a spare.
 CALM_SECONDS = 0.1
@@ -95,7 +98,7 @@ def elastic(train: Callable[[Run], Any], backend: Optional[str] = None, sharded:
     """
     script.require_main_process("muster.elastic")
     backend = backend or default_backend()
-    if script.session:  # the call was hidden from the launcher, which is a worker already
+    if script.session and RECOVERY.works:  # the call was hidden from the launcher, which is a worker already
         script.session.elastic(train, backend, sharded)
     elif script.in_groups():
         nccl.configure_watchdog()
@@ -130,6 +133,7 @@ class Worker:
         self._giving_up = threading.Lock()
         self._agent = Agent.connect(os.environ, self._ended)
         self._saver = Saver(self._agent)
+        self._notices = [feature.notice() for feature in OF_WORKERS if not feature.works]
 
     def _announce(self, unit=UNIT):
         self._agent.link.send(
@@ -149,6 +153,8 @@ class Worker:
         self._heap.prepare(self._agent.is_wanted)
         finished = False
         while form := self._next_form():
+            if self._run and not RECOVERY.works:
+                self._hand_back(self._run)
             finished = self._enter(self._new_run(form), train)
         signals.restore()
         if not finished:
@@ -158,10 +164,30 @@ class Worker:
         return self._agent.next_group(lambda order: self._saver.at_end(order, self._run))
 
     def _new_run(self, form):
+        self._report_lost_features(form)
         self._ranks.add(form["rank"])
         if len(self._ranks) > 1:  # each time: the state of the former group is looked at in the next
             forget_meshes()
         return Run(form, self._agent, self._saver, self._run, self._sharded, self._heap)
+
+    def _report_lost_features(self, form):
+        """Once for all processes that ever have rank 0 on this host."""
+        if self._notices and form["rank"] == 0:
+            with contextlib.suppress(OSError):
+                os.mkdir(os.path.join(self._agent.folder, "said-lost-features"))
+                for line in self._notices:
+                    self._agent.link.send("tuned", text=line)
+
+    def _hand_back(self, run) -> NoReturn:
+        """This process cannot enter another group. Its successor starts from the newest snapshot."""
+        self._saver.bequeath(run)
+        self._retire(RECOVERY.obstacle)
+
+    def _retire(self, reason) -> NoReturn:
+        """The master starts a new process, and counts no failure."""
+        with contextlib.suppress(OSError):
+            self._agent.link.send("failed", generation=0, step=-1, error=f"{RETIRES} {reason}")
+        exit_at_once(FENCED)
 
     def _rehearse(self):
         warmup.update()
@@ -190,6 +216,8 @@ class Worker:
             if not self._survives(error, run):
                 raise
         self._leave(run)
+        if not (RECOVERY.works or finished or self._agent.halts(run.generation) or self._agent.is_stopped()):
+            self._hand_back(run)
         self._tell_left(run.generation, run.held, run.asked)
         return finished
 
@@ -296,7 +324,7 @@ class Worker:
     def _goes_on(self, error, run):
         """In another group, although this one failed here."""
         try:
-            shrinks = run.micro and run.micro.shrinks(error)
+            shrinks = RECOVERY.works and run.micro and run.micro.shrinks(error)
         except TooLargeError as too_large:
             self._failed_for_good(too_large, run)
         return shrinks or run.skipping.survives(error) or self._peer_lost(error, run)
@@ -313,6 +341,14 @@ class Worker:
     def _failed(self, error, run):
         self._saver.keep_held(run)  # nobody else may hold it
         self._agent.link.send("failed", generation=run.generation, step=run.step, error=_traceback(error))
+
+
+def exit_at_once(code: int) -> NoReturn:
+    """No `finally` block and no exit handler runs."""
+    for stream in (sys.stdout, sys.stderr):
+        with contextlib.suppress(Exception):
+            stream.flush()
+    os._exit(code)
 
 
 def _mentions(error, signs):

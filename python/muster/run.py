@@ -20,6 +20,7 @@ from ._data.nonfinite_loss import LossWatch
 from ._groups import completion, replicas
 from ._groups.spread import gather
 from ._groups.update_barrier import Agreement
+from ._private_names.torch import RECOVERY
 from ._state import ddp_sync, initial_values, perrank, records, running_statistics, validation
 from ._state.hyperparameters import Hyperparameters, revision
 from ._state.rankplan import LostError
@@ -134,7 +135,7 @@ class Run:
 
     def _is_large(self, reused):
         freed = [layer for layer in self.state.layers() if layer not in reused]
-        elements = sum(p.numel() for layer in freed for p in layer._parameters.values() if has_size(p))
+        elements = sum(p.numel() for layer in freed for p in layer.parameters(recurse=False) if has_size(p))
         return elements >= COLLECTED_ELEMENTS_MIN
 
     def register(self, **objects: Any) -> None:
@@ -400,6 +401,8 @@ class Run:
         for hook in self._hooks:
             hook.remove()
         self.held = self.state.held(0 if self._jumped else self.step) if self._restored else self._held_before()
+        if (self._in_step or self._in_tail) and not RECOVERY.works:  # what has happened since the commit cannot be undone
+            self.held = -1
         if self._restored and self.held != 0:
             initial_values.lose(self.state.trained())
         self._replicas.leaves(self.held)

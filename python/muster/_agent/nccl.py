@@ -50,7 +50,10 @@ def backend_of(group: Any) -> Any:
 def groups() -> list[Any]:
     """All process groups of this process, of any backend."""
     module = dist.distributed_c10d
-    return list(module._world.pg_map if hasattr(module, "_world") else module._pg_map)
+    known = getattr(getattr(module, "_world", None), "pg_map", getattr(module, "_pg_map", None))
+    if known is None:  # nothing recovers in place then
+        return [dist.group.WORLD] if dist.is_initialized() else []
+    return list(known)
 
 
 def backends() -> list[Any]:

@@ -11,6 +11,7 @@ from typing import Any
 from torch.utils.data import DataLoader, IterableDataset
 
 from .._data.dataset import Samples
+from .._private_names.torch import BAD_BATCHES
 from .._state.validation import StateError, warn
 
 FLAG = "--max-bad-batches"
@@ -30,7 +31,7 @@ def headline(error: BaseException) -> str:
 def is_from_data(error: BaseException) -> bool:
     """Whether a dataset or a collator raised it, in this process or in a worker. A worker's death or a timeout is not the data's
     fault, and the loader would not recover from it."""
-    return not isinstance(error, MemoryError) and "_utils/fetch.py" in traceback_of(error)
+    return BAD_BATCHES.works and not isinstance(error, MemoryError) and "_utils/fetch.py" in traceback_of(error)
 
 
 def step_of(error: BaseException) -> int | None:

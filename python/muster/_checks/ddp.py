@@ -21,8 +21,11 @@ _constructions = 0
 @functools.lru_cache(maxsize=None)
 def watch() -> None:
     """Notes every wrapper that is constructed from now on."""
-    plain = DistributedDataParallel._ddp_init_helper
+    for name in ("__init__", "__setstate__"):  # the latter for a copy
+        setattr(DistributedDataParallel, name, _noting(getattr(DistributedDataParallel, name)))
 
+
+def _noting(plain: Callable[..., None]) -> Callable[..., None]:
     @functools.wraps(plain)
     def initialize(wrapper: Any, *arguments: Any, **named: Any) -> None:
         global _constructions
@@ -30,7 +33,7 @@ def watch() -> None:
         _built[:] = [*(each for each in _built if each() is not None and each() is not wrapper), weakref.ref(wrapper)]
         _constructions += 1
 
-    DistributedDataParallel._ddp_init_helper = initialize  # type: ignore[method-assign, assignment]
+    return initialize
 
 
 def constructions() -> int:
@@ -40,7 +43,7 @@ def constructions() -> int:
 
 def wrappers() -> list[Any]:
     """The wrappers that average gradients over all ranks of the current group, oldest first."""
-    world = dist.distributed_c10d._get_default_group() if dist.is_initialized() else None
+    world = dist.group.WORLD if dist.is_initialized() else None
     living = [wrapper for wrapper in (each() for each in _built) if wrapper is not None]
     return [wrapper for wrapper in living if world is not None and getattr(wrapper, "process_group", None) is world and _averages(wrapper)]
 
@@ -61,11 +64,12 @@ def accumulates(wrapper: Any) -> bool:
 
 def compiles_backward(found: list[Any]) -> bool:
     """Whether compiled autograd is in use, which would trace hooks."""
-    configured = "torch._dynamo" in sys.modules and getattr(torch._dynamo.config, "compiled_autograd", False)
+    configured = getattr(sys.modules.get("torch._dynamo.config"), "compiled_autograd", False)
     return bool(configured) or any(getattr(wrapper, "_use_python_reducer", False) for wrapper in found)
 
 
 def uncompiled(function: Callable[..., Any]) -> Callable[..., Any]:
     """Keeps `torch.compile` out of a function that runs within the script's step."""
-    disabled: Callable[..., Any] = torch._dynamo.disable(function) if "torch._dynamo" in sys.modules else function
+    compiler: Any = sys.modules.get("torch._dynamo")  # a script that compiles has imported it, which takes seconds
+    disabled: Callable[..., Any] = getattr(torch, "compiler", compiler).disable(function) if compiler else function
     return disabled

@@ -15,7 +15,7 @@ import torch
 
 from .._state.rollback import as_integers
 from .._state.state import State
-from .._tensors.parts import DTensor, Part, local
+from .._tensors.parts import Part, local, stored
 
 COLUMNS = 4093  # a prime, so that elements at a regular distance fall into different columns
 ROWS_AT_ONCE = 8  # A CPU prefetches this many rows; summing all rows at once takes half as long again.
@@ -107,8 +107,7 @@ class Tensors:
 
     def get(self, name: Name) -> torch.Tensor | None:
         """This rank's part; None if it has none that could be read."""
-        value = self._whole(name)
-        value = value._local_tensor if isinstance(value, DTensor) else value
+        value = stored(self._whole(name))
         if type(value) not in (torch.Tensor, torch.nn.Parameter) or value.layout != torch.strided or not value.numel():
             return None
         return torch.view_as_real(value.detach().resolve_conj()) if value.is_complex() else value

@@ -20,7 +20,7 @@ WHOLE_ELEMENTS_MAX = 1 << 12  # Slicing a smaller tensor costs more than it save
 
 # This hook runs after all hooks of the script that can change a gradient. PyTorch 1.13 lacks it.
 AFTER_ACCUMULATION = hasattr(torch.Tensor, "register_post_accumulate_grad_hook")
-WIDENS_AT_ONCE = "dtype" in str(torch.ops.aten._foreach_norm.Scalar._schema)
+IS_FOREACH_PUBLIC = hasattr(getattr(torch, "foreach", None), "norm")
 HALVES = (torch.float16, torch.bfloat16)
 
 
@@ -168,11 +168,13 @@ def _queue(callback: Any) -> None:
 
 def _norms(gradients: list[torch.Tensor]) -> list[torch.Tensor]:
     """A GPU's replay is compared within a tolerance, which is finer than a result in half precision."""
+    norms = torch.foreach.norm if IS_FOREACH_PUBLIC else torch._foreach_norm
     if gradients and gradients[0].is_cuda and all(each.dtype in HALVES for each in gradients):
-        if WIDENS_AT_ONCE:
-            return list(torch._foreach_norm(gradients, 2, dtype=torch.float32))
-        return [torch.linalg.vector_norm(each, dtype=torch.float32) for each in gradients]
-    return list(torch._foreach_norm(gradients)) if gradients else []
+        try:
+            return list(norms(gradients, dtype=torch.float32))
+        except TypeError:  # it cannot widen in older releases
+            return [torch.linalg.vector_norm(each, dtype=torch.float32) for each in gradients]
+    return list(norms(gradients)) if gradients else []
 
 
 def _read(norms: list[torch.Tensor]) -> list[float]:

@@ -13,6 +13,7 @@ from typing import Any, NamedTuple
 
 from .._agent.page import Phase
 from .._groups.spread import gather
+from .._private_names.torch import GRADIENT_CHECK, RECOVERY
 from . import ddp
 from .gradient_norms import GradientNorms, LocalNorms, total
 from .gradient_verdicts import SAME_ON_CPU, SAME_ON_GPU, Attempts, Finding, History, Verdict, difference, dominates, verdict_of
@@ -42,10 +43,10 @@ class GradientCheck:
     def __init__(self, run: Any, agent: Any, former: GradientCheck | None) -> None:
         self._run, self._agent = run, agent
         checks = agent.checks if agent else {}
-        self._is_on = checks.get("gradients") == "true"
+        self._is_on = checks.get("gradients") == "true" and GRADIENT_CHECK.works
         every = checks.get("recompute-every")
         self._recomputation = Recomputation(run, int(every)) if isinstance(every, str) and int(every) > 0 and not run.sharded else None
-        self.can_replay = not run.sharded
+        self.can_replay = not run.sharded and RECOVERY.works
         self.is_recomputing = False
         self._history: History = former._history if former else History()
         self._first: _FirstAttempt | None = former._first if former else None

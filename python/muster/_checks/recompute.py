@@ -9,6 +9,7 @@ from typing import Any, NamedTuple
 import torch
 
 from .._groups.spread import gather, spread_object
+from .._private_names.torch import RECOMPUTATION
 from .._state.collective_state_dict import collectives
 from .._state.rollback import checksum
 from . import ddp, recompute_vote
@@ -51,8 +52,8 @@ class Recomputation:
         """A step begins. If it is due, its first call of a wrapper is recorded."""
         self._is_due = not self._has_stopped and (is_forced or step % self._every == 0)
         if self._is_due:
-            self._patched = ddp.wrappers()
-            self._objection = None if self._patched else "the model is not wrapped in DDP"
+            self._patched = ddp.wrappers() if RECOMPUTATION.works else []
+            self._objection = None if self._patched else RECOMPUTATION.obstacle or "the model is not wrapped in DDP"
             for wrapper in self._patched:
                 vars(wrapper)[FORWARD] = ddp.uncompiled(self._recorder(wrapper))
 
@@ -125,7 +126,7 @@ class Recomputation:
         objection = next(filter(None, objections), None)
         if objection:
             self._has_stopped = True
-            self._run.say(f"micro-batches are not recomputed (muster.checks.recompute-every), because {objection}")
+            self._run.say(f"{RECOMPUTATION.loss}, because {objection}")
         return self._has_stopped
 
     def _offer(self) -> _Offer:

@@ -9,8 +9,7 @@ from collections.abc import Callable, Iterator
 from typing import Any, NamedTuple
 
 import torch
-from torch.nn.parallel.distributed import _find_tensors
-from torch.utils._pytree import tree_map
+from torch.nn.parallel import distributed
 
 from .._state.rng import Defaults
 
@@ -92,6 +91,8 @@ def device_of(module: torch.nn.Module) -> torch.device:
 
 
 def _converted(convert: Callable[[torch.Tensor], torch.Tensor], nested: Any) -> Any:
+    from torch.utils._pytree import tree_map
+
     return tree_map(lambda leaf: convert(leaf) if isinstance(leaf, torch.Tensor) else leaf, nested)
 
 
@@ -115,7 +116,7 @@ def _autocasting(device: torch.device, dtype: torch.dtype | None) -> Any:
 def _fingerprint(module: torch.nn.Module, returned: Any) -> torch.Tensor:
     """The loss is the script's, so any dense function of the outputs stands in for its gradient. `autograd.grad` neither writes
     `.grad` nor calls DDP's reducer."""
-    outputs = [tensor for tensor in _find_tensors(returned) if tensor.requires_grad]
+    outputs = [tensor for tensor in distributed._find_tensors(returned) if tensor.requires_grad]
     parameters = [parameter for parameter in module.parameters() if parameter.requires_grad]
     with _autocasting(device_of(module), None):
         gradients = torch.autograd.grad(outputs, parameters, [output.detach().cos() for output in outputs], allow_unused=True)

@@ -16,6 +16,7 @@ import torch.distributed as dist
 
 from .._groups import completion
 from .._groups.transfer import there
+from .._private_names.torch import REPLICA_CHECK
 from .._state.state import State
 from . import ddp
 from .digests import Name, Piece, Tensors, read, slices
@@ -35,7 +36,7 @@ class ReplicaWatch:
 
     def __init__(self, run: Any, agent: Any, former: ReplicaWatch | None) -> None:
         self._run, self._agent = run, agent
-        self._period = int(dict(agent.checks).get("replicas", 0)) if agent else 0
+        self._period = int(dict(agent.checks).get("replicas", 0)) if agent and REPLICA_CHECK.works else 0
         self._verdicts: Verdicts = Verdicts(run, agent, former._verdicts.findings if former and self._period else None)
         self._tensors: Tensors | None = None  # None: nothing is compared
         self._compared: dict[Name, int] = {}  # as `Peers.of`

@@ -9,8 +9,8 @@ from typing import Any
 
 import torch
 import torch.distributed as dist
-from torch.nn.modules.batchnorm import _BatchNorm
 
+from .batch_norms import is_batch_norm
 from .layout import BATCH_VARIABLE, VARIABLE, Batch, evenly, fitting, share
 from .micro_batch_search import Trials
 from .out_of_memory import KillMarkers, is_short
@@ -130,7 +130,7 @@ class MicroBatch:
         reason = READ
         if self._unasked:
             reason = READ_BEFORE if self._asked_ever else UNREAD
-        elif any(isinstance(part, _BatchNorm) for part in self._run.state.layers()):
+        elif any(map(is_batch_norm, self._run.state.layers())):
             reason = NORMS
         reason = int(*self._greatest(reason))
         sizes = self._fitting()

@@ -144,9 +144,11 @@ def _groups() -> list[Any]:
 
 def backends_of(group: Any) -> Iterator[Any]:
     """From PyTorch 2 on they have the threads."""
-    for device in getattr(group, "_device_types", ()):
+    backend_for = getattr(group, "get_backend", None) or getattr(group, "_get_backend", None)
+    for device in ("cpu", "cuda"):
         with contextlib.suppress(RuntimeError):  # there is none for GPUs, say
-            yield group._get_backend(device)
+            if backend_for:
+                yield backend_for(torch.device(device))
 
 
 def forget_groups() -> None:
@@ -169,6 +171,7 @@ def forget_meshes() -> None:
 
     debug._clear_sharding_prop_cache()
     getattr(_redistribute._gen_transform_infos, "cache_clear", int)()  # a plain function in some versions
+    getattr(_redistribute, "clear_redistribute_planner_cache", int)()  # a planner keeps its mesh
 
 
 def default_backend() -> str:

@@ -14,6 +14,7 @@ import torch.distributed as dist
 
 from .._agent import script
 from .._groups.groups import default_backend
+from .._private_names.torch import RECOVERY
 from ..adapters._registry import Adapters
 from ..preload.muster_hooks import when_imported
 from ..run import GroupEnded, Run
@@ -64,6 +65,8 @@ class Session:
         self._intercept_groups()
         if self._start.way is Way.TOGETHER and self._start.roll.as_whole:
             self.restart_as_whole(self._start.roll.as_whole)
+        elif RECOVERY.obstacle:
+            self.restart_as_whole(RECOVERY.obstacle)
         else:
             self._adapters.activate(self._start.prelude.watch, self.restart_as_whole)
         try:

@@ -6,7 +6,6 @@ import atexit
 import contextlib
 import enum
 import os
-import sys
 import threading
 import time
 from collections.abc import Callable, Iterator
@@ -17,7 +16,7 @@ import torch
 import torch.distributed as dist
 
 from .._agent import nccl, torchrun
-from .._agent.agent import FENCED, Agent, fence
+from .._agent.agent import Agent, fence
 from .._agent.page import Phase
 from .._agent.signals import Signals
 from .._data import loader_tuning
@@ -27,13 +26,12 @@ from .._groups.sockets import Sockets
 from .._state import warmup
 from .._state.validation import NEVER_RESTART
 from .._tensors.heap import Heap
-from ..elastic import PEER_LOST, TRANSPORT, Worker, _mentions
+from ..elastic import PEER_LOST, TRANSPORT, Worker, _mentions, exit_at_once
 from ..preload import muster_ending
 from ..run import GroupEnded, Run, _device
 from .host import HostNotes
 from .roll_call import RollCall
 
-RETIRES = "[retires]"  # as in the Java class Retirement
 PROGRESS_SECONDS = 0.25
 DOUBT_SECONDS = 5.0  # until a failure on another host has ended the group here
 SIGN_SECONDS = 0.5  # until the agent has reported the end of a group that an error may come from
@@ -341,7 +339,7 @@ class ScriptWorker(Worker):
         """Ends the run, since another start would end in the same way."""
         self.stage = Stage.OVER
         self.tell("failed", step=-1, error=problem)
-        _exit(NEVER_RESTART)
+        exit_at_once(NEVER_RESTART)
 
     # ---- the end of a group, and of the process
 
@@ -382,9 +380,7 @@ class ScriptWorker(Worker):
         run = self._run
         if self.stage is Stage.WAITING and run and run.left:
             self._saver.bequeath(run)
-        with contextlib.suppress(OSError):
-            self._agent.link.send("failed", generation=0, step=-1, error=f"{RETIRES} {reason}")
-        _exit(FENCED)
+        self._retire(reason)
 
     def _exit_stopped(self) -> NoReturn:
         """A spare, or the job was stopped before its end. Loggers of a rank still get to close."""
@@ -392,15 +388,8 @@ class ScriptWorker(Worker):
             self.signals.restore()
             with self.own_calls():
                 atexit._run_exitfuncs()
-        _exit(0)
+        exit_at_once(0)
 
 
 def _is_lost_peer(error: BaseException) -> bool:
     return isinstance(error, GroupEnded) or bool(_mentions(error, PEER_LOST + TRANSPORT))
-
-
-def _exit(code: int) -> NoReturn:
-    for stream in (sys.stdout, sys.stderr):
-        with contextlib.suppress(Exception):
-            stream.flush()
-    os._exit(code)

@@ -7,6 +7,7 @@ import sys
 from types import ModuleType
 from typing import Any, Callable
 
+from .._private_names.torch import TORN_CHECKPOINTS
 from . import rank, saves
 from .rank import around, tolerated
 from .saves import Save
@@ -16,8 +17,10 @@ METADATA = ".metadata"
 
 def attach(package: ModuleType) -> None:
     saver = sys.modules.get(f"{package.__name__}.state_dict_saver")
-    if not hasattr(saver, "_save_state_dict"):
-        return  # before PyTorch 2.2
+    if not hasattr(saver, "_save_state_dict"):  # as before PyTorch 2.2
+        if not TORN_CHECKPOINTS.works:
+            rank.say_for_all(TORN_CHECKPOINTS.notice())
+        return
 
     @around(saver, "_save_state_dict")
     def save(original: Callable[..., Any], *arguments: Any, **named: Any) -> Any:

@@ -7,7 +7,7 @@ from typing import Any
 
 import torch
 
-from .._tensors.parts import DTensor, Part
+from .._tensors.parts import Part, stored
 
 
 def on_gpu(found: dict[str, Any]) -> bool:
@@ -81,7 +81,7 @@ def _tensor(value: Any) -> torch.Tensor:
 
 
 def _storage(tensor: Any) -> int:
-    local = tensor._local_tensor if isinstance(tensor, DTensor) else tensor
+    local = stored(tensor)
     try:
         return int((local.untyped_storage() if hasattr(local, "untyped_storage") else local.storage()).data_ptr())
     except RuntimeError:  # sparse, or a subclass without storage

@@ -7,16 +7,15 @@ import contextlib
 import copy
 from typing import Any
 
-import torch.distributed as dist
-
+from .._agent import nccl
+from .._private_names.torch import COLLECTIVE_STATE_DICTS
 from . import validation
 
 
 def collectives() -> int:
     """A number that grows with each collective of this rank, in any group."""
-    module = dist.distributed_c10d
     count = 0
-    for group in list(module._world.pg_map if hasattr(module, "_world") else module._pg_map):
+    for group in nccl.groups() if COLLECTIVE_STATE_DICTS.works else ():
         with contextlib.suppress(RuntimeError):  # a backend that does not count
             count += group._get_sequence_number_for_group()
     return count

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import copy
 import json
+import math
 import numbers
 import os
 import warnings
@@ -177,7 +178,8 @@ def _recompute(scheduler: Any, changed: bool) -> None:
         if type(scheduler) is lr_scheduler.LambdaLR or (changed and type(scheduler) in FORMULAS):
             rates = scheduler.get_lr()
         elif changed and type(scheduler) is lr_scheduler.CosineAnnealingLR:
-            rates = scheduler._get_closed_form_lr()
+            share = (1 + math.cos(math.pi * scheduler.last_epoch / scheduler.T_max)) / 2  # its `get_lr` starts from the last rate
+            rates = [scheduler.eta_min + (base - scheduler.eta_min) * share for base in scheduler.base_lrs]
         else:
             return
     if changed or list(map(float, rates)) != list(map(float, scheduler.get_last_lr())):

@@ -5,12 +5,12 @@ from __future__ import annotations
 from typing import Any
 
 import torch
-from torch.nn import Module
-from torch.nn.modules.batchnorm import _NormBase
+from torch.nn import BatchNorm1d, Module
 from torch.optim import Optimizer
 
+from .._private_names.torch import LOADING_IN_PLACE
 from .._tensors.memory import adopt, is_same
-from .._tensors.parts import DTensor
+from .._tensors.parts import DTensor, stored
 from .sharded_optimizer import BY_ELEMENT
 
 # What a module may do of its own while it is loaded or asked for its state.
@@ -21,8 +21,12 @@ _HOOKS = (
     "_load_state_dict_pre_hooks",
     "_load_state_dict_post_hooks",
 )
-# The latter only adds what states of old versions lack.
-_LOADERS = (Module._load_from_state_dict, _NormBase._load_from_state_dict)
+_OPTIMIZER_HOOKS = (
+    "_optimizer_state_dict_pre_hooks",
+    "_optimizer_state_dict_post_hooks",
+    "_optimizer_load_state_dict_pre_hooks",
+    "_optimizer_load_state_dict_post_hooks",
+)
 
 
 def give(own: Any, state: Any) -> None:
@@ -54,8 +58,7 @@ def loads_in_place(own: Any) -> bool:
     """Whether writing into the tensors of its `state_dict`, and loading these, is the same as loading other tensors."""
     if isinstance(own, Module):
         return _is_plain(own)
-    hooks = ("state_dict_pre", "state_dict_post", "load_state_dict_pre", "load_state_dict_post")
-    return type(own) in BY_ELEMENT and not any(getattr(own, f"_optimizer_{name}_hooks", None) for name in hooks)
+    return LOADING_IN_PLACE.works and type(own) in BY_ELEMENT and not any(getattr(own, hooks, None) for hooks in _OPTIMIZER_HOOKS)
 
 
 def adopt_from(own: Any, former: Any) -> None:
@@ -63,16 +66,12 @@ def adopt_from(own: Any, former: Any) -> None:
     if not (isinstance(own, Module) and isinstance(former, Module) and _is_plain(own) and _is_plain(former)):
         return
     mine, theirs = own.state_dict(keep_vars=True), former.state_dict(keep_vars=True)
-    pairs = [(_stored(mine[name]), _stored(theirs[name])) for name in mine if name in theirs]
+    pairs = [(stored(mine[name]), stored(theirs[name])) for name in mine if name in theirs]
     taken = set()  # two tensors must not come to share one memory
     for tensor, before in pairs:
         if before.layout == torch.strided and type(before) in (torch.Tensor, torch.nn.Parameter) and before.data_ptr() not in taken:
             taken.add(before.data_ptr())
             adopt(tensor, before)
-
-
-def _stored(tensor: Any) -> Any:
-    return tensor._local_tensor if isinstance(tensor, DTensor) else tensor
 
 
 class _Given(dict):
@@ -84,8 +83,11 @@ class _Given(dict):
 
 
 def _is_plain(module: Module) -> bool:
+    if not LOADING_IN_PLACE.works:
+        return False
+    loaders = (Module._load_from_state_dict, BatchNorm1d._load_from_state_dict)  # the latter only adds what old states lack
     return type(module).load_state_dict is Module.load_state_dict and all(
-        type(part)._load_from_state_dict in _LOADERS
+        type(part)._load_from_state_dict in loaders
         and all(getattr(type(part), name) is getattr(Module, name) for name in _METHODS)
         and all(_gathers(hook) for hooks in _HOOKS for hook in getattr(part, hooks, {}).values())
         and not any(name in part.__dict__ for name in ("load_state_dict", *_METHODS))

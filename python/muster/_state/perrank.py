@@ -122,7 +122,7 @@ def _adapted(name: str, value: Any, sharded: bool, found: Sorted) -> tuple[Any, 
     if _is_metric(value):
         return _Metric(value), None
     if zero.is_zero(value):
-        if value._overlap_with_ddp:
+        if not isinstance(getattr(value, "optim", None), torch.optim.Optimizer):  # it gets a functional one after its first steps
             raise validation.StateError(f"`{name}` updates during backward, which cannot be undone: set overlap_with_ddp=False")
         if not sharded:
             found.notes.append(f"each rank copies its shard of `{name}` in every step; muster.elastic(sharded=True) avoids that")

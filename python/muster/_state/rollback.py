@@ -14,7 +14,8 @@ from typing import Any
 
 import torch
 
-from .._tensors.parts import DTensor
+from .._tensors.memory import has_size
+from .._tensors.parts import stored
 
 SMALL_BYTES = 1 << 20
 CHECKED_STEPS = 2
@@ -97,7 +98,7 @@ class Rollback:
         """A step begins."""
         buffers = [b for layer in self._layers if layer._buffers for b in layer._buffers.values() if b is not None]
         large = [b for b in buffers if b.numel() * b.element_size() > SMALL_BYTES]
-        self._watched = [t._local_tensor if isinstance(t, DTensor) else t for t in self._parameters + large]
+        self._watched = [stored(tensor) for tensor in self._parameters + large]
         before, self._versions = self._versions, _versions(self._watched)
         if len(before) != len(self._versions):
             self._steps, self._sums = 0, []
@@ -229,6 +230,39 @@ class Rollback:
         """Nothing is put back until the next `take`."""
         self._watched, self._forgotten = [], True
         self._point.drop_tensors()
+
+
+class NoRollback(Rollback):
+    """For a PyTorch that lacks the private names of `Rollback`. It keeps only the buffers, for a step whose update is dropped, so
+    the state is sound only between two steps."""
+
+    def __init__(self, modules: list[torch.nn.Module], optimizers: list[torch.optim.Optimizer]) -> None:
+        super().__init__(modules, optimizers)
+        self._named: list[tuple[torch.nn.Module, str, torch.Tensor]] = []
+        self._is_open = False  # a step has computed, and is not committed
+
+    @torch.no_grad()
+    def take(self) -> None:
+        self.take_settings()
+        self._named = [(layer, name, buffer) for layer in self._layers for name, buffer in layer.named_buffers(recurse=False)]
+        self._point.copies = [(buffer, buffer.clone()) for _, _, buffer in self._named if has_size(buffer)]
+        self._point.extra_states = [(layer, copy.deepcopy(layer.get_extra_state())) for layer in self._extras]
+        self._is_open = False
+
+    def take_after_tail(self) -> bool:
+        self.take()
+        return False
+
+    def put_back_tensors(self) -> None:
+        for layer, name, buffer in self._named:
+            setattr(layer, name, buffer)
+        super().put_back_tensors()
+
+    def learn(self) -> None:
+        self._is_open = True
+
+    def put_back(self) -> bool:
+        return not self._is_open
 
 
 def _is_plain(tensor: torch.Tensor) -> bool:

@@ -6,8 +6,8 @@ from __future__ import annotations
 from typing import Any
 
 import torch
-from torch.nn.modules.batchnorm import _NormBase
 
+from .._data.batch_norms import is_norm
 from .perrank import GUESSED_BYTES_MAX, Kind, Own
 
 NAME = "muster.running_statistics"
@@ -15,7 +15,7 @@ NAME = "muster.running_statistics"
 
 def as_own(layers: list[torch.nn.Module]) -> dict[str, Own]:
     """The object of each rank, if these layers have such statistics and they are small enough to record in each step."""
-    norms = [layer for layer in dict.fromkeys(layers) if isinstance(layer, _NormBase) and not isinstance(layer, torch.nn.SyncBatchNorm)]
+    norms = [layer for layer in dict.fromkeys(layers) if is_norm(layer) and not isinstance(layer, torch.nn.SyncBatchNorm)]
     statistics = _Statistics([layer for layer in norms if type(layer.running_mean) is torch.Tensor])
     size = sum(tensor.numel() * tensor.element_size() for tensor in statistics.tensors())
     return {NAME: Own(statistics, Kind.BOUND, _first, True, statistics)} if 0 < size <= GUESSED_BYTES_MAX else {}

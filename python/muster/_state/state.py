@@ -14,6 +14,7 @@ import torch
 from .._groups import handover
 from .._groups.replicas import fits, lonely
 from .._groups.spread import gather
+from .._private_names.torch import RECOVERY
 from .._tensors.garbage_collection import without_collector
 from .._tensors.memory import size_of
 from .._tensors.parts import Part, like, local
@@ -23,7 +24,7 @@ from . import hyperparameters, validation, zero
 from .collective_state_dict import Cached
 from .loading import adopt_from, loads_in_place, write
 from .plain import PlainCopy
-from .rollback import Rollback, checksum
+from .rollback import NoRollback, Rollback, checksum
 from .tail import Stage
 from .updates import Updates, borrow_state, parameters_of, settle
 from .wrappers import state_dict_of
@@ -66,7 +67,7 @@ class State:
         unmarked = (torch.nn.Module, torch.optim.Optimizer, zero.ZeroShard, Cached, PlainCopy)
         self._others = {name: o for name, o in objects.items() if not isinstance(o, unmarked)}
         self._before_update = before_update
-        self._rollback = Rollback(self._modules, self.optimizers)
+        self._rollback = (Rollback if RECOVERY.works else NoRollback)(self._modules, self.optimizers)
         self._updates = Updates(self.optimizers, self._update_begins, self._rollback.update_undone)
         self._notes: dict[str, Any] = {}
         self.plain = {name: o for name, o in objects.items() if isinstance(o, PlainCopy)}
@@ -143,7 +144,7 @@ class State:
             self.objects[name].load_state_dict(copy.deepcopy(note))
 
     def _note_parameters(self) -> None:
-        self._left_with = [(parameter, parameter._version, checksum(parameter)) for parameter in self.trained()]
+        self._left_with = [(parameter, parameter._version, checksum(parameter)) for parameter in self.trained() if RECOVERY.works]
 
     def _update_begins(self) -> None:
         self._before_update()
@@ -189,6 +190,8 @@ class State:
 
     def steady(self) -> list[torch.Tensor]:
         """The tensors that are not expected to change before the next update."""
+        if not RECOVERY.works:  # nothing would show that one has changed after all
+            return []
         inner = [optimizer.optim if zero.is_zero(optimizer) else optimizer for optimizer in self.optimizers]
         values = [value for optimizer in inner for of in optimizer.state.values() if isinstance(of, dict) for value in of.values()]
         return self._rollback.steady() + [value for value in values if torch.is_tensor(value)]

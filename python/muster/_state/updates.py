@@ -11,7 +11,7 @@ from typing import Any
 import torch
 
 from .._tensors.memory import size_of
-from .._tensors.parts import DTensor, Part, like, local
+from .._tensors.parts import DTensor, Part, like, local, stored
 from .sharded_optimizer import as_whole, is_elementwise, zeros
 from .zero import is_zero
 
@@ -181,7 +181,7 @@ def _shares(optimizer: Any) -> list[list[torch.Tensor]]:
     trained = [p for p in parameters_of(optimizer) if p.requires_grad]
     if not is_elementwise(optimizer):
         return [trained]
-    sizes = [size_of(p._local_tensor if isinstance(p, DTensor) else p) for p in trained]
+    sizes = [size_of(stored(p)) for p in trained]
     limit = max(SHARE_BYTES_MIN, sum(sizes) // SHARES)
     shares: list[list[torch.Tensor]] = [[]]
     filled = 0

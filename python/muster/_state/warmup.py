@@ -25,7 +25,7 @@ def update() -> None:
 
 def restore_on_mesh() -> None:
     """And a step, in a group that sends nothing. Only where the script has `fully_shard`."""
-    if "torch.distributed.fsdp._fully_shard" not in sys.modules:
+    if not hasattr(sys.modules.get("torch.distributed.fsdp"), "fully_shard"):
         return
     from torch.distributed.device_mesh import init_device_mesh
     from torch.distributed.fsdp import fully_shard

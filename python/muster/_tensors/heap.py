@@ -17,7 +17,7 @@ from typing import Any
 import torch
 
 from .memory import advise_huge_pages, size_of
-from .parts import DTensor
+from .parts import stored
 
 MODEL_BYTES_MIN = 32 << 20
 RESERVED_MODELS = 6  # parameters, two moments, gradients, buckets, temporaries
@@ -55,8 +55,7 @@ class Heap:
 
     def note(self, parameters: list[torch.Tensor]) -> None:
         """These are trained."""
-        own = [p._local_tensor if isinstance(p, DTensor) else p for p in parameters]
-        self._model_bytes = sum(size_of(p) for p in own if p.device.type == "cpu")
+        self._model_bytes = sum(size_of(p) for p in map(stored, parameters) if p.device.type == "cpu")
 
     def prepare(self, is_wanted: Callable[[float], bool]) -> None:
         """In a new process; returns when it is wanted, or has nothing more to do.

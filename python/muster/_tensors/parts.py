@@ -46,6 +46,14 @@ def is_tensor(value):
     return isinstance(value, (torch.Tensor, Part))
 
 
+def stored(tensor):
+    """The plain tensor in which this rank stores its part."""
+    if not isinstance(tensor, DTensor):
+        return tensor
+    own = getattr(tensor, "_local_tensor", None)  # `to_local` makes a view of a parameter's, which cannot take other memory
+    return tensor.to_local().detach() if own is None else own
+
+
 def local(value):
     """What this rank has of it: a Part, or the whole tensor that all ranks have."""
     if not isinstance(value, DTensor):

@@ -55,7 +55,7 @@ class Calls:
 
     def _entered(self, module: torch.nn.Module, inputs: tuple[Any, ...]) -> None:
         self._depth += 1
-        self.parts += not module._modules
+        self.parts += next(module.children(), None) is None
         tensor = first_tensor(inputs)
         if self._depth == 1:
             trains = torch.is_grad_enabled() and any(p.requires_grad for p in module.parameters())

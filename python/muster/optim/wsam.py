@@ -10,9 +10,8 @@ import torch
 import torch.distributed as dist
 from torch.nn.parallel import DistributedDataParallel
 
+from .._data.batch_norms import is_batch_norm
 from .stepwise import check
-
-NORMS = torch.nn.modules.batchnorm._BatchNorm
 
 
 class WSAM(torch.optim.Optimizer):
@@ -161,7 +160,7 @@ def _norm(tensors: list[torch.Tensor]) -> float:
 @contextlib.contextmanager
 def _statistics_kept(model: torch.nn.Module) -> Iterator[None]:
     """What batch normalisation remembers is of where the model is, not of the other place."""
-    buffers = [buffer for module in model.modules() if isinstance(module, NORMS) for buffer in module.buffers()]
+    buffers = [buffer for module in model.modules() if is_batch_norm(module) for buffer in module.buffers()]
     before = [buffer.clone() for buffer in buffers]
     try:
         yield

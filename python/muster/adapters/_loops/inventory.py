@@ -228,7 +228,7 @@ class _EpochOf:
 def _unwrapped(module: Any) -> Any:
     while True:
         names = ["module"] if isinstance(module, DistributedDataParallel) else ["_original_module", "_orig_mod"]
-        inner = [module._modules[name] for name in names if name in module._modules]
+        inner = [child for name, child in module.named_children() if name in names]
         if not inner:
             return module
         module = inner[0]

@@ -8,7 +8,7 @@ import java.util.Optional;
  * script only once, so it retires whenever the script has to run again. That is no failure.
  */
 final class Retirement {
-  /** Begins the worker's last message; as in the Python module {@code muster._launch.worker}. */
+  /** Begins the worker's last message; as in the Python module {@code muster.elastic}. */
   private static final String TAG = "[retires] ";
 
   private Retirement() {}
