@@ -77,12 +77,12 @@ class MeasureTest(unittest.TestCase):
     def test_of_too_few_steps_nothing_is_said(self) -> None:
         self.assertEqual(("", "the end\n"), self.measure(3))
 
-    def test_a_machine_is_measured_by_the_cores_that_it_may_use(self) -> None:
-        command = ["taskset", "--cpu-list", str(min(os.sched_getaffinity(0))), sys.executable, "-m", "muster.measure.machine"]
+    def test_a_machine_is_measured_by_all_its_cores_together(self) -> None:
+        command = [sys.executable, "-m", "muster.measure.machine"]
         environment = dict(os.environ, PYTHONPATH=str(PYTHON), CUDA_VISIBLE_DEVICES="")
         ended = subprocess.run(command, env=environment, stdout=subprocess.PIPE, check=True)
         found = json.loads(ended.stdout)
-        self.assertEqual(1, found["perNode"])
+        self.assertEqual(len(os.sched_getaffinity(0)), found["perNode"])
         for rate in ("operations", "memoryRate", "busRate", "start", "memory", "host"):
             self.assertGreater(found[rate], 0, rate)
 

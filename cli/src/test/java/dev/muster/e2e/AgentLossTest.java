@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.muster.cli.process.LiveWorkers;
 import dev.muster.protocol.run.Progress;
+import dev.muster.protocol.run.Recovery;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
@@ -19,6 +20,8 @@ import org.junit.jupiter.api.extension.RegisterExtension;
 class AgentLossTest {
   /** The promise is 2 s; a machine that runs several builds gets more. */
   private static final Duration GONE = Duration.ofSeconds(10);
+
+  private static final int STEPS = 300;
 
   @RegisterExtension final MusterRuns muster = new MusterRuns();
 
@@ -54,6 +57,35 @@ class AgentLossTest {
         "%s: %d processes gone after %.0f ms%n",
         what, pids.size(), (System.nanoTime() - sinceNs) / 1e6);
     assertThat(gone).as("%s: gone within %s", what, GONE).isTrue();
+  }
+
+  private void assertNoStepLost(MusterProcess run) {
+    var result = run.awaitResult();
+    assertThat(result.exitCode()).isZero();
+    assertThat(result.samples().exactlyOnce()).isTrue();
+    assertThat(result.samples().committedSteps()).isEqualTo(STEPS);
+    assertThat(result.samples().redoneSteps()).isLessThanOrEqualTo(result.generations() - 1);
+    assertThat(result.recoveries().getFirst().kind()).isEqualTo(Recovery.Kind.SPARE);
+    assertThat(result.recoveries().getFirst().cause()).contains("lost");
+    assertThat(result.parametersDigest())
+        .isEqualTo(SmallModel.undisturbed(muster, 2, STEPS).result().parametersDigest());
+  }
+
+  @Test
+  void givenTwoAgents_whenOneIsKilled_thenItsWorkersAreGoneAndTheOthersSparesGoOn() {
+    var run = twoAgents(STEPS);
+    try (var workers = new LiveWorkers(run.folder())) {
+      var victim = training(run, workers, 60).ranks().getFirst().node();
+      var pids = of(victim, workers).stream().map(LiveWorkers.Worker::pid).toList();
+      assertThat(pids).hasSize(2);
+      long killedNs = System.nanoTime();
+      ProcessTable.kill(run.agentPid(victim));
+      assertGone("agent killed", pids, killedNs);
+      assertThat(run.awaitEvent("node.lost").fields())
+          .containsEntry("node", victim)
+          .containsEntry("workers", 2);
+    }
+    assertNoStepLost(run);
   }
 
   @Test
@@ -114,5 +146,59 @@ class AgentLossTest {
     assertThat(run.awaitResult().samples().exactlyOnce()).isTrue();
     assertThat(run.events("parameters.differ")).isEmpty();
     Commits.assertNoneInARevokedGeneration(run);
+  }
+
+  /**
+   * The whole node freezes with the only rank: nobody acknowledges, nobody is left to kill it but
+   * its lease.
+   */
+  @Test
+  void givenANodeFrozenWithTheWholeGroup_whenItThaws_thenItsRankCommitsNothingMore() {
+    var run =
+        muster.run(
+            SmallModel.flags(
+                1,
+                STEPS,
+                "--spares",
+                "1",
+                "--agents",
+                "2",
+                "-Dmuster.master.lease=3s",
+                SmallModel.SLOW));
+    try (var workers = new LiveWorkers(run.folder())) {
+      run.await("step 20", () -> Optional.of(20).filter(s -> workers.step() >= s));
+      var victim =
+          run.awaitProgress("a rank and a spare", p -> p.ranks().size() == 1 && p.spares() == 1)
+              .ranks()
+              .getFirst()
+              .node();
+      var frozen = of(victim, workers).getFirst();
+      long agent = run.agentPid(victim);
+      var node =
+          new java.util.ArrayList<>(
+              ProcessHandle.of(agent).orElseThrow().descendants().map(ProcessHandle::pid).toList());
+      node.add(agent);
+      node.forEach(pid -> ProcessTable.signal(pid, "STOP"));
+      run.awaitEvent("generation.waiting");
+      run.awaitGroup(g -> g.lostSteps() > 0);
+      run.await(
+          "steps of generation 2",
+          () ->
+              Optional.of(1)
+                  .filter(s ->
+                      workers.members().stream()
+                          .anyMatch(w -> w.generation() == 2 && w.appliedStep() > 2)));
+      var counted = Commits.of(run, victim);
+      ProcessTable.signal(frozen.pid(), "CONT"); // it alone: neither agent nor warden can kill it
+      assertThat(Await.that(GONE, () -> !ProcessTable.runs(frozen.pid())))
+          .as("it ends itself")
+          .isTrue();
+      node.stream().filter(ProcessTable::runs).forEach(pid -> ProcessTable.signal(pid, "CONT"));
+      assertThat(Commits.of(run, victim)).isEqualTo(counted);
+    }
+    var result = run.awaitResult();
+    assertThat(result.exitCode()).isZero();
+    assertThat(result.samples().exactlyOnce()).isTrue();
+    assertThat(result.samples().committedSteps()).isEqualTo(STEPS);
   }
 }

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.within;
 
 import dev.muster.cli.process.LiveWorkers;
 import dev.muster.protocol.run.Event;
+import dev.muster.protocol.run.Recovery;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -28,6 +29,10 @@ class CheckpointTest {
 
   private static void awaitStep(MusterProcess run, LiveWorkers workers, long step) {
     run.await("step " + step, () -> Optional.of(step).filter(s -> workers.step() >= s));
+  }
+
+  private static void killAll(LiveWorkers workers) {
+    workers.look().forEach(w -> ProcessTable.kill(w.pid()));
   }
 
   private void assertSameTraining(MusterProcess run) {
@@ -89,14 +94,128 @@ class CheckpointTest {
         .satisfies(e -> assertThat(e.text()).startsWith("step " + STEPS + " "));
   }
 
+  /** The host is gone with all that was in its memory. */
+  private static void killHost(MusterProcess run, String node) throws Exception {
+    long agent = run.agentPid(node);
+    try (var workers = new LiveWorkers(run.folder())) {
+      ProcessTable.kill(agent);
+      workers.look().stream()
+          .filter(w -> w.worker().startsWith(node + "-"))
+          .forEach(w -> ProcessTable.kill(w.pid()));
+    }
+    Folders.delete(run.folder().shared().resolve("snapshots-" + node));
+  }
+
+  @Test
+  void givenAShardedState_whenAHostIsLost_thenItsShardsComeFromCopiesAtAPeer() throws Exception {
+    var sharded =
+        new String[] {
+          "--agents",
+          "2",
+          "--spares",
+          "0",
+          "-Dmuster.worker.settings.zero=1",
+          "-Dmuster.checkpoint.memory-every=2",
+          "-Dmuster.checkpoint.copy=100ms",
+          "-Dmuster.checkpoint.persist=0s"
+        };
+    var expected =
+        SmallModel.undisturbed(muster, WORKERS, STEPS, "-Dmuster.worker.settings.zero=1");
+    var run = start(sharded);
+    System.out.println(run.awaitEvent("copies.placed").text());
+    System.out.println(run.awaitEvent("copies.complete").text());
+    killHost(run, "n1");
+    var formed = run.awaitGroup(g -> g.source().equals("memory"));
+    System.out.println(formed.text());
+    assertThat(number(formed, "startStep")).isPositive();
+    var result = run.awaitResult();
+    assertThat(result.exitCode()).isZero();
+    assertThat(result.samples().exactlyOnce()).isTrue();
+    assertThat(result.parametersDigest()).isEqualTo(expected.result().parametersDigest());
+    assertThat(SmallModel.losses(run)).as("bit for bit").isEqualTo(expected.losses());
+  }
+
   private static long number(Event event, String field) {
     return ((Number) event.fields().get(field)).longValue();
   }
+
+  @Test
+  void givenAllWorkersKilledAtOnce_whenNewOnesStart_thenTheyGoOnFromTheHostsMemory() {
+    var run = start("--spares", "0", "-Dmuster.checkpoint.memory-every=5");
+    try (var workers = new LiveWorkers(run.folder())) {
+      awaitStep(run, workers, 60);
+      killAll(workers);
+    }
+    var formed = run.awaitGroup(g -> g.source().equals("memory"));
+    assertThat(number(formed, "startStep") % 5).isZero();
+    assertThat(number(formed, "startStep")).isGreaterThanOrEqualTo(55);
+    assertThat(number(formed, "lostSteps")).isLessThanOrEqualTo(5);
+    assertSameTraining(run);
+    assertThat(run.awaitResult().recoveries())
+        .first()
+        .satisfies(r -> assertThat(r.kind()).isEqualTo(Recovery.Kind.RESTART));
+  }
+
+  /** Long enough that the test ends it. */
+  private static final int ENDLESS = 1_000_000;
 
   private String command(MusterProcess run, String... arguments) {
     var command = muster.command(run.folder(), arguments);
     assertThat(command.awaitExit()).as(command.output()).isZero();
     return command.output();
+  }
+
+  @Test
+  void givenTraining_whenAnOperatorAsksForACheckpoint_thenItIsOnStorage_longBeforeOneIsDue() {
+    var run =
+        muster.run(
+            SmallModel.flags(WORKERS, ENDLESS, "--spares", "0", "-Dmuster.checkpoint.persist=1h"));
+    try (var workers = new LiveWorkers(run.folder())) {
+      awaitStep(run, workers, 20);
+    }
+    var root = run.folder().root().toString();
+    assertThat(command(run, "checkpoints", "now", root)).contains("will be saved to storage");
+    var committed = run.awaitEvent("checkpoint.committed");
+    assertThat(run.events("checkpoint.requested")).hasSize(1);
+    assertThat(command(run, "checkpoints", "list", root)).contains("complete");
+    assertThat(command(run, "checkpoints", "verify", "--deep", root)).contains("valid");
+    System.out.println(committed.text());
+    ProcessTable.signal(run.pid(), "INT");
+    run.awaitExit();
+  }
+
+  @Test
+  void givenTraining_whenAnAgentIsTerminated_andThenTheRun_thenItIsDrainedAndTheStepSaved() {
+    var run =
+        muster.run(
+            SmallModel.flags(
+                WORKERS,
+                ENDLESS,
+                "--agents",
+                "2",
+                "--min-workers",
+                "1",
+                "--spares",
+                "0",
+                "-Dmuster.checkpoint.persist=1h"));
+    try (var workers = new LiveWorkers(run.folder())) {
+      awaitStep(run, workers, 40);
+    }
+    ProcessTable.signal(run.agentPid("n1"), "TERM");
+    var drained = run.awaitEvent("node.draining");
+    var left = run.awaitEvent("node.left");
+    assertThat(drained.fields()).containsEntry("node", "n1");
+    assertThat(left.fields()).containsEntry("node", "n1");
+    run.await("the next group", () -> run.events("group.changed").stream().findFirst());
+    ProcessTable.signal(run.pid(), "INT");
+    assertThat(run.awaitExit()).isEqualTo(130);
+    assertThat(run.events("job.draining")).hasSize(1);
+    assertThat(run.events("recovery.done")).isEmpty();
+    assertThat(run.events("checkpoint.committed")).isNotEmpty();
+    System.out.println(run.events("checkpoint.committed").getLast().text());
+    assertThat(command(run, "checkpoints", "verify", "--deep", run.folder().root().toString()))
+        .contains("valid")
+        .doesNotContain("damaged");
   }
 
   /** Kills the agent, whose warden ends its workers, and the master. */
@@ -112,6 +231,20 @@ class CheckpointTest {
 
   private MusterProcess resumed(MusterProcess run) {
     return muster.command(run.folder(), "run", "--resume", run.folder().run().name());
+  }
+
+  @Test
+  void givenEverythingIsDead_whenResumedOnTheHost_thenItGoesOnFromItsMemory() {
+    var run = start("--spares", "0", "--no-replace", "-Dmuster.checkpoint.memory-every=5");
+    try (var workers = new LiveWorkers(run.folder())) {
+      awaitStep(run, workers, 60);
+      killEverything(run);
+    }
+    var again = resumed(run);
+    var formed = again.awaitGroup(g -> g.source().equals("memory"));
+    assertThat(number(formed, "startStep")).isGreaterThanOrEqualTo(55);
+    assertSameTraining(again);
+    assertThat(run.folder().shared()).as("taken along by the agent").doesNotExist();
   }
 
   @Test

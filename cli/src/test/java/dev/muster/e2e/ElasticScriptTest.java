@@ -111,6 +111,15 @@ class ElasticScriptTest {
     assertThat(run.progress().generation()).isEqualTo(3);
   }
 
+  @Test
+  void givenNoMicroBatchThatFits_whenMemoryRunsOut_thenTheRunEndsAndSaysWhatToDo() {
+    var run = crowded(4);
+    assertThat(run.awaitResult().exitCode()).as(run.output()).isEqualTo(93);
+    assertThat(run.output())
+        .contains("out of memory with micro-batch size 8, and", "list smaller sizes")
+        .contains("asks never to be restarted");
+  }
+
   private MusterProcess crowded(int room) {
     return muster.run(
         "--elastic",
@@ -120,6 +129,19 @@ class ElasticScriptTest {
         "96:8,16,48",
         Torch.script("crowded.py").toString(),
         "" + room);
+  }
+
+  /** The one across the lost rank shares no group with it. */
+  @Test
+  void givenRanksInAMesh_whenOneDies_thenTheOthersLeaveAllTheirGroupsAndKeepTheirProcesses() {
+    var script = Torch.script("mesh.py").toString();
+    var run = muster.run("--elastic", "--nproc-per-node", "4", script, "150");
+    run.awaitStep(10);
+    var before = MusterProcess.pids(run.awaitRecoveries(0));
+    ProcessTable.kill(before.getLast());
+    assertThat(MusterProcess.pids(run.awaitRecoveries(1)).subList(0, 3))
+        .isEqualTo(before.subList(0, 3));
+    assertThat(run.awaitResult().exitCode()).as(run.output()).isZero();
   }
 
   @Test

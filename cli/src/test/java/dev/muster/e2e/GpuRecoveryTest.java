@@ -4,6 +4,9 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.within;
 
 import dev.muster.protocol.run.Result;
+import java.io.IOException;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
@@ -13,6 +16,8 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /**
  * Recovery in place with PyTorch's CUDA build and its ProcessGroupNCCL, on emulated GPUs. After
@@ -70,6 +75,16 @@ class GpuRecoveryTest {
     assertThat(result.recoveries()).isNotEmpty().allMatch(r -> r.totalMs() < WITHOUT_WATCHDOG_MS);
   }
 
+  /** The undisturbed run also records the imports for the second. */
+  @Test
+  void givenForkedRanks_whenEachIsKilledInTurn_thenTheOtherKeepsItsProcess() {
+    assertDeaths(train(2, ""), 0);
+    var run = train(2, "--steps 40", "--fail", "rank=1@step=15", "--fail", "rank=0@step=30");
+    assertDeaths(run, 2);
+    assertNoWaitForTheWatchdog(run.awaitResult());
+    assertThat(lines(run, "RESULT ")).allMatch(line -> line.endsWith("the rank was forked"));
+  }
+
   @Test
   void givenADeathInSetUpAndTwoHangs_whenRankZeroWaitsForThem_thenItIsSpared() {
     var options = "--steps 30 --death-in-set-up --hang 10 --hang-at-item 20";
@@ -108,6 +123,26 @@ class GpuRecoveryTest {
     assertDeaths(train(2, "--connection-ends 6"), 1, "connection-ends");
   }
 
+  /**
+   * The watchdog would leave a key in the store that ends each process that reads it, by default
+   * after 8 minutes. The steps are slow because the key is only read while no collective ends.
+   */
+  @Test
+  void givenALossThatTheWatchdogSeesFirst_whenTrainingResumes_thenNoRankGetsItsDumpSignal()
+      throws IOException {
+    muster.environment("GPU_EMULATOR_PEER_LOSS", "error");
+    muster.environment("TORCH_NCCL_HEARTBEAT_TIMEOUT_SEC", "3");
+    muster.environment("TORCH_NCCL_WAIT_TIMEOUT_DUMP_MILSEC", "500");
+    var run = train(2, "--steps 11 --pause 1 --connection-ends 3");
+    assertDeaths(run, 1, "connection-ends");
+    try (var files = Files.walk(muster.directory())) {
+      for (var file : files.filter(Files::isRegularFile).toList()) {
+        assertThat(Files.readString(file, StandardCharsets.ISO_8859_1))
+            .doesNotContainIgnoringCase("observed flight recorder dump signal");
+      }
+    }
+  }
+
   @Test
   void givenARestoredSurvivor_whenItTrains_thenItNeedsNoMoreDeviceMemoryThanTheNewRank() {
     var run = train(2, "--width 1024 --layers 16 --steps 6", "--fail", "rank=1@step=3");
@@ -122,6 +157,14 @@ class GpuRecoveryTest {
     assertThat(bytesPerParameter.getFirst()).isCloseTo(bytesPerParameter.getLast(), within(1.0));
   }
 
+  @Test
+  void givenAShardedModelThatFillsTwoThirdsOfTheDevice_whenItIsRestored_thenItFits() {
+    muster.environment("GPU_EMULATOR_MIB", "1000");
+    var run = train(2, "--sharded --width 1024 --layers 32 --steps 4", "--fail", "rank=1@step=3");
+    assertDeaths(run, 1);
+    assertThat(run.output()).doesNotContain("OutOfMemoryError");
+  }
+
   /** Both agents take their first GPU, which is the same one here. */
   @Test
   void givenTwoHosts_whenRanksDieAtAnyMoment_thenNoOtherDoes() {
@@ -131,10 +174,10 @@ class GpuRecoveryTest {
   }
 
   /** A mesh and its sends have communicators of their own. */
-  @Test
-  void givenThreeShards_whenOneRankDiesSixTimesAtAnyMoment_thenNoOtherDoes() {
-    var options = "--steps 60 --sharded --random-deaths 6";
-    var run = train(3, options, "-Dmuster.job.max-kills-without-progress=0");
+  @ParameterizedTest
+  @ValueSource(strings = {"--steps 100", "--steps 60 --sharded"})
+  void givenThreeRanks_whenOneDiesSixTimesAtAnyMoment_thenNoOtherDoes(String options) {
+    var run = train(3, options + " --random-deaths 6", "-Dmuster.job.max-kills-without-progress=0");
     assertDeaths(run, 6, "random-5");
   }
 }

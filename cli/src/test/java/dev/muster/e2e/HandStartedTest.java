@@ -7,12 +7,14 @@ import dev.muster.protocol.run.RunFiles;
 import dev.muster.protocol.run.RunFolder;
 import dev.muster.protocol.run.RunState;
 import dev.muster.protocol.tls.Token;
+import dev.muster.protocol.wire.Secret;
 import dev.muster.worker.link.HostEnrollment;
 import java.io.IOException;
 import java.net.InetSocketAddress;
 import java.net.ServerSocket;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.StandardCopyOption;
 import java.util.ArrayList;
 import java.util.List;
 import org.junit.jupiter.api.Test;
@@ -56,6 +58,42 @@ class HandStartedTest {
         "farm",
         "--slots",
         "2");
+  }
+
+  @Test
+  void
+      givenAMasterAndAnAgentStartedByHand_whenTheyMeet_thenTheModelIsTrainedAlsoAfterTheMasterDied()
+          throws IOException {
+    var folder = folder("hand");
+    var master = master(folder, 500, "--spares", "0", SmallModel.SLOW);
+    var elsewhere = Files.createDirectory(muster.directory().resolve("elsewhere"));
+    Await.that(Await.LONG, () -> Files.exists(folder.master()));
+    var wrong = elsewhere.resolve("wrong");
+    Secret.random().write(wrong);
+    var stranger = agent(folder, wrong, folder.run().name());
+    assertThat(stranger.awaitExit()).isEqualTo(1);
+    assertThat(stranger.output()).contains("the master does not know the secret of this run");
+    var secret =
+        Files.copy(
+            folder.secret(), elsewhere.resolve("secret"), StandardCopyOption.COPY_ATTRIBUTES);
+    var lost = agent(folder, secret, "another-run");
+    assertThat(lost.awaitExit()).isEqualTo(1);
+    assertThat(lost.output()).contains("it serves another run; check the address and the run id");
+
+    var agent = agent(folder, secret, folder.run().name());
+    master.awaitProgress("step 20", p -> p.step() >= 20);
+    assertThat(ProcessTable.kill(master.masterPid())).isTrue();
+    assertThat(agent.awaitExit()).isZero();
+    assertThat(master.awaitExit()).isZero();
+    assertThat(master.awaitResult().state()).isEqualTo(RunState.SUCCEEDED);
+    assertThat(master.output())
+        .contains(
+            "the master died (exit value 137): restarting it",
+            "link refused",
+            "the other end may have another secret",
+            "another run: expected=" + folder.run() + " actual=another-run");
+    assertThat(elsewhere.resolve("samples")).isNotEmptyDirectory();
+    assertThat(new RunFolder(elsewhere).shared()).doesNotExist();
   }
 
   /** A master of a group, though of one. */

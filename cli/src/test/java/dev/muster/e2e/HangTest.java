@@ -3,6 +3,7 @@ package dev.muster.e2e;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.muster.cli.process.LiveWorkers;
+import dev.muster.protocol.local.ControlPage.Phase;
 import java.util.Optional;
 import java.util.regex.Pattern;
 import org.junit.jupiter.api.Test;
@@ -42,6 +43,32 @@ class HangTest {
       run.await("step 150", () -> Optional.of(1).filter(s -> workers.step() >= 150));
     }
     ProcessTable.signal(run.awaitRecoveries(1).ranks().get(rank).pid(), "STOP");
+  }
+
+  @Test
+  void givenAStoppedSpare_whenItIsNeeded_thenItIsFoundBeforeItsStartTimeIsOver() {
+    var run = muster.run(SmallModel.flags(2, STEPS, "--spares", "1"));
+    run.awaitProgress("a spare the master knows of", p -> p.step() > 0 && p.spares() == 1);
+    var spare = run.await("the spare", () -> spare(run));
+    ProcessTable.signal(spare, "STOP");
+    ProcessTable.kill(run.rankPid(1));
+    assertNamed(run, 1, "pid " + spare);
+    var result = run.awaitResult();
+    assertThat(result.exitCode()).isZero();
+    assertThat(result.samples().exactlyOnce()).isTrue();
+    System.out.println(result.recoveries());
+  }
+
+  /** Who is ready and in no group. */
+  private static Optional<Long> spare(MusterProcess run) {
+    try (var workers = new LiveWorkers(run.folder())) {
+      return workers.members().size() < 2
+          ? Optional.empty()
+          : workers.look().stream()
+              .filter(w -> w.generation() == 0 && w.phase() == Phase.IDLE)
+              .map(LiveWorkers.Worker::pid)
+              .findFirst();
+    }
   }
 
   /**

@@ -2,8 +2,11 @@ package dev.muster.e2e;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.muster.cli.process.LiveWorkers;
 import dev.muster.protocol.local.ControlPage.Phase;
+import dev.muster.protocol.run.Recovery;
 import dev.muster.protocol.run.Result;
+import java.util.Optional;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
@@ -61,5 +64,24 @@ class KillDrillTest {
     assertThat(result.parametersDigest())
         .isNotEmpty()
         .isEqualTo(expected.result().parametersDigest());
+  }
+
+  @Test
+  void givenAllRanksKilledAtOnceAndNothingSaved_whenRestarted_thenStepZeroIsSaidAndCounted() {
+    var expected = SmallModel.undisturbed(muster, 2, STEPS);
+    var unsaved = "-Dmuster.checkpoint.memory-every=0";
+    var run = muster.run(SmallModel.flags(2, STEPS, "--spares", "1", unsaved));
+    long step;
+    try (var workers = new LiveWorkers(run.folder())) {
+      run.await("step 40", () -> Optional.of(1).filter(s -> workers.step() >= 40));
+      workers.members().forEach(w -> ProcessTable.kill(w.pid()));
+      step = workers.step();
+    }
+    run.awaitGroup(g -> g.lostSteps() > 0);
+    var result = run.awaitResult();
+    assertSameModel(result, expected);
+    assertThat(result.recoveries().getLast().kind()).isEqualTo(Recovery.Kind.RESTART);
+    assertThat(result.recoveries().getLast().stepsRedone()).isBetween(step - 1, step + 1);
+    assertThat(result.samples().redoneSteps()).isBetween(step - 1, step + 2);
   }
 }

@@ -75,4 +75,23 @@ class LeasedRangesTest {
     }
     return used;
   }
+
+  /** The state of the start step says all there is to know about the data. */
+  @Test
+  void givenEverythingIsDead_whenResumedFromASnapshot_thenItGoesOnWithWhatWasNotUsed() {
+    int steps = 300;
+    var flags = leased(3, "--spares", "0", "-Dmuster.checkpoint.memory-every=5");
+    var run = muster.runWithoutRestarts(SmallModel.flags(2, steps, flags));
+    run.awaitStep(50);
+    ProcessTable.kill(run.agentPid("n0")); // and with it the workers
+    ProcessTable.kill(run.masterPid());
+    run.awaitExit();
+    var again = muster.command(run.folder(), "run", "--resume", run.folder().run().name());
+    var formed = again.awaitGroup(g -> g.source().equals("memory"));
+    System.out.println(formed.text());
+    var result = again.awaitResult();
+    assertThat(result.exitCode()).isZero();
+    assertThat(result.samples().exactlyOnce()).isTrue();
+    assertThat(result.samples().committedSteps()).isEqualTo(steps);
+  }
 }

@@ -68,10 +68,45 @@ class LostPartTest {
     assertInPlace(train(8, "batch=8", List.of(5), flags.toArray(String[]::new)));
   }
 
+  @Test
+  void givenSharedWindows_whenARankDies_thenItsPartComesFromAnotherCopy() {
+    assertInPlace(train(4, "batch=8", List.of(1), "--cp", "2", "--spares", "0"));
+  }
+
+  @Test
+  void givenExperts_whenARankDies_thenItsPartComesFromAnotherCopy() {
+    assertInPlace(train(4, "experts=4", List.of(2), "--ep", "2"));
+  }
+
+  @Test
+  void givenSharedParameters_whenARankDies_thenAllGoBackToTheSnapshotInMemory() {
+    train(
+        4, "batch=8", List.of(3), "--tp", "2", "--spares", "0", "-Dmuster.worker.settings.zero=3");
+  }
+
+  /** Of both copies the ranks with the same half of each matrix. */
+  @Test
+  void givenTwoCopies_whenBothRanksWithAPartDie_thenAllGoBackToTheSnapshotInMemory() {
+    train(4, "batch=8", List.of(0, 2), "--tp", "2", "--spares", "2");
+  }
+
   private static final List<String> ALONE =
       List.of("--auto", "--no-replace", "--spares", "0", "--tp", "2");
 
   private static String[] alone(String... more) {
     return Stream.concat(ALONE.stream(), Stream.of(more)).toArray(String[]::new);
+  }
+
+  @Test
+  void givenOneCopy_whenNobodyTakesThePlace_thenTheOthersGoOnInAnotherLayout() {
+    train(4, "batch=8", List.of(1), alone("--pp", "2"));
+    assertThat(run.output()).contains("continue with 3 of 4 ranks in the layout dp=3");
+  }
+
+  /** What they hold together is saved before each takes another part. */
+  @Test
+  void givenTwoCopies_whenNobodyTakesThePlace_thenNoStepIsLostInAnotherLayout() {
+    assertInPlace(train(4, "batch=8", List.of(1), alone()));
+    assertThat(run.output()).contains("continue with 3 of 4 ranks in the layout dp=3");
   }
 }

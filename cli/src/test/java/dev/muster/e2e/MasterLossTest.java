@@ -3,6 +3,11 @@ package dev.muster.e2e;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.muster.cli.process.LiveWorkers;
+import dev.muster.protocol.run.MasterFile;
+import dev.muster.protocol.run.Recovery;
+import dev.muster.protocol.run.Result;
+import dev.muster.protocol.run.RunFiles;
+import java.time.Duration;
 import java.util.Optional;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
@@ -14,6 +19,7 @@ import org.junit.jupiter.api.extension.RegisterExtension;
 @Timeout(Await.TEST_SECONDS)
 class MasterLossTest {
   private static final int WORKERS = 2;
+  private static final int STEPS = 300;
 
   @RegisterExtension final MusterRuns muster = new MusterRuns();
 
@@ -29,6 +35,13 @@ class MasterLossTest {
     assertThat(run.output())
         .contains("the master is gone", "./muster run --resume " + run.folder().run());
     return muster.command(run.folder(), "run", "--resume", run.folder().run().name());
+  }
+
+  private static void assertSameModel(Result result, SmallModel.Outcome expected) {
+    assertThat(result.exitCode()).isZero();
+    assertThat(result.samples().exactlyOnce()).isTrue();
+    assertThat(result.samples().committedSteps()).isEqualTo(expected.result().steps());
+    assertThat(result.parametersDigest()).isEqualTo(expected.result().parametersDigest());
   }
 
   /** Nobody types anything. */
@@ -57,5 +70,99 @@ class MasterLossTest {
         .contains(
             "the master died (exit value 137): restarting it",
             "agent n0 died (exit value 137): restarting it");
+  }
+
+  @Test
+  void givenLivingWorkers_whenResumedWithinTheLease_thenTheSameGroupGoesOnWithoutALostStep()
+      throws Exception {
+    int steps = 700;
+    var expected = SmallModel.undisturbed(muster, WORKERS, steps);
+    var run =
+        muster.runWithoutRestarts(
+            SmallModel.flags(
+                WORKERS, steps, "--spares", "0", SmallModel.SLOW, "-Dmuster.master.lease=2m"));
+    try (var workers = new LiveWorkers(run.folder())) {
+      long seen = killMaster(run, workers, 50);
+      var before = workers.members();
+      run.awaitExit();
+      long later = workers.step();
+      assertThat(Await.that(Await.LONG, () -> workers.step() > later))
+          .as("steps without a master")
+          .isTrue();
+      var again = resumed(run);
+      assertThat(again.awaitEvent("master.resumed").text()).contains("continues unchanged");
+      var result = again.awaitResult();
+      assertSameModel(result, expected);
+      assertThat(result.generations()).isEqualTo(1);
+      assertThat(result.recoveries()).isEmpty();
+      assertThat(result.samples().redoneSteps()).isZero();
+      assertThat(again.output()).contains("resuming run");
+      assertThat(workers.look()).as("ended with the run").isEmpty();
+      System.out.println(
+          "master killed at step " + seen + " of " + before + ", without a master until " + later);
+    }
+    assertThat(RunFiles.read(run.folder().master(), MasterFile.class))
+        .hasValueSatisfying(m -> assertThat(m.incarnation()).isEqualTo(2));
+  }
+
+  @Test
+  void givenEverythingIsDeadAndNothingWasSaved_whenResumed_thenItBeginsAtStepZeroAndSaysSo() {
+    var expected = SmallModel.undisturbed(muster, WORKERS, STEPS);
+    var run =
+        muster.runWithoutRestarts(
+            SmallModel.flags(
+                WORKERS,
+                STEPS,
+                "--spares",
+                "0",
+                "-Dmuster.master.lease=3s",
+                "-Dmuster.checkpoint.memory-every=0"));
+    long seen;
+    try (var workers = new LiveWorkers(run.folder())) {
+      seen = killMaster(run, workers, 30);
+      long killedNs = System.nanoTime();
+      run.awaitExit();
+      assertThat(
+              Await.that(
+                  Await.LONG,
+                  () -> workers.look().stream().noneMatch(w -> ProcessTable.runs(w.pid()))))
+          .isTrue();
+      System.out.printf(
+          "lease 3 s: workers gone %.1f s after the master%n",
+          (System.nanoTime() - killedNs) / 1e9);
+    }
+    ProcessTable.kill(run.agentPid("n0"));
+    assertThat(Await.that(Duration.ofSeconds(10), () -> run.processes().isEmpty()))
+        .as("all is dead")
+        .isTrue();
+    var again = resumed(run);
+    var formed = again.awaitGroup(g -> g.lostSteps() > 0);
+    assertThat(formed.fields()).containsEntry("startStep", 0);
+    assertThat(((Number) formed.fields().get("lostSteps")).longValue())
+        .isGreaterThanOrEqualTo(seen);
+    var result = again.awaitResult();
+    assertSameModel(result, expected);
+    assertThat(result.recoveries())
+        .singleElement()
+        .satisfies(r -> {
+          assertThat(r.kind()).isEqualTo(Recovery.Kind.RESTART);
+          assertThat(r.stepsRedone()).isGreaterThanOrEqualTo(seen);
+        });
+    assertThat(again.output()).contains("committed steps are redone", "redone steps");
+  }
+
+  @Test
+  void givenWorkersThatFinishWithoutAMaster_whenResumed_thenTheResultIsTheirs() {
+    var expected = SmallModel.undisturbed(muster, WORKERS, STEPS);
+    var run =
+        muster.runWithoutRestarts(
+            SmallModel.flags(WORKERS, STEPS, "--spares", "0", "-Dmuster.master.lease=2m"));
+    try (var workers = new LiveWorkers(run.folder())) {
+      killMaster(run, workers, STEPS / 2);
+      assertThat(Await.that(Await.LONG, () -> workers.step() == STEPS)).isTrue();
+    }
+    var result = resumed(run).awaitResult();
+    assertSameModel(result, expected);
+    assertThat(result.samples().redoneSteps()).isZero();
   }
 }

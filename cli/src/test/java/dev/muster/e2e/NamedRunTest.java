@@ -99,6 +99,34 @@ class NamedRunTest {
   }
 
   @Test
+  void givenScriptThatFails_thenAllNodesOfItsLaunchFailAndTheNextLaunchFinishes()
+      throws IOException {
+    var script =
+        new String[] {"--max-restarts", "0", "sh", "-c", "echo I am $RANK; test -e mended"};
+    muster.environment("MUSTER_LAUNCH", "first");
+    var nodes = List.of(node(0, "2", script), node(1, "2", script));
+    assertThat(nodes).extracting(MusterProcess::awaitExit).containsOnly(1);
+    assertThat(node(1, "2", script).awaitExit()).as("a restarted node").isEqualTo(1);
+
+    Files.createFile(muster.directory().resolve("mended"));
+    muster.environment("MUSTER_LAUNCH", "second");
+    nodes = List.of(node(0, "2", script), node(1, "2", script));
+    assertThat(nodes).extracting(MusterProcess::awaitExit).containsOnly(0);
+    assertThat(nodes.get(1).output())
+        .contains("[rank 1] I am 1", "succeeded")
+        .doesNotContain("I am 0", store().token().orElseThrow().text());
+    assertThat(home().resolve("result.json")).content().contains("SUCCEEDED");
+    assertThat(store().kept("events.jsonl")).isPresent();
+
+    var again = node(0, "4", script);
+    assertThat(again.awaitExit()).isZero();
+    assertThat(again.output()).contains("has already succeeded; nothing was started");
+    var other = node(0, "2", "sh", "-c", "true");
+    assertThat(other.awaitExit()).isEqualTo(2);
+    assertThat(other.output()).contains("is a different job", "this line: sh -c true");
+  }
+
+  @Test
   void givenRunFolderOfFailedRun_whenItsLineIsRepeated_thenItResumes() throws IOException {
     var folder = new RunFolder(home());
     var line =

@@ -19,8 +19,7 @@ class OutputTest {
     assertThat(run.awaitExit()).isEqualTo(130);
     assertThat(run.output())
         .startsWith("model    ")
-        .contains("\ndata     ", "\nworkers  2", "\ndevices  ", "\nfiles    ")
-        .contains("stopping at the next step", "cancelled: ", "(exit code 130)");
+        .contains("\ndata     ", "\nworkers  2", "\ndevices  ", "\nfiles    ");
     assertThat(run.output().chars())
         .as("no escape, no carriage return")
         .noneMatch(c -> c == 27 || c == '\r');

@@ -18,10 +18,6 @@ class PythonClientTest {
   /** The reports lie where the summary of the build finds what pytest skipped. */
   private static final String REPORT = "--junitxml=../cli/target/surefire-runs/TEST-python-";
 
-  /** These use no PyTorch, or train for long and find little that depends on its version. */
-  private static final List<String> NOT_WITH_THE_OLDEST =
-      List.of("preload", "wheel", "launch", "imports", "boxes");
-
   @Test
   @Tag("smoke")
   void givenThePackage_whenItsQuickTestsRun_thenAllPass() throws Exception {
@@ -44,9 +40,14 @@ class PythonClientTest {
 
   @Test
   void givenTheOldestPyTorch_whenTheQuickTestsRun_thenAllPassThatItCanRun() throws Exception {
-    var flags = new ArrayList<>(List.of("tests", "-m", "not slow"));
-    NOT_WITH_THE_OLDEST.forEach(name -> flags.add("--ignore=tests/test_" + name + ".py"));
-    pytest(Torch.oldest(), flags.toArray(String[]::new));
+    // These two files use no PyTorch.
+    pytest(
+        Torch.oldest(),
+        "tests",
+        "-m",
+        "not slow",
+        "--ignore=tests/test_preload.py",
+        "--ignore=tests/test_wheel.py");
   }
 
   private static void pytest(String python, String... flags) throws Exception {

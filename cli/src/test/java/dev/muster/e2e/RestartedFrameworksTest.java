@@ -54,4 +54,18 @@ class RestartedFrameworksTest {
     assertThat(file("stopped/checkpoint-" + last + "/rng_state_1.pth")).exists();
     assertThat(run.events("worker.hung")).as("a slow evaluation is no hang").isEmpty();
   }
+
+  @Test
+  void givenLightning_whenOneRankHangsAndLaterStopped_thenItResumesWithinTheEpochAndSaves() {
+    var run = run("with_lightning.py");
+    long last = stopAfter(run, 40);
+    assertThat(run.progress().steps()).isEqualTo(100_000);
+    assertThat(run.output())
+        .contains("same parameters: True", "skipped the 4 batches")
+        .contains("rank 1 (worker n0/1) hangs in step 18")
+        .containsOnlyOnce("last.ckpt is torn");
+    assertThat(file(".killed.torn/last.ckpt.torn")).hasSize(1000);
+    assertThat(file("stopped/last.ckpt")).exists();
+    assertThat(file("stopped")).isDirectoryContaining("glob:**step=" + last + ".ckpt");
+  }
 }

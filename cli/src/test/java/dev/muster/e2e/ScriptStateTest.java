@@ -10,6 +10,8 @@ import java.util.List;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /**
  * A script with dropout, a stream and a metric on each rank, a teacher that moves in its forward
@@ -82,10 +84,12 @@ class ScriptStateTest {
     assertUndisturbedResult(folder);
   }
 
-  @Test
-  void givenStateDictsThatAreNotLocal_whenRanksDie_thenTheBitsAreUndisturbed() throws IOException {
+  @ParameterizedTest
+  @ValueSource(strings = {"zero", "zero-sharded"})
+  void givenStateDictsThatAreNotLocal_whenRanksDie_thenTheBitsAreUndisturbed(String scenario)
+      throws IOException {
     var folder = muster.directory().resolve("out");
-    assertThat(start(folder, "zero-sharded", "1:10:forward", "0:18:backward").awaitExit()).isZero();
+    assertThat(start(folder, scenario, "1:10:forward", "0:18:backward").awaitExit()).isZero();
     assertThat(Files.readAllLines(folder.resolve("starts-0"))).hasSize(3).containsOnlyOnce("0");
     assertUndisturbedResult(folder);
   }

@@ -10,10 +10,12 @@ import dev.muster.protocol.run.Progress;
 import dev.muster.protocol.run.Result;
 import dev.muster.protocol.run.RunFiles;
 import dev.muster.protocol.run.RunFolder;
+import dev.muster.protocol.run.RunState;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.List;
 import java.util.function.Predicate;
 import org.junit.jupiter.api.Test;
@@ -66,6 +68,63 @@ class SeveralHostsTest {
     assertThat(Await.that(Await.LONG, () -> log("a").contains("\n" + LINE))).isTrue();
     var words = log("a").lines().filter(line -> line.startsWith(LINE)).findFirst().orElseThrow();
     return (words.substring("muster ".length()) + " --slots 1").split(" ");
+  }
+
+  @Test
+  void givenTheLineThatAMasterShows_whenItIsPastedOnTwoHosts_thenTheyTrainOnAlsoAfterALoss()
+      throws Exception {
+    var pasted = listens(SmallModel.flags(2, 80, "--spares", "0"));
+    final var agents = List.of(start("b", pasted), start("a", pasted));
+    var folder = new RunFolder(up.disk("a", runs.resolve("r1")));
+    var training = progress(folder, p -> p.step() > 5);
+    assertThat(training.ranks())
+        .extracting(Progress.Rank::node)
+        .containsExactlyInAnyOrder("a", "b");
+    var lost =
+        training.ranks().stream().filter(rank -> rank.node().equals("b")).findFirst().orElseThrow();
+    up.sh("b", "kill -9 " + lost.pid());
+
+    assertThat(master.waitFor()).as(log("a")).isZero();
+    for (var agent : agents) {
+      assertThat(agent.waitFor()).as(log("b")).isZero();
+    }
+    var result = RunFiles.read(folder.result(), Result.class).orElseThrow();
+    assertThat(result.state()).isEqualTo(RunState.SUCCEEDED);
+    assertThat(result.recoveries()).isNotEmpty();
+    assertThat(log("a")).doesNotContain("missing samples");
+  }
+
+  /** With a lease so long that nobody finds out by waiting. */
+  @Test
+  void givenThreeHosts_whenOneLosesItsPower_thenTheOthersFindOutAndTheSpareTakesItsPlace()
+      throws Exception {
+    var pasted =
+        listens(
+            SmallModel.flags(
+                2, 200, "--spares", "1", SmallModel.SLOW, "-Dmuster.master.lease=180s"));
+    var agents = new HashMap<String, Process>();
+    for (var host : up.names()) {
+      agents.put(host, start(host, pasted));
+    }
+    var folder = new RunFolder(up.disk("a", runs.resolve("r1")));
+    var training = progress(folder, p -> p.step() >= 10 && p.spares() == 1);
+    var lost =
+        training.ranks().stream()
+            .map(Progress.Rank::node)
+            .filter(node -> !node.equals("a"))
+            .findFirst()
+            .orElseThrow();
+    up.powerOff(lost);
+
+    agents.remove(lost);
+    assertThat(master.waitFor()).as(log("a")).isZero();
+    for (var agent : agents.values()) {
+      assertThat(agent.waitFor()).as(log("a")).isZero();
+    }
+    var result = RunFiles.read(folder.result(), Result.class).orElseThrow();
+    assertThat(result.state()).isEqualTo(RunState.SUCCEEDED);
+    assertThat(Files.readString(folder.events()))
+        .contains("node " + lost + " is lost: silent for ", "and its host does not answer ");
   }
 
   @Test

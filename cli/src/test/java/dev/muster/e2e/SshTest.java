@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import dev.muster.cli.hosts.HostsOfTest;
 import dev.muster.cli.hosts.TestHosts;
 import dev.muster.protocol.run.Progress;
+import dev.muster.protocol.run.Result;
 import dev.muster.protocol.run.RunFiles;
 import dev.muster.protocol.run.RunFolder;
 import java.io.IOException;
@@ -109,8 +110,49 @@ class SshTest {
     assertThat(leftovers()).isEmpty();
   }
 
+  @Test
+  void givenTraining_whenTheLauncherEndsInAnyWay_thenTheStepIsSavedAndNothingIsLeft()
+      throws Exception {
+    var folder = new RunFolder(hosts.disk("b", work).resolve("r1"));
+    var saved = "--checkpoints " + temp.resolve("saved");
+    var first =
+        shell.start(
+            "a",
+            RUN + "--hosts b,c --run-dir r1 --spares 0 --no-node-trials " + saved + " \"$@\"",
+            SmallModel.flags(2, 100_000));
+    first.await(() -> step(folder) > 0);
+    ProcessTable.signal(first.command().pid(), "INT");
+    first.ends(130);
+    long step = savedStep(folder);
+
+    var second = shell.start("a", RUN + "--hosts b,c --resume r1");
+    second.await(() -> step(folder) > step);
+    second.command().destroyForcibly();
+    assertThat(Await.that(Await.LONG, () -> leftovers().isEmpty())).as(leftovers()).isTrue();
+    assertThat(savedStep(folder)).isGreaterThan(step);
+  }
+
+  @Test
+  void givenRunningRanks_whenOneConnectionDrops_thenAllEndAndTheCodeAsksForAnotherTry()
+      throws Exception {
+    var run = shell.start("a", RUN + "--hosts b,c --no-node-trials sh -c 'echo up; sleep 900'");
+    run.await(() -> run.output().contains("[c] ") && run.output().split(" up\n", -1).length > 2);
+    run.command()
+        .children()
+        .filter(ssh -> List.of(ssh.info().arguments().orElseThrow()).contains("c"))
+        .forEach(ProcessHandle::destroyForcibly);
+    assertThat(run.ends(75)).contains("lost the connection to c", "1 of 2 hosts are left");
+    assertThat(Await.that(Await.LONG, () -> leftovers().isEmpty())).as(leftovers()).isTrue();
+  }
+
   private static long step(RunFolder folder) throws IOException {
     return RunFiles.read(folder.progress(), Progress.class).map(Progress::step).orElse(0L);
+  }
+
+  private static long savedStep(RunFolder folder) throws IOException {
+    var result = RunFiles.read(folder.result(), Result.class).orElseThrow();
+    assertThat(result.checkpointStep()).as(result.reason()).isPositive().isEqualTo(result.steps());
+    return result.steps();
   }
 
   /** Returns the JVMs and ranks that run on b and c. */

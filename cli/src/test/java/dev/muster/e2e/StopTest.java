@@ -6,6 +6,7 @@ import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.ObjectMapper;
 import dev.muster.protocol.run.Result;
 import dev.muster.protocol.run.RunState;
+import java.util.Optional;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
@@ -42,6 +43,36 @@ class StopTest {
   }
 
   @Test
+  void givenATrainingRun_whenCtrlC_thenItStopsAtAStepWithASummaryAnd130() {
+    var run = training();
+    ProcessTable.signal(run.pid(), "INT");
+    assertStopped(run, 130);
+    assertThat(run.output()).contains("stopping at the next step");
+  }
+
+  @Test
+  void givenATrainingRun_whenCtrlCTwice_thenAllIsKilledAtOnce() {
+    var run = training();
+    ProcessTable.signal(run.masterPid(), "STOP"); // it does not obey the first one
+    ProcessTable.signal(run.pid(), "INT");
+    run.await(
+        "the first is heard",
+        () -> Optional.of(1).filter(s -> run.output().contains("again to kill")));
+    ProcessTable.signal(run.pid(), "INT");
+    assertThat(run.awaitExit()).isEqualTo(130);
+    assertNothingLeft(run);
+  }
+
+  @Test
+  void givenACommandThatIsKilled_whenItsMasterNotices_thenTheRunStopsByItself() {
+    var run = training();
+    ProcessTable.kill(run.pid());
+    assertThat(Await.that(Await.LONG, () -> run.processes().isEmpty())).isTrue();
+    assertThat(run.awaitResult().reason()).contains("the command that started the run has ended");
+    assertThat(run.folder().shared()).doesNotExist();
+  }
+
+  @Test
   void givenATrainingRun_whenOthersLookAtItAndStopIt_thenTheySeeItAndItEnds() throws Exception {
     var run = training();
     var table = command(run, "status", run.folder().root().toString());
@@ -65,6 +96,13 @@ class StopTest {
     assertThat(command(run, "status", run.folder().root().toString()))
         .contains("has ended", "cancelled: ");
     assertThat(command(run, "stop", run.folder().root().toString())).contains("nothing to stop");
+  }
+
+  @Test
+  void givenATrainingRun_whenTerminated_thenItStopsAtAStepAnd143() {
+    var run = training();
+    ProcessTable.signal(run.pid(), "TERM");
+    assertStopped(run, 143);
   }
 
   /** As Slurm ends a job, in which the command may hear of it more than once. */

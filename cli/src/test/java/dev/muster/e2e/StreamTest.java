@@ -94,6 +94,42 @@ class StreamTest {
     return used;
   }
 
+  @Test
+  void givenAllWorkersAreKilled_whenTheStateIsReadFromMemory_thenThePositionsAreOfItsStep()
+      throws Exception {
+    var run = start(2, STEPS, "--spares", "0", "-Dmuster.checkpoint.memory-every=7");
+    awaitStep(run, 40);
+    try (var workers = new LiveWorkers(run.folder())) {
+      workers.look().forEach(w -> ProcessTable.kill(w.pid()));
+    }
+    var formed = run.awaitGroup(g -> g.source().equals("memory"));
+    System.out.println(formed.text());
+    assertEachOnce(run, STEPS);
+  }
+
+  @Test
+  void givenEverythingIsDead_whenResumedFromStorage_thenItGoesOnWithWhatWasNotUsed()
+      throws Exception {
+    var run =
+        start(
+            2,
+            STEPS,
+            "--spares",
+            "0",
+            "-Dmuster.checkpoint.memory-every=5",
+            "-Dmuster.checkpoint.persist=100ms");
+    run.awaitEvent("checkpoint.committed");
+    awaitStep(run, 50);
+    ProcessTable.kill(run.agentPid("n0"));
+    ProcessTable.kill(run.masterPid());
+    run.awaitExit();
+    Folders.delete(run.folder().shared());
+    var again = muster.command(run.folder(), "run", "--resume", run.folder().run().name());
+    var formed = again.awaitGroup(g -> g.source().equals("storage"));
+    System.out.println(formed.text());
+    assertEachOnce(again, STEPS);
+  }
+
   /** What a killed one held goes back; what it handed over twice is used once. */
   @Test
   void givenConsumersOutsideTheGroup_whenOneIsKilled_thenEveryRecordIsCommittedOnce()

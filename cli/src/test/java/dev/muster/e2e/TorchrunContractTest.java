@@ -153,5 +153,26 @@ class TorchrunContractTest {
   @Test
   void givenAScriptThatFails_whenRun_thenSameExitCodeAndErrorFile() throws Exception {
     same("recorded.py");
+    forget();
+    same("exits.py");
+  }
+
+  @Test
+  void givenAScriptThatIgnoresSigterm_whenARankFails_thenNothingOfItIsLeft() throws Exception {
+    for (var way : WAYS) {
+      var out = Files.createDirectories(muster.directory().resolve("pids-" + way));
+      var ended = ours(way, List.of(Torch.script("stubborn.py").toString(), out.toString()));
+      assertThat(ended.exitCode()).as(way).isEqualTo(1);
+      for (int rank = 1; rank < RANKS; rank++) {
+        for (var pid : Files.readString(out.resolve("pids-" + rank)).split(" ")) {
+          assertThat(ProcessTable.runs(Long.parseLong(pid))).as(way + " " + pid).isFalse();
+        }
+      }
+    }
+  }
+
+  private void forget() {
+    Folders.delete(muster.directory().resolve("torchrun-logs"));
+    Folders.delete(muster.directory().resolve("logs"));
   }
 }

@@ -34,6 +34,17 @@ class TrainerFailureTest {
     assertThat(result.samples().exactlyOnce()).isTrue();
   }
 
+  @Test
+  void givenNoRestarts_whenOneRankThrows_thenFailedWithTheFirstCause() {
+    var run =
+        muster.run(
+            FaultyTrainer.flags(
+                3, 20, new Plan(Defect.THROW, 1, 7, null), "--spares", "0", "--max-restarts", "0"));
+    var result = assertFailed(run, 1);
+    assertThat(result.firstCause().rank()).isEqualTo(1);
+    assertThat(result.firstCause().worker()).isNotEmpty();
+  }
+
   private static Result assertFailed(MusterProcess run, int exitCode) {
     var result = run.awaitResult();
     assertThat(run.awaitExit()).isEqualTo(exitCode);
@@ -49,6 +60,28 @@ class TrainerFailureTest {
             "at dev.muster.e2e.FaultyTrainer.show",
             "(exit code " + exitCode + ")");
     return result;
+  }
+
+  @Test
+  void givenATrainerThatThrowsOnce_whenRestarted_thenTheRunSucceedsWithTheSameParameters() {
+    var expected = SmallModel.undisturbed(muster, 4, 50);
+    var once = muster.directory().resolve("thrown");
+    var run =
+        muster.run(
+            FaultyTrainer.flags(
+                4,
+                50,
+                new Plan(Defect.THROW, 3, 20, once),
+                "--spares",
+                "0",
+                "--max-restarts",
+                "1"));
+    var result = run.awaitResult();
+    assertThat(result.exitCode()).isZero();
+    assertThat(result.firstCause()).isNull();
+    assertThat(result.recoveries()).hasSize(1);
+    assertThat(result.samples().exactlyOnce()).isTrue();
+    assertThat(result.parametersDigest()).isEqualTo(expected.result().parametersDigest());
   }
 
   @Test

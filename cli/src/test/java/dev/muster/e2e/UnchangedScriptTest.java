@@ -31,6 +31,19 @@ class UnchangedScriptTest {
   }
 
   @Test
+  void givenSeedsByRank_whenTheGroupShrinks_thenTheRanksRunTheScriptAgainAndKeepTheirStep() {
+    var runs = toy("ranked").ranks(3).withoutSpares().flags("--min-workers", "2", "--no-replace");
+    var run = runs.elastic("0@step=5");
+    var result = runs.assertSucceeded(run, 1);
+    assertThat(result.recoveries().getFirst().stepsRedone()).isZero();
+    assertThat(runs.results()).hasSize(2);
+    assertThat(run.output())
+        .containsOnlyOnce("the ranks run the script again for a world size of 2, because line")
+        .contains("training resumes from step 5 with 2 workers")
+        .doesNotContain("the first world size was 2");
+  }
+
+  @Test
   void givenAnUnknownVersionOfTheFramework_whenRankIsKilled_thenTheScriptIsRestartedAsWhole() {
     var runs = toy("steps").environment("TOY_VERSION", "2").withoutSpares();
     var run = runs.elastic("1@step=5");

@@ -85,12 +85,47 @@ class UserErrorTest {
     }
   }
 
+  @Test
+  void givenADiskThatFillsUp_whenTraining_thenItIsSaidAndTheRunCanGoOnOnceThereIsRoom()
+      throws Exception {
+    var disk = tinyDisk("68m");
+    try {
+      var folder = new RunFolder(disk.resolve(ProcessTable.unique("full")));
+      var run = muster.command(folder, command(folder, "run"));
+      run.awaitProgress("some steps", p -> p.step() >= 10);
+      var ballast = fill(disk.resolve("ballast"));
+      assertThat(run.awaitExit()).isEqualTo(75);
+      assertThat(run.output())
+          .contains("the disk is full: folder=" + folder.root(), "--resume " + folder.root());
+      var full = muster.command(folder, "run", "--resume", folder.root().toString());
+      assertThat(full.awaitExit()).isEqualTo(1);
+      assertThat(full.output()).contains("muster: not enough space: folder=" + folder.root());
+      Files.delete(ballast);
+      var again = muster.command(folder, "run", "--resume", folder.root().toString());
+      assertThat(again.awaitResult().exitCode()).isZero();
+      assertThat(again.awaitResult().samples().exactlyOnce()).isTrue();
+    } finally {
+      command("umount", "--lazy", disk.toString());
+    }
+  }
+
   private static String[] command(RunFolder folder, String verb) {
     var flags = SmallModel.flags(2, 600, "--spares", "0", "--run-dir", folder.root().toString());
     var all = new String[flags.length + 1];
     all[0] = verb;
     System.arraycopy(flags, 0, all, 1, flags.length);
     return all;
+  }
+
+  private static Path fill(Path file) throws IOException {
+    try (var out = Files.newOutputStream(file)) {
+      var block = new byte[1 << 16];
+      while (true) {
+        out.write(block);
+      }
+    } catch (IOException full) {
+      return file;
+    }
   }
 
   /** A file system of its own; only root may mount one. */

@@ -13,7 +13,7 @@ import org.junit.jupiter.api.io.TempDir;
 
 @Tag("slow")
 class RaftLogTest {
-  private static final int HISTORIES = Integer.getInteger("muster.masters.histories", 15);
+  private static final int HISTORIES = Integer.getInteger("muster.masters.histories", 30);
 
   /** The line of a failure has the seed. */
   @Test
@@ -90,7 +90,7 @@ class RaftLogTest {
   /** Until then another loss would leave one disk with all that counts. */
   @Test
   void givenALongLog_whenAHostComesBackWithoutItsDisk_thenItSoonHasAll() {
-    for (long seed = 0; seed < 2; seed++) {
+    for (long seed = 0; seed < 5; seed++) {
       var world = new MastersWorld(seed, 3, 100_000);
       world.pass(200_000);
       assertThat(world.acknowledged()).isGreaterThan(1_000);
@@ -105,7 +105,7 @@ class RaftLogTest {
    */
   @Test
   void givenAMemberThatWasCutOffInAnElection_whenItIsNeededForTheNext_thenSomebodyLeads() {
-    for (long seed = 0; seed < 3; seed++) {
+    for (long seed = 0; seed < 6; seed++) {
       var calm = new MastersWorld(seed, 3);
       long electedMs = calm.passUntilSomebodyLeads();
       var first = calm.newestLeader();

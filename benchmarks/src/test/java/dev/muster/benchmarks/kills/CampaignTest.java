@@ -24,6 +24,12 @@ class CampaignTest {
     play(true, 3, List.of(Moment.SAVE, Moment.HOST, Moment.PERSIST));
   }
 
+  @Test
+  void givenAReplicatedState_whenRanksAreKilledWhileTheyRestore_thenEveryRestoredByteIsRight()
+      throws Exception {
+    play(false, 2, List.of(Moment.RESTORE, Moment.HOST));
+  }
+
   private void play(boolean sharded, int kills, List<Moment> moments) throws Exception {
     long seed = Long.getLong(SEED, 6);
     System.out.println(

@@ -39,6 +39,14 @@ class HostGroupsTest {
   }
 
   @Nested
+  class OperationsOfTwo extends OperationsContract {
+    @Override
+    protected Groups groups() {
+      return hosts(2);
+    }
+  }
+
+  @Nested
   class OperationsOfSomeRanks extends OperationsContract {
     @Override
     protected Groups groups() {

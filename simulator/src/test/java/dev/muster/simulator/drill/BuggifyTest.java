@@ -37,7 +37,7 @@ class BuggifyTest {
   @EnumSource
   void givenOneRareWay_whenRandomDrillsArePlayed_thenEveryInvariantHolds(Buggify point) {
     long taken = 0;
-    for (long seed = 1; seed <= 4 && taken == 0; seed++) {
+    for (long seed = 1; seed <= 4; seed++) {
       var drill = with(RandomDrill.text(seed), "[" + point.text() + "]");
       var outcome = DrillRun.play(drill, seed);
       assertThat(Verdict.of(drill, outcome).broken()).as("seed=%d", seed).isEmpty();

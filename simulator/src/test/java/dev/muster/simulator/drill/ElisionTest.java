@@ -57,21 +57,21 @@ class ElisionTest {
 
   @Test
   void givenManyFaults_whenPlayedInFull_thenTheSameIsTold() {
-    for (long seed = 1; seed <= 3; seed++) {
+    for (long seed = 1; seed <= 8; seed++) {
       same(CLUSTER + MANY, seed);
     }
   }
 
   @Test
   void givenRareWays_whenPlayedInFull_thenTheSameIsTold() {
-    for (long seed = 26; seed <= 28; seed++) {
+    for (long seed = 26; seed <= 31; seed++) {
       same(CLUSTER + MANY + "buggify = drawn", seed);
     }
   }
 
   /** Some of them are lost with a host. */
   @ParameterizedTest
-  @ValueSource(longs = {81})
+  @ValueSource(longs = {81, 82, 83})
   void givenModelledCheckpoints_whenPlayedInFull_thenTheSameIsTold(long seed) {
     String checkpoint =
         "job.checkpoint { every = 10s, stall = 100ms, restore = 1s, lost-with = any-member,"
@@ -80,7 +80,7 @@ class ElisionTest {
   }
 
   @ParameterizedTest
-  @CsvSource({"64, 100, 41, 41", "128, 70, 51, 51"})
+  @CsvSource({"64, 100, 41, 43", "128, 70, 51, 52", "256, 50, 57, 57"})
   void givenALargeFleet_whenPlayedInFull_thenTheSameIsTold(
       int nodes, int seconds, long fromSeed, long toSeed) {
     String fleet =
@@ -104,7 +104,7 @@ class ElisionTest {
    * that they try to connect to each other, since the group does not meet in time.
    */
   @ParameterizedTest
-  @ValueSource(longs = {72})
+  @ValueSource(longs = {72, 73})
   void givenFailuresWhileRegrouping_whenPlayedInFull_thenTheSameIsTold(long seed) {
     same(REGROUPS_FOR_LONG, seed);
     var drill = DrillReader.parse(REGROUPS_FOR_LONG);
@@ -118,7 +118,7 @@ class ElisionTest {
    * pace that has come and gone, in groups which it only followed others into.
    */
   @ParameterizedTest
-  @ValueSource(longs = {62})
+  @ValueSource(longs = {61, 62, 63, 64, 65, 66})
   void givenHangsAfterChangesOfPace_whenPlayedInFull_thenTheSameIsTold(long seed) {
     same(
         """

@@ -45,7 +45,7 @@ class HostKindTest {
   }
 
   @ParameterizedTest
-  @CsvSource({"4, 120, 1, 2", "64, 150, 9, 9", "256, 60, 21, 21"})
+  @CsvSource({"4, 120, 1, 4", "64, 150, 9, 10", "256, 60, 21, 21"})
   void givenAStormOfFaults_whenPlayedOnBothHosts_thenTheTraceIsTheSame(
       int nodes, int seconds, long firstSeed, long lastSeed) {
     var drill = storm(nodes, seconds);

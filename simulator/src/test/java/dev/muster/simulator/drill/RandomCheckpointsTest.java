@@ -15,7 +15,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 class RandomCheckpointsTest {
   @Test
   void givenRandomHistories_whenPlayed_thenEveryInvariantHolds() {
-    for (long seed = 1; seed <= 12; seed++) {
+    for (long seed = 1; seed <= 25; seed++) {
       holds(seed);
     }
   }
@@ -34,7 +34,7 @@ class RandomCheckpointsTest {
 
   @Test
   void givenRandomHistories_whenPlayedOnBothHosts_thenTheTraceIsTheSame() {
-    for (long seed = 1; seed <= 2; seed++) {
+    for (long seed = 1; seed <= 4; seed++) {
       var drill = RandomCheckpoints.of(seed);
       assertThat(DrillRun.play(drill, seed, HostKind.ACTORS))
           .as("seed=%d", seed)

@@ -31,7 +31,7 @@ class RandomDrillTest {
 
   @Test
   void givenRandomDrills_whenPlayed_thenEveryInvariantHolds() {
-    for (long seed = 1; seed <= 20; seed++) {
+    for (long seed = 1; seed <= 40; seed++) {
       holds(RandomDrill.of(seed), seed);
     }
   }

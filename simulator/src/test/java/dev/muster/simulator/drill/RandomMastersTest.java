@@ -10,7 +10,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 /** Several masters that fail: a slice of {@code ./muster bench seeds --masters}. */
 @Tag("slow")
 class RandomMastersTest {
-  private static final int HISTORIES = 10;
+  private static final int HISTORIES = 20;
 
   @Test
   void givenRandomFaultsOfMasters_whenPlayed_thenEveryInvariantHolds() {

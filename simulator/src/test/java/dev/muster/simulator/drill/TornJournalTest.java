@@ -22,7 +22,7 @@ class TornJournalTest {
 
   @Test
   void givenAMasterThatDiesWhileItWrites_whenResumed_thenNoInvariantBreaks() {
-    for (long seed = 1; seed <= 6; seed++) {
+    for (long seed = 1; seed <= 12; seed++) {
       var outcome = DrillRun.play(DRILL, seed);
       assertThat(outcome.violations()).as("seed=%d %s", seed, outcome.told()).isEmpty();
       assertThat(outcome.end()).as("seed=%d", seed).isEmpty();

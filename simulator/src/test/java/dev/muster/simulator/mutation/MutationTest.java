@@ -29,6 +29,10 @@ class MutationTest {
           "a group ends with its first acknowledgement", // committed-steps-kept
           "nobody needs the state", // restored-as-named
           "starting workers are not counted", // launches-needed
+          "a newcomer cut short claims the state", // state-is-passed
+          "what beats changed is not in the journal", // a replay decided otherwise
+          "only the first node hears of a group", // the job ended
+          "lost workers are not replaced", // the healthy core does not go on
           "a master that was cut off goes on sending orders"); // one-master-orders
   private static final int SEEDS = 200;
   private static final int FAULTS = 5;

@@ -34,9 +34,9 @@ class EffectiveTimeTest {
   @ParameterizedTest
   @CsvSource({
     // mean gap s, restart s, interval s, stall s, step s, days, seeds, closed form
-    "11135.08, 600, 471.6, 10, 1.31, 200, 3, 0.9079",
-    "1800,     600, 1200,  10, 1,    100, 4, 0.4983",
-    "1080,     600, 1,     0,  1,    60,  3, 0.5735",
+    "11135.08, 600, 471.6, 10, 1.31, 200, 6, 0.9079",
+    "1800,     600, 1200,  10, 1,    100, 10, 0.4983",
+    "1080,     600, 1,     0,  1,    60,  10, 0.5735",
   })
   void givenFailuresAtRandom_whenPlayed_thenItIsTheRenewalForm(
       double gap,

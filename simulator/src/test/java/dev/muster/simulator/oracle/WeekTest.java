@@ -64,12 +64,12 @@ class WeekTest {
   @Test
   void givenTheSlicesOfAWeek_whenPlayed_thenUsefulIsWhatTheyLeave() {
     var drill = week();
-    var weeks = OneWorker.seeds(5).mapToObj(seed -> OneWorker.play(drill, seed)).toList();
+    var weeks = OneWorker.seeds(20).mapToObj(seed -> OneWorker.play(drill, seed)).toList();
     assertThat(mean(weeks, outcome -> outcome.account().share(TimeClass.CHECKPOINT)))
-        .isCloseTo(CHECKPOINTS, within(0.002));
+        .isCloseTo(CHECKPOINTS, within(0.001));
     assertThat(mean(weeks, outcome -> outcome.account().share(TimeClass.REDONE)))
-        .isCloseTo(REDONE, within(0.002));
-    assertThat(mean(weeks, Outcome::goodput)).isCloseTo(USEFUL, within(0.01));
+        .isCloseTo(REDONE, within(0.001));
+    assertThat(mean(weeks, Outcome::goodput)).isCloseTo(USEFUL, within(0.005));
     assertThat(mean(weeks, Outcome::goodput)).as("published").isCloseTo(0.69, within(0.02));
   }
 }

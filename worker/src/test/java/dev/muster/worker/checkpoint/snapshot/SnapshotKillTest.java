@@ -19,7 +19,7 @@ import org.junit.jupiter.api.Timeout;
 /** A real process saves and is killed with SIGKILL, wherever it is, again and again. */
 @Tag("slow")
 class SnapshotKillTest {
-  private static final int KILLS = Integer.getInteger("muster.snapshot.kills", 16);
+  private static final int KILLS = Integer.getInteger("muster.snapshot.kills", 32);
   private static final long SEED = Long.getLong("muster.snapshot.seed", 20_261_122);
   private static final long STEP_NS_MAX = 80_000_000; // about what filling and saving take
 
