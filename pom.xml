@@ -63,7 +63,7 @@
     <!-- JUnit tags: tests in one JVM run unless they are "slow", tests of real runs only if they are "smoke"; see the profiles -->
     <test.units>!slow</test.units>
     <test.runs>smoke</test.runs>
-    <test.note>Slow tests and most tests of real runs were not selected: ./mvnw verify -Pall runs every test.</test.note>
+    <test.note>Slow tests and most tests of real runs were not selected: .ci/run all runs every test.</test.note>
   </properties>
 
   <dependencyManagement>
@@ -141,17 +141,13 @@
         <test.note>No test was left out for its tags.</test.note>
       </properties>
     </profile>
-    <profile><!-- what ./mvnw verify leaves out; .ci/run calls one after the other -->
-      <id>remaining</id>
+    <profile><!-- no test but those of the tags in -Dtest.units and -Dtest.runs; see .ci/parts -->
+      <id>part</id>
       <properties>
-        <test.units>slow</test.units>
-        <test.runs>!smoke</test.runs>
-        <test.note>Only the tests that ./mvnw verify leaves out were selected.</test.note>
+        <test.units>any() &amp; none()</test.units>
+        <test.runs>any() &amp; none()</test.runs>
+        <test.note>Only the tests of one part were selected.</test.note>
       </properties>
-    </profile>
-    <profile><!-- only the tests of modules that have this profile too; "foreground" selects the others, and .ci/run runs both at once -->
-      <id>background</id>
-      <properties><skipTests>true</skipTests></properties>
     </profile>
     <profile><!-- ./muster package maven: what others depend on, with sources and Javadoc -->
       <id>release</id>
@@ -203,8 +199,6 @@
             <argLine>${jvm.flags} ${test.jvm.flags} -Xmx1g -XX:+UseSerialGC</argLine>
             <forkCount>${test.forks}</forkCount>
             <groups>${test.units}</groups>
-            <!-- tests of processes and sockets are in every module; one that passes the second time is named as flaky at the end -->
-            <rerunFailingTestsCount>1</rerunFailingTestsCount>
             <!-- without a region or credentials the AWS SDK would ask the cloud's metadata service -->
             <environmentVariables><AWS_EC2_METADATA_DISABLED>true</AWS_EC2_METADATA_DISABLED></environmentVariables>
             <trimStackTrace>false</trimStackTrace>

@@ -12,15 +12,4 @@
     <dependency><groupId>com.h2database</groupId><artifactId>h2</artifactId></dependency>
     <dependency><groupId>ch.qos.logback</groupId><artifactId>logback-classic</artifactId><scope>test</scope></dependency>
   </dependencies>
-
-  <profiles>
-    <profile><!-- see the parent: no test here has a time limit, so they can run at a low priority -->
-      <id>foreground</id>
-      <properties><skipTests>true</skipTests></properties>
-    </profile>
-    <profile>
-      <id>background</id>
-      <properties><skipTests>false</skipTests></properties>
-    </profile>
-  </profiles>
 </project>

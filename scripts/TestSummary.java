@@ -4,25 +4,27 @@ import java.nio.file.Path;
 import java.time.Instant;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Locale;
 import java.util.Map;
 import java.util.TreeMap;
 import javax.xml.parsers.DocumentBuilderFactory;
 import org.w3c.dom.Element;
 
 /**
- * Prints what a green build did not show: tests that were skipped, by reason, and tests that passed
- * only when they were run again. Reads Surefire's reports.
+ * Prints what a green build did not show: tests that were skipped, by reason, and the slowest
+ * classes. Reads Surefire's reports.
  *
  * <pre>
- * java TestSummary.java CHECKOUT SINCE NOTE [--fail-on-skip]
+ * java TestSummary.java CHECKOUT SINCE NOTE [--strict] [--times=FILE]
  * </pre>
  *
  * <p>SINCE is the start of the build, such as 2026-01-31T12:00:00Z; older reports are ignored. NOTE
- * says which tests the build selected.
+ * says which tests the build selected. With --strict, it fails unless there are tests and all have
+ * passed. FILE gets the seconds of each class.
  */
 public final class TestSummary {
   private final Map<String, List<String>> skipped = new TreeMap<>();
-  private final List<String> flaky = new ArrayList<>();
+  private final Map<String, Double> seconds = new TreeMap<>();
   private int passed;
   private int failed;
 
@@ -30,16 +32,35 @@ public final class TestSummary {
     var summary = new TestSummary();
     var parser = DocumentBuilderFactory.newInstance().newDocumentBuilder();
     for (var report : reports(Path.of(arguments[0]), Instant.parse(arguments[1]))) {
-      var tests = parser.parse(report.toFile()).getElementsByTagName("testcase");
+      var suite = parser.parse(report.toFile()).getDocumentElement();
+      var tests = suite.getElementsByTagName("testcase");
+      if (suite.hasAttribute("time") && tests.getLength() > 0) { // pytest's is in its caller's
+        var type = suite.getAttribute("name").replaceFirst(".*\\.", "");
+        summary.seconds.merge(type, Double.valueOf(suite.getAttribute("time")), Double::sum);
+      }
       for (int i = 0; i < tests.getLength(); i++) {
         summary.add((Element) tests.item(i));
       }
     }
     summary.print(arguments[2]);
-    if (List.of(arguments).contains("--fail-on-skip") && !summary.skipped.isEmpty()) {
-      System.out.println("Every test must run here: install what the skipped ones need.");
+    for (var argument : arguments) {
+      if (argument.startsWith("--times=")) {
+        Files.write(Path.of(argument.substring("--times=".length())), summary.times("%s\t%.1f"));
+      }
+    }
+    if (List.of(arguments).contains("--strict")
+        && (summary.passed == 0 || summary.failed > 0 || !summary.skipped.isEmpty())) {
+      System.out.println("Every test must run and pass here. Install what a skipped one needs.");
       System.exit(1);
     }
+  }
+
+  /** Each class with its seconds, the slowest first. */
+  private List<String> times(String format) {
+    return seconds.entrySet().stream()
+        .sorted(Map.Entry.<String, Double>comparingByValue().reversed())
+        .map(entry -> String.format(Locale.ROOT, format, entry.getKey(), entry.getValue()))
+        .toList();
   }
 
   private static List<Path> reports(Path checkout, Instant since) throws IOException {
@@ -58,16 +79,12 @@ public final class TestSummary {
   private void add(Element test) {
     var type = test.getAttribute("classname").replaceFirst(".*\\.", "");
     var skip = child(test, "skipped");
-    var flake = child(test, "flakyFailure", "flakyError");
     if (skip != null) {
       skipped.computeIfAbsent(reason(skip), reason -> new ArrayList<>()).add(type);
     } else if (child(test, "failure", "error") != null) {
       failed++;
     } else {
       passed++;
-      if (flake != null) {
-        flaky.add(type + "." + test.getAttribute("name") + ": " + reason(flake));
-      }
     }
   }
 
@@ -98,7 +115,7 @@ public final class TestSummary {
         System.out.printf(
             "Skipped, %s: %d in %s%n",
             reason, tests.size(), String.join(", ", tests.stream().distinct().toList())));
-    flaky.forEach(test -> System.out.println("Flaky, passed only when run again: " + test));
+    System.out.println("Slowest: " + String.join(", ", times("%s %.0f s").stream().limit(5).toList()));
     System.out.printf(
         "Tests: %d passed, %d failed, %d skipped%n",
         passed, failed, skipped.values().stream().mapToInt(List::size).sum());

@@ -17,15 +17,4 @@
     <dependency><groupId>org.slf4j</groupId><artifactId>slf4j-api</artifactId></dependency>
     <dependency><groupId>ch.qos.logback</groupId><artifactId>logback-classic</artifactId><scope>test</scope></dependency>
   </dependencies>
-
-  <profiles>
-    <profile><!-- see the parent: no test here has a time limit, so they can run at a low priority -->
-      <id>foreground</id>
-      <properties><skipTests>true</skipTests></properties>
-    </profile>
-    <profile>
-      <id>background</id>
-      <properties><skipTests>false</skipTests></properties>
-    </profile>
-  </profiles>
 </project>

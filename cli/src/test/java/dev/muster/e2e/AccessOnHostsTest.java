@@ -10,6 +10,7 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
@@ -17,6 +18,7 @@ import org.junit.jupiter.api.io.TempDir;
 
 /** What elastic ranks expose when their run spans hosts. */
 @Timeout(Await.TEST_SECONDS)
+@Tag("hosts")
 class AccessOnHostsTest {
   @RegisterExtension final HostsOfTest hosts = new HostsOfTest(2);
 

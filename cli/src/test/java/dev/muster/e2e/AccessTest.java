@@ -11,12 +11,14 @@ import java.net.InetAddress;
 import java.net.ServerSocket;
 import java.util.ArrayList;
 import java.util.List;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
 
 /** What a run exposes, and to whom: sockets, tokens, passwords, and masters of another run. */
 @Timeout(Await.TEST_SECONDS)
+@Tag("scripts")
 class AccessTest {
   @RegisterExtension final MusterRuns muster = new MusterRuns();
 

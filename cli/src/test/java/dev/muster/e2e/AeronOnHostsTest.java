@@ -16,6 +16,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 import java.util.regex.Pattern;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
@@ -23,6 +24,7 @@ import org.junit.jupiter.api.io.TempDir;
 
 /** Hosts that copy the shards of their state to each other, behind firewalls that count UDP. */
 @Timeout(Await.TEST_SECONDS)
+@Tag("hosts")
 class AeronOnHostsTest {
   private static final int STEPS = 1_000_000; // never reached: the hosts end with the test
   private static final int SHARD_BYTES_MIN = 10_000;

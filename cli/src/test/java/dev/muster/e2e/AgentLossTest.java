@@ -8,6 +8,7 @@ import dev.muster.protocol.run.Recovery;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
@@ -17,6 +18,7 @@ import org.junit.jupiter.api.extension.RegisterExtension;
  * spares.
  */
 @Timeout(Await.TEST_SECONDS)
+@Tag("recovery")
 class AgentLossTest {
   /** The promise is 2 s; a machine that runs several builds gets more. */
   private static final Duration GONE = Duration.ofSeconds(10);

@@ -9,12 +9,14 @@ import dev.muster.protocol.run.Result;
 import dev.muster.protocol.run.RunState;
 import java.util.ArrayList;
 import java.util.List;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
 
 /** A job ends before its last step: what memory holds is saved, and is gone on from. */
 @Timeout(Await.TEST_SECONDS)
+@Tag("recovery")
 class BreakpointTest {
   private static final int STEPS = 120;
   private static final int THROWS = 58;

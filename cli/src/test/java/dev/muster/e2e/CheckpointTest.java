@@ -11,12 +11,14 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Comparator;
 import java.util.Optional;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
 
 /** Nobody is left who holds the state: training goes on from what was saved, to the same bits. */
 @Timeout(Await.TEST_SECONDS)
+@Tag("recovery")
 class CheckpointTest {
   private static final int WORKERS = 2;
   private static final int STEPS = 300;
@@ -69,6 +71,7 @@ class CheckpointTest {
   }
 
   @Test
+  @Tag("gate")
   void givenTheNewestCheckpointIsDamaged_whenResumed_thenItIsNamed_andTheOneBeforeIsTaken()
       throws Exception {
     var run =

@@ -3,12 +3,14 @@ package dev.muster.e2e;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.muster.protocol.run.Anomaly;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
 
 /** Ranks that call different collectives are named with their calls and the script's lines. */
 @Timeout(Await.TEST_SECONDS)
+@Tag("scripts")
 class CollectiveMismatchTest {
   @RegisterExtension final MusterRuns muster = new MusterRuns();
 

@@ -12,12 +12,14 @@ import java.nio.file.Path;
 import java.util.List;
 import java.util.Optional;
 import java.util.regex.Pattern;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
 
 /** A person looks after a run in the browser, and acts on it. */
 @Timeout(Await.TEST_SECONDS)
+@Tag("recovery")
 class ConsolePageTest {
   private static final Path PICTURES = Path.of("target", "console-page");
 

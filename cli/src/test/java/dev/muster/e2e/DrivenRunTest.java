@@ -7,6 +7,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
@@ -16,6 +17,7 @@ import org.junit.jupiter.api.extension.RegisterExtension;
  * undisturbed run, also when a host is lost with its ranks' records.
  */
 @Timeout(Await.TEST_SECONDS)
+@Tag("scripts")
 class DrivenRunTest {
   @RegisterExtension final MusterRuns muster = new MusterRuns();
 

@@ -14,6 +14,7 @@ import org.junit.jupiter.api.extension.RegisterExtension;
 
 /** PyTorch scripts that call {@code muster.elastic}, and ranks of them that die. */
 @Timeout(Await.TEST_SECONDS)
+@Tag("scripts")
 class ElasticScriptTest {
   private static final int RANKS = 2;
   private static final int STEPS = 300;

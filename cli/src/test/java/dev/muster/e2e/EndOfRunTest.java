@@ -5,12 +5,14 @@ import static org.assertj.core.api.Assertions.assertThat;
 import dev.muster.cli.process.LiveWorkers;
 import dev.muster.protocol.local.ControlPage.Phase;
 import java.util.Optional;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
 
 /** The last step is committed, the run is not over yet. */
 @Timeout(Await.TEST_SECONDS)
+@Tag("recovery")
 class EndOfRunTest {
   private static final String SLOW_EVALUATION = "-Dmuster.worker.settings.evaluation-windows=20000";
 

@@ -25,12 +25,14 @@ import java.util.Optional;
 import java.util.TreeMap;
 import java.util.function.Predicate;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Real masters and agents of a named run, whose supervisors this test replaces. */
 @Timeout(Await.TEST_SECONDS)
+@Tag("hosts")
 class EpochsTest {
   private static final Duration PATIENCE = Duration.ofSeconds(Long.getLong("patience", 300));
   private static final String JOB =

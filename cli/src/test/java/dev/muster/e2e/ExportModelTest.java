@@ -9,6 +9,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
@@ -16,6 +17,7 @@ import org.junit.jupiter.api.io.TempDir;
 
 /** PyTorch loads what {@code checkpoints export --model-only} writes, strictly and bit for bit. */
 @Timeout(Await.TEST_SECONDS)
+@Tag("scripts")
 class ExportModelTest {
   private static final String SCRIPT = Torch.script("models_to_export.py").toString();
 

@@ -7,12 +7,14 @@ import dev.muster.protocol.run.RunState;
 import java.io.UncheckedIOException;
 import java.nio.file.Path;
 import java.util.Optional;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
 
 /** A run keeps its state and ends in order when its files are deleted. */
 @Timeout(Await.TEST_SECONDS)
+@Tag("recovery")
 class FilesVanishTest {
   @RegisterExtension final MusterRuns muster = new MusterRuns();
 

@@ -5,12 +5,14 @@ import static org.assertj.core.api.Assertions.tuple;
 
 import dev.muster.protocol.run.Anomaly;
 import java.util.List;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
 
 /** A bit that flips in one replica of a script is found, undone and blamed on its rank. */
 @Timeout(Await.TEST_SECONDS)
+@Tag("scripts")
 class FlippedBitsTest {
   @RegisterExtension final MusterRuns muster = new MusterRuns();
 

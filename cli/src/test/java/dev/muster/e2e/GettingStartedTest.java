@@ -8,12 +8,15 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.regex.Pattern;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Follows docs/getting-started.md as it stands, from the section after the installation. */
 @Timeout(Await.TEST_SECONDS)
+@Tag("scripts")
+@Tag("gate")
 class GettingStartedTest {
   private static final Pattern BLOCK =
       Pattern.compile("(?s)(?:`([\\w.]+)`:\n\n)?```(python|bash|text)\n(.*?)```");

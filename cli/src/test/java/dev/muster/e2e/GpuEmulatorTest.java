@@ -2,11 +2,13 @@ package dev.muster.e2e;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
 /** The emulator's own tests: those of Muster on it mean nothing unless it behaves as described. */
 @Timeout(Await.TEST_SECONDS)
+@Tag("gpus")
 class GpuEmulatorTest {
   @Test
   void givenTheEmulator_whenItsTestsRun_thenAllPass() throws Exception {

@@ -7,12 +7,14 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
 
 /** The agent's and the JVM's side of GPUs, on the emulator. */
 @Timeout(Await.TEST_SECONDS)
+@Tag("gpus")
 class GpuHostTest {
   @RegisterExtension final MusterRuns muster = new MusterRuns();
 

@@ -12,6 +12,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.regex.Pattern;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
@@ -25,6 +26,7 @@ import org.junit.jupiter.params.provider.ValueSource;
  * the ranks that had a mishap may have ended.
  */
 @Timeout(Await.TEST_SECONDS)
+@Tag("gpus")
 class GpuRecoveryTest {
   /** No claim of speed: it is less than the minute for which PyTorch's watchdog can sleep. */
   private static final double WITHOUT_WATCHDOG_MS = 45_000;
@@ -77,6 +79,7 @@ class GpuRecoveryTest {
 
   /** The undisturbed run also records the imports for the second. */
   @Test
+  @Tag("gate")
   void givenForkedRanks_whenEachIsKilledInTurn_thenTheOtherKeepsItsProcess() {
     assertDeaths(train(2, ""), 0);
     var run = train(2, "--steps 40", "--fail", "rank=1@step=15", "--fail", "rank=0@step=30");

@@ -17,6 +17,7 @@ import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
 import java.util.ArrayList;
 import java.util.List;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
@@ -25,6 +26,7 @@ import org.junit.jupiter.api.extension.RegisterExtension;
  * A master and an agent that a person starts, the agent in a folder of its own as on another host.
  */
 @Timeout(Await.TEST_SECONDS)
+@Tag("recovery")
 class HandStartedTest {
   @RegisterExtension final MusterRuns muster = new MusterRuns();
 

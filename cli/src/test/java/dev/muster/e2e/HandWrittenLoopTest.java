@@ -2,12 +2,14 @@ package dev.muster.e2e;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
 
 /** Unchanged training loops on Accelerate and on Lightning Fabric recover in place. */
 @Timeout(Await.TEST_SECONDS)
+@Tag("frameworks")
 class HandWrittenLoopTest {
   /** The gradient scaler skips the first updates, so these steps do not commit. */
   private static final int SKIPPED_STEPS = 2;

@@ -6,12 +6,14 @@ import dev.muster.cli.process.LiveWorkers;
 import dev.muster.protocol.local.ControlPage.Phase;
 import java.util.Optional;
 import java.util.regex.Pattern;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
 
 /** A worker that makes no progress is found, named, killed and replaced. */
 @Timeout(Await.TEST_SECONDS)
+@Tag("recovery")
 class HangTest {
   private static final int WORKERS = 3;
   private static final int STEPS = 300;

@@ -4,12 +4,14 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.muster.protocol.run.Progress;
 import java.nio.file.Path;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
 
 /** Two agents that stand for two hosts: their ranks share no memory, and meet over TCP. */
 @Timeout(Await.TEST_SECONDS)
+@Tag("hosts")
 class HostsTest {
   private static final int STEPS = 300;
 

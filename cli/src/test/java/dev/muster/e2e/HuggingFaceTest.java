@@ -5,12 +5,14 @@ import static org.assertj.core.api.Assertions.assertThat;
 import dev.muster.protocol.run.RunFolder;
 import java.io.IOException;
 import java.nio.file.Files;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
 
 /** Unchanged scripts for Hugging Face Trainer and TRL recover in place. */
 @Timeout(Await.TEST_SECONDS)
+@Tag("frameworks")
 class HuggingFaceTest {
   @RegisterExtension final MusterRuns muster = new MusterRuns();
 

@@ -7,6 +7,7 @@ import dev.muster.cli.process.Programs;
 import dev.muster.cli.torchrun.PetDefaults;
 import java.util.List;
 import java.util.stream.Stream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import picocli.CommandLine.Model.CommandSpec;
@@ -14,6 +15,9 @@ import picocli.CommandLine.Model.OptionSpec;
 
 /** Muster takes every flag of the installed torchrun, so that a new one is noticed. */
 @Timeout(Await.TEST_SECONDS)
+@Tag("scripts")
+@Tag("gate")
+@Tag("newest")
 class InstalledTorchrunFlagsTest {
   /** Prints each spelling with its number of values. */
   private static final String LIST_FLAGS =

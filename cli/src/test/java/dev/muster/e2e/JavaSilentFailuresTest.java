@@ -7,12 +7,14 @@ import dev.muster.cli.process.JavaCommand;
 import dev.muster.protocol.run.Anomaly;
 import java.util.ArrayList;
 import java.util.List;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
 
 /** A Java trainer suffers failures that crash nothing. */
 @Timeout(Await.TEST_SECONDS)
+@Tag("recovery")
 class JavaSilentFailuresTest {
   @RegisterExtension final MusterRuns muster = new MusterRuns();
 

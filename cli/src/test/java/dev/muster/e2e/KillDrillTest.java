@@ -7,12 +7,14 @@ import dev.muster.protocol.local.ControlPage.Phase;
 import dev.muster.protocol.run.Recovery;
 import dev.muster.protocol.run.Result;
 import java.util.Optional;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
 
 /** Ranks die at the worst moments, and the model that comes out is the same bit for bit. */
 @Timeout(Await.TEST_SECONDS)
+@Tag("recovery")
 class KillDrillTest {
   private static final int WORKERS = 4;
   private static final int STEPS = 120;

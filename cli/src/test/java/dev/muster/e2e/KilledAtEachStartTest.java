@@ -2,12 +2,14 @@ package dev.muster.e2e;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
 
 /** Kills end a run only if it makes no progress between them. */
 @Timeout(Await.TEST_SECONDS)
+@Tag("recovery")
 class KilledAtEachStartTest {
   /** Gets one step further in each of its first 8 starts, and then no further. $$ is one $. */
   private static final String SCRIPT =

@@ -9,12 +9,14 @@ import dev.muster.protocol.run.RunFolder;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
 
 /** Real runs from the lines of other launchers, and of scripts that listen on MASTER_PORT. */
 @Timeout(Await.TEST_SECONDS)
+@Tag("frameworks")
 class LaunchersTest {
   private static final String LISTENS =
       """

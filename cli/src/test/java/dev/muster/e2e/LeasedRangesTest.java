@@ -8,12 +8,14 @@ import dev.muster.e2e.FaultyTrainer.Plan;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.util.TreeMap;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
 
 /** Ranks take ranges of a step as they have room; the step's samples stay those of step mode. */
 @Timeout(Await.TEST_SECONDS)
+@Tag("recovery")
 class LeasedRangesTest {
   private static final int STEPS = 50;
   private static final double TOLERANCE = 1e-5; // sums are taken in another order

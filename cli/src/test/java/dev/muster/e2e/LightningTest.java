@@ -2,12 +2,14 @@ package dev.muster.e2e;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
 
 /** An unchanged script on Lightning's Trainer under {@code --elastic}. */
 @Timeout(Await.TEST_SECONDS)
+@Tag("frameworks")
 class LightningTest {
   @RegisterExtension final MusterRuns muster = new MusterRuns();
 

@@ -11,6 +11,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
@@ -18,6 +19,7 @@ import org.junit.jupiter.api.io.TempDir;
 
 /** {@code muster run} with torchrun's flags on several hosts, each with a line of its own. */
 @Timeout(Await.TEST_SECONDS)
+@Tag("hosts")
 class LineOfEachNodeTest {
   /** Runs in the test's folder; its argument tells the nodes' lines apart. */
   private static final String RANK =

@@ -8,12 +8,14 @@ import dev.muster.simulator.local.PredictedMeasured;
 import dev.muster.simulator.local.PredictedMeasured.Cause;
 import java.io.IOException;
 import java.nio.file.Files;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
 
 /** A drill on real processes beside its prediction. */
 @Timeout(Await.TEST_SECONDS)
+@Tag("recovery")
 class LocalDrillTest {
   @RegisterExtension final MusterRuns muster = new MusterRuns();
 

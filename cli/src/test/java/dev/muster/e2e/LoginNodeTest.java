@@ -16,6 +16,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
@@ -23,6 +24,7 @@ import org.junit.jupiter.api.io.TempDir;
 
 /** Host d shares the working folder with a, b and c, and runs no process of their run. */
 @Timeout(Await.TEST_SECONDS)
+@Tag("hosts")
 class LoginNodeTest {
   private static final List<String> NODES = List.of("a", "b", "c");
 

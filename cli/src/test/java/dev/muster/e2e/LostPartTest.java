@@ -7,12 +7,14 @@ import dev.muster.protocol.run.Result;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.stream.Stream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
 
 /** Ranks die that hold parts of a model, and each loss stays that of one process. */
 @Timeout(Await.TEST_SECONDS)
+@Tag("recovery")
 class LostPartTest {
   private static final int STEPS = 30;
 

@@ -9,6 +9,7 @@ import dev.muster.protocol.run.Result;
 import dev.muster.protocol.run.RunFiles;
 import java.time.Duration;
 import java.util.Optional;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
@@ -17,6 +18,7 @@ import org.junit.jupiter.api.extension.RegisterExtension;
  * The master is killed in the middle of training: the workers go on, and a new master takes over.
  */
 @Timeout(Await.TEST_SECONDS)
+@Tag("recovery")
 class MasterLossTest {
   private static final int WORKERS = 2;
   private static final int STEPS = 300;
@@ -46,6 +48,7 @@ class MasterLossTest {
 
   /** Nobody types anything. */
   @Test
+  @Tag("gate")
   void givenTheCommandThatStartedThem_whenMasterAndAgentAreKilled_thenOthersGoOn()
       throws Exception {
     int steps = 700;

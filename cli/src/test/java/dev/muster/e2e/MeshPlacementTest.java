@@ -2,12 +2,14 @@ package dev.muster.e2e;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
 
 /** A real master seats the ranks of a command by its mesh. */
 @Timeout(Await.TEST_SECONDS)
+@Tag("recovery")
 class MeshPlacementTest {
   @RegisterExtension final MusterRuns muster = new MusterRuns();
 

@@ -3,12 +3,14 @@ package dev.muster.e2e;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import java.nio.file.Path;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
 
 /** A model sharded over a device mesh. */
 @Timeout(Await.TEST_SECONDS)
+@Tag("scripts")
 class MeshScriptTest {
   @RegisterExtension final MusterRuns muster = new MusterRuns();
 

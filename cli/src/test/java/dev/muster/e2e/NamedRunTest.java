@@ -13,12 +13,14 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
 
 /** The same line on several nodes and several times. The nodes are processes on loopback. */
 @Timeout(Await.TEST_SECONDS)
+@Tag("hosts")
 class NamedRunTest {
   @RegisterExtension final MusterRuns muster = new MusterRuns();
 
@@ -66,6 +68,7 @@ class NamedRunTest {
   }
 
   @Test
+  @Tag("gate")
   void givenOneLine_whenTheMastersNodeDiesNodesJoinAndAllAreStopped_thenTrainingContinues()
       throws IOException {
     var first = node(0, "1:3", model());

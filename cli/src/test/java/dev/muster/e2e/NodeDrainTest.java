@@ -17,12 +17,14 @@ import java.util.List;
 import java.util.Map;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
 
 /** Nodes with a memory of their own leave a PyTorch script of two ranks on notice. */
 @Timeout(Await.TEST_SECONDS)
+@Tag("hosts")
 class NodeDrainTest {
   @RegisterExtension final MusterRuns muster = new MusterRuns();
 

@@ -15,6 +15,7 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.function.Predicate;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
@@ -22,6 +23,7 @@ import org.junit.jupiter.api.io.TempDir;
 
 /** Three hosts that all reach the master, of which two stop to reach each other. */
 @Timeout(Await.TEST_SECONDS)
+@Tag("hosts")
 class PartedHostsTest {
   private static final int STEPS = 1_000_000; // never reached: the hosts end with the test
 

@@ -8,12 +8,14 @@ import java.nio.file.Files;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
 
 /** Any command, one process per rank, as users of torchrun expect it. */
 @Timeout(Await.TEST_SECONDS)
+@Tag("recovery")
 class PlainCommandTest {
   @RegisterExtension final MusterRuns muster = new MusterRuns();
 

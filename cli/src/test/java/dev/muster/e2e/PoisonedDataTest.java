@@ -7,12 +7,14 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.util.stream.Collectors;
 import java.util.stream.IntStream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
 
 /** A script whose batches 70 to 89 are poisoned, and whose batch 110 cannot be loaded. */
 @Timeout(Await.TEST_SECONDS)
+@Tag("scripts")
 class PoisonedDataTest {
   @RegisterExtension final MusterRuns muster = new MusterRuns();
 

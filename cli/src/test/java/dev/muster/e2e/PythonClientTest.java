@@ -20,16 +20,20 @@ class PythonClientTest {
 
   @Test
   @Tag("smoke")
+  @Tag("scripts")
   void givenThePackage_whenItsQuickTestsRun_thenAllPass() throws Exception {
     pytest(Torch.python(), "tests", "-m", "not slow", REPORT + "quick.xml");
   }
 
   @Test
+  @Tag("scripts")
   void givenThePackage_whenItsSlowTestsRun_thenAllPass() throws Exception {
     pytest(Torch.python(), "tests", "-m", "slow", REPORT + "slow.xml");
   }
 
   @Test
+  @Tag("frameworks")
+  @Tag("newest")
   void givenTheFrameworks_whenTheirTestsRun_thenAllPass() throws Exception {
     // Its ranks are forks of pytest, which must not have the state that the other files leave.
     var forking = "tests/frameworks/test_restarted_loops.py";
@@ -39,6 +43,7 @@ class PythonClientTest {
   }
 
   @Test
+  @Tag("scripts")
   void givenTheOldestPyTorch_whenTheQuickTestsRun_thenAllPassThatItCanRun() throws Exception {
     // These two files use no PyTorch.
     pytest(

@@ -8,12 +8,14 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.util.ArrayList;
 import java.util.List;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
 
 /** {@code muster reload} of a PyTorch script with a rank on each of two hosts, and a warm spare. */
 @Timeout(Await.TEST_SECONDS)
+@Tag("scripts")
 class ReloadTest {
   @RegisterExtension final MusterRuns muster = new MusterRuns();
 

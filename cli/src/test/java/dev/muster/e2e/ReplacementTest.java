@@ -10,6 +10,7 @@ import org.junit.jupiter.api.extension.RegisterExtension;
 
 /** One worker is replaced, the others keep their processes. */
 @Timeout(Await.TEST_SECONDS)
+@Tag("recovery")
 class ReplacementTest {
   @RegisterExtension final MusterRuns muster = new MusterRuns();
 

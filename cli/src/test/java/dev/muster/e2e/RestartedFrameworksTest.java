@@ -4,12 +4,14 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import java.nio.file.Path;
 import java.util.regex.Pattern;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
 
 /** Unchanged scripts of training frameworks without {@code --elastic}: restarted as a whole. */
 @Timeout(Await.TEST_SECONDS)
+@Tag("frameworks")
 class RestartedFrameworksTest {
   private static final Pattern STOPPED = Pattern.compile("muster: stopped after step (\\d+), ");
 

@@ -4,12 +4,14 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.muster.cli.attach.MasterConnection;
 import java.io.IOException;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
 
 /** A node rests and wakes as the autopilot asks for it, and its worker stays the same process. */
 @Timeout(Await.TEST_SECONDS)
+@Tag("recovery")
 class RestingNodeTest {
   @RegisterExtension final MusterRuns muster = new MusterRuns();
 

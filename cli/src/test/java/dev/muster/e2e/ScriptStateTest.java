@@ -7,6 +7,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
@@ -18,6 +19,7 @@ import org.junit.jupiter.params.provider.ValueSource;
  * pass and an update with a closure ends with the bits of an undisturbed run.
  */
 @Timeout(Await.TEST_SECONDS)
+@Tag("scripts")
 class ScriptStateTest {
   private static final int DO_NOT_REQUEUE = 93;
 

@@ -18,6 +18,7 @@ import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.function.Predicate;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
@@ -25,6 +26,7 @@ import org.junit.jupiter.api.io.TempDir;
 
 /** Hosts with nothing in common but a network, programs, and a folder for checkpoints. */
 @Timeout(Await.TEST_SECONDS)
+@Tag("hosts")
 class SeveralHostsTest {
   private static final String LINE = "muster agent ";
 
@@ -96,6 +98,7 @@ class SeveralHostsTest {
 
   /** With a lease so long that nobody finds out by waiting. */
   @Test
+  @Tag("gate")
   void givenThreeHosts_whenOneLosesItsPower_thenTheOthersFindOutAndTheSpareTakesItsPlace()
       throws Exception {
     var pasted =

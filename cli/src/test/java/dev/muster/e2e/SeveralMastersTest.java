@@ -25,6 +25,7 @@ import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Predicate;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
@@ -32,6 +33,7 @@ import org.junit.jupiter.api.io.TempDir;
 
 /** Three hosts, each with a master and an agent. {@link LoginNodeTest} loses a leader's host. */
 @Timeout(Await.TEST_SECONDS)
+@Tag("hosts")
 class SeveralMastersTest {
   private static final String MASTERS = "a:7400,b:7400,c:7400";
   private static final Pattern LEADS = Pattern.compile("this master leads: term=(\\d+)");

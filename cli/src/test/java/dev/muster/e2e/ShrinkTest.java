@@ -5,12 +5,14 @@ import static org.assertj.core.api.Assertions.within;
 
 import dev.muster.protocol.run.Recovery;
 import dev.muster.protocol.run.RunState;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
 
 /** A job whose dead ranks are not replaced goes on with fewer, down to its minimum. */
 @Timeout(Await.TEST_SECONDS)
+@Tag("recovery")
 class ShrinkTest {
   private static final int STEPS = 50;
   private static final double TOLERANCE = 1e-5;

@@ -8,6 +8,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
@@ -15,6 +16,7 @@ import org.junit.jupiter.api.io.TempDir;
 
 /** Runs the example's {@code run} section on each node as SkyPilot would, without SkyPilot. */
 @Timeout(Await.TEST_SECONDS)
+@Tag("hosts")
 class SkyPilotExampleTest {
   private static final Path EXAMPLES = Path.of(System.getProperty("muster.home"), "examples");
 

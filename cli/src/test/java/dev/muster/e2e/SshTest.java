@@ -13,6 +13,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
@@ -20,6 +21,7 @@ import org.junit.jupiter.api.io.TempDir;
 
 /** Launches from host a through real sshds on b, c and d, which share no working folder. */
 @Timeout(Await.TEST_SECONDS)
+@Tag("hosts")
 class SshTest {
   private static final String RUN = "exec muster run --ssh \"ssh -F $KEYS/config\" ";
 

@@ -7,12 +7,14 @@ import com.fasterxml.jackson.databind.ObjectMapper;
 import dev.muster.protocol.run.Result;
 import dev.muster.protocol.run.RunState;
 import java.util.Optional;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
 
 /** A person stops a run, looks at it, and finds nothing left of it. */
 @Timeout(Await.TEST_SECONDS)
+@Tag("recovery")
 class StopTest {
   @RegisterExtension final MusterRuns muster = new MusterRuns();
 

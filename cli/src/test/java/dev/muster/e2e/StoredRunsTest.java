@@ -17,6 +17,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.stream.Stream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
@@ -29,6 +30,8 @@ import org.junit.jupiter.params.provider.ValueSource;
  * and an installation that no longer exist.
  */
 @Timeout(Await.TEST_SECONDS)
+@Tag("scripts")
+@Tag("gate")
 class StoredRunsTest {
   private static final String FIRST = "1fb371b";
   private static final String SECOND = "c6a3a325";

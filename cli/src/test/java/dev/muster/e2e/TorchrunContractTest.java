@@ -12,6 +12,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
@@ -22,6 +23,8 @@ import org.junit.jupiter.api.extension.RegisterExtension;
  * Python eight times or more.
  */
 @Timeout(Await.TEST_SECONDS)
+@Tag("scripts")
+@Tag("gate")
 class TorchrunContractTest {
   private static final int RANKS = Torch.RANKS;
 

@@ -6,6 +6,7 @@ import dev.muster.e2e.FaultyTrainer.Defect;
 import dev.muster.e2e.FaultyTrainer.Plan;
 import dev.muster.protocol.run.Result;
 import dev.muster.protocol.run.RunState;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
@@ -15,6 +16,7 @@ import org.junit.jupiter.api.extension.RegisterExtension;
  * retried for ever.
  */
 @Timeout(Await.TEST_SECONDS)
+@Tag("recovery")
 class TrainerFailureTest {
   @RegisterExtension final MusterRuns muster = new MusterRuns();
 

@@ -2,12 +2,14 @@ package dev.muster.e2e;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
 
 /** Scripts under {@code --elastic} whose framework has an adapter that an entry point names. */
 @Timeout(Await.TEST_SECONDS)
+@Tag("frameworks")
 class UnchangedScriptTest {
   @RegisterExtension final MusterRuns muster = new MusterRuns();
 

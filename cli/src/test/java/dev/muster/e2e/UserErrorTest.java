@@ -9,6 +9,7 @@ import java.net.InetAddress;
 import java.net.ServerSocket;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
@@ -17,6 +18,7 @@ import org.junit.jupiter.params.provider.CsvSource;
 
 /** What a person gets wrong: one clear message, an exit code, and nothing half-written. */
 @Timeout(Await.TEST_SECONDS)
+@Tag("recovery")
 class UserErrorTest {
   @RegisterExtension final MusterRuns muster = new MusterRuns();
 

@@ -7,12 +7,14 @@ import dev.muster.protocol.run.Anomaly;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.util.List;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
 
 /** Gradients that are wrong before their reduction are found, blamed and undone. */
 @Timeout(Await.TEST_SECONDS)
+@Tag("scripts")
 class WrongGradientsTest {
   /** Three ranks add in an order that a recovery changes, so the last bits may differ. */
   private static final double ROUNDING = 2e-6;

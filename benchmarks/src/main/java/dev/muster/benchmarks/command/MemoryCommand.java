@@ -26,7 +26,7 @@ import picocli.CommandLine.Spec;
     footer = {
       "",
       "Needs a clone of the repository in which emulator/install.sh and"
-          + " scripts/install-frameworks.sh have run.",
+          + " scripts/install-libraries.sh frameworks have run.",
       "",
       "Examples:",
       "  muster bench memory"
@@ -43,7 +43,7 @@ final class MemoryCommand implements Callable<Integer> {
       paramLabel = "FILE",
       description =
           "Interpreter with the emulator's PyTorch, Transformers and PEFT. Default: the one that"
-              + " scripts/install-frameworks.sh installs.")
+              + " scripts/install-libraries.sh frameworks installs.")
   private Path python =
       Path.of(System.getProperty("user.home"), ".cache/muster-ci/frameworks/bin/python");
 

@@ -9,11 +9,13 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.regex.Pattern;
 import java.util.stream.Collectors;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
 /** The manifests in a real Kubernetes. All checks share one cluster, which is slow to start. */
 @Timeout(900)
+@Tag("clusters")
 class KubernetesScenarioTest {
   private static final List<String> ODD_WORDS =
       List.of("$(HOME)", "$$", "a \"b\" \\c: #d", "x\ny", "no", "1e3", "", "@odd.sh", "--");

@@ -6,11 +6,13 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
 /** The commands of the guide, typed by an ordinary user on the login node of a real Slurm. */
 @Timeout(900)
+@Tag("clusters")
 class SlurmScenarioTest {
   private static final Path GUIDE =
       Path.of(System.getProperty("muster.home", ".."), "docs/guides/slurm.md");

@@ -10,12 +10,14 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 /** {@code muster bench elastic} with a smaller world; its result files hold the large one. */
 @Timeout(900)
+@Tag("recovery")
 class ElasticTest {
   @TempDir Path directory;
 

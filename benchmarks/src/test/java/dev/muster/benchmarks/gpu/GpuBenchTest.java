@@ -8,11 +8,13 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 import org.junit.jupiter.api.Assumptions;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
 /** All of it that runs without a GPU; a machine that has one plays it there. */
 @Timeout(900)
+@Tag("gpus")
 class GpuBenchTest {
   @Test
   void givenAnyMachine_whenMeasured_thenRanksShareItsDeviceAndSurviveKills() throws Exception {

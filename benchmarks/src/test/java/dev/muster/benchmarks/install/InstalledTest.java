@@ -12,6 +12,7 @@ import java.util.Map;
 import java.util.regex.Pattern;
 import org.junit.jupiter.api.Assumptions;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
@@ -20,6 +21,7 @@ import org.junit.jupiter.api.Timeout;
  * project. They are in one class, and so in one JVM, because they share one build.
  */
 @Timeout(1200)
+@Tag("clusters")
 class InstalledTest {
   private static final String PYTHON = "/usr/bin/python3";
 

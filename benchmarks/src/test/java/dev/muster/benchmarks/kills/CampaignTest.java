@@ -6,12 +6,14 @@ import java.nio.file.Path;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.TimeUnit;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 /** A small slice of {@code muster bench checkpoint-kills}, on real processes. */
 @Timeout(900)
+@Tag("recovery")
 class CampaignTest {
   private static final String SEED = "muster.e2e.seed";
   private static final long LIMIT_NS = TimeUnit.MINUTES.toNanos(2);

@@ -17,6 +17,7 @@ import org.junit.jupiter.api.condition.DisabledIfSystemProperty;
  * what this finds: it runs this class with {@code -Dmuster.format=apply}.
  */
 @Tag("slow")
+@Tag("gate")
 class FormatTest {
   private static final Path HOME = Path.of(System.getProperty("muster.home", ".."));
 
