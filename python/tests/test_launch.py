@@ -12,6 +12,7 @@ from typing import NoReturn
 import pytest
 import torch
 import torch.distributed as dist
+from muster._launch import first_training
 from muster._launch.collectives import Recorder
 from muster._launch.digest import digest
 from muster._launch.host import HostNotes
@@ -149,3 +150,20 @@ def test_a_module_runs_as_it_does_without_the_launcher(tmp_path: Path) -> None:
     assert (launched.returncode, launched.stdout) == (1, plain.stdout)
     assert "ZeroDivisionError" in launched.stderr
     assert "_launch" not in launched.stderr
+
+
+def test_another_first_training_is_certain_only_with_the_same_libraries(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("MUSTER_FALLBACK_HOOKS", f"30:{tmp_path}")
+    first, other = (Record(1, 2, 2, {}, [{"the training arguments": digest(rate)}], [], []) for rate in (0.1, 0.2))
+    assert not first_training.differs(first)
+    first_training.note(first)
+    assert not first_training.differs(first)
+    assert first_training.differs(other) and first_training.is_comparable()
+
+    monkeypatch.setattr(torch, "__version__", "9.0.0")
+    assert not first_training.differs(first)
+    assert first_training.differs(other) and not first_training.is_comparable()
+
+    (tmp_path / "first-training").write_bytes(digest(first.inputs))  # as 29a0adb9 writes it
+    assert not first_training.differs(first)
+    assert first_training.differs(other) and not first_training.is_comparable()

@@ -20,6 +20,7 @@ import torch
 
 from .._state.rng import Generator, is_generator
 
+DIGEST_BYTES = 16
 SAMPLES = 64  # of each sequence
 DEPTH_MAX = 10
 PARTS_MAX = 50_000
@@ -36,7 +37,7 @@ VOLATILE = ("fingerprint", "cache", "pid", "lock", "token_per_repo")
 
 def digest(value: Any) -> bytes:
     """The same in all processes for objects that were built in the same way."""
-    hashed = hashlib.blake2b(digest_size=16)
+    hashed = hashlib.blake2b(digest_size=DIGEST_BYTES)
     for part in itertools.islice(_parts(value, ()), PARTS_MAX):
         hashed.update(part.encode(errors="replace") + b"\0")
     return hashed.digest()

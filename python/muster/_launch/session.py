@@ -159,7 +159,12 @@ class Session:
             worker.use(backend or ("gloo" if cpu else default_backend()))
         start.end(inputs, sharded, reenter)
         if worker.form["startStep"] and first_training.differs(start.record):
-            worker.refuse("the saved state is that of the script's first training, and it now begins with another; start a new run")
+            if first_training.is_comparable():
+                worker.refuse("the saved state is that of the script's first training, and it now begins with another; start a new run")
+            worker.say(
+                "the saved state is restored into a training whose arguments or data have changed, as an upgrade of the libraries can"
+                " cause; if the script now skips its first training, stop it and start a new run"
+            )
         while True:
             run = worker.begin_training(start.roll, cpu)
             run.gradients.can_replay &= Tie.GROUP not in start.record.ties
