@@ -11,6 +11,8 @@ from typing import Any, Callable, NoReturn
 
 import torch.distributed as dist
 
+from .._private_names import missing
+from .._private_names.transformers import RESTARTS
 from . import progress, rank, saves, stop, torn
 from .rank import around, tolerated
 from .saves import Save
@@ -22,6 +24,7 @@ FOLDER = re.compile(r"checkpoint-(\d+)")
 
 def attach(module: ModuleType) -> None:
     callback = type("MusterCallback", (Events, sys.modules["transformers.trainer_callback"].TrainerCallback), {})
+    callback.lacking = missing("transformers", RESTARTS)
 
     @around(module.Trainer, "train")
     def train(original: Callable[..., Any], trainer: Any, resume_from_checkpoint: Any = None, *arguments: Any, **named: Any) -> Any:
@@ -39,6 +42,9 @@ def attach(module: ModuleType) -> None:
             Training.current = None
             events.detach()
 
+    if callback.lacking:
+        return
+
     @around(module.Trainer, "_save_checkpoint")
     def save(original: Callable[..., Any], trainer: Any, *arguments: Any, **named: Any) -> Any:
         progress.pause()
@@ -52,14 +58,22 @@ def _identity(trainer: Any) -> str:
 
 
 def _folder_of_step(trainer: Any, trial: Any) -> str:
-    return os.path.join(trainer._get_output_dir(trial), f"checkpoint-{trainer.state.global_step}")
+    folder = trainer.args.output_dir if trial is None else trainer._get_output_dir(trial)
+    return os.path.join(folder, f"checkpoint-{trainer.state.global_step}")
+
+
+@tolerated("log a save of Trainer")
+def _note(training: Training, trainer: Any, trial: Any) -> None:
+    """Trainer makes one step too many after it has resumed from its last one."""
+    resumable = not (trainer.control.should_training_stop or trainer.args.save_only_model)
+    training.saves(_folder_of_step(trainer, trial), trainer.state.global_step, resumable)
 
 
 @tolerated("log a save of Trainer")
 def _describe(trainer: Any, trial: Any) -> Save:
     args, folder = trainer.args, _folder_of_step(trainer, trial)
-    if Training.current:  # Trainer makes one step too many after it has resumed from its last one
-        Training.current.saves(folder, trainer.state.global_step, not (trainer.control.should_training_stop or args.save_only_model))
+    if Training.current:
+        _note(Training.current, trainer, trial)
     ranks = rank.this().neighbors if args.world_size > 1 and not args.save_only_model else ()
     return Save(folder, [STATE], args.should_save, [f"rng_state_{number}.pth" for number in ranks], f"rng_state_{args.process_index}.pth")
 
@@ -122,6 +136,8 @@ def _own_newest(args: Any, training: Training, asked: Path | None) -> str | None
 class Events:
     """The methods of a `TrainerCallback`. It is the last one, so it sees what the others have decided."""
 
+    lacking: str | None = None  # why saves are seen only when they have ended
+
     def __init__(self, trainer: Any, training: Training, trial: Any) -> None:
         self._trainer, self._training, self._trial = trainer, training, trial
         self._losses: list[Any] = []
@@ -142,6 +158,8 @@ class Events:
 
         self._trainer.training_step = training_step
         self._trainer.add_callback(self)
+        if self.lacking and "MUSTER_FALLBACK_HOOKS" not in os.environ:  # under --elastic the adapter has said what is missing
+            rank.say_for_all(f"{self.lacking}; a stop waits for the end of an evaluation, and a kill in a save may leave a torn checkpoint")
 
     @tolerated("follow Trainer")
     def detach(self) -> None:
@@ -176,13 +194,15 @@ class Events:
     def on_prediction_step(self, args: Any, state: Any, control: Any, **_: Any) -> None:
         """A stop does not wait for the end of Trainer's own evaluation. A script's own may have swapped the weights."""
         progress.pause()
-        stock = getattr(self._trainer.evaluate, "__module__", "").startswith(("transformers.", "trl."))
+        stock = not self.lacking and getattr(self._trainer.evaluate, "__module__", "").startswith(("transformers.", "trl."))
         if control.should_evaluate and stock and state.global_step > self._first_step and stop.reached() and not control.should_training_stop:
             self._stopping = True
             self._trainer._save_checkpoint(self._trainer.model_wrapped, self._trial)
             self._trainer.callback_handler.on_save(args, state, control)
 
     def on_save(self, args: Any, state: Any, control: Any, **_: Any) -> None:
+        if self.lacking:
+            _note(self._training, self._trainer, self._trial)
         if self._stopping:
             self._end(state.global_step)
 
