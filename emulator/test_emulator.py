@@ -11,7 +11,7 @@ import torch.distributed as dist
 from torch import nn
 
 PLAIN = ctypes.CDLL("libgpuemulator.so")
-REMOTE_ERROR, IN_PROGRESS = 6, 7
+INVALID_USAGE, REMOTE_ERROR, IN_PROGRESS = 5, 6, 7
 RANKS = 3
 BLOCKED_SECONDS = 0.3  # how long something has to stay blocked; on a slow machine it only stays so longer
 
@@ -82,9 +82,14 @@ def collectives(group, rank):
 def groups():
     """One for each rank, connected by collectives whose results are checked."""
     store = dist.HashStore()
-    made = [dist.ProcessGroupNCCL(store, rank, RANKS) for rank in range(RANKS)]
+
+    def connected(rank):
+        group = dist.ProcessGroupNCCL(store, rank, RANKS, dist.ProcessGroupNCCL.Options())  # may wait for the others
+        collectives(group, rank)
+        return group
+
     with ThreadPoolExecutor(RANKS) as threads:
-        list(threads.map(collectives, made, range(RANKS)))
+        made = list(threads.map(connected, range(RANKS)))
     yield made
     for group in made:
         group.abort()
@@ -152,6 +157,14 @@ def test_a_reported_loss_fails_the_call_that_connects(pair, monkeypatch):
     PLAIN.ncclCommAbort(pair[1])
     PLAIN.ncclSend(None, ctypes.c_size_t(0), 0, 1, pair[0], None)
     assert outcome(pair[0]) == REMOTE_ERROR
+
+
+def test_a_revocation_ends_the_call_that_connects_and_refuses_later_ones(pair):
+    send = None, ctypes.c_size_t(0), 0, 1, pair[0], None
+    assert PLAIN.ncclSend(*send) == IN_PROGRESS
+    assert PLAIN.ncclCommRevoke(pair[0], 0) == 0
+    assert outcome(pair[0]) == 0
+    assert PLAIN.ncclSend(*send) == INVALID_USAGE
 
 
 def test_an_abort_of_the_parent_ends_a_split(pair):
