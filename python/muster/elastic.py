@@ -55,6 +55,9 @@ PEER_LOST = (
 # Other errors of gloo's transport. They do not prove that a peer is gone, but are expected once the group has ended.
 TRANSPORT = ("gloo/transport", "gloo connectfullmesh")
 
+# In each error of a call of NCCL, which fails once its communicator has been revoked.
+NCCL_CALL = ("nccl last error",)
+
 DEBUG = "MUSTER_DEBUG"
 RETIRES = "[retires]"  # as in the Java class Retirement
 
@@ -359,7 +362,7 @@ def _mentions(error, signs):
 def _report_interruption(error, cause, run):
     """The command reports a lost peer and a smaller micro-batch. Any other exception may be a bug of the script that
     merely coincides with the end of the group, so it is always shown."""
-    expected = _mentions(cause, PEER_LOST + TRANSPORT) or (run.micro and run.micro.shrunk)
+    expected = _mentions(cause, PEER_LOST + TRANSPORT + NCCL_CALL) or (run.micro and run.micro.shrunk)
     heading = f"rank {run.rank} raised an exception while generation {run.generation} was ending"
     if expected:
         _debug(f"{heading}:\n{_traceback(error).rstrip()}")

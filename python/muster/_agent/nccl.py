@@ -1,4 +1,4 @@
-"""PyTorch's NCCL backend, as far as Muster watches and aborts it."""
+"""PyTorch's NCCL backends, as far as Muster watches and aborts them. `nccl2` has what only ProcessGroupNCCL2 needs."""
 
 from __future__ import annotations
 
@@ -10,6 +10,8 @@ from typing import Any
 import torch
 import torch.distributed as dist
 
+from .._private_names.nccl import has_only_nccl2
+
 ERROR_HANDLING = "TORCH_NCCL_ASYNC_ERROR_HANDLING"
 
 # The watchdog only notes errors, and Muster acts on them. By default it would sleep for four times the dump timeout (a
@@ -19,14 +21,16 @@ WATCHDOG = {
     "TORCH_NCCL_DUMP_ON_TIMEOUT": "0",
     "TORCH_NCCL_WAIT_TIMEOUT_DUMP_MILSEC": "5",
 }
+# ProcessGroupNCCL2 does neither, but would write the flight recorder to disk first. It warns of the setting's former name.
+WATCHDOG_2 = {ERROR_HANDLING: "0", "TORCH_FR_DUMP_ON_TIMEOUT": "0"}
 ABORT_ONLY = "2"
 
 
 def configure_watchdog() -> None:
-    """Before the first group. The user's settings stay, except one that would abort collectives unnoticed."""
-    for name, value in WATCHDOG.items():
-        os.environ.setdefault(name, value)
-    if os.environ[ERROR_HANDLING] == ABORT_ONLY and not hasattr(backend_class(), "get_error"):
+    """Before the first group. The user's settings stay, except the one by which the watchdog would abort beside Muster."""
+    for name, value in (WATCHDOG_2 if has_only_nccl2() else WATCHDOG).items():
+        os.environ.setdefault(name, os.environ.get(name.replace("_FR_", "_NCCL_"), value))
+    if os.environ[ERROR_HANDLING] == ABORT_ONLY:
         os.environ[ERROR_HANDLING] = WATCHDOG[ERROR_HANDLING]
 
 
@@ -37,10 +41,11 @@ def backend_class() -> Any:
 
 def backend_of(group: Any) -> Any:
     """The NCCL backend of a process group, or None."""
-    if not hasattr(group, "_get_backend"):  # before PyTorch 2 a group is its backend
+    get_backend = getattr(group, "get_backend", None) or getattr(group, "_get_backend", None)
+    if not get_backend:  # before PyTorch 2 a group is its backend
         return group if "NCCL" in type(group).__name__ else None
     with contextlib.suppress(RuntimeError):  # it has no backend for GPUs
-        backend = group._get_backend(torch.device("cuda"))
+        backend = get_backend(torch.device("cuda"))
         backend = getattr(backend, "wrapped_pg", backend)  # TORCH_DISTRIBUTED_DEBUG=DETAIL
         if "NCCL" in type(backend).__name__:
             return backend

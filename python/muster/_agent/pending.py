@@ -4,7 +4,16 @@ from __future__ import annotations
 
 import json
 import sys
+import time
 from typing import Any
+
+_since_ns = 0  # on the wall clock, as the flight recorder has it
+
+
+def forget() -> None:
+    """The groups have been left. Their aborted operations stay unfinished in the flight recorder."""
+    global _since_ns
+    _since_ns = time.time_ns()
 
 
 def collective_pending() -> bool:
@@ -12,16 +21,20 @@ def collective_pending() -> bool:
     torch: Any = sys.modules.get("torch")
     try:
         return torch is not None and torch.cuda.is_initialized() and _pending(torch)
-    except (AttributeError, ImportError, RuntimeError):  # PyTorch is being imported, or the GPU has failed
+    except (AttributeError, ImportError, RuntimeError, TypeError):  # PyTorch is being imported or dumps otherwise, or the GPU has failed
         return False
 
 
 def _pending(torch: Any) -> bool:
-    from . import nccl
+    from . import nccl, nccl2
 
     backends = nccl.backends()
     if not backends:
         return False
+    traces = [json.loads(dump(True, True)) for dump in nccl2.recorders("_dump_fr_trace_json")]
+    if any(trace.get("pg_status") for trace in traces):
+        active = (entry for trace in traces for entry in trace.get("entries", ()))
+        return any(not entry["retired"] and entry["time_created_ns"] >= _since_ns for entry in active)
     dump = getattr(torch._C._distributed_c10d, "_dump_nccl_trace_json", None)
     statuses = json.loads(dump(includeCollectives=False)).get("pg_status") if dump else None
     if not statuses:  # the flight recorder is off, so a collective cannot be told from other work

@@ -25,6 +25,10 @@ def recorded(since_ns: int, stacks: bool) -> list[dict[str, Any]]:
     since_ns: when this rank joined its generation, on the wall clock; earlier groups had the same names"""
     native = sys.modules["torch"]._C._distributed_c10d
     dumps = [getattr(native, name) for name in (DUMPS if uses_cuda() else DUMPS[:1]) if hasattr(native, name)]
+    if uses_cuda():
+        from .._agent import nccl2
+
+        dumps += nccl2.recorders("_dump_fr_trace")
     entries = [entry for dump in dumps for entry in pickle.loads(dump(True, stacks and _can_read_stacks(), False)).get("entries", ())]
     entries = [entry for entry in entries if entry["time_created_ns"] >= since_ns and "process_group" in entry]
     newest = {_group_name(entry): entry["pg_id"] for entry in entries}  # a script may destroy its groups and make others

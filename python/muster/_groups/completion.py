@@ -21,7 +21,7 @@ from typing import Any
 import torch
 import torch.distributed as dist
 
-from .._agent import nccl, script
+from .._agent import nccl, nccl2, script
 
 MODULUS = 2**31 - 1
 MULTIPLIER = 48271
@@ -152,7 +152,7 @@ def _record_aborts() -> None:
         return
     for owner in (dist.ProcessGroup, nccl.backend_class()):
         if hasattr(owner, "abort"):
-            owner.abort = _recorded(owner.abort)
+            owner.abort = _recorded(nccl2.revoking(owner.abort))
 
 
 def _recorded(plain: Callable[..., Any]) -> Callable[..., Any]:

@@ -4,11 +4,15 @@ PyTorch sets one up in the first collective of a group, and in the first send or
 for all peers, and no abort ends it: a blocking communicator has no handle yet, and PyTorch holds the lock of a non-blocking
 one while it waits. So each group is connected when it is made, and the first message to or from each peer is posted, by
 another thread. The step thread waits for that thread only while the group lives.
+
+ProcessGroupNCCL2 would set up in the call that makes a group, and split subgroups off the default group. Neither can be left
+behind, because that call goes on to register the group. So its groups are made with `lazy_init`, and connected like the others.
 """
 
 from __future__ import annotations
 
 import functools
+import inspect
 import threading
 from collections.abc import Callable
 from typing import Any
@@ -16,13 +20,14 @@ from typing import Any
 import torch
 import torch.distributed as dist
 
-from .._agent import nccl
+from .._agent import nccl, nccl2
+from .._private_names import nccl as names
 from .completion import AbortedError, Life
 
 LOOK_SECONDS = 0.05
 
 _life: Life | None = None
-_pairs: set[tuple[Any, int]] = set()  # group and peer that have a communicator
+_pairs: set[tuple[Any, int, str]] = set()  # group, peer and direction that are connected
 
 
 def begin(life: Life) -> None:
@@ -78,35 +83,56 @@ def _on_this_stream(call: Callable[[], Any], life: Life) -> Any:
 
 
 def _connect(group: Any) -> None:
-    """By a collective. Binding the group to a device would connect it too, but would serialize its sends and receives."""
-    if _life and nccl.backend_of(group) is not None and group.size() > 1:
-        _on_this_stream(lambda: dist.all_reduce(torch.zeros(1, device="cuda"), group=group), _life)
+    """By a collective. Binding ProcessGroupNCCL to a device would connect it too, but would serialize its sends and receives."""
+    backend = nccl.backend_of(group)
+    if _life and backend is not None and (group.size() > 1 or nccl2.is_nccl2(backend)):  # only a connected one can be split
+        device = getattr(group, "bound_device_id", None) or "cuda"
+        _on_this_stream(lambda: dist.all_reduce(torch.zeros(1, device=device), group=group), _life)
 
 
 @functools.lru_cache(maxsize=None)
 def _intercept() -> None:
     """At places that PyTorch looks up in each call, so that it does not matter how a script has imported its functions."""
+    if names.lacking():  # no rank outlives its group then
+        return
     module = dist.distributed_c10d
-    if hasattr(module, "_new_group_with_tag"):  # behind new_group, new_subgroups and device meshes
-        module._new_group_with_tag = _connected(module._new_group_with_tag)
-    if hasattr(getattr(module, "_world", None), "pg_coalesce_state"):
-        for name in ("send", "recv"):
-            setattr(dist.ProcessGroup, name, _first_leavable(getattr(dist.ProcessGroup, name)))
+    module._new_group_with_tag = _connected(module._new_group_with_tag)  # behind new_group, new_subgroups and device meshes
+    if names.has_only_nccl2():
+        dist.device_mesh.split_group = _unsplit(dist.device_mesh.split_group)
+    for name in ("send", "recv"):
+        setattr(dist.ProcessGroup, name, _first_leavable(getattr(dist.ProcessGroup, name), name))
 
 
 def _connected(plain: Callable[..., Any]) -> Callable[..., Any]:
     @functools.wraps(plain)
     def new_group(*arguments: Any, **named: Any) -> Any:
-        group = plain(*arguments, **named)
+        call = inspect.signature(plain).bind(*arguments, **named)
+        given = call.arguments
+        if _life and nccl2.can_defer(given.get("backend") or dist.get_backend()):
+            given["backend_options"] = nccl2.deferred(given.get("backend_options"))
+            given["device_id"] = given.get("device_id") or dist.group.WORLD.bound_device_id or nccl2.current_device()
+        group = plain(*call.args, **call.kwargs)
         _connect(group)
         return group
 
     return new_group
 
 
-def _first_leavable(plain: Callable[..., Any]) -> Callable[..., Any]:
+def _unsplit(plain: Callable[..., Any]) -> Callable[..., Any]:
+    """Device meshes get their groups from `new_group`."""
+
+    def split_group(parent_pg: Any, split_ranks: list[list[int]], **named: Any) -> Any:
+        if not _life or parent_pg is not dist.group.WORLD or nccl.backend_of(parent_pg) is None:
+            return plain(parent_pg=parent_pg, split_ranks=split_ranks, **named)
+        made = [dist.new_group(ranks, sort_ranks=False, **named) for ranks in split_ranks]
+        return next((group for group in made if isinstance(group, dist.ProcessGroup)), dist.GroupMember.NON_GROUP_MEMBER)
+
+    return split_group
+
+
+def _first_leavable(plain: Callable[..., Any], direction: str) -> Callable[..., Any]:
     def post(group: Any, *arguments: Any, **named: Any) -> Any:
-        pair = (group, arguments[1]) if len(arguments) > 1 else None
+        pair = (group, arguments[1], direction) if len(arguments) > 1 else None
         # A batch belongs to its thread, and uses the communicator of the group.
         batched = group in dist.distributed_c10d._world.pg_coalesce_state
         if not _life or not pair or pair in _pairs or batched or nccl.backend_of(group) is None or not arguments[0][0].is_cuda:

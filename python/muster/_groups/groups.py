@@ -14,7 +14,7 @@ from typing import Any
 import torch
 import torch.distributed as dist
 
-from .._agent import nccl
+from .._agent import nccl, nccl2, pending
 from . import completion, connecting, store_client
 from .sockets import Sockets
 
@@ -60,7 +60,10 @@ class ProcessGroup:
         completion.follow(self.life)
         store = dist.PrefixStore(f"join{self._joins}", self.store(connect)) if self._joins else self.store(connect)
         self._joins += 1
-        dist.init_process_group(backend or self._backend, store=store, rank=rank, world_size=size, **options)
+        backend = backend or self._backend
+        if nccl2.can_defer(backend):
+            options.update(pg_options=nccl2.deferred(options.get("pg_options")), device_id=nccl2.current_device())
+        dist.init_process_group(backend, store=store, rank=rank, world_size=size, **options)
         connecting.begin(self.life)
 
     def was_left(self) -> bool:
@@ -108,6 +111,7 @@ class ProcessGroup:
             _destroy(aborted)
         if self.life.had_nccl:
             _drain()
+            pending.forget()
         connecting.end()
         completion.follow(None)
         forget_groups()
@@ -121,9 +125,13 @@ class ProcessGroup:
 
 
 def _destroy(aborted: bool) -> None:
-    """An orderly shutdown would flush communicators, which aborted ones do not allow."""
+    """ProcessGroupNCCL's orderly shutdown would flush communicators, which aborted ones do not allow. ProcessGroupNCCL2
+    needs it, since it keeps the tensors of aborted operations until then."""
     abort = getattr(dist.distributed_c10d, "_abort_process_group", None)
-    if aborted and abort:
+    if aborted and all(map(nccl2.is_nccl2, nccl.backends())):
+        with nccl2.without_warnings():
+            dist.destroy_process_group()
+    elif aborted and abort:
         abort()
     else:
         dist.destroy_process_group()

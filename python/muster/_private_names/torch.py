@@ -8,11 +8,11 @@ from __future__ import annotations
 
 import functools
 import re
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 
 import torch
 
-from . import missing
+from . import missing, nccl
 
 # The oldest tested release that has the names in `newer`. Where an older one lacks them, the code that uses them says so itself.
 NEWER_FROM = (2, 14)
@@ -32,18 +32,20 @@ class Feature:
 
     loss: what the user has to do without, a phrase that precedes "because"
     newer: names that old releases lack
+    further: returns an obstacle among the names of another list
     """
 
-    def __init__(self, loss: str, *names: str, newer: Sequence[str] = ()) -> None:
+    def __init__(self, loss: str, *names: str, newer: Sequence[str] = (), further: Callable[[], str | None] = lambda: None) -> None:
         self.loss = loss
         self.names = names
         self.newer = newer
+        self._further = further
 
     @functools.cached_property
     def obstacle(self) -> str | None:
         """A phrase that follows "because", or None."""
         release = tuple(int(number) for number in re.findall(r"\d+", torch.__version__)[:2])
-        return missing("torch", [*self.names, *(self.newer if release >= NEWER_FROM else ())], imports=False)
+        return missing("torch", [*self.names, *(self.newer if release >= NEWER_FROM else ())], imports=False) or self._further()
 
     @property
     def works(self) -> bool:
@@ -76,6 +78,7 @@ RECOVERY = Feature(
         "torch.distributed.tensor._redistribute:_gen_transform_infos",
         "torch._dynamo.eval_frame:OptimizedModule._orig_mod",
     ),
+    further=nccl.obstacle,
 )
 
 GRADIENT_CHECK = Feature(

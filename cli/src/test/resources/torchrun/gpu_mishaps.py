@@ -25,10 +25,13 @@ parser.add_argument("--layers", type=int, default=2)
 parser.add_argument("--pause", type=float, default=0.01, help="seconds in each step")
 parser.add_argument("--sharded", action="store_true")
 parser.add_argument("--death-in-set-up", action="store_true", help="rank 1 dies while the others connect")
+parser.add_argument("--deaths-in-groups", action="store_true", help="rank 1 dies before a mesh, a subgroup and a first send")
 parser.add_argument("--random-deaths", type=int, default=0, help="one in each generation, while restoring or training")
 parser.add_argument("--source-dies", type=int, help="from this step on, while it sends the state")
 parser.add_argument("--hang", type=int, help="step in which rank 1 hangs, while the others wait before their update")
 parser.add_argument("--hang-at-item", type=int, help="the same, while they wait in code of the script")
+parser.add_argument("--survivor-hangs", type=int, help="step in which rank 0 hangs")
+parser.add_argument("--mismatch", type=int, help="step in which rank 1 calls another collective than the others")
 parser.add_argument("--connection-ends", type=int, help="step in which rank 1 disconnects, a second before it dies")
 parser.add_argument("--out-of-memory", type=int, help="step in which rank 1 runs out of memory")
 options = parser.parse_args(os.environ["OPTIONS"].split())
@@ -36,7 +39,7 @@ options = parser.parse_args(os.environ["OPTIONS"].split())
 MISHAPS = Path(os.environ["MISHAPS"])
 FORKED_WITHOUT_EXEC = 0x40  # a flag of the kernel's
 PARAMETER_BYTES = 4 * options.width**2
-current = argparse.Namespace(restores_step=None, ranks=0, parameters=None)
+current = argparse.Namespace(restores_step=None, ranks=0, parameters=None, since=None)
 
 
 def made(device):
@@ -87,6 +90,24 @@ def dying_before_connecting(plain):
     return init_process_group
 
 
+def use_groups(run):
+    """On two ranks. Each of these calls can block the host until the other rank has made it too."""
+
+    def may_die(before):
+        if run.rank == 1 and first_time(f"death-before-{before}"):
+            die(1)
+
+    ones = torch.ones(2, device=run.device)
+    may_die("mesh")
+    mesh = dist.init_device_mesh("cuda", (2, 1))
+    dist.all_reduce(ones, group=mesh.get_group(1))
+    may_die("subgroup")
+    dist.all_reduce(ones, group=dist.new_group([0, 1]))
+    may_die("send")
+    (dist.send if run.rank else dist.recv)(ones, 1 - run.rank)
+    assert ones.tolist() == [2, 2]
+
+
 def dies_at_random(run):
     """Whether this rank is the next to die; it does so within 0.4 s."""
     number = len(list(MISHAPS.glob("random-*.happened")))
@@ -101,6 +122,8 @@ def mishap_of_rank_one(run, step):
         torch.empty(1 << 40, device=run.device)
     if step == options.hang and first_time("hang") or step == options.hang_at_item and first_time("hang-at-item"):
         time.sleep(1000)
+    if step == options.mismatch and first_time("mismatch"):
+        dist.broadcast(torch.ones(7, device=run.device), 0)
     if step == options.connection_ends and first_time("connection-ends"):
         dist.distributed_c10d._abort_process_group()
         die(1)
@@ -114,7 +137,10 @@ def report_memory(run, phase):
 
 def train(run):
     assert run.device.type == "cuda" and dist.get_backend() == "nccl"
+    current.since = current.since or run.generation
     doomed = dies_at_random(run)
+    if options.deaths_in_groups:
+        use_groups(run)
     torch.cuda.reset_peak_memory_stats()
     parallel = model = made(run.device)
     if options.sharded:
@@ -132,6 +158,8 @@ def train(run):
         time.sleep(1000 if doomed and step == options.steps - 1 else options.pause)  # no death may be left over
         if run.rank == 1:
             mishap_of_rank_one(run, step)
+        elif step == options.survivor_hangs and first_time("survivor-hangs"):
+            time.sleep(1000)
         optimizer.zero_grad()
         own = loss(parallel, step, run.rank, run.device)
         own.backward()
@@ -159,6 +187,7 @@ def report_result():
     tolerance = 0 if current.ranks == 2 else 1e-6  # only halving is exact
     flags = int(Path("/proc/self/stat").read_text().rpartition(")")[2].split()[6])
     started = "forked" if flags & FORKED_WITHOUT_EXEC else "executed"
+    print(f"PROCESS since generation {current.since}", flush=True)
     print(f"RESULT {'equal' if apart <= tolerance else 'differs'}: by {apart:g}; the rank was {started}", flush=True)
 
 

@@ -1,5 +1,7 @@
 package dev.muster.e2e;
 
+import static org.assertj.core.api.Assertions.assertThat;
+
 import dev.muster.cli.process.Programs;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -23,7 +25,19 @@ final class EmulatedGpus {
     var build = Objects.requireNonNullElse(System.getenv("GPU_EMULATOR_BUILD"), FOLDER + "/build");
     Assumptions.assumeTrue(
         Files.exists(Path.of(build, "python")), "no GPU emulator (emulator/install.sh builds it)");
-    var all = Programs.output(List.of(FOLDER + "/run", "env", "-0"), Await.LONG).orElseThrow();
+    return variables(build);
+  }
+
+  /** The same for another set of libraries than {@code pytorch}; fails if there is no build. */
+  static Map<String, String> environment(String set) {
+    var build = FOLDER.resolve("build").resolve(set);
+    assertThat(build.resolve("python")).as("run emulator/install.sh " + set).exists();
+    return variables(build.toString());
+  }
+
+  private static Map<String, String> variables(String build) {
+    var command = List.of("env", "GPU_EMULATOR_BUILD=" + build, FOLDER + "/run", "env", "-0");
+    var all = Programs.output(command, Await.LONG).orElseThrow();
     var changed = new HashMap<String, String>();
     for (var entry : all.split("\0")) {
       var pair = entry.split("=", 2);
