@@ -13,8 +13,9 @@ from unittest import mock
 import muster
 import pytest
 import torch
-from muster._private_names import has, missing
+from muster._private_names import data, has, missing, standard_library
 from muster._private_names import torch as names
+from muster.adapters._registry import Adapters
 from muster.run import GroupEnded
 
 LIBRARY = """
@@ -145,6 +146,18 @@ def test_only_an_old_release_may_lack_a_newer_name(monkeypatch: pytest.MonkeyPat
     monkeypatch.setattr(torch, "__version__", version)
     assert names.Feature("", "torch:Tensor", newer=["torch:_gone"]).works == works
     assert names.Feature("it is off", "torch:_gone").notice() == f"it is off, because torch {version} has no _gone, which Muster relies on"
+
+
+def test_this_python_has_all_names() -> None:
+    assert [entry for entry in standard_library.NAMES if not has(entry)] == []
+
+
+@pytest.mark.parametrize(("name", "reasons"), [("_assigned", []), ("_gone", ["probed 9.1 has no Trainer._gone, which Muster relies on"])])
+def test_a_data_library_is_probed_once_the_script_has_it(library: None, name: str, reasons: list[str]) -> None:
+    given: list[str] = []
+    with mock.patch.object(data, "NAMES", {"probed": (f"Trainer.{name}",)}), mock.patch("muster.adapters._registry.BUILT_IN", {}):
+        Adapters().activate(mock.Mock(), given.append)
+    assert given == reasons
 
 
 @pytest.fixture

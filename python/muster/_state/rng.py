@@ -76,7 +76,7 @@ def slow_defaults() -> dict[str, bytes]:
     numpy = sys.modules.get("numpy.random")
     if numpy:
         legacy = numpy.get_state.__self__
-        bits = legacy._bit_generator
+        bits = getattr(legacy, "_bit_generator", None)
         memory = (_memory(legacy), _memory(bits)) if type(bits) is numpy.MT19937 else object()
         states["numpy"] = _pickled("numpy", memory, lambda: legacy.get_state(legacy=False))
     return states

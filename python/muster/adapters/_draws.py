@@ -31,7 +31,7 @@ class Draws:
 
     def __init__(self, loader: Any) -> None:
         numpy = sys.modules.get("numpy.random")
-        defaults = {"python": random, "torch": torch.default_generator, **({"numpy": numpy.mtrand._rand} if numpy else {})}
+        defaults = {"python": random, "torch": torch.default_generator, **({"numpy": numpy.get_state.__self__} if numpy else {})}
         self._own: dict[str, Any] = {}
         for path, attributes in parts_of(loader):
             for name, value in attributes.items():

@@ -10,6 +10,7 @@ from collections.abc import Iterable
 from types import ModuleType
 from typing import Any, Callable
 
+from .._private_names import data, missing
 from ..preload.muster_hooks import when_imported
 
 Watch = Callable[[type, "Iterable[str]"], None]
@@ -52,6 +53,8 @@ class Adapters:
         self._active = True
         for module, target in {**BUILT_IN, **_entry_points()}.items():
             when_imported(module, functools.partial(self._install, target, watch, give_up))
+        for module in data.NAMES:
+            when_imported(module, functools.partial(_probe_data, give_up))
 
     def _install(self, target: str, watch: Watch, give_up: Callable[[str], None], module: ModuleType) -> None:
         self.packages.update(name.partition(":")[0].partition(".")[0] for name in (module.__name__, target))
@@ -78,6 +81,13 @@ class Adapters:
         for target in REWRITERS if self._active else ():
             tree = _load(target)(tree, path) or tree
         return tree
+
+
+def _probe_data(give_up: Callable[[str], None], module: ModuleType) -> None:
+    name = module.__name__
+    lacking = missing(name.partition(".")[0], [f"{name}:{each}" for each in data.NAMES[name]])
+    if lacking:
+        give_up(lacking)
 
 
 def _entry_points() -> dict[str, str]:

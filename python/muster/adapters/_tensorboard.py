@@ -16,7 +16,7 @@ def purge(writer: Any, first_step: int) -> None:
     else:
         from tensorboard.compat.proto.event_pb2 import Event, SessionLog
 
-    files = writer._get_file_writer()
-    for _ in range(2):  # TensorBoard takes the first such event of a run for its start, and only later ones for restarts
+    files = writer._get_file_writer() if hasattr(writer, "_get_file_writer") else writer.file_writer
+    for _ in range(2 if files else 0):  # TensorBoard takes the first such event of a run for its start, and only later ones for restarts
         files.add_event(Event(wall_time=time.time(), step=first_step, session_log=SessionLog(status=SessionLog.START)))
     writer.flush()

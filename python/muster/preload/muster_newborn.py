@@ -66,7 +66,7 @@ def draw_anew() -> None:
     """What each interpreter draws or reads for itself as modules are loaded. `random` does so by itself."""
     numbers = sys.modules.get("numpy.random.mtrand")
     if numbers:
-        _, words, place, *_ = numbers._rand.get_state()
+        _, words, place, *_ = numbers.get_state()
         if (words[0], place) == FRESH:
             numbers.seed()
     torch = sys.modules.get("torch")

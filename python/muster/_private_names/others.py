@@ -1,0 +1,16 @@
+"""Private names of further libraries. The code that uses one looks whether it is there."""
+
+IF_PRESENT = (
+    "numpy.random:RandomState._bit_generator",  # without it, the generator's state is read in each step
+    "torch.utils.tensorboard:SummaryWriter._get_file_writer",  # reopens a closed writer, to purge repeated steps
+)
+
+# What a forked rank draws anew, since its parent has drawn it at an import.
+OF_PRELOAD = (
+    "numpy.random.mtrand:_rand",
+    "multiprocess.process:_current_process",
+    "rich.style:_id_generator",
+    "sympy.core.symbol:Dummy._prng",
+    "sympy.core.symbol:Dummy._base_dummy_index",
+    "torch.distributed.nn.jit.instantiator:_TEMP_DIR",
+)

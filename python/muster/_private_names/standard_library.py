@@ -1,0 +1,30 @@
+"""The private names of CPython that Muster relies on. Python has no public way to run a script as it does itself, or to look at a
+thread from outside. They are not probed at the start: a test probes them on each Python that runs the tests."""
+
+NAMES = (
+    "sys:_getframe",
+    "sys:_current_frames",
+    "os:_exit",
+    "os:environ._data",
+    "atexit:_run_exitfuncs",
+    "threading:_shutdown",
+    "multiprocessing.spawn:_main",  # which sets `_inheriting` on the current process
+    # Preload imports the native modules, since their wrappers would load others that the script has not asked for.
+    "_ast",
+    "_io",
+    "_signal",
+    "_socket",
+    "_collections_abc",
+    "_frozen_importlib:_call_with_frames_removed",
+    "logging:_startTime",
+    "random:_urandom",
+    "tempfile:_get_default_tempdir",
+    "tempfile:TemporaryDirectory._finalizer",
+    "warnings:_filters_mutated",
+)
+
+# Attributes that an object has only for a while, so that no probe finds them.
+TRANSIENT = ("multiprocessing.process:BaseProcess._inheriting", "importlib.machinery:ModuleSpec._initializing")
+
+# Of the C++ runtime.
+NATIVE = ("_ZSt13set_terminatePFvvE",)
