@@ -72,6 +72,7 @@ RECOVERY = Feature(
     "torch.utils.data:DataLoader._iterator",
     "torch.utils.data.dataloader:_BaseDataLoaderIter._sampler_iter",
     "torch.cuda:_lazy_init",
+    "torch.nn.modules.batchnorm:_NormBase",
     "torch._C:_nn._parse_to",
     newer=(
         f"{DDP}._comm_hooks",

@@ -11,6 +11,7 @@ from collections.abc import Mapping
 from types import ModuleType
 from typing import Any, Callable, NoReturn
 
+from .._private_names import lightning as private
 from . import lightning_resume, progress, rank, saves, stop
 from .rank import around, tolerated
 from .saves import Save
@@ -21,13 +22,16 @@ def attach(module: ModuleType) -> None:
     package = module.__name__.rsplit(".", 2)[0]
     base = importlib.import_module(f"{package}.callbacks").Callback
     callback = type("MusterCallback", (Events, base), {"__reduce__": lambda _: (base, ())})
+    no_position = private.missing_in(package, private.POSITION)
+    if not no_position:
+        _follow_epochs(package)
 
     @around(module.Trainer, "fit")
     def fit(original: Callable[..., Any], trainer: Any, *arguments: Any, **named: Any) -> Any:
         if Training.current:
             return original(trainer, *arguments, **named)
         Training.current = training = Training()
-        trainer.callbacks.append(callback(package, training))
+        trainer.callbacks.append(callback(package, training, no_position))
         try:
             return original(trainer, *arguments, **named)
         finally:
@@ -45,12 +49,14 @@ def attach(module: ModuleType) -> None:
         with saves.logged(describe(trainer.strategy, filepath, None if weights_only else trainer.global_step)):
             return original(trainer, filepath, *arguments, **named)
 
+
+def _follow_epochs(package: str) -> None:
     @around(importlib.import_module(f"{package}.loops")._TrainingEpochLoop, "on_run_start")
-    def begin_epoch(original: Callable[..., Any], loop: Any, *arguments: Any, **named: Any) -> None:
+    def begin_epoch(original: Callable[..., Any], loop: Any, data_fetcher: Any, *arguments: Any, **named: Any) -> None:
         """No callback runs between the making of an epoch's iterator and its first batch."""
-        original(loop, *arguments, **named)
+        original(loop, data_fetcher, *arguments, **named)
         for events in _events(loop.trainer):
-            events.reads(loop.trainer)
+            events.reads(loop, data_fetcher)
 
 
 def _events(trainer: Any) -> list[Events]:
@@ -62,15 +68,20 @@ def describe(strategy: Any, path: Any, step: int | None) -> Save | None:
     """A checkpoint is a file, or with sharded strategies a folder whose `meta.pt` is written last. Fabric's are the same."""
     if "://" in os.fspath(path) or "DeepSpeed" in type(strategy).__name__ or "XLA" in type(strategy).__name__:
         return None
-    sharded = getattr(strategy, "_state_dict_type", "") == "sharded" or getattr(strategy, "_save_distributed_checkpoint", False)
+    kinds = {kind.__name__ for kind in type(strategy).__mro__}
+    sharded = "FSDPStrategy" in kinds and strategy._state_dict_type == "sharded"
+    sharded = sharded or ("ModelParallelStrategy" in kinds and strategy._save_distributed_checkpoint)
     return Save(path, [".metadata", "meta.pt"] if sharded else [], rank.this().number == 0, step=step)
 
 
 class Events:
-    """The methods of a `Callback`."""
+    """The methods of a `Callback`.
 
-    def __init__(self, package: str, training: Training) -> None:
-        self._package, self._training = package, training
+    no_position: why this version of Lightning cannot be resumed at its next batch
+    """
+
+    def __init__(self, package: str, training: Training, no_position: str | None) -> None:
+        self._package, self._training, self._no_position = package, training, no_position
         self._script_handles = signal.getsignal(signal.SIGTERM) != signal.SIG_DFL  # Lightning chains its own handler to it
         self._step = 0
         self._total: int | None = None
@@ -89,9 +100,9 @@ class Events:
     def on_load_checkpoint(self, trainer: Any, module: Any, checkpoint: dict[str, Any]) -> None:
         self._random, self._resumed = checkpoint.get(lightning_resume.KEY), True
 
-    def reads(self, trainer: Any) -> None:
+    def reads(self, loop: Any, fetcher: Any) -> None:
         if self._resumed:
-            lightning_resume.mend(trainer, trainer.fit_loop._data_fetcher, self._random)
+            lightning_resume.mend(loop.trainer, fetcher, loop.batch_progress.current.ready, self._random)
             self._random, self._resumed = None, False
 
     def on_train_start(self, trainer: Any, module: Any) -> None:
@@ -99,7 +110,10 @@ class Events:
         self._step = trainer.global_step
         self._training.begins(self._step, 'to resume, use ModelCheckpoint(save_last=True) and call fit(ckpt_path="last")')
         self._plan(trainer)
-        stop.enter(framework_handler=not self._script_handles and type(signal.getsignal(signal.SIGTERM)).__name__ == "_HandlersCompose")
+        if self._resumed and self._no_position:
+            rank.say_for_all(f"Lightning resumes as it does under torchrun, at the start of the epoch's data, because {self._no_position}")
+        is_lightnings = type(signal.getsignal(signal.SIGTERM)).__module__.startswith(f"{self._package}.")
+        stop.enter(framework_handler=is_lightnings and not self._script_handles)
 
     @tolerated("show the total of steps")
     def _plan(self, trainer: Any) -> None:
@@ -152,20 +166,32 @@ class Events:
         """Saves under the names that the script's `ModelCheckpoint` uses, but not among the best by a metric."""
         kind = importlib.import_module(f"{self._package}.callbacks").ModelCheckpoint
         savers = [each for each in trainer.checkpoint_callbacks if isinstance(each, kind) and not each.save_weights_only]
+        save = _save_beside_last if private.missing_in(self._package, private.SAVE_AT_STOP) else _save_as_usual
         path = ""
         for saver in [each for each in savers if each.save_last or (each.monitor is None and each.save_top_k)] or savers[:1]:
-            if saver._last_global_step_saved != self._step:
-                metrics = saver._monitor_candidates(trainer)
-                if saver.monitor is None and saver.save_top_k:
-                    saver._save_topk_checkpoint(trainer, metrics)
-                elif saver.save_last is not True:
-                    saver._save_checkpoint(trainer, saver._get_metric_interpolated_filepath_name(metrics, trainer))
-                saver._save_last_checkpoint(trainer, metrics)
-            path = saver._last_checkpoint_saved
+            path = save(saver, trainer)
         if not path:
             path = os.path.join(trainer.default_root_dir, f"stopped-step={self._step}.ckpt")
             trainer.save_checkpoint(path)
         return path
+
+
+def _save_as_usual(saver: Any, trainer: Any) -> str:
+    if saver._last_global_step_saved != trainer.global_step:
+        metrics = saver._monitor_candidates(trainer)
+        if saver.monitor is None and saver.save_top_k:
+            saver._save_topk_checkpoint(trainer, metrics)
+        elif saver.save_last is not True:
+            saver._save_checkpoint(trainer, saver._get_metric_interpolated_filepath_name(metrics, trainer))
+        saver._save_last_checkpoint(trainer, metrics)
+    return str(saver._last_checkpoint_saved)
+
+
+def _save_beside_last(saver: Any, trainer: Any) -> str:
+    """With public names only. `ckpt_path="last"` takes the newest file whose name begins so."""
+    path = str(saver.format_checkpoint_name({}, f"{saver.CHECKPOINT_NAME_LAST}-{trainer.global_step}"))
+    trainer.save_checkpoint(path)
+    return path
 
 
 _gather = tolerated("save the random states of all ranks")(lightning_resume.gather_random_states)

@@ -48,9 +48,10 @@ def _restore(state: dict[str, Any]) -> None:
 
 
 @tolerated("resume within the epoch's data")
-def mend(trainer: Any, fetcher: Any, states: list[Any] | None) -> None:
-    """Called before the first batch of a resumed fit, with the random states of its checkpoint, if Muster has saved them."""
-    done = trainer.fit_loop.epoch_loop.batch_progress.current.ready
+def mend(trainer: Any, fetcher: Any, done: int, states: list[Any] | None) -> None:
+    """Called before the first batch of a resumed fit, with the random states of its checkpoint, if Muster has saved them.
+
+    done: the batches that the epoch has trained on"""
     loaders = fetcher.combined_loader.flattened
     within = 0 < done < trainer.num_training_batches and not all(hasattr(loader, "load_state_dict") for loader in loaders)
     if not states or len(states) != trainer.world_size:

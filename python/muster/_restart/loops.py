@@ -16,6 +16,7 @@ from collections.abc import Iterator
 from types import ModuleType
 from typing import Any, Callable
 
+from .._private_names import lightning as private
 from . import lightning, progress, rank, saves, stop
 from .rank import around, tolerated
 from .saves import Save
@@ -249,11 +250,18 @@ def _describe(accelerator: Any, folder: Any) -> Save:
 
 def attach_fabric(module: ModuleType) -> None:
     kind = module.Fabric
-    _follow_updates(module._FabricOptimizer, lambda _: True)
+    package = module.__name__.rpartition(".")[0]
+    no_steps = private.missing_in(package, private.FABRIC_STEPS)
+    if not no_steps:
+        _follow_updates(sys.modules[f"{package}.wrappers"]._FabricOptimizer, lambda _: True)
     _pause_in(kind, "barrier")
 
     @_in_own_loop(kind, "backward")
     def backward(loop: Loop, original: Callable[..., Any], fabric: Any, tensor: Any, *arguments: Any, **named: Any) -> Any:
+        nonlocal no_steps
+        if no_steps:
+            rank.say_for_all(f"the loop's steps are not shown, and a stop does not wait for its next save, because {no_steps}")
+            no_steps = None
         loop.backward(tensor)
         return original(fabric, tensor, *arguments, **named)
 

@@ -15,8 +15,13 @@ import torch
 import torch.distributed as dist
 from lightning.pytorch.cli import SaveConfigCallback
 from muster import Run, adapters
+from muster._state import records
+from muster._state.validation import StateError
 from muster.adapters._lightning import LightningAdapter
 from muster.adapters._lightning.checkpoints import CheckpointFiles
+from muster.adapters._lightning.counters import Counters
+from muster.adapters._lightning.own_state import OwnState
+from muster.adapters._lightning.package import Package
 from muster.adapters._lightning.patches import Patches
 from torch.utils.data import DataLoader
 
@@ -138,3 +143,29 @@ def test_a_resumed_run_overwrites_only_its_own_checkpoints(tmp_path: Path, monke
     with Patches() as patches:
         CheckpointFiles(package, trainer, mock.Mock(rank=0, form={"restoreFrom": "storage"}), patches).load(before)
         assert [callback.file_exists(path, trainer) for path in (own, foreign)] == [False, True]
+
+
+def test_counters_that_lightning_no_longer_reads_stop_the_run() -> None:
+    trainer = lightning.Trainer(accelerator="cpu", logger=False)
+    trainer.fit_loop.epoch_progress.increment_by(3)
+    state = Counters(trainer).state()
+    resumed = lightning.Trainer(accelerator="cpu", logger=False)
+    Counters(resumed).load(state)
+    assert (resumed.current_epoch, resumed.fit_loop.restarting) == (3, False)
+
+    state["fit_loop"]["former_name"] = state["fit_loop"].pop("epoch_progress")
+    with pytest.raises(StateError, match=r"reads the saved step, epoch and batch \(0, 3, -1\) as \(0, 0, -1\)"):
+        Counters(lightning.Trainer(accelerator="cpu", logger=False)).load(state)
+
+
+def test_the_record_of_a_rank_names_no_class_of_lightning() -> None:
+    stopping = lightning.pytorch.callbacks.EarlyStopping("loss", patience=0)
+    trainer = lightning.Trainer(accelerator="cpu", logger=False, callbacks=[stopping])
+    trainer.strategy.connect(Model(Job(0, []), divides=False))
+    own = OwnState(Package(lightning.pytorch), trainer)
+    for loss in (1.0, 2.0):
+        trainer.callback_metrics["loss"] = torch.tensor(loss)
+        stopping._run_early_stopping_check(trainer)
+    assert trainer.should_stop
+    assert own.state()["attributes"]["EarlyStopping"]["wait_count"] == 1
+    assert b"lightning" not in records.dumps(own.state())

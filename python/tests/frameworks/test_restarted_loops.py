@@ -12,12 +12,14 @@ from collections.abc import Callable
 from pathlib import Path
 from types import SimpleNamespace
 
+import lightning
 import pytest
 import torch
 from accelerate import Accelerator
 from accelerate.utils import ProjectConfiguration
 from lightning.fabric import Fabric
 from muster._agent import page, script
+from muster._private_names import lightning as lightning_names
 from muster._restart import hooks, stop
 from muster.preload.muster_hooks import FRAMEWORKS
 from transformers import Trainer, TrainerCallback, TrainingArguments
@@ -189,3 +191,50 @@ def test_trainer_passes_over_a_torn_folder_that_no_log_has(resume: object, capfd
     assert rank(lambda: trainer().train(resume)) == 0
     assert Path(".out.torn/checkpoint-5.torn").exists()
     assert "training resumes after step 4" in capfd.readouterr().err
+
+
+class Fitted(lightning.LightningModule):
+    def __init__(self, halts_in: int) -> None:
+        super().__init__()
+        self.layer, self.halts_in = torch.nn.Linear(2, 1), halts_in
+
+    def training_step(self, batch: torch.Tensor) -> torch.Tensor:
+        if self.global_step + 1 == self.halts_in:
+            tell("halt")
+        return self.layer(batch).sum()
+
+    def configure_optimizers(self) -> torch.optim.Optimizer:
+        return torch.optim.SGD(self.parameters(), 0.1)
+
+
+@pytest.mark.parametrize("renamed", [False, True])
+def test_lightning_is_saved_at_a_stop_and_resumes_also_without_private_names(
+    capfd: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch, renamed: bool
+) -> None:
+    def fit(halts_in: int) -> None:
+        saver = lightning.pytorch.callbacks.ModelCheckpoint("out", save_last=True)
+        trainer = lightning.Trainer(accelerator="cpu", max_epochs=1, callbacks=[saver], logger=False, enable_progress_bar=False)
+        trainer.fit(Fitted(halts_in), torch.utils.data.DataLoader(DATA), ckpt_path="last")
+
+    for table in (lightning_names.POSITION, lightning_names.SAVE_AT_STOP) if renamed else ():
+        monkeypatch.setitem(table, "trainer.trainer:Trainer", ("_gone",))
+    assert (rank(lambda: fit(3)), rank(lambda: fit(5), 2)) == (143, 143)
+    errors = capfd.readouterr().err
+    assert f"stopped after step 5, which is saved in {os.path.abspath('out/last-5.ckpt' if renamed else 'out/last.ckpt')}" in errors
+    assert ("has no Trainer._gone" in errors, "skipped the 3 batches" in errors) == (renamed, not renamed)
+
+
+def test_fabric_without_a_private_name_trains_and_says_what_is_lacking(
+    capfd: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def work() -> None:
+        fabric, model = Fabric(accelerator="cpu"), torch.nn.Linear(2, 1)
+        model, optimizer = fabric.setup(model, torch.optim.SGD(model.parameters(), 0.1))
+        for _ in range(2):
+            fabric.backward(model(DATA).sum())
+            optimizer.step()
+
+    monkeypatch.delattr(lightning.fabric.wrappers, "_FabricOptimizer")
+    assert rank(work) == 0
+    (line,) = [line for line in capfd.readouterr().err.splitlines() if line.startswith("muster:")]
+    assert "steps are not shown" in line and "has no _FabricOptimizer" in line

@@ -22,10 +22,28 @@ class LightningAdapter(adapters.Adapter):
         self._package = Package(module)
         self._has_trained = False
 
-    def check(self) -> str | None:
-        return self._package.why_unknown()
-
     def install(self) -> None:
+        reason = self._package.missing_name()
+        if reason:
+            self._restart_at_fit(reason)
+        else:
+            self._recover_in_fit()
+
+    def _restart_at_fit(self, reason: str) -> None:
+        """Not at the import, since scripts for Fabric and for other frameworks import this package too."""
+        stock = self._package.root.Trainer
+        plain = stock.fit
+
+        @functools.wraps(plain)
+        def fit(trainer: Any, *arguments: Any, **named: Any) -> Any:
+            if not adapters.active():
+                return plain(trainer, *arguments, **named)
+            adapters.restart_as_whole(reason)
+            return stock.fit(trainer, *arguments, **named)  # again, through the hooks of scripts that are restarted
+
+        stock.fit = fit
+
+    def _recover_in_fit(self) -> None:
         package, stock = self._package, self._package.root.Trainer
         devices.follow_launch(package, adapters.first_world_size)
         loggers.find_own_folders(package, self._continues_logs)

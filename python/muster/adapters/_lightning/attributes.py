@@ -62,7 +62,7 @@ class Attributes:
         for name, packed in state.items():
             if name in self._generators:
                 self._generators[name].load_state_dict(packed[1])
-            elif not values.is_ticket(packed):
+            elif not values.is_ticket(packed) and name not in self._ignored:
                 self._values[name] = values.unpack(packed, self._values.get(name))
                 self._changed[name] = None
 

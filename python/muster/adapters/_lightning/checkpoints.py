@@ -33,9 +33,7 @@ class CheckpointFiles:
             patches.wrap(callback, "_link_checkpoint", self._link)
 
     def _listed(self) -> set[str]:
-        callbacks = [each for each in self._callbacks if self._lists and each.dirpath and each._fs.isdir(each.dirpath)]
-        found = [(each.dirpath, path) for each in callbacks for path in each._fs.ls(each.dirpath, detail=False)]
-        return {os.path.join(folder, os.path.basename(path)) for folder, path in found}
+        return {path for each in self._callbacks if self._lists and each.dirpath for path in _files_in(each.dirpath)}
 
     def _exists(self, plain: Callable[..., bool], path: str, trainer: Any) -> bool:
         exists = plain(path, trainer)
@@ -75,3 +73,10 @@ class CheckpointFiles:
         self._stale, self._text = set() if state is None else self._listed() - set(state.split("\n")), None
         if self._from_saved_state:
             self._stale &= self._noted()
+
+
+def _files_in(folder: str) -> list[str]:
+    from fsspec.core import url_to_fs  # it comes with Lightning
+
+    storage = url_to_fs(str(folder))[0]
+    return [os.path.join(folder, os.path.basename(path)) for path in storage.ls(folder, detail=False)] if storage.isdir(folder) else []

@@ -30,9 +30,10 @@ def follow_launch(package: Package, first_world_size: Callable[[], int]) -> None
             if named.get("strategy") == "auto" and max(world_size, first_world_size()) > 1:
                 named["strategy"] = "ddp"
         plain(self, *arguments, **named)
-        meant = len(self._parallel_devices) * self._num_nodes_flag
-        if meant != world_size and (automatic or meant == first_world_size()) and hasattr(self.strategy, "parallel_devices"):
-            _resize(self.strategy, world_size, self._parallel_devices[0])
+        devices = getattr(self.strategy, "parallel_devices", None)
+        meant = len(devices or ()) * getattr(self.strategy, "num_nodes", named.get("num_nodes", 1))
+        if devices and meant != world_size and (automatic or meant == first_world_size()):
+            _resize(self.strategy, world_size, devices[0])
 
     connector.__init__ = construct
 

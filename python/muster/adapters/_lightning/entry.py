@@ -1,8 +1,8 @@
 """One entry into `fit`, which lasts as long as one process group.
 
 Every rank takes Lightning's way from the start of `fit` to the start of its loop, with the counters at 0. There Muster
-restores the state, and the rest of the interrupted epoch runs. Lightning's own resume is not used, because it begins the
-epoch's data anew and drops the epoch's metrics.
+restores the state, and the rest of the interrupted epoch runs. Loops, callbacks, the datamodule and the precision plugin load
+their own `state_dict`. `fit(ckpt_path=...)` itself would begin the epoch's data anew and drop the epoch's metrics.
 """
 
 from __future__ import annotations
@@ -19,11 +19,12 @@ from ...run import Run
 from . import own_state, support
 from .batches import Batches
 from .checkpoints import CheckpointFiles
+from .counters import Counters
 from .first_start import FirstStart
 from .loggers import Logs
 from .package import Package
 from .patches import Patches
-from .progress import Counters, Flags, Plugins
+from .progress import Flags, Plugins
 from .steps import Steps
 
 
@@ -63,6 +64,7 @@ class Entry:
         if run.step:
             self._resume(restored["shared"], restored["own"])
         else:
+            self._own.look()  # `restore` may have written the buffers, which is not the work of training
             epoch = trainer.fit_loop.epoch_loop
             run.start_at(trainer.global_step if trainer.lightning_module.automatic_optimization else epoch._batches_that_stepped)
 

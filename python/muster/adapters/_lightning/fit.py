@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import copy
 import functools
 import os
@@ -14,6 +15,7 @@ from ... import adapters
 from ...run import Run
 from . import devices, support
 from .batches import Batches
+from .counters import Counters
 from .entry import Entry
 from .first_start import FirstStart
 from .hooks import Hooks
@@ -21,7 +23,7 @@ from .loggers import Logs
 from .own_state import OwnState
 from .package import Package
 from .patches import Patches
-from .progress import Counters, Flags
+from .progress import Flags
 
 
 class Fit:
@@ -62,7 +64,7 @@ class Fit:
             sharded=sharded,
             reenter=not sharded,  # `fully_shard` binds the module to its mesh for good
             cpu=strategy.root_device.type == "cpu",
-            backend=getattr(strategy, "_process_group_backend", None),
+            backend=getattr(strategy, "process_group_backend", None),
             inputs={"the training data": self._datasets()},
         )
 
@@ -172,10 +174,16 @@ class Fit:
         getattr(trainer.profiler, "current_actions", {}).clear()
         getattr(trainer.scaler, "_per_optimizer_states", {}).clear()
         if bar:
-            bar.reset_dataloader_idx_tracker()
-            getattr(bar, "_stop_progress", int)()
-            for name in ("_train_progress_bar", "_val_progress_bar"):
-                getattr(getattr(bar, name, None), "close", int)()
+            self._close(bar)
+
+    def _close(self, bar: Any) -> None:
+        trainer, stock = self._trainer, self._package.root.callbacks
+        bar.reset_dataloader_idx_tracker()
+        if isinstance(bar, stock.RichProgressBar):
+            stock.RichProgressBar.teardown(bar, trainer, trainer.lightning_module, trainer.state.fn)
+        for name in ("train_progress_bar", "val_progress_bar") if isinstance(bar, stock.TQDMProgressBar) else ():
+            with contextlib.suppress(TypeError):  # it has not been shown yet
+                getattr(bar, name).close()
 
 
 def _is_in_log_dir(trainer: Any, name: str) -> bool:

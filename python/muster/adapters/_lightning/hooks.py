@@ -63,9 +63,9 @@ class Hooks:
         if device.type == "cuda":
             torch.cuda.set_device(device)
         if several:
-            self._package.part("strategies.ddp").reset_seed()
+            self._package.fabric("utilities.seed").reset_seed()
             if not dist.is_initialized():
-                dist.init_process_group(trainer.strategy._get_process_group_backend())
+                dist.init_process_group(trainer.strategy.process_group_backend or ("nccl" if device.type == "cuda" else "gloo"))
         for owner, call_hook in own["prepare_data"]:
             if not spare and trainer.local_rank == 0 and (owner.prepare_data_per_node or trainer.node_rank == 0):
                 call_hook(trainer, "prepare_data")

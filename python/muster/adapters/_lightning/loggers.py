@@ -119,14 +119,16 @@ class _Events:
             self._writer.close()  # the next event opens a new file
             self._writer.filename_suffix += self._suffix
         self._sizes: dict[str, int] | None = None
-        patches.wrap(self._writer, "_get_file_writer", self._writes)
+        self._sees_writes = hasattr(self._writer, "_get_file_writer")  # of PyTorch or tensorboardX; it only saves listing the files
+        if self._sees_writes:
+            patches.wrap(self._writer, "_get_file_writer", self._writes)
 
     def _writes(self, plain: Callable[[], Any]) -> Any:
         self._sizes = None
         return plain()
 
     def length(self) -> dict[str, int]:
-        if self._sizes is None:
+        if self._sizes is None or not self._sees_writes:
             self._writer.flush()
             self._sizes = {entry.name: entry.stat().st_size for entry in os.scandir(self._folder) if entry.name.endswith(self._suffix)}
         return self._sizes

@@ -20,12 +20,14 @@ class Metrics:
     """Of this rank. The results of a validation need no record, because one that is cut short begins again."""
 
     def __init__(self, package: Package, trainer: Any, packer: Packer) -> None:
+        from torchmetrics import Metric  # it comes with Lightning
+
         self._stock = package.part("trainer.connectors.logger_connector.result")
         self._trainer, self._packer = trainer, packer
         self._results = trainer.fit_loop.epoch_loop._results
         self._settings: dict[str, tuple[Any, ...]] = {}
         modules = trainer.lightning_module.named_modules()
-        self._metrics = {name: module for name, module in modules if isinstance(module, self._stock.Metric)}
+        self._metrics = {name: module for name, module in modules if isinstance(module, Metric)}
 
     def state(self) -> dict[str, Any]:
         pack, connector = self._packer.pack, self._trainer._logger_connector
@@ -80,7 +82,8 @@ class Metrics:
         return True
 
     def _built(self, settings: Any, is_tensor: bool, has_reset: bool, updates: int, tensors: dict[str, Any]) -> Any:
-        meta = self._stock._Metadata(**settings[0])
+        known = {field.name for field in dataclasses.fields(self._stock._Metadata)}  # another version may have stored others
+        meta = self._stock._Metadata(**{name: value for name, value in settings[0].items() if name in known})
         meta.sync = self._stock._Sync(fn=self._trainer.strategy.reduce, **settings[1])
         result = self._stock._ResultMetric(meta, is_tensor).to(self._trainer.strategy.root_device)
         result.has_reset, result._update_count = has_reset, updates

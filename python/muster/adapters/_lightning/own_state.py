@@ -9,6 +9,7 @@ import torch
 from ...run import Run
 from . import values
 from .attributes import Attributes
+from .buffers import Buffers
 from .metrics import Metrics
 from .package import Package
 from .values import Packer
@@ -31,24 +32,16 @@ class OwnState:
         self.look()
 
     def look(self) -> None:
-        """Finds the running statistics of batch normalization. DDP gives those of rank 0 to the others, which then change them."""
-        trainer = self._trainer
-        layers = [each for each in trainer.lightning_module.modules() if isinstance(each, torch.nn.modules.batchnorm._NormBase)]
-        counts = trainer.is_global_zero or not getattr(trainer.model, "broadcast_buffers", True)
-        self._layers = [each for each in layers if counts and each.track_running_stats and not isinstance(each, torch.nn.SyncBatchNorm)]
-
-    def _statistics(self) -> list[torch.Tensor]:
-        tensors = [tensor for layer in self._layers for tensor in (layer.running_mean, layer.running_var)]
-        return [tensor for tensor in tensors if type(tensor) is torch.Tensor]
+        """Finds the buffers, which the strategy may have moved or wrapped."""
+        self._buffers = Buffers(self._trainer, self._packer)
 
     def state(self) -> dict[str, Any]:
-        statistics = self._statistics()
         outputs = self.outputs.items() if isinstance(self.outputs, dict) else ()
         return {
             "metrics": self._metrics.state(),
             "attributes": {each.label: each.state() for each in self._attributes},
             "datamodule": self._datamodule.state_dict() if self._datamodule else None,
-            "statistics": torch.cat(statistics) if statistics else None,
+            **self._buffers.state(),
             "outputs": None if self.outputs is None else {name: self._output(name, value) for name, value in outputs},
         }
 
@@ -70,10 +63,7 @@ class OwnState:
             self._datamodule.load_state_dict(state["datamodule"])
         for each in self._attributes:
             each.load(state["attributes"].get(each.label, {}))
-        statistics = self._statistics()
-        if statistics and state["statistics"] is not None:
-            for tensor, saved in zip(statistics, state["statistics"].split([len(each) for each in statistics])):
-                tensor.copy_(saved)
+        self._buffers.load(state)
         lost = self._metrics.load(state["metrics"]) + self._load_outputs(state["outputs"])
         if state.get("gained"):
             self._metrics.empty()
@@ -101,11 +91,13 @@ def _owners(package: Package, trainer: Any) -> list[tuple[str, Any, Any]]:
         owners.append((type(datamodule).__name__, datamodule, vars(stock.LightningDataModule())))
     for callback in trainer.callbacks:
         monitors = isinstance(callback, (stock.callbacks.ModelCheckpoint, stock.callbacks.EarlyStopping))
-        scripts = not type(callback).__module__.startswith(f"{package.name}.")
+        scripts = not package.owns(callback)
         if monitors or (scripts and not isinstance(callback, (stock.callbacks.ProgressBar, stock.callbacks.Timer))):
             name = type(callback).__name__
             alike = sum(label.partition("#")[0] == name for label, _, _ in owners)
-            owners.append((f"{name}#{alike + 1}" if alike else name, callback, {}))
+            # A pickle of these would name a class that another version may lack. The callback's `state_dict` has them.
+            typed = [key for key, value in vars(callback).items() if monitors and package.owns(value) and key in callback.state_dict()]
+            owners.append((f"{name}#{alike + 1}" if alike else name, callback, typed))
     return owners
 
 

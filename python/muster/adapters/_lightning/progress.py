@@ -1,9 +1,8 @@
-"""The state that all ranks share beside model and optimizers: where the loops stand, and what Lightning's own checkpoints
-keep of callbacks, of the precision plugin and of `on_save_checkpoint`."""
+"""The state that all ranks share beside model, optimizers and counters: the modes of layers and parameters, and what Lightning's
+own checkpoints keep of callbacks, of the precision plugin and of `on_save_checkpoint`."""
 
 from __future__ import annotations
 
-import collections
 import copy
 from typing import Any
 
@@ -11,48 +10,6 @@ import torch
 
 from ..._state.collective_state_dict import collectives
 from .package import Package
-
-
-class Counters:
-    """The counters and flags of the loops. `fit_loop.state_dict()` has only some of them, and takes long for each step."""
-
-    def __init__(self, trainer: Any) -> None:
-        fit = trainer.fit_loop
-        epoch, validation = fit.epoch_loop, fit.epoch_loop.val_loop
-        optimizer = epoch.automatic_optimization.optim_progress.optimizer
-        self._loops = fit, epoch, validation, epoch.automatic_optimization, epoch.manual_optimization
-        progress = {
-            "epochs": fit.epoch_progress,
-            "batches": epoch.batch_progress,
-            "schedulers": epoch.scheduler_progress,
-            "updates": optimizer.step,
-            "zero_grad": optimizer.zero_grad,
-            "manual_updates": epoch.manual_optimization.optim_step_progress,
-            "validation_batches": validation.batch_progress,
-        }
-        trackers = {f"{name}.{part}": getattr(each, part) for name, each in progress.items() for part in ("total", "current")}
-        self._fields: dict[str, tuple[Any, tuple[str, ...]]] = {
-            **{name: (tracker, tuple(vars(tracker))) for name, tracker in trackers.items()},
-            "batches": (epoch.batch_progress, ("is_last_batch",)),
-            "validation_batches": (validation.batch_progress, ("is_last_batch",)),
-            "trainer": (trainer, ("should_stop",)),
-            "checkpoint": (trainer._checkpoint_connector, ("_ckpt_path", "_user_managed")),
-            "fit": (fit, ("_restarting", "_last_train_dl_reload_epoch")),
-            "epoch": (epoch, ("_batches_that_stepped", "_skip_next_val")),
-            "validation": (validation, ("_has_run", "_last_val_dl_reload_epoch")),
-        }
-
-    def state(self) -> dict[str, Any]:
-        state: dict[str, Any] = {name: [getattr(owner, each) for each in fields] for name, (owner, fields) in self._fields.items()}
-        state["validated"] = dict(self._loops[2]._seen_batches_per_dataloader)
-        return state
-
-    def load(self, state: dict[str, Any]) -> None:
-        for loop in self._loops:
-            loop.on_iteration_done()  # it is no restart in Lightning's sense
-        for name, (owner, fields) in self._fields.items():
-            vars(owner).update(zip(fields, state[name]))
-        self._loops[2]._seen_batches_per_dataloader = collections.defaultdict(int, state["validated"])
 
 
 class Flags:

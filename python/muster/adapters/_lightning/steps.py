@@ -50,7 +50,7 @@ class Steps:
         patches.wrap(fit, "on_run_end", self._end)
         patches.wrap(epoch, "advance", self._advance)
         patches.wrap(epoch.val_loop, "run", self._validate)
-        patches.skip(epoch, "_broadcast_sigterm_tensor")  # Muster ends the run at a step
+        patches.skip(epoch, "_broadcast_sigterm_tensor")  # a collective in each batch; Muster ends the run at a step
         self._run.skipping.loss_ahead = lambda: self._mean_loss(self._ahead)
         if self._automatic and (self._wants_batch or self._run.skipping.acts):
             patches.wrap(epoch.automatic_optimization, "_training_step", self._training_step)
@@ -154,7 +154,7 @@ class Steps:
         epoch, logs = trainer.fit_loop.epoch_loop, trainer._logger_connector
         if batch is not None:
             batch = trainer.lightning_module._on_before_batch_transfer(trainer.precision_plugin.convert_input(batch), dataloader_idx=0)
-            batch = self._call._call_strategy_hook(trainer, "batch_to_device", batch, dataloader_idx=0)
+            batch = trainer.strategy.batch_to_device(batch, dataloader_idx=0)
         self._run.begin_tail()
         epoch._results.batch, epoch._results.batch_size = batch, None
         self._call_callbacks(trainer, "on_train_batch_end", self._own.outputs, batch, epoch.batch_idx)

@@ -9,7 +9,7 @@ from .package import Package
 
 PRECISIONS = ("Precision", "MixedPrecision", "HalfPrecision", "DoublePrecision")
 
-# They replace or swap weights, optimizers or loaders while training runs.
+# They replace or swap weights, optimizers or loaders while training runs. Not every version has all of them.
 CALLBACKS = (
     "BaseFinetuning",
     "BatchSizeFinder",
@@ -35,7 +35,7 @@ def why_unsupported(package: Package, trainer: Any, world_size: int) -> str | No
     if type(trainer.precision_plugin) not in [getattr(package.root.plugins, name) for name in PRECISIONS]:
         return f"Muster does not know the precision plugin {type(trainer.precision_plugin).__name__}"
     for callback in trainer.callbacks:
-        if isinstance(callback, tuple(getattr(package.root.callbacks, name) for name in CALLBACKS)):
+        if isinstance(callback, tuple(getattr(package.root.callbacks, name, ()) for name in CALLBACKS)):
             return f"Muster cannot undo what the callback {type(callback).__name__} does"
     if "dataloader_iter" in inspect.signature(module.training_step).parameters:
         return "training_step fetches its own batches from dataloader_iter"
@@ -62,7 +62,7 @@ def _strategy(package: Package, trainer: Any, world_size: int) -> str | None:
         return "the strategy starts its own processes (use strategy='ddp')"
     if getattr(strategy, "_ddp_comm_state", None) is not None:
         return "DDP's communication hook has a state"
-    if type(strategy.cluster_environment) is not package.part("trainer.connectors.accelerator_connector").TorchElasticEnvironment:
+    if type(strategy.cluster_environment) is not package.part("plugins.environments").TorchElasticEnvironment:
         return f"the Trainer takes its ranks from {type(strategy.cluster_environment).__name__}"
     return None
 

@@ -73,12 +73,3 @@ class Framework:
                 os.pwrite(file, self.logged.to_bytes(8, "little"), 0)
         finally:
             os.close(file)
-
-
-def unknown_version(name: str, version: str, oldest: tuple[int, int], needed: dict[Any, tuple[str, ...]]) -> str | None:
-    """needed: the private attributes that the adapter uses, by their owner"""
-    major, minor = (int(part) for part in version.split(".")[:2])
-    if major != oldest[0] or minor < oldest[1]:
-        return f"Muster does not know {name} {version}"
-    missing = [attribute for owner, attributes in needed.items() for attribute in attributes if not hasattr(owner, attribute)]
-    return f"{name} {version} has no `{missing[0]}`" if missing else None

@@ -2,26 +2,28 @@
 
 from __future__ import annotations
 
-import importlib
 import sys
 from collections.abc import Iterator
 from typing import Any, Callable
 
 from torch.utils.data import DistributedSampler
 
+from ..._private_names import has, lightning
 from ...run import Run
 from . import passes
-from .framework import Framework, unknown_version
+from .framework import Framework
 from .inventory import Inventory, parts_of
 
-OLDEST = (2, 6)
 REPLICATED = ("DDPStrategy", "SingleDeviceStrategy")
 PRECISIONS = ("Precision", "MixedPrecision", "HalfPrecision", "DoublePrecision")
 
 
 def install(wrappers: Any) -> None:
-    """Before the script's set-up."""
-    passes.follow(wrappers._FabricDataLoader, _begin)
+    """Before the script's set-up, perhaps while Fabric is being imported."""
+    package = wrappers.__name__.rpartition(".")[0]
+    own = {owner: names for owner, names in lightning.FABRIC.items() if owner.startswith("wrappers")}
+    if all(map(has, lightning.entries(package, own))):  # otherwise `objection` names what is missing
+        passes.follow(wrappers._FabricDataLoader, _begin)
 
 
 def _begin(loader: Any, is_new: bool, iterate: Callable[[Any], Iterator[Any]]) -> Iterator[Any]:
@@ -30,7 +32,8 @@ def _begin(loader: Any, is_new: bool, iterate: Callable[[Any], Iterator[Any]]) -
         wrappers._set_sampler_epoch(loader._dataloader, loader._num_iter_calls)
         loader._num_iter_calls += 1
     batches = iterate(loader._dataloader)
-    return batches if loader.device is None else (wrappers.move_data_to_device(batch, loader.device) for batch in batches)
+    move = sys.modules[f"{wrappers.__package__}.utilities"].move_data_to_device
+    return batches if loader.device is None else (move(batch, loader.device) for batch in batches)
 
 
 class OnFabric(Framework):
@@ -46,8 +49,7 @@ class OnFabric(Framework):
         self._inventory = Inventory(())
 
     def objection(self) -> str | None:
-        needed: dict[Any, tuple[str, ...]] = {self._module("wrappers"): ("_set_sampler_epoch", "move_data_to_device")}
-        unknown = unknown_version("Lightning Fabric", sys.modules[self._package.split(".")[0]].__version__, OLDEST, needed)
+        unknown = lightning.missing_in(self._package, lightning.FABRIC)
         strategy, precision = type(self.owner.strategy).__name__, type(self.owner.strategy.precision).__name__
         if unknown or (strategy in REPLICATED and precision in PRECISIONS):
             return unknown
@@ -89,9 +91,6 @@ class OnFabric(Framework):
         super().leave()
         if self._scaler is not None:
             self._scaler._per_optimizer_states.clear()  # or it refuses to unscale the gradients of the repeated step
-
-    def _module(self, name: str) -> Any:
-        return importlib.import_module(f"{self._package}.{name}")
 
 
 def _rebind(part: Any, run: Run) -> None:
