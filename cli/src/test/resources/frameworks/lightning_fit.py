@@ -1,19 +1,30 @@
-"""A Lightning script whose result depends on every kind of state: dropout, data order, schedulers, metrics and callbacks."""
+"""A Lightning script whose result depends on every kind of state: dropout, data order, schedulers, metrics and callbacks.
+
+The argument `fsdp` shards the model. It waits for a stop after step $STOP_AT.
+"""
 
 from __future__ import annotations
 
 import os
+import sys
+import time
 from pathlib import Path
 from typing import Any
 
-import lightning
+import lightning.pytorch as lightning
 import probe
 import torch
 import torchmetrics
-from lightning.pytorch.callbacks import EarlyStopping, ModelCheckpoint
-from lightning.pytorch.loggers import CSVLogger
 from torch.optim import lr_scheduler
 from torch.utils.data import DataLoader, TensorDataset, random_split
+
+
+def await_stop() -> None:
+    """Until the order to halt has reached this rank, so that training cannot end before it."""
+    Path("awaits-stop").touch()
+    worker = sys.modules["muster._agent.script"].session._worker
+    while not worker.agent.halts(worker.form["generation"]):
+        time.sleep(0.01)
 
 
 class Data(lightning.LightningDataModule):
@@ -49,6 +60,8 @@ class Classifier(lightning.LightningModule):
     def on_train_batch_end(self, outputs: Any, batch: list[torch.Tensor], index: int) -> None:
         self.seen += float(outputs["loss"]) + float(batch[0].sum())
         probe.step(self.global_step)
+        if os.environ.get("STOP_AT") == str(self.global_step):
+            await_stop()
 
     def validation_step(self, batch: list[torch.Tensor], index: int) -> None:
         self.validation_losses.append(torch.nn.functional.cross_entropy(self.layers(batch[0]), batch[1]))
@@ -66,22 +79,44 @@ class Classifier(lightning.LightningModule):
         return [optimizer], [each_step, lr_scheduler.StepLR(optimizer, 1, 0.9), on_plateau]
 
 
-class Checkpoints(ModelCheckpoint):
+class Sharded(Classifier):
+    """Nothing synchronizes its buffers."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.register_buffer("input_sum", torch.zeros(16))
+
+    def on_train_batch_start(self, batch: list[torch.Tensor], index: int) -> None:
+        self.input_sum += batch[0].sum(0)
+
+    def configure_model(self) -> None:
+        from torch.distributed.fsdp import fully_shard
+
+        for layer in (self.layers[0], self.layers):
+            fully_shard(layer, mesh=self.device_mesh["data_parallel"])
+
+
+class Checkpoints(lightning.callbacks.ModelCheckpoint):
     def _save_checkpoint(self, trainer: lightning.Trainer, filepath: str) -> None:
         super()._save_checkpoint(trainer, filepath)
         probe.mark(f"saved={trainer.current_epoch}")
 
 
 lightning.seed_everything(1)
-model = Classifier()
-checkpoints, stopping = Checkpoints(monitor="validation_loss", save_top_k=-1), EarlyStopping("validation_loss", patience=9)
+with open("versions.log", "a", encoding="utf-8") as versions:
+    print(lightning.__name__, lightning.__version__, file=versions)
+sharded = "fsdp" in sys.argv
+model = Sharded() if sharded else Classifier()
+checkpoints = Checkpoints(monitor="validation_loss", save_top_k=-1)
+stopping = lightning.callbacks.EarlyStopping("validation_loss", patience=9)
 trainer = lightning.Trainer(
     accelerator="cpu",
     devices=2,
+    strategy=lightning.strategies.ModelParallelStrategy(data_parallel_size=2, tensor_parallel_size=1) if sharded else "auto",
     max_epochs=4,
     accumulate_grad_batches=2,
     callbacks=[checkpoints, stopping],
-    logger=CSVLogger("logs"),
+    logger=lightning.loggers.CSVLogger("logs"),
     log_every_n_steps=1,
 )
 trainer.fit(model, Data())
