@@ -26,6 +26,7 @@ class Progress:
         self._agent = agent = script.connected()
         self.by_script = False  # the script calls `muster.step`, and its numbers win over those of a hook
         self._of: int | None = None
+        self._ends_recovery = script.session is not None  # under --elastic, the master waits for the first step
         self._losses = LossWatch()
         remark = CANNOT_SKIP if agent.checks.get("loss-spike") in ("skip", "back") else ""
         self._spikes = SpikeReport(agent, agent.generation, remark=remark)
@@ -63,6 +64,9 @@ class Progress:
             self._spikes.after(number, loss, units)
         self._page.begins(number + 1)
         self._page.applied(number, duration_ns, shown if loss is None else loss, units * 1e9 / duration_ns)
+        if self._ends_recovery and number > 0:
+            self._ends_recovery = False
+            self._agent.link.send("stepped", generation=self._agent.generation, step=number)
 
     def enter(self, phase: Phase) -> None:
         if phase != self.phase:

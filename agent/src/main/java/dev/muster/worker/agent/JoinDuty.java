@@ -31,6 +31,9 @@ final class JoinDuty {
   private final AwaitedFetch fetch = new AwaitedFetch();
   private final List<LocalGroup> retired = new ArrayList<>();
 
+  /** Of a script that is restarted as a whole: its first step, and 0 before. -1 for all others. */
+  private long scriptStep = -1;
+
   JoinDuty(
       NodeId node,
       MasterLink link,
@@ -71,6 +74,7 @@ final class JoinDuty {
 
   private void enter(LocalGroup next, AgentAction.Span span, Effects<AgentEvent> fx) {
     current.becomes(next);
+    scriptStep = -1;
     revoking.forget(fx);
     checkpoints.entered(next);
     fx.note(
@@ -210,7 +214,10 @@ final class JoinDuty {
     if (milestone == Milestone.RESTORED) {
       crew.update(worker, w -> w.holding(Math.max(w.heldStep(), step)));
     }
-    if (!before && group.allPassed(milestone) && group.active()) {
+    boolean stepped = milestone == Milestone.STEPPED;
+    boolean news = !before || stepped && scriptStep == 0 && step > 0;
+    if (news && group.allPassed(milestone) && group.active()) {
+      scriptStep = stepped && (before || step == 0) ? step : scriptStep;
       long at = milestone == Milestone.JOINED ? group.start().step() : step;
       link.tell(new ToMaster.Reached(node, group.generation(), milestone, at), fx);
       if (fx.buggified(Buggify.MILESTONES_AGAIN, generation)) {
@@ -239,7 +246,8 @@ final class JoinDuty {
     }
     for (Milestone milestone : Milestone.values()) {
       if (group.allPassed(milestone)) {
-        long first = Math.min(group.start().step() + 1, link.terms().job().steps());
+        long next = Math.min(group.start().step() + 1, link.terms().job().steps());
+        long first = scriptStep < 0 ? next : scriptStep;
         long step = milestone == Milestone.STEPPED ? first : group.start().step();
         link.tell(new ToMaster.Reached(node, group.generation(), milestone, step), fx);
       }

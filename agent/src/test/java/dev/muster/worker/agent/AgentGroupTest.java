@@ -62,6 +62,19 @@ class AgentGroupTest {
   }
 
   @Test
+  void givenScriptThatBeginsWithoutStep_whenItMakesOne_thenTheMasterHearsOfThatOnce() {
+    a.welcomed().ready(2).clear().running(2);
+    for (long step : List.of(0L, 21L)) {
+      a.on(new AgentEvent.Said(worker(0), new FromWorker.Stepped(1, step)));
+      a.on(new AgentEvent.Said(worker(1), new FromWorker.Stepped(1, step)));
+    }
+    assertThat(a.sent(ToMaster.Reached.class))
+        .filteredOn(reached -> reached.milestone() == Milestone.STEPPED)
+        .extracting(ToMaster.Reached::step)
+        .containsExactly(0L, 21L);
+  }
+
+  @Test
   void givenAJobOnGpus_whenFormed_thenEachMemberIsToldItsOwn() {
     a.gpus = JobSpec.Gpus.NCCL;
     a.welcomed().ready(2).clear().running(2);

@@ -6,6 +6,7 @@ import dev.muster.master.page.Words;
 import dev.muster.protocol.run.Anomaly;
 import dev.muster.protocol.run.Event;
 import dev.muster.protocol.run.GroupFormed;
+import dev.muster.protocol.run.Recovery;
 import java.time.Instant;
 import java.time.ZoneId;
 import java.time.format.DateTimeFormatter;
@@ -86,6 +87,7 @@ public final class EventLines {
         yield List.of();
       }
       case "generation.formed" -> managed ? formed(event) : started(event);
+      case "recovery.restarted" -> recovered(event, event.text());
       case "recovery.done" -> recovered(event, EventText.of(event) + nextGroup());
       case "group.grown", "group.changed" -> {
         trains();
@@ -148,7 +150,7 @@ public final class EventLines {
   }
 
   private String nextGroup() {
-    return next == null ? "" : "; " + EventText.group(next);
+    return next == null || next.lostSteps() == Recovery.UNKNOWN ? "" : "; " + EventText.group(next);
   }
 
   /** A group can end without a failed worker, such as by a broken collective: then say why. */

@@ -80,6 +80,9 @@ public final class ProgressLine {
   }
 
   private static String step(Progress p) {
+    if (p.step() == 0 && p.steps() <= 0) {
+      return "no step seen"; // a script may make steps without reporting them
+    }
     return "step " + p.step() + (p.steps() > 0 ? "/" + p.steps() : "");
   }
 

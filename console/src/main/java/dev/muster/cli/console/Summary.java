@@ -137,7 +137,7 @@ public final class Summary {
         Figures.ms(r.regroupMs()),
         Figures.ms(r.stateMs()),
         Figures.ms(r.firstStepMs()),
-        r.stepsRedone(),
+        r.stepsRedone() == Recovery.UNKNOWN ? "-" : r.stepsRedone(),
         r.cause());
   }
 

@@ -76,7 +76,7 @@ record Metric(
               view -> Map.of("", (double) view.job().recoveries())),
           gauge(
               "muster_last_recovery_seconds",
-              "Time from the last failure to the next committed step.",
+              "Time from the last failure to the next step seen, or else the restart.",
               v -> v.job().lastRecoverySeconds()),
           new Metric(
               "muster_losses_total",

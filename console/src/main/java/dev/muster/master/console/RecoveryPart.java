@@ -23,7 +23,8 @@ final class RecoveryPart {
         "<h2>{}{}</h2><p class=\"lead\">{}</p>",
         Words.plural(view.recoveries().size(), "recovery"),
         longest.isPresent() ? took + Words.milliseconds(longest.getAsDouble()) : "",
-        "Time from the failure to the next committed step, newest first.");
+        "Time from the failure to the next committed step, or to the restart if no first step was"
+            + " seen; newest first.");
     page.raw("<div class=\"scroll\"><table class=\"figures\"><thead><tr><th>generation<th>total")
         .raw("<th>detect<th>decide<th>revoke<th>regroup<th>state<th>first step")
         .raw("<th class=\"note\">cause</tr></thead><tbody>");

@@ -126,7 +126,7 @@ public interface JobMXBean {
       @Description("Read standard error instead of standard output") boolean errors,
       @Description("Offset of the first byte") long from);
 
-  /** Phases in seconds, NaN when unknown. */
+  /** Phases in seconds, NaN when unknown; steps are -1 then. */
   record RecoveryRow(
       long generation,
       String cause,

@@ -3,6 +3,7 @@ package dev.muster.master.page;
 import dev.muster.protocol.run.Event;
 import dev.muster.protocol.run.GroupFormed;
 import dev.muster.protocol.run.JobDetail;
+import dev.muster.protocol.run.Recovery;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.regex.Pattern;
@@ -69,6 +70,9 @@ public final class EventText {
   /** How many workers train, from which step, and where their state came from. */
   public static String group(GroupFormed group) {
     var workers = Words.plural(group.workers(), "worker");
+    if (group.lostSteps() == Recovery.UNKNOWN) {
+      return "the script starts again with " + workers;
+    }
     var text =
         group.startStep() == 0
             ? "training starts with " + workers
@@ -135,12 +139,14 @@ public final class EventText {
       return event.text();
     }
     var took = SECONDS.matcher(event.text());
-    return "checkpoint of step %d saved%s"
-        .formatted(step.longValue(), took.find() ? " in " + took.group() : "");
+    // The time includes the training until that step.
+    var after = took.find() ? ", %s after it was requested".formatted(took.group()) : "";
+    return "checkpoint of step %d saved%s".formatted(step.longValue(), after);
   }
 
   private static String recovered(Event event) {
-    if (!(event.fields().get("totalMs") instanceof Number totalMs)) {
+    long redone = event.fields().get("stepsRedone") instanceof Number n ? n.longValue() : 0;
+    if (!(event.fields().get("totalMs") instanceof Number totalMs) || redone == Recovery.UNKNOWN) {
       return event.text();
     }
     var how =
@@ -152,6 +158,11 @@ public final class EventText {
           case "RESTART" -> " by rolling back";
           default -> "";
         };
+    if (event.fields().get("scriptStep") instanceof Number step) {
+      how =
+          " by restarting the script, which has made step %d; %s redone"
+              .formatted(step.longValue(), redone == 1 ? "1 step is" : redone + " steps are");
+    }
     // Always in one unit: scripts compare this number.
     return "recovered in " + Math.round(totalMs.doubleValue()) + " ms" + how;
   }

@@ -114,7 +114,7 @@ final class Incidents {
         ms(fields, "stateMs"),
         ms(fields, "firstStepMs"),
         ms(fields, "totalMs"),
-        whole(fields, "stepsRedone"),
+        whole(fields, "stepsRedone", Recovery.UNKNOWN),
         Recovery.Kind.valueOf(String.valueOf(fields.get("kind")).toUpperCase(Locale.ROOT)));
   }
 

@@ -70,6 +70,34 @@ class EventLinesTest {
   }
 
   @Test
+  void givenScriptRestartedAsWhole_whenItMakesItsFirstStep_thenThatEndsTheRecovery() {
+    var restarted = "restarted the script after 621 ms; it had reached step 22";
+    var fields = Map.<String, Object>of("totalMs", 10_621, "stepsRedone", 2, "scriptStep", 21);
+    assertThat(
+            shown(
+                true,
+                exited(KILLED, 1),
+                revoked(KILLED),
+                formed(0, -1, ""),
+                formed(0, -1, ""),
+                event("recovery.restarted", restarted),
+                new Event(0, "recovery.done", "detect 1.5", fields)))
+        .containsExactly(
+            KILLED,
+            restarted,
+            "recovered in 10621 ms by restarting the script, which has made step 21;"
+                + " 2 steps are redone");
+  }
+
+  @Test
+  void givenScriptWhoseStepsAreNotSeen_whenRestarted_thenNoRecoveryIsClaimed() {
+    var restarted = "restarted the script after 621 ms";
+    var done = new Event(0, "recovery.done", restarted, Map.of("totalMs", 621, "stepsRedone", -1));
+    assertThat(shown(true, exited(KILLED, 1), revoked(KILLED), formed(0, -1, ""), done))
+        .containsExactly(KILLED, restarted);
+  }
+
+  @Test
   void givenStockScript_whenRestarted_thenOnlyTheFailureAndTheRestartAreShown() {
     var members = Map.<String, Object>of("members", List.of("n0/0", "n0/1", "n0/2"));
     assertThat(

@@ -76,7 +76,7 @@ class AnomaliesShownTest {
   void givenAnomalies_whenPrinted_thenEveryTerminalViewHasTheEvidenceAndTheDoubt() {
     assertThat(new EventLines(true, text -> false, ZoneOffset.UTC).of(EVENT))
         .containsExactly("00:00:00.000  rank 2 differs", "00:00:00.000    evidence: tensor=w");
-    assertThat(ProgressLine.text(progress, 1, 0)).startsWith("step 0  in doubt");
+    assertThat(ProgressLine.text(progress, 1, 0)).startsWith("no step seen  in doubt");
     var top = new TopScreen().lines(view(), new Size(80, 80));
     assertThat(top.getFirst()).startsWith("run r  RUNNING, in doubt");
     assertThat(top).containsSequence("  " + HEADLINE, "    rank 2 differs");

@@ -60,6 +60,7 @@ final class WorkerLifecycle {
     var worker = fleet.add(ready.worker(), fx.nowNs());
     fleet.ready(worker, true, fx.nowNs());
     worker.reached(ready.pid(), ready.endpoint());
+    worker.loading(ready.unit().isEmpty() && state.spec().worker().ownGroups(), fx.nowNs());
     if (!ready.unit().isEmpty()) { // else a script that has not come to its training yet
       figures.counts(ready.unit());
       state.sharded(ready.sharded());

@@ -68,7 +68,8 @@ public sealed interface FromWorker extends LocalMessage {
 
   /**
    * First committed step of a generation, the last one if none was left; later ones show in the
-   * control page only.
+   * control page only. A script that is restarted as a whole sends step 0 when it begins, and the
+   * first step that it reports after that.
    */
   record Stepped(long generation, long step) implements FromWorker {}
 

@@ -9,7 +9,8 @@ import java.util.regex.Pattern;
 /**
  * The workers of a trainer formed a group: {@code generation.formed} of {@code events.jsonl}.
  *
- * @param lostSteps committed before, and given up
+ * @param lostSteps committed before, and given up; {@link Recovery#UNKNOWN} for a script that is
+ *     restarted as a whole, and may resume from a checkpoint of its own
  * @param goesBack on purpose, to go on with other data; else nobody is left who holds them
  * @param reason why now
  * @param source what the state is read from, {@code memory} or {@code storage}; empty: its members

@@ -11,8 +11,8 @@ package dev.muster.protocol.run;
  * @param regroupMs until the new group is connected
  * @param stateMs until every member holds the state
  * @param firstStepMs until the first step of the new group is committed
- * @param totalMs of all phases
- * @param stepsRedone steps begun again because they had not been committed
+ * @param totalMs of all phases that are known
+ * @param stepsRedone steps that are made again, or {@link #UNKNOWN}
  */
 public record Recovery(
     long generation,
@@ -27,11 +27,14 @@ public record Recovery(
     long stepsRedone,
     Kind kind) {
 
+  /** A number of steps that Muster could not count. */
+  public static final long UNKNOWN = -1;
+
   /** Where the replacement came from. */
   public enum Kind {
     /** A warm spare took the place. */
     SPARE,
-    /** A new process was started. */
+    /** A new process was started, or a spare that was still loading took the place. */
     COLD,
     /** Nobody took the place; the group is smaller. */
     SHRINK,

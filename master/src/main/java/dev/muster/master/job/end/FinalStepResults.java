@@ -64,7 +64,12 @@ public final class FinalStepResults {
     if (!job.grouped() && !rankZero) {
       return false;
     }
-    status.says(Doing.FINISHING, "the last step is committed; rank 0 evaluates", fx);
+    status.says(
+        Doing.FINISHING,
+        job.restartsAsWhole()
+            ? "the script has ended"
+            : "the last step is committed; rank 0 evaluates",
+        fx);
     fleet.worker(message.worker()).ifPresent(w -> fleet.finished(w, true));
     evaluated = rankZero ? message : evaluated;
     return true;

@@ -261,14 +261,18 @@ public final class JobEndDecision {
     if (!finish.evaluated() || finish.othersAwaited() || state.ending()) {
       return;
     }
-    if (persisting.lastAwaited()) {
+    if (persisting.lastAwaited() && !state.restartsAsWhole()) {
       if (finish.awaitCheckpoint(fx)) {
         persisting.lastBegins(fx);
       }
     } else {
+      boolean unseen = state.restartsAsWhole() && state.committedStep() == 0;
+      boolean unsaved = persisting.behind() && !state.restartsAsWhole();
       succeeds(
-          "committed " + state.committedStep() + " steps",
-          persisting.behind() ? FinalStepResults.CHECKPOINT_NS : SAVES_NOTHING,
+          unseen
+              ? "the script ended on all ranks"
+              : "committed " + state.committedStep() + " steps",
+          unsaved ? FinalStepResults.CHECKPOINT_NS : SAVES_NOTHING,
           fx);
     }
   }

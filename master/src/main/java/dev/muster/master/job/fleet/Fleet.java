@@ -343,6 +343,7 @@ public final class Fleet {
     change(
         worker,
         () -> {
+          worker.warmNs = worker.ready ? worker.warmNs : nowNs;
           worker.ready = ready;
           worker.readyNs = nowNs;
         });

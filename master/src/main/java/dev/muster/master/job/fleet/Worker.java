@@ -11,6 +11,8 @@ public final class Worker {
   private String endpoint = "";
   boolean ready;
   long readyNs;
+  long warmNs; // since when it needs nothing but a rank and the state
+  private boolean loading; // ready, but its script has not come to its training
   boolean finished;
   boolean condemned;
   boolean leftOut;
@@ -48,6 +50,19 @@ public final class Worker {
   /** Since when it is. */
   public long readyNs() {
     return readyNs;
+  }
+
+  /** Notes whether its script has yet to come to its training. */
+  public void loading(boolean still, long nowNs) {
+    if (loading && !still) {
+      warmNs = nowNs;
+    }
+    loading = still;
+  }
+
+  /** Returns whether it was a warm spare at that time: started, connected and loaded. */
+  public boolean wasWarm(long atNs) {
+    return launchedNs < atNs && !loading && warmNs <= atNs;
   }
 
   /** Whether it is through with the last step. */

@@ -170,7 +170,7 @@ public final class GroupFormation {
     ledger.begins(state.highest(), startStep);
     long lost = Math.max(0, steps.committed() - startStep);
     steps.goOnFrom(startStep);
-    noteFormed(reason, lost, back, discards, fx);
+    noteFormed(reason, steps.asWhole() ? Recovery.UNKNOWN : lost, back, discards, fx);
     seating.formed(former, fx);
     if (recoveries.underWay()) {
       recoveries.formed(
@@ -214,10 +214,10 @@ public final class GroupFormation {
           ? Recovery.Kind.SHRINK
           : Recovery.Kind.REBUILD;
     }
-    boolean cold =
+    boolean warm =
         newcomers.stream()
-            .anyMatch(w -> fleet.worker(w).orElseThrow().launchedNs >= recoveries.heardNs());
-    return cold ? Recovery.Kind.COLD : Recovery.Kind.SPARE;
+            .allMatch(w -> fleet.worker(w).orElseThrow().wasWarm(recoveries.heardNs()));
+    return warm ? Recovery.Kind.SPARE : Recovery.Kind.COLD;
   }
 
   private void noteFormed(

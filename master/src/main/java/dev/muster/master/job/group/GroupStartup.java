@@ -176,13 +176,24 @@ public final class GroupStartup {
       fleet.restored(step);
       state.restored();
     }
+    if (milestone == Milestone.STEPPED) {
+      steps.asWhole(step == 0 && state.spec().worker().ownGroups());
+    }
   }
 
   /** All have made it. */
   void end(Effects<JobEvent> fx) {
     state.enter(Phase.TRAINING);
     says(fx);
-    recoveries.end(state.group(), fx);
+    recoveries.end(state.group(), steps.asWhole(), fx);
+  }
+
+  /** A script that is restarted as a whole tells of its first step after its group has begun. */
+  void reachedLater(ToMaster.Reached event, Effects<JobEvent> fx) {
+    if (steps.asWhole() && event.milestone() == Milestone.STEPPED && event.step() > 0) {
+      steps.reached(event.step());
+      recoveries.scriptStepped(event.step(), fx);
+    }
   }
 
   /** That it trains, in which layout if not the job's own, and without whom. */

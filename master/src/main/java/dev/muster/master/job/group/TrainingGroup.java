@@ -320,6 +320,8 @@ public final class TrainingGroup implements GroupLife {
   public void reached(ToMaster.Reached event, Effects<JobEvent> fx) {
     if (joins(event.generation())) {
       anomalies.reached(event);
+    } else if (state.phase() == Phase.TRAINING && state.isNewest(event.generation())) {
+      joining.reachedLater(event, fx);
     }
     if (joins(event.generation()) && joining.reached(event, fx)) {
       fx.cancel(OVERDUE);

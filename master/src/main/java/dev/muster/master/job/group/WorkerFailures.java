@@ -72,10 +72,10 @@ public final class WorkerFailures {
     fx.note(
         WorkerNote.of(
             "worker.exited",
-            text + " after step " + Math.max(exited.appliedStep(), 0),
+            steps.unseen() ? text : text + " after step " + Math.max(exited.appliedStep(), 0),
             job.group(),
             worker,
-            exited.appliedStep()));
+            steps.unseen() ? -1 : exited.appliedStep()));
     if (worker.condemned()) {
       lostHolders.ended(worker.id);
       return Optional.empty();
@@ -130,7 +130,8 @@ public final class WorkerFailures {
   private Failure failure(Worker worker, FailureKind kind, Exit exit, String error) {
     int rank = job.group().rankOf(worker.id).orElse(-1);
     var generation = rank < 0 ? Generation.NONE : job.group().generation();
-    return new Failure(worker.id, rank, generation, job.committedStep(), kind, exit, error);
+    long step = steps.unseen() ? -1 : job.committedStep();
+    return new Failure(worker.id, rank, generation, step, kind, exit, error);
   }
 
   private String describe(Worker worker) {

@@ -131,6 +131,9 @@ public final class CheckpointCommit implements Rounds.Port {
     if (job.phase() != Phase.TRAINING) {
       return Optional.of("the job is not training: " + status.text() + "; try again when it is");
     }
+    if (job.restartsAsWhole()) {
+      return Optional.of("the script does not recover in place, so only it can save its state");
+    }
     var underWay = rounds.underWaySoon(nowNs);
     return underWay.isPresent()
         ? Optional.of("step %d is already being saved to storage".formatted(underWay.getAsLong()))

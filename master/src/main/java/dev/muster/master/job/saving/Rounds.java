@@ -104,6 +104,9 @@ public final class Rounds {
    * @param passedNs since the last round began
    */
   private void arm(long passedNs, Effects<JobEvent> fx) {
+    if (job.restartsAsWhole()) {
+      return; // there is no snapshot to send
+    }
     long intervalNs = paced() ? pacing.chosenNs(fx) : port.intervalNs();
     if (intervalNs > 0) {
       long settledNs = Math.min(intervalNs, BEATS_AHEAD * job.config().beatNs());
@@ -169,7 +172,7 @@ public final class Rounds {
 
   private String late(long nowNs) {
     var missing = sent.missing();
-    return "step %d has not arrived %.0f s after it was requested, and the next one is waiting: %s"
+    return "step %d is still being saved %.0f s after it was requested, so the next one waits: %s"
         .formatted(
             round.step,
             (nowNs - round.sinceNs) / 1e9,

@@ -220,6 +220,11 @@ public final class JobState implements JobSize, JobHistory {
   }
 
   @Override
+  public boolean restartsAsWhole() {
+    return steps.asWhole();
+  }
+
+  @Override
   public boolean sharded() {
     return sharded;
   }

@@ -41,6 +41,9 @@ public interface JobView {
   /** Newest step that is known to be committed. */
   long committedStep();
 
+  /** Returns whether the script keeps its state to itself, and is restarted as a whole. */
+  boolean restartsAsWhole();
+
   /** Each worker holds a part of the state. */
   boolean sharded();
 

@@ -13,7 +13,9 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
+import java.util.Optional;
 import java.util.Set;
+import java.util.stream.Stream;
 
 /**
  * Measures how long each recovery of a job takes, from the failure to the next group's first step.
@@ -38,9 +40,15 @@ public final class Recoveries {
     this.evidence = evidence;
   }
 
-  /** In the order in which they ended. */
+  /** In the order in which they ended; last a restart of the script that no step has followed. */
   public List<Recovery> done() {
-    return List.copyOf(done);
+    return Stream.concat(done.stream(), restartWithoutStep().stream()).toList();
+  }
+
+  private Optional<Recovery> restartWithoutStep() {
+    return Optional.ofNullable(clock)
+        .filter(open -> open.restarted() != null)
+        .map(open -> open.reportRestart(evidence.behind(open.revoked)));
   }
 
   /** How many have ended. */
@@ -105,6 +113,7 @@ public final class Recoveries {
 
   /** A group ends to take in more workers: nothing failed. */
   public void grow(GroupEndCause cause, Generation revoked, long nowNs) {
+    restartWithoutStep().ifPresent(done::add);
     clock = RecoveryClock.ofGrowth(cause, revoked, nowNs);
     wished = false;
     draining = false;
@@ -163,8 +172,12 @@ public final class Recoveries {
     }
   }
 
-  /** The group trains: tells how long it took, if it came out of a recovery. */
-  public void end(Group group, Effects<JobEvent> fx) {
+  /**
+   * The group has begun: tells how long it took, if it came out of a recovery.
+   *
+   * @param asWhole it runs the script from its first line, and has made no step yet
+   */
+  public void end(Group group, boolean asWhole, Effects<JobEvent> fx) {
     if (clock == null) {
       return;
     }
@@ -190,11 +203,44 @@ public final class Recoveries {
           "the group grew to %d workers in %.0f ms; generation %s trains"
               .formatted(
                   group.worldSize(), (fx.nowNs() - ended.heardNs()) / 1e6, group.generation()));
+    } else if (asWhole) {
+      restarted(ended, group.generation(), fx);
     } else {
       var recovery = ended.report(group.generation(), evidence.behind(ended.revoked));
-      done.add(recovery);
-      fx.note(new Observation("recovery.done", text(recovery), fields(recovery, ended.cause())));
+      add(recovery, text(recovery), fields(recovery, ended.cause()), fx);
     }
+  }
+
+  /** Of a script that has reported steps before, the recovery goes on until the next one. */
+  private void restarted(RecoveryClock restart, Generation generation, Effects<JobEvent> fx) {
+    restart.restarted(generation);
+    var recovery = restart.reportRestart(evidence.behind(restart.revoked));
+    var text = "restarted the script after %d ms; ".formatted(Math.round(recovery.totalMs()));
+    if (restart.lostSteps() && !restart.grows) {
+      clock = restart;
+      fx.note("recovery.restarted", text + "it had reached step " + restart.reachedBefore());
+    } else {
+      text += "when it trains again, and how many steps it redoes, is not known";
+      add(recovery, text, fields(recovery, restart.cause()), fx);
+    }
+  }
+
+  /** A script that is restarted as a whole has made its first step, which has this number. */
+  public void scriptStepped(long step, Effects<JobEvent> fx) {
+    if (clock == null || clock.restarted() == null) {
+      return;
+    }
+    var recovery = clock.reportFirstStep(step, fx.nowNs(), evidence.behind(clock.revoked));
+    var fields = fields(recovery, clock.cause());
+    fields.put("scriptStep", step);
+    clock = null;
+    add(recovery, text(recovery), fields, fx);
+  }
+
+  private void add(
+      Recovery recovery, String text, Map<String, Object> fields, Effects<JobEvent> fx) {
+    done.add(recovery);
+    fx.note(new Observation("recovery.done", text, fields));
   }
 
   private static String text(Recovery r) {
@@ -233,7 +279,9 @@ public final class Recoveries {
     fields.put("revokeMs", r.revokeMs());
     fields.put("regroupMs", r.regroupMs());
     fields.put("stateMs", r.stateMs());
-    fields.put("firstStepMs", r.firstStepMs());
+    if (Double.isFinite(r.firstStepMs())) {
+      fields.put("firstStepMs", r.firstStepMs());
+    }
     fields.put("stepsRedone", r.stepsRedone());
     if (cause.worker() != null) {
       fields.put("worker", cause.worker().toString());

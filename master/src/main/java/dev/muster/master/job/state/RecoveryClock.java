@@ -26,6 +26,7 @@ public final class RecoveryClock {
   private Recovery.Kind kind = Recovery.Kind.REBUILD;
   private long stepsLost;
   private int incidents = 1;
+  private Generation restarted; // runs the script again, and has made no step; null: none does
 
   public RecoveryClock(GroupEndCause cause, Generation revoked, long nowNs) {
     this(cause, revoked, false, nowNs);
@@ -58,6 +59,7 @@ public final class RecoveryClock {
   public void decided(long nowNs) {
     decidedNs = nowNs;
     decisionTookNs = NOT_MEASURED;
+    restarted = null;
   }
 
   /** The event that decided it has been handled. */
@@ -89,8 +91,27 @@ public final class RecoveryClock {
   }
 
   public void formed(Recovery.Kind kind, long stepsLost) {
-    this.kind = kind;
+    // A rollback, or a replacement, stands even if the group that made it ends before its step.
+    if (!lostSteps() && kind != Recovery.Kind.REBUILD) {
+      this.kind = kind;
+    }
     this.stepsLost = Math.max(this.stepsLost, stepsLost);
+  }
+
+  /** Returns the step that a script had reached before it was restarted as a whole. */
+  long reachedBefore() {
+    return stepsLost;
+  }
+
+  /** Returns the group whose first step is awaited after it has begun, or null. */
+  Generation restarted() {
+    return restarted;
+  }
+
+  /** This group runs the script again from its first line. */
+  void restarted(Generation generation) {
+    restarted = generation;
+    kind = Recovery.Kind.RESTART;
   }
 
   /** Whether a group had to start from before the last committed step. */
@@ -111,6 +132,10 @@ public final class RecoveryClock {
    * @param evidence put behind the cause
    */
   public Recovery report(Generation generation, String evidence) {
+    return report(generation, evidence, ms(steppedNs - restoredNs), stepsLost);
+  }
+
+  private Recovery report(Generation generation, String evidence, double firstMs, long redone) {
     String more = incidents == 1 ? "" : " and " + (incidents - 1) + " more";
     long tookNs = Math.clamp(decisionTookNs, 0, Math.max(0, revokedNs - decidedNs));
     return new Recovery(
@@ -121,10 +146,22 @@ public final class RecoveryClock {
         ms(revokedNs - decidedNs - tookNs),
         ms(joinedNs - revokedNs),
         ms(restoredNs - joinedNs),
-        ms(steppedNs - restoredNs),
+        firstMs,
         ms(detectNs + steppedNs - heardNs),
-        stepsLost,
+        redone,
         kind);
+  }
+
+  /** Reports a restart of the script whose first step was not seen. */
+  Recovery reportRestart(String evidence) {
+    return report(restarted, evidence, Double.NaN, Recovery.UNKNOWN);
+  }
+
+  /** Reports a restart of the script, which has chosen by itself where to resume. */
+  Recovery reportFirstStep(long step, long nowNs, String evidence) {
+    steppedNs = nowNs;
+    long redone = Math.max(0, reachedBefore() - (step - 1));
+    return report(restarted, evidence, ms(steppedNs - restoredNs), redone);
   }
 
   private static double ms(long ns) {

@@ -16,6 +16,8 @@ public final class StepProgress {
   private boolean lastTold; // by a member of the group that has ended
   private long told; // newest that agents knew of when they registered
   private boolean someRestored; // a node has told that its members hold the state of the group
+  private boolean asWhole;
+  private boolean anySeen;
 
   /** None is made yet. */
   public StepProgress(LostHolders lostHolders) {
@@ -52,6 +54,22 @@ public final class StepProgress {
   /** Somebody holds this step, so it is committed. */
   public void reached(long step) {
     committed = Math.max(committed, step);
+    anySeen |= step > 0;
+  }
+
+  /** Returns whether the script keeps its state to itself, and is restarted as a whole. */
+  public boolean asWhole() {
+    return asWhole;
+  }
+
+  /** Notes what a group has shown when it began. */
+  public void asWhole(boolean restarted) {
+    asWhole = restarted;
+  }
+
+  /** Returns whether the script may make steps of which none has been reported. */
+  public boolean unseen() {
+    return asWhole && !anySeen;
   }
 
   /** An agent that registers knows of this one. */
@@ -67,6 +85,7 @@ public final class StepProgress {
   /** As the journal says, which knows of no later one. */
   public void replayed(long step) {
     committed = step;
+    anySeen |= step > 0;
   }
 
   /** The group is told to begin; nobody knows how far it will come. */

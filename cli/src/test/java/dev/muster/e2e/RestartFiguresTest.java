@@ -1,0 +1,48 @@
+package dev.muster.e2e;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import dev.muster.protocol.run.Recovery;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.extension.RegisterExtension;
+
+/** What Muster says of a script under {@code --elastic} that it restarts as a whole. */
+@Tag("scripts")
+@Timeout(Await.TEST_SECONDS)
+class RestartFiguresTest {
+  @RegisterExtension final MusterRuns muster = new MusterRuns();
+
+  private MusterProcess run(String steps) {
+    muster.environment("PYTHON_EXEC", Torch.current());
+    var script = Torch.script("resumes_by_itself.py").toString();
+    var folder = muster.directory().toString();
+    return muster.run("--elastic", "--nproc-per-node", "2", script, folder, steps);
+  }
+
+  @Test
+  void givenScriptThatTellsItsSteps_whenItResumesByItself_thenTheRedoneOnesAreCounted() {
+    var run = run("told");
+    assertThat(run.awaitResult().recoveries())
+        .as(run.output())
+        .extracting(Recovery::stepsRedone)
+        .containsExactly(2L);
+    assertThat(run.output())
+        .contains("it had reached step 22", "which has made step 21; 2 steps are redone")
+        .contains("succeeded: committed 30 steps")
+        .doesNotContain("committed steps are redone");
+  }
+
+  @Test
+  void givenScriptWhoseStepsAreNotSeen_whenItIsRestarted_thenNoStepIsCounted() {
+    var run = run("untold");
+    assertThat(run.awaitResult().recoveries())
+        .as(run.output())
+        .extracting(Recovery::stepsRedone)
+        .containsExactly(Recovery.UNKNOWN);
+    assertThat(run.output())
+        .contains("restarted the script after ", "succeeded: the script ended on all ranks")
+        .doesNotContain("recovered in", "step 0", "committed", " -1 ");
+  }
+}
