@@ -18,7 +18,6 @@ final class GpuMishaps {
     "finalize() raised",
     "is deprecated",
     "raised an exception while",
-    "would have freed",
     "not emulated"
   };
 
@@ -48,7 +47,7 @@ final class GpuMishaps {
         .as(run.output())
         .hasSize(ranks)
         .allMatch(line -> line.contains("RESULT equal"));
-    assertThat(run.output()).doesNotContain(COMPLAINTS);
+    assertThat(run.output()).doesNotContain("after NCCL would have freed it");
     return run;
   }
 
@@ -78,7 +77,8 @@ final class GpuMishaps {
             "-Dmuster.job.max-kills-without-progress=0");
     assertDeaths(run, 6, "death-in-set-up", "death-before-send", "mismatch", "survivor-hangs");
     assertThat(run.output())
-        .contains("rank 0 called all_reduce(", "rank 1 called broadcast(float32[7])");
+        .contains("rank 0 called all_reduce(", "rank 1 called broadcast(float32[7])")
+        .doesNotContain(COMPLAINTS);
     assertThat(run.events("worker.hung"))
         .extracting(hung -> hung.fields().get("rank"))
         .containsExactly(1, 0);

@@ -8,8 +8,6 @@ import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.util.ArrayList;
-import java.util.List;
 import java.util.regex.Pattern;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
@@ -21,9 +19,9 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /**
- * Recovery in place with PyTorch's CUDA build and its ProcessGroupNCCL, on emulated GPUs. After
- * every run each rank must have the parameters that the CPU computes without any failure, and only
- * the ranks that had a mishap may have ended.
+ * Recovery in place with PyTorch's CUDA build and its NCCL backend, on emulated GPUs. After every
+ * run each rank must have the parameters that the CPU computes without any failure, and only the
+ * ranks that had a mishap may have ended.
  */
 @Timeout(Await.TEST_SECONDS)
 @Tag("gpus")
@@ -36,41 +34,11 @@ class GpuRecoveryTest {
 
   @RegisterExtension final MusterRuns muster = new MusterRuns();
 
+  private GpuMishaps gpus;
+
   @BeforeEach
   void needsTheEmulator() {
-    EmulatedGpus.environment().forEach(muster::environment);
-    muster.environment("PYTHONPATH", Path.of("..", "python").toAbsolutePath().toString());
-    muster.environment("MISHAPS", muster.directory().toString());
-    muster.environment("XDG_CACHE_HOME", shared.resolve("cache").toString());
-    muster.workIn(shared);
-  }
-
-  /** The options are those of the script, the flags those of {@code muster run}. */
-  private MusterProcess train(int ranks, String options, String... flags) {
-    muster.environment("OPTIONS", options);
-    var words = new ArrayList<>(List.of("--elastic", "--preload"));
-    words.addAll(
-        List.of("--nproc-per-node", List.of(flags).contains("--apart") ? "1" : "" + ranks));
-    words.addAll(List.of(flags));
-    words.add(Torch.script("gpu_mishaps.py").toString());
-    var run = muster.run(words.toArray(String[]::new));
-    assertThat(run.awaitResult().exitCode()).as(run.output()).isZero();
-    assertThat(lines(run, "RESULT "))
-        .as(run.output())
-        .hasSize(ranks)
-        .allMatch(line -> line.contains("RESULT equal"));
-    return run;
-  }
-
-  private static List<String> lines(MusterProcess run, String part) {
-    return run.output().lines().filter(line -> line.contains(part)).toList();
-  }
-
-  private void assertDeaths(MusterProcess run, int deaths, String... mishaps) {
-    assertThat(run.events("worker.exited")).as(run.output()).hasSize(deaths);
-    for (var mishap : mishaps) {
-      assertThat(muster.directory().resolve(mishap + ".happened")).exists();
-    }
+    gpus = new GpuMishaps(muster, EmulatedGpus.environment(), shared);
   }
 
   private static void assertNoWaitForTheWatchdog(Result result) {
@@ -81,18 +49,19 @@ class GpuRecoveryTest {
   @Test
   @Tag("gate")
   void givenForkedRanks_whenEachIsKilledInTurn_thenTheOtherKeepsItsProcess() {
-    assertDeaths(train(2, ""), 0);
-    var run = train(2, "--steps 40", "--fail", "rank=1@step=15", "--fail", "rank=0@step=30");
-    assertDeaths(run, 2);
+    gpus.assertDeaths(gpus.train(2, ""), 0);
+    var run = gpus.train(2, "--steps 40", "--fail", "rank=1@step=15", "--fail", "rank=0@step=30");
+    gpus.assertDeaths(run, 2);
     assertNoWaitForTheWatchdog(run.awaitResult());
-    assertThat(lines(run, "RESULT ")).allMatch(line -> line.endsWith("the rank was forked"));
+    assertThat(GpuMishaps.lines(run, "RESULT "))
+        .allMatch(line -> line.endsWith("the rank was forked"));
   }
 
   @Test
   void givenADeathInSetUpAndTwoHangs_whenRankZeroWaitsForThem_thenItIsSpared() {
     var options = "--steps 30 --death-in-set-up --hang 10 --hang-at-item 20";
-    var run = train(2, options, "-Dmuster.job.hang.floor=4s");
-    assertDeaths(run, 3, "death-in-set-up", "hang", "hang-at-item");
+    var run = gpus.train(2, options, "-Dmuster.job.hang.floor=4s");
+    gpus.assertDeaths(run, 3, "death-in-set-up", "hang", "hang-at-item");
     assertThat(run.events("worker.hung"))
         .extracting(hung -> hung.fields().get("rank"))
         .containsExactly(1, 1);
@@ -101,21 +70,22 @@ class GpuRecoveryTest {
   /** Its own abort has then destroyed the group. */
   @Test
   void givenARankWithoutMemory_whenItLeavesItsGroupFirst_thenNoProcessEnds() {
-    assertDeaths(train(2, "--out-of-memory 6", "--elastic-batch", "16:4,8"), 0, "out-of-memory");
+    gpus.assertDeaths(
+        gpus.train(2, "--out-of-memory 6", "--elastic-batch", "16:4,8"), 0, "out-of-memory");
   }
 
   @Test
   void givenASourceThatDiesWhileItSends_whenTheTransferIsAborted_thenNothingOfItCounts() {
     muster.environment("GPU_EMULATOR_ABORT_MS", "500");
-    var run = train(2, "--steps 40 --source-dies 10", "--fail", "rank=1@step=20");
-    assertDeaths(run, 2, "source-dies");
+    var run = gpus.train(2, "--steps 40 --source-dies 10", "--fail", "rank=1@step=20");
+    gpus.assertDeaths(run, 2, "source-dies");
   }
 
   @Test
   void givenALossThatTheWatchdogSeesFirst_whenTheGroupIsLeft_thenNoRankWaitsForItsSleep() {
     muster.environment("GPU_EMULATOR_PEER_LOSS", "error");
-    var run = train(2, "--connection-ends 6");
-    assertDeaths(run, 1, "connection-ends");
+    var run = gpus.train(2, "--connection-ends 6");
+    gpus.assertDeaths(run, 1, "connection-ends");
     assertNoWaitForTheWatchdog(run.awaitResult());
   }
 
@@ -123,7 +93,7 @@ class GpuRecoveryTest {
   void givenAWatchdogThatDoesNotSleep_whenItSeesALossFirst_thenNoAbortedAllReduceIsApplied() {
     muster.environment("GPU_EMULATOR_PEER_LOSS", "error");
     muster.environment("TORCH_NCCL_WAIT_TIMEOUT_DUMP_MILSEC", "10");
-    assertDeaths(train(2, "--connection-ends 6"), 1, "connection-ends");
+    gpus.assertDeaths(gpus.train(2, "--connection-ends 6"), 1, "connection-ends");
   }
 
   /**
@@ -136,8 +106,8 @@ class GpuRecoveryTest {
     muster.environment("GPU_EMULATOR_PEER_LOSS", "error");
     muster.environment("TORCH_NCCL_HEARTBEAT_TIMEOUT_SEC", "3");
     muster.environment("TORCH_NCCL_WAIT_TIMEOUT_DUMP_MILSEC", "500");
-    var run = train(2, "--steps 11 --pause 1 --connection-ends 3");
-    assertDeaths(run, 1, "connection-ends");
+    var run = gpus.train(2, "--steps 11 --pause 1 --connection-ends 3");
+    gpus.assertDeaths(run, 1, "connection-ends");
     try (var files = Files.walk(muster.directory())) {
       for (var file : files.filter(Files::isRegularFile).toList()) {
         assertThat(Files.readString(file, StandardCharsets.ISO_8859_1))
@@ -148,8 +118,8 @@ class GpuRecoveryTest {
 
   @Test
   void givenARestoredSurvivor_whenItTrains_thenItNeedsNoMoreDeviceMemoryThanTheNewRank() {
-    var run = train(2, "--width 1024 --layers 16 --steps 6", "--fail", "rank=1@step=3");
-    assertDeaths(run, 1);
+    var run = gpus.train(2, "--width 1024 --layers 16 --steps 6", "--fail", "rank=1@step=3");
+    gpus.assertDeaths(run, 1);
     var bytesPerParameter =
         Pattern.compile("MEMORY training in generation 2: ([0-9.]+)")
             .matcher(run.output())
@@ -163,8 +133,9 @@ class GpuRecoveryTest {
   @Test
   void givenAShardedModelThatFillsTwoThirdsOfTheDevice_whenItIsRestored_thenItFits() {
     muster.environment("GPU_EMULATOR_MIB", "1000");
-    var run = train(2, "--sharded --width 1024 --layers 32 --steps 4", "--fail", "rank=1@step=3");
-    assertDeaths(run, 1);
+    var run =
+        gpus.train(2, "--sharded --width 1024 --layers 32 --steps 4", "--fail", "rank=1@step=3");
+    gpus.assertDeaths(run, 1);
     assertThat(run.output()).doesNotContain("OutOfMemoryError");
   }
 
@@ -172,15 +143,16 @@ class GpuRecoveryTest {
   @Test
   void givenTwoHosts_whenRanksDieAtAnyMoment_thenNoOtherDoes() {
     muster.environment("NCCL_MULTI_RANK_GPU_ENABLE", "1");
-    var run = train(2, "--steps 45 --random-deaths 3", "--nnodes", "2", "--apart");
-    assertDeaths(run, 3, "random-2");
+    var run = gpus.train(2, "--steps 45 --random-deaths 3", "--nnodes", "2", "--apart");
+    gpus.assertDeaths(run, 3, "random-2");
   }
 
   /** A mesh and its sends have communicators of their own. */
   @ParameterizedTest
   @ValueSource(strings = {"--steps 100", "--steps 60 --sharded"})
   void givenThreeRanks_whenOneDiesSixTimesAtAnyMoment_thenNoOtherDoes(String options) {
-    var run = train(3, options + " --random-deaths 6", "-Dmuster.job.max-kills-without-progress=0");
-    assertDeaths(run, 6, "random-5");
+    var run =
+        gpus.train(3, options + " --random-deaths 6", "-Dmuster.job.max-kills-without-progress=0");
+    gpus.assertDeaths(run, 6, "random-5");
   }
 }

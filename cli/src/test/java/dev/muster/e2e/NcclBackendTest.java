@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import java.io.File;
 import java.io.IOException;
 import java.nio.file.Path;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
@@ -12,6 +13,7 @@ import org.junit.jupiter.api.io.TempDir;
 
 /** What Muster assumes of the NCCL backend of today's PyTorch, on emulated GPUs. */
 @Timeout(Await.TEST_SECONDS)
+@Tag("gpus")
 class NcclBackendTest {
   @RegisterExtension final MusterRuns muster = new MusterRuns();
 
@@ -27,7 +29,7 @@ class NcclBackendTest {
       throws IOException {
     var emulator = EmulatedGpus.environment();
     var mishaps = new GpuMishaps(muster, emulator, folder);
-    var site = folder.resolve("site-packages");
+    var site = muster.directory().resolve("site-packages");
     new RenamedLibrary(Libraries.python("pytorch"), "torch", site)
         .rename("_new_group_with_tag", "distributed/distributed_c10d.py");
     muster.environment(

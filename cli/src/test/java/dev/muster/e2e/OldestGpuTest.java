@@ -1,6 +1,7 @@
 package dev.muster.e2e;
 
 import java.nio.file.Path;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
@@ -8,6 +9,7 @@ import org.junit.jupiter.api.io.TempDir;
 
 /** Recovery in place with PyTorch 2.14 and its ProcessGroupNCCL, on emulated GPUs. */
 @Timeout(Await.TEST_SECONDS)
+@Tag("gpus")
 class OldestGpuTest {
   @RegisterExtension final MusterRuns muster = new MusterRuns();
 
