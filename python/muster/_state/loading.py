@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 from typing import Any
 
 import torch
@@ -44,7 +45,24 @@ def load(own: Any, state: Any) -> None:
                 for name, tensor in mine.items():
                     write(_own(tensor), _own(state[name]))
             return
-    own.load_state_dict(state)
+    entries = _by_parameter(own, state) if isinstance(own, Optimizer) and type(own).state_dict is Optimizer.state_dict else {}
+    with getattr(torch.optim, "preserve_state_dtype_on_load", contextlib.nullcontext)():  # from PyTorch 2.16 on
+        own.load_state_dict(state)
+    for parameter, saved in entries.items():
+        _undo_casts(own.state[parameter], saved)
+
+
+def _by_parameter(optimizer: Optimizer, saved: dict[str, Any]) -> dict[torch.Tensor, Any]:
+    groups = zip(optimizer.param_groups, saved["param_groups"])
+    pairs = (pair for group, saved_group in groups for pair in zip(group["params"], saved_group["params"]))
+    return {parameter: saved["state"][index] for parameter, index in pairs if isinstance(saved["state"].get(index), dict)}
+
+
+def _undo_casts(loaded: dict[str, Any], saved: dict[str, Any]) -> None:
+    """PyTorch casts a loaded state to its parameter's dtype, which would round the float32 moments of a bfloat16 model."""
+    for key, tensor in saved.items():
+        if key != "step" and torch.is_tensor(tensor) and torch.is_tensor(loaded.get(key)) and loaded[key].dtype != tensor.dtype:
+            loaded[key] = tensor.to(loaded[key].device)
 
 
 @torch.no_grad()

@@ -8,6 +8,7 @@ import torch
 
 from .._tensors.parts import Part
 from .._tensors.skeleton import leaves
+from .loading import load
 
 
 def is_zero(value: Any) -> bool:
@@ -57,7 +58,7 @@ class ZeroShard:
         }
         for group, outer in zip(local["param_groups"], whole.param_groups):
             group.update({key: value for key, value in outer.items() if key != "params"})
-        whole.optim.load_state_dict(local)
+        load(whole.optim, local)
 
 
 def _unmarked(value: Any, own: Any) -> Any:
