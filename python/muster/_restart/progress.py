@@ -13,6 +13,8 @@ from .._agent.watch import LOOK_SECONDS, MOVES_SECONDS, PhaseWatch
 from .._checks.collective_watch import CollectiveWatch, Membership
 from .._checks.spike_report import SpikeReport
 from .._data.nonfinite_loss import LossWatch
+from .._private_names.torch import COLLECTIVE_CHECK
+from .rank import say
 
 CANNOT_SKIP = "; only a script that recovers in place (muster run --elastic) can skip it"
 
@@ -41,6 +43,8 @@ class Progress:
         threading.Thread(target=self._watch, daemon=True, name="muster-watch").start()
         if os.environ.get("TORCHELASTIC_USE_AGENT_STORE") == "True":
             atexit.register(CollectiveWatch(agent, self._page, _membership(agent.generation)).exits)
+            if self._first and agent.generation == 1 and not COLLECTIVE_CHECK.works:
+                say(COLLECTIVE_CHECK.notice())
 
     def _watch(self) -> None:
         while True:
