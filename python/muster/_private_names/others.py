@@ -5,9 +5,10 @@ IF_PRESENT = (
     "torch.utils.tensorboard:SummaryWriter._get_file_writer",  # reopens a closed writer, to purge repeated steps
 )
 
-# What a forked rank draws anew, since its parent has drawn it at an import.
+# What a forked rank draws or reads anew, since its parent has done so at an import.
 OF_PRELOAD = (
     "numpy.random.mtrand:_rand",
+    "lightning.fabric.utilities.rank_zero:_get_rank",
     "multiprocess.process:_current_process",
     "rich.style:_id_generator",
     "sympy.core.symbol:Dummy._prng",

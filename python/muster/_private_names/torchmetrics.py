@@ -1,4 +1,4 @@
-"""The private names of TorchMetrics that Lightning's adapter relies on. `Metric.state_dict` omits what an epoch has accumulated."""
+"""The private names of TorchMetrics that Muster relies on. `Metric.state_dict` omits what an epoch has accumulated."""
 
 METRIC = tuple(
     f"torchmetrics:Metric.{name}"

@@ -23,7 +23,7 @@ FOLDER = re.compile(r"checkpoint-(\d+)")
 
 
 def attach(module: ModuleType) -> None:
-    callback = type("MusterCallback", (Events, sys.modules["transformers.trainer_callback"].TrainerCallback), {})
+    callback: Any = type("MusterCallback", (Events, sys.modules["transformers.trainer_callback"].TrainerCallback), {})
     callback.lacking = missing("transformers", RESTARTS)
 
     @around(module.Trainer, "train")

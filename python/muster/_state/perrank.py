@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import enum
+import functools
 from typing import Any, Callable, NamedTuple
 
 import torch
 from torch.utils.data import DataLoader
 
+from .._private_names import missing, torchmetrics
 from .._tensors.parts import DTensor, Part
 from .._tensors.skeleton import leaves
 from . import rng, validation, zero
@@ -182,10 +184,18 @@ def _is_metric(value: Any) -> bool:
     return any(each.__module__.startswith("torchmetrics.") for each in type(value).__mro__)
 
 
+@functools.lru_cache(maxsize=None)
+def _probe_metrics() -> None:
+    lacking = missing("torchmetrics", torchmetrics.METRIC)
+    if lacking:
+        validation.warn(f"what a metric has accumulated may be wrong after a recovery, because {lacking}")
+
+
 class _Metric:
     """A metric or collection of TorchMetrics, whose `state_dict` leaves out what it has accumulated."""
 
     def __init__(self, metric: Any) -> None:
+        _probe_metrics()
         self._parts = {name: part for name, part in metric.named_modules() if hasattr(part, "_defaults")}
 
     def state_dict(self) -> dict[str, Any]:
