@@ -15,6 +15,7 @@ import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
 import java.util.Optional;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
@@ -24,6 +25,7 @@ import org.junit.jupiter.api.extension.RegisterExtension;
  * logged losses after a kill, the loss of all ranks, and a stop.
  */
 @Timeout(Await.TEST_SECONDS)
+@Tag("frameworks")
 class LightningConformanceTest {
   private static final String SCRIPT = "lightning_fit.py";
   private static final String FALLS_BACK = "the script does not recover in place";
@@ -44,6 +46,8 @@ class LightningConformanceTest {
   }
 
   @Test
+  @Tag("gate")
+  @Tag("newest")
   void givenTodaysLightning_whenKilledAndStopped_thenItEndsAsUnderTorchrun() {
     var runs = new FrameworkRuns(muster, SCRIPT);
     assertResumes(runs, stoppedAfterKillsInPlace(runs));
@@ -101,6 +105,7 @@ class LightningConformanceTest {
 
   /** It was stopped under Lightning 2.6.6, and only its checkpoint is left. */
   @Test
+  @Tag("gate")
   void givenCheckpointOfAnEarlierRelease_whenTheLineIsRepeated_thenItEndsAsUnderTorchrun()
       throws Exception {
     var archive = getClass().getResource("/stored/29a0adb9/named-lightning.tar.gz");

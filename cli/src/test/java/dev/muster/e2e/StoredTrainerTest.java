@@ -10,12 +10,16 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.regex.Pattern;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
 
 /** A Trainer run that an earlier release stored resumes after an upgrade of transformers too. */
 @Timeout(Await.TEST_SECONDS)
+@Tag("frameworks")
+@Tag("gate")
+@Tag("newest")
 class StoredTrainerTest {
   private static final Pattern RESULT = Pattern.compile("RESULT ([0-9.]+)");
 

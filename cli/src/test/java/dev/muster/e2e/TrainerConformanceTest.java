@@ -10,6 +10,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.Optional;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
@@ -19,6 +20,7 @@ import org.junit.jupiter.api.extension.RegisterExtension;
  * after a kill, the loss of all ranks, and a stop.
  */
 @Timeout(Await.TEST_SECONDS)
+@Tag("frameworks")
 class TrainerConformanceTest {
   private static final String SCRIPT = "trainer_conformance.py";
   private static final String FALLS_BACK = "the script does not recover in place";
@@ -48,6 +50,8 @@ class TrainerConformanceTest {
   }
 
   @Test
+  @Tag("gate")
+  @Tag("newest")
   void givenTodaysTransformers_whenKilledAndStopped_thenItEndsAsUnderTorchrun() {
     assertConforms(Libraries.frameworks());
   }

@@ -2,12 +2,14 @@ package dev.muster.e2e;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
 
 /** Trainer with FSDP2 recovers in place, on emulated GPUs. */
 @Timeout(Await.TEST_SECONDS)
+@Tag("frameworks")
 class TrainerFsdpTest {
   @RegisterExtension final MusterRuns muster = new MusterRuns();
 

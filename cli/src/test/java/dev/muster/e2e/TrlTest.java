@@ -7,12 +7,14 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.util.List;
 import java.util.regex.Pattern;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
 
 /** Unchanged scripts for TRL's trainers recover in place. */
 @Timeout(Await.TEST_SECONDS)
+@Tag("frameworks")
 class TrlTest {
   private static final Pattern NOISE =
       Pattern.compile("(?i)warn|error|traceback|leaked|deprecat|\\[transformers]|\\[[EW]0 ");
@@ -46,6 +48,7 @@ class TrlTest {
   }
 
   @Test
+  @Tag("newest")
   void givenDpo_whenRanksDieInStepAndEvaluation_thenItEndsAsUnderTorchrun() {
     var runs = new FrameworkRuns(muster, "trl_dpo.py");
 
