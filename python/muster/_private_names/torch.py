@@ -25,6 +25,7 @@ SCALER = "torch.cuda.amp:GradScaler._per_optimizer_states | torch.amp:GradScaler
 VERSION = "torch:Tensor._version"
 BUFFERS = "torch.nn:Module._buffers"
 SPARSE_VALUES = "torch:Tensor._values"
+SHARDED_MODULES = "torch.distributed._composable_state:_module_state_mapping"  # for FSDP2 under Trainer
 
 
 class Feature:

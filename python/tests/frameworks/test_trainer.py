@@ -18,9 +18,12 @@ import pytest
 import torch
 import transformers
 from muster import Run, adapters
+from muster._state.validation import StateError
 from muster.adapters._transformers import checkpoints, support
 from muster.adapters._transformers.batch import Split, split
 from muster.adapters._transformers.call import TrainCall
+from muster.adapters._transformers.patches import Patches
+from muster.adapters._transformers.resuming import Resume
 from transformers import LlamaConfig, LlamaForCausalLM, Trainer, TrainerCallback, TrainingArguments, set_seed
 
 sys.path.insert(0, str(Path(__file__).parents[1]))
@@ -109,6 +112,14 @@ class Counts(TrainerCallback):
         self.own += [random.random()] if state.is_world_process_zero else []
 
 
+class WithOwnFile(Trainer):
+    """Its checkpoints have a file more, which Muster's state lacks."""
+
+    def _load_optimizer_and_scheduler(self, checkpoint: str | None) -> None:
+        if checkpoint:
+            Path(checkpoint, "average.pt").read_bytes()
+
+
 def collate(rows: list[dict[str, Any]]) -> dict[str, torch.Tensor]:
     tokens = torch.stack([torch.as_tensor(row["input_ids"]) for row in rows])
     return {"input_ids": tokens.masked_fill(torch.rand(tokens.shape) < 0.2, 0), "labels": tokens}
@@ -121,6 +132,7 @@ def llama() -> LlamaForCausalLM:
 
 def build(job: Job, folder: str, stream: bool = False, communicates: bool = False, init: bool = False, **arguments: Any) -> Trainer:
     set_seed(1)
+    kind = arguments.pop("kind", Trainer)
     usual = {"max_steps": 8, "per_device_train_batch_size": 4, "gradient_accumulation_steps": 2, "logging_steps": 2, "learning_rate": 0.01}
     intervals = {"eval_strategy": "steps", "eval_steps": 2, "save_steps": 4}
     args = TrainingArguments(folder, use_cpu=True, report_to="none", disable_tqdm=True, **{**usual, **intervals, **arguments})
@@ -128,7 +140,7 @@ def build(job: Job, folder: str, stream: bool = False, communicates: bool = Fals
     training = data.select(range(36)).to_iterable_dataset(num_shards=2) if stream else data.select(range(40))
     model = {"model_init": llama} if init else {"model": llama()}
     callbacks = [Counts(job, communicates), Points(job)]
-    return Trainer(args=args, data_collator=collate, train_dataset=training, eval_dataset=data.select(range(8)), callbacks=callbacks, **model)
+    return kind(args=args, data_collator=collate, train_dataset=training, eval_dataset=data.select(range(8)), callbacks=callbacks, **model)
 
 
 def outcome(trainer: Trainer) -> Any:
@@ -156,6 +168,7 @@ CASES: dict[str, tuple[dict[str, Any], list[tuple[str, int, int]]]] = {
         {"logging_steps": 0.25, "save_steps": 0.5, "restore_callback_states_from_checkpoint": True, "ignore_data_skip": True},
         [("step", 3, 0), ("step", 5, 1)],
     ),
+    "subclass": ({"kind": WithOwnFile, "max_steps": 3}, [("step", 3, 1)]),
     "own checkpoint": ({"checkpoint": "calm/checkpoint-4"}, [("step", 5, 0), ("step", 6, 1), ("evaluation", 6, 0), ("step", 7, 1)]),
 }
 
@@ -209,6 +222,16 @@ def test_any_version_is_taken_and_what_it_lacks_is_named(monkeypatch: pytest.Mon
         assert "has other parameters" in support.lacking(transformers.trainer)
     monkeypatch.delattr("accelerate.optimizer.patch_optimizer_step")
     assert "has no patch_optimizer_step" in support.lacking(transformers.trainer)
+
+
+def test_a_trainer_that_has_not_asked_for_the_position_does_not_train(tmp_path: Path) -> None:
+    plain = transformers.TrainerState.load_from_json
+    with Patches() as patches:
+        resume = Resume(build(Job(0, []), str(tmp_path)), patches, 3, mock.Mock())
+        assert transformers.TrainerState.load_from_json(os.path.join(resume.checkpoint, "trainer_state.json")).global_step == 3
+        with pytest.raises(StateError, match="does not take its position"):
+            resume.begins()
+        assert transformers.TrainerState.load_from_json == plain and not os.path.exists(resume.checkpoint)
 
 
 def test_a_set_up_that_cannot_recover_in_place_is_named(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -6,7 +6,6 @@ import copy
 from typing import Any
 
 import torch
-from torch.distributed import _composable_state
 
 
 class Unsharded:
@@ -23,6 +22,8 @@ class Unsharded:
 
     def put_back(self) -> None:
         """The shards stay with whoever else holds them."""
+        from torch.distributed import _composable_state  # probed only if Trainer uses FSDP2
+
         self.release()
         for layer, kind, attributes in self._layers:
             _composable_state._module_state_mapping.pop(layer, None)

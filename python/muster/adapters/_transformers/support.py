@@ -11,6 +11,7 @@ import torch
 
 from ... import _private_names
 from ..._private_names import accelerate, transformers
+from ..._private_names.torch import SHARDED_MODULES
 
 # Methods by which a subclass leaves the loop that the adapter follows.
 LOOPS = ("_inner_training_loop", "_run_epoch", "_init_training_state", "get_resumed_dataloader")
@@ -40,7 +41,10 @@ def _other_parameters(module: Any) -> str | None:
 def unsupported(trainer: Any, trial: Any) -> str | None:
     """Decided before the first step, and alike on all ranks."""
     feature = _feature(trainer, trial)
-    return f"Trainer does not recover in place with {feature}" if feature else _subclass(trainer) or _not_distributed(trainer)
+    if feature:
+        return f"Trainer does not recover in place with {feature}"
+    missing = _private_names.missing("torch", [SHARDED_MODULES]) if trainer.is_fsdp_enabled else None
+    return missing or _subclass(trainer) or _not_distributed(trainer)
 
 
 def _feature(trainer: Any, trial: Any) -> str | None:
