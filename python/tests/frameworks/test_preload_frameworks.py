@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 import subprocess
 import sys
 from pathlib import Path
@@ -61,6 +62,11 @@ LIBRARIES = (
 )
 
 
+def printed(errors: str) -> tuple[str, int]:
+    """Without Triton, PyTorch warns as it is imported, with time and process. A forked rank prints that before the script's lines."""
+    return re.subn(r"(?m)^W\d{4} .* triton not found; .*\n", "", errors)
+
+
 def test_given_the_frameworks_when_a_rank_is_forked_then_all_are_preloaded_and_it_equals_a_started_one(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -83,7 +89,7 @@ def test_given_the_frameworks_when_a_rank_is_forked_then_all_are_preloaded_and_i
         agent.end()
         agent.socket.close()
 
-    assert [(status, err) for status, _, err in ends] == [(0, first.stderr)] * 2
+    assert [(status, printed(err)) for status, _, err in ends] == [(0, printed(first.stderr))] * 2
     started, forked, zero = (json.loads(out.splitlines()[-1]) for out in (first.stdout, ends[0][1], ends[1][1]))
     assert set(LIBRARIES.split()) - set(forked["preloaded"]) == set()
     assert forked["same"] == started["same"]
