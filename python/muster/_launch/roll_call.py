@@ -15,6 +15,7 @@ from .record import Record
 
 PAUSE_SECONDS_MIN, PAUSE_SECONDS_MAX = 0.0005, 0.05
 PASSED = "passed"
+ABSENT = "(absent)"  # `compare_set` returns this for a key that is not set; the store of PyTorch 1.13 has no `check`
 
 # The answers of all members are summed in one counter.
 PRESENT, NEW, AS_WHOLE = 1, 1 << 20, 1 << 40
@@ -90,10 +91,10 @@ class RollCall:
 
     def _get(self, key: str, seconds: float = math.inf) -> bytes:
         started = time.monotonic()
-        while not self._store.check([key]):
+        while (value := bytes(self._store.compare_set(key, ABSENT, ABSENT))) == ABSENT.encode():
             waited = time.monotonic() - started
             if self._is_over(min(max(waited / 10, PAUSE_SECONDS_MIN), PAUSE_SECONDS_MAX)):
                 raise GroupEnded()
             if waited > seconds:
                 raise TimeoutError(f"not all ranks have come to the script's {key.partition('/')[0]} within {seconds:.0f} s")
-        return bytes(self._store.get(key))
+        return value

@@ -14,8 +14,8 @@ import org.junit.jupiter.api.extension.RegisterExtension;
 class RestartFiguresTest {
   @RegisterExtension final MusterRuns muster = new MusterRuns();
 
-  private MusterProcess run(String steps) {
-    muster.environment("PYTHON_EXEC", Torch.current());
+  private MusterProcess run(String python, String steps) {
+    muster.environment("PYTHON_EXEC", python);
     var script = Torch.script("resumes_by_itself.py").toString();
     var folder = muster.directory().toString();
     return muster.run("--elastic", "--nproc-per-node", "2", script, folder, steps);
@@ -23,7 +23,7 @@ class RestartFiguresTest {
 
   @Test
   void givenScriptThatTellsItsSteps_whenItResumesByItself_thenTheRedoneOnesAreCounted() {
-    var run = run("told");
+    var run = run(Torch.current(), "told");
     assertThat(run.awaitResult().recoveries())
         .as(run.output())
         .extracting(Recovery::stepsRedone)
@@ -36,7 +36,7 @@ class RestartFiguresTest {
 
   @Test
   void givenScriptWhoseStepsAreNotSeen_whenItIsRestarted_thenNoStepIsCounted() {
-    var run = run("untold");
+    var run = run(Torch.oldest(), "untold");
     assertThat(run.awaitResult().recoveries())
         .as(run.output())
         .extracting(Recovery::stepsRedone)
