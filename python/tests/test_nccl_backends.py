@@ -10,6 +10,7 @@ import pytest
 import torch
 import torch.distributed as dist
 from muster._agent import nccl, nccl2
+from muster._groups.groups import ProcessGroup
 from muster._private_names import missing
 from muster._private_names import nccl as names
 
@@ -61,3 +62,18 @@ def test_two_aborts_at_once_revoke_and_free_a_communicator_once(monkeypatch: pyt
     abort(backend)
     second.join()
     assert calls == [("revoke", 7), ("free", 7), ("free", 0)]
+
+
+@pytest.mark.parametrize(("name", "expected"), [("nccl2", ["revoke"]), ("nccl", ["abort"])])
+def test_the_new_backend_frees_nothing_while_a_step_may_use_it(monkeypatch: pytest.MonkeyPatch, name: str, expected: list[str]) -> None:
+    calls: list[str] = []
+    group = mock.Mock(comm_ptr=7, abort=lambda: calls.append("abort"))
+    group.name.return_value = name
+    monkeypatch.setattr(nccl, "groups", lambda: [group])
+    monkeypatch.setattr(nccl, "backend_of", lambda each: each)
+    monkeypatch.setattr(nccl2, "_revoke_function", lambda: lambda *_: calls.append("revoke"))
+    cut = ProcessGroup({"generation": 1, "worldSize": 2}, "nccl")
+    monkeypatch.setattr(cut, "_sockets", mock.Mock())
+    cut.cut()
+    cut._aborts.join()
+    assert calls == expected

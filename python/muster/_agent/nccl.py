@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import os
 import threading
+from collections.abc import Callable
 from typing import Any
 
 import torch
@@ -84,12 +85,12 @@ class Aborts:
     def __init__(self) -> None:
         self._threads: dict[Any, threading.Thread] = {}
 
-    def start(self) -> None:
+    def start(self, abort: Callable[[Any], None] = lambda group: group.abort()) -> None:
         """May be called repeatedly: a communicator that was being set up is only reached by a later abort."""
         for group in groups():
             busy = group in self._threads and self._threads[group].is_alive()
             if not busy and hasattr(group, "abort") and backend_of(group) is not None:  # PyTorch 2.6 or later
-                self._threads[group] = threading.Thread(target=group.abort, daemon=True, name="muster-abort")
+                self._threads[group] = threading.Thread(target=abort, args=(group,), daemon=True, name="muster-abort")
                 self._threads[group].start()
 
     def join(self) -> bool:

@@ -51,6 +51,17 @@ def recorders(dump: str) -> list[Callable[..., Any]]:
     return [functools.partial(function, backend=name) for name in sorted(names)] if function else []
 
 
+def interrupt(group: Any) -> None:
+    """Ends the operations of a group that another thread may be using. The backend's abort would free the communicator
+    under that thread, so it is only revoked; any other is aborted."""
+    backend = nccl.backend_of(group)
+    if is_nccl2(backend) and hasattr(backend, "comm_ptr") and _revoke_function():
+        with _abort_locks.setdefault(backend, threading.Lock()):
+            _revoke(backend)
+    else:
+        group.abort()
+
+
 def revoking(abort: Callable[[Any], None]) -> Callable[[Any], None]:
     """Wraps the `abort` of process groups or backends.
 
@@ -65,12 +76,16 @@ def revoking(abort: Callable[[Any], None]) -> Callable[[Any], None]:
             abort(owner)
             return
         with _abort_locks.setdefault(backend, threading.Lock()):
-            communicator, revoke = getattr(backend, "comm_ptr", 0), _revoke_function()
-            if communicator and revoke:
-                revoke(ctypes.c_void_p(communicator), REVOKE_DEFAULT)  # the abort follows whatever this returns
+            _revoke(backend)
             abort(owner)
 
     return revoke_and_abort
+
+
+def _revoke(backend: Any) -> None:
+    communicator, revoke = getattr(backend, "comm_ptr", 0), _revoke_function()
+    if communicator and revoke:
+        revoke(ctypes.c_void_p(communicator), REVOKE_DEFAULT)  # it refuses a second call, which is harmless
 
 
 @functools.lru_cache(maxsize=None)

@@ -97,7 +97,7 @@ class ProcessGroup:
         if self._was_cut:  # and somebody is still in it
             self._sockets.answer(self.form["worldSize"])
         self._was_cut = True
-        self._aborts.start()
+        self._aborts.start(nccl2.interrupt)
 
     def leave(self) -> None:
         """After the step thread has unwound."""
@@ -106,6 +106,8 @@ class ProcessGroup:
         groups = _groups()
         if dist.is_initialized():
             self.cut()
+            self._aborts.join()
+            self._aborts.start()
         aborted = self._aborts.join()
         if dist.is_initialized():
             _destroy(aborted)
