@@ -19,7 +19,7 @@ class PythonClientTest {
   private static final String REPORT = "--junitxml=../cli/target/surefire-runs/TEST-python-";
 
   @Test
-  @Tag("smoke")
+  @Tag("gate")
   @Tag("scripts")
   void givenThePackage_whenItsQuickTestsRun_thenAllPass() throws Exception {
     pytest(Torch.python(), "tests", "-m", "not slow", REPORT + "quick.xml");

@@ -18,12 +18,13 @@ class TestSummaryTest {
 
   private void report(String module, Instant written, String tests) throws Exception {
     var folder = Files.createDirectories(checkout.resolve(module + "/target/surefire-reports"));
-    var file = Files.writeString(folder.resolve("TEST-a.xml"), "<s>" + tests + "</s>");
+    var suite = "<s name='a.Suite' time='61.3'>" + tests + "</s>";
+    var file = Files.writeString(folder.resolve("TEST-a.xml"), suite);
     Files.setLastModifiedTime(file, FileTime.from(written));
   }
 
   @Test
-  void givenSkippedAndFlakyTests_whenSummarized_thenEachIsNamedAndEarlierBuildsAreIgnored()
+  void givenSkippedAndFailedTests_whenSummarized_thenEachIsNamedAndEarlierBuildsAreIgnored()
       throws Exception {
     report("old", START.minusSeconds(1), "<testcase classname='Old'><skipped/></testcase>");
     report(
@@ -35,7 +36,7 @@ class TestSummaryTest {
           org.opentest4j.TestAbortedException: Assumption failed: no PyTorch
           at a.Torch.one</skipped></testcase>
         <testcase classname='a.Torch' name='two'><skipped message='no PyTorch'/></testcase>
-        <testcase classname='a.Kill' name='one'><flakyFailure message='too late'/></testcase>
+        <testcase classname='a.Kill' name='one'><failure message='too late'/></testcase>
         """);
 
     var process =
@@ -45,7 +46,8 @@ class TestSummaryTest {
                 checkout.toString(),
                 START.toString(),
                 "All tests ran.",
-                "--fail-on-skip")
+                "--strict",
+                "--times=" + checkout.resolve("times.tsv"))
             .redirectErrorStream(true)
             .start();
 
@@ -53,8 +55,9 @@ class TestSummaryTest {
         .containsSubsequence(
             "All tests ran.",
             "Skipped, no PyTorch: 2 in Torch",
-            "Flaky, passed only when run again: Kill.one: too late",
-            "Tests: 2 passed, 0 failed, 2 skipped");
+            "Slowest: Suite 61 s",
+            "Tests: 1 passed, 1 failed, 2 skipped");
     assertThat(process.waitFor()).isEqualTo(1);
+    assertThat(checkout.resolve("times.tsv")).hasContent("Suite\t61.3");
   }
 }

@@ -3,9 +3,11 @@ package dev.muster.master.data;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import java.util.stream.LongStream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** {@code -Dmuster.ledger.seed=N} runs one history again. */
+@Tag("slow")
 final class LedgerHistoryTest {
   private static final int HISTORIES = 1000;
 

@@ -16,6 +16,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.SplittableRandom;
 import java.util.function.Supplier;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -25,6 +26,8 @@ import org.junit.jupiter.params.provider.ValueSource;
  * Worker threads, a real Unix socket, real control pages, a scripted master; faults strike at exact
  * calls.
  */
+@Tag("slow")
+@Tag("gate")
 class RecoveryTest {
   private static final int STEPS = 30;
 
