@@ -115,7 +115,8 @@ public final class TestSummary {
         System.out.printf(
             "Skipped, %s: %d in %s%n",
             reason, tests.size(), String.join(", ", tests.stream().distinct().toList())));
-    System.out.println("Slowest: " + String.join(", ", times("%s %.0f s").stream().limit(5).toList()));
+    System.out.println(
+        "Slowest: " + String.join(", ", times("%s %.0f s").stream().limit(5).toList()));
     System.out.printf(
         "Tests: %d passed, %d failed, %d skipped%n",
         passed, failed, skipped.values().stream().mapToInt(List::size).sum());

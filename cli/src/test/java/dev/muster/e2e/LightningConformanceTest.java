@@ -159,7 +159,7 @@ class LightningConformanceTest {
   }
 
   private void assertResumes(FrameworkRuns runs, MusterProcess stopped) {
-    long saved = stopped.awaitResult().checkpointStep();
+    final long saved = stopped.awaitResult().checkpointStep();
     muster.environment("STOP_AT", "");
 
     var run = muster.command(stopped.folder(), "run", "--resume", "" + stopped.folder().root());

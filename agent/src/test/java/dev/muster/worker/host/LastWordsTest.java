@@ -39,8 +39,10 @@ class LastWordsTest {
   void givenLibrariesThatReportAtExit_whenRead_thenTheErrorBeforeThem() throws IOException {
     Files.writeString(
         logs.resolve("stderr.log"),
-        "[rank1]: Traceback (most recent call last):\n[rank1]: KeyError: 'x'\n"
-            + "[rank1]:[W1228] Warning: destroy_process_group() was not called before program exit\n"
+        "[rank1]: Traceback (most recent call last):\n"
+            + "[rank1]: KeyError: 'x'\n"
+            + "[rank1]:[W1228] Warning: destroy_process_group() was not called before program"
+            + " exit\n"
             + "nanobind: leaked 300 types!\n"
             + " - leaked type \"triton._C.libtriton.ir.value\"\n".repeat(300)
             + " - ... skipped remainder\n"

@@ -28,13 +28,9 @@ public final class RecoveryClock {
   private int incidents = 1;
   private Generation restarted; // runs the script again, and has made no step; null: none does
 
+  /** Starts the clock when the master hears of a failure. */
   public RecoveryClock(GroupEndCause cause, Generation revoked, long nowNs) {
     this(cause, revoked, false, nowNs);
-  }
-
-  /** Nothing failed. */
-  public static RecoveryClock ofGrowth(GroupEndCause cause, Generation revoked, long nowNs) {
-    return new RecoveryClock(cause, revoked, true, nowNs);
   }
 
   private RecoveryClock(GroupEndCause cause, Generation revoked, boolean grows, long nowNs) {
@@ -47,15 +43,22 @@ public final class RecoveryClock {
     this.decidedNs = nowNs;
   }
 
+  /** Nothing failed. */
+  public static RecoveryClock ofGrowth(GroupEndCause cause, Generation revoked, long nowNs) {
+    return new RecoveryClock(cause, revoked, true, nowNs);
+  }
+
   /** Why the group ended, as far as is known. */
   public GroupEndCause cause() {
     return cause;
   }
 
+  /** Returns when the master heard of the failure. */
   public long heardNs() {
     return heardNs;
   }
 
+  /** The master has decided to end the group. */
   public void decided(long nowNs) {
     decidedNs = nowNs;
     decisionTookNs = NOT_MEASURED;
@@ -86,10 +89,12 @@ public final class RecoveryClock {
     return true;
   }
 
+  /** The members have left the group. */
   public void revoked(long nowNs) {
     revokedNs = nowNs;
   }
 
+  /** The next group is formed, this many steps behind the last committed one. */
   public void formed(Recovery.Kind kind, long stepsLost) {
     // A rollback, or a replacement, stands even if the group that made it ends before its step.
     if (!lostSteps() && kind != Recovery.Kind.REBUILD) {
@@ -119,15 +124,19 @@ public final class RecoveryClock {
     return stepsLost > 0;
   }
 
+  /** All members of the next group have reached this milestone. */
   public void reached(Milestone milestone, long nowNs) {
     switch (milestone) {
       case JOINED -> joinedNs = nowNs;
       case RESTORED -> restoredNs = nowNs;
       case STEPPED -> steppedNs = nowNs;
+      default -> throw new IllegalArgumentException("milestone=" + milestone);
     }
   }
 
   /**
+   * Reports a recovery whose first step is done.
+   *
    * @param generation the group that came out of it
    * @param evidence put behind the cause
    */
