@@ -5,10 +5,13 @@ import dev.muster.protocol.run.RunFiles;
 import dev.muster.protocol.wire.Secret;
 import dev.muster.worker.store.StoreGate;
 import java.io.IOException;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.HexFormat;
 import java.util.Map;
+import java.util.Optional;
+import java.util.UUID;
 
 /**
  * Gives PyTorch ranks what they need to authenticate each other: the key of the run, and for
@@ -45,6 +48,13 @@ final class ScriptAccess implements AutoCloseable {
       gate = StoreGate.open(network.address(), Secret.of(HexFormat.of().parseHex(network.key())));
     }
     return Map.of("MUSTER_KEY_FILE", keyFile.toString(), "MUSTER_STORE", gate.endpoint());
+  }
+
+  /** Returns a value for {@code PYTHONHASHSEED} that is the same on all hosts of this run. */
+  Optional<String> hashSeed() {
+    return Optional.ofNullable(network)
+        .map(ranks -> ("hash seed " + ranks.key()).getBytes(StandardCharsets.US_ASCII))
+        .map(bytes -> Integer.toUnsignedString(UUID.nameUUIDFromBytes(bytes).hashCode()));
   }
 
   @Override

@@ -28,6 +28,7 @@ final class WorkerEnvironment {
   private static final int PORTS = 10_000;
 
   private static final String PYTHON_PATH = "PYTHONPATH";
+  private static final String HASH_SEED = "PYTHONHASHSEED";
 
   private final Map<String, String> inherited;
   private final Path python;
@@ -84,6 +85,13 @@ final class WorkerEnvironment {
       addPython(all);
     }
     return all;
+  }
+
+  /** A replacement then iterates over a set in the same order as the process that it replaces. */
+  void fixHashSeed(Map<String, String> all, String seed) {
+    if (!all.containsKey(HASH_SEED)) {
+      putUnlessSet(all, HASH_SEED, seed);
+    }
   }
 
   /** Its trainer opens the files of the run: by the locale with which this JVM finds them. */

@@ -313,6 +313,7 @@ final class WorkerProcesses implements AutoCloseable {
     var command = settings.shipped().command(WorkerEnvironment.command(job.worker(), a.place()));
     if (job.worker().ownGroups()) {
       command = ElasticCommand.launched(command).orElse(command);
+      access.hashSeed().ifPresent(seed -> environment.fixHashSeed(variables, seed));
       variables.put("TORCHELASTIC_ERROR_FILE", WorkerEnvironment.errorFile(logs).toString());
       double savingSeconds = Math.max(0, job.stopWithinNs() - job.graceNs()) / 1e9;
       variables.put("MUSTER_FALLBACK_HOOKS", savingSeconds + ":" + settings.folder().root());

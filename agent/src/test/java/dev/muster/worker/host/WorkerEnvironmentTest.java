@@ -10,6 +10,7 @@ import dev.muster.protocol.job.JobSpec;
 import dev.muster.protocol.job.JobSpecReader;
 import dev.muster.protocol.message.ToAgent.Place;
 import java.nio.file.Path;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -48,6 +49,16 @@ class WorkerEnvironmentTest {
     assertThat(plain(environment, local(0, 1), job(Map.of()))).doesNotContainKey("OMP_NUM_THREADS");
     var ofUser = new WorkerEnvironment(Map.of("OMP_NUM_THREADS", "4"), null);
     assertThat(plain(ofUser, local(0, 2), job(Map.of()))).doesNotContainKey("OMP_NUM_THREADS");
+  }
+
+  @Test
+  void givenHashSeed_whenTheUserHasSetNone_thenWorkersGetIt() {
+    var variables = new HashMap<String, String>();
+    new WorkerEnvironment(Map.of("PYTHONHASHSEED", "0"), null).fixHashSeed(variables, "7");
+    assertThat(variables).isEmpty();
+    environment.fixHashSeed(variables, "7");
+    environment.fixHashSeed(variables, "8");
+    assertThat(variables).containsExactly(Map.entry("PYTHONHASHSEED", "7"));
   }
 
   @Test
