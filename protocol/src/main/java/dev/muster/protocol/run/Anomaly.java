@@ -57,6 +57,9 @@ public record Anomaly(
   /** Ranks wait because they have called different collectives. */
   public static final String COLLECTIVE_MISMATCH = "collective-mismatch";
 
+  /** A recovery could not restore some of a script's objects, so the result is in doubt. */
+  public static final String STATE_LOST = "state-lost";
+
   /** The ranks have taken edited code or arguments. */
   public static final String RELOAD = "reload";
 

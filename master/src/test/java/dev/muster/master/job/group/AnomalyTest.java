@@ -377,6 +377,16 @@ class AnomalyTest {
   }
 
   @Test
+  void givenStateThatRecoveryLacks_whenReported_thenTrainingContinuesInDoubt() {
+    trains(false, 50);
+    finds(Anomaly.STATE_LOST, 50, 50);
+    var result = finishes();
+    assertThat(result.generations()).isEqualTo(1);
+    assertThat(result.exitCode()).isZero();
+    assertThat(result.inDoubt()).hasSize(1);
+  }
+
+  @Test
   void givenParametersThatDiffer_whenTheRunEnds_thenItsResultIsInDoubt() {
     trains(false, 50);
     var result = finishes("00", "01", "00");
