@@ -27,6 +27,7 @@ from ._groups.groups import ProcessGroup, default_backend, forget_meshes
 from ._groups.hang_detection import GpuStuckWatch, StuckWatch
 from ._groups.store_client import locate, own_endpoint
 from ._private_names.torch import OF_WORKERS, RECOVERY
+from ._restart import ladder
 from ._saving.saver import Saver
 from ._state import warmup
 from ._state.rng import Defaults
@@ -131,6 +132,7 @@ class Worker:
         self._sharded = sharded
         self._group = self._run = self._heap = self._calls = None
         self._generators = None  # their state at the first entry into the training function
+        self._fruitless = -1, 0  # a step, and the groups of the same members that an error has ended there
         self._ranks = set()  # that this process has had
         self._step_thread = threading.get_ident(), threading.get_native_id()
         self._giving_up = threading.Lock()
@@ -218,6 +220,9 @@ class Worker:
         except (GroupEnded, Exception) as error:
             if not self._survives(error, run):
                 raise
+            if self.is_fruitless():
+                self._failed(error, run)
+                raise
         self._leave(run)
         if not (RECOVERY.works or finished or self._agent.halts(run.generation) or self._agent.is_stopped()):
             self._hand_back(run)
@@ -239,7 +244,15 @@ class Worker:
                 return False
             run.interrupted()
             _report_interruption(error, cause, run)
+            step, count = self._fruitless
+            had_new_member = run.form["startStep"] and (run.form.get("needState") or run.form.get("restoreFrom"))
+            is_repeat = step == run.step and not had_new_member and _mentions(cause, PEER_LOST + TRANSPORT + NCCL_CALL)
+            self._fruitless = run.step, count + 1 if is_repeat else 1
         return True
+
+    def is_fruitless(self):
+        """Whether the error is this process's own after all: one that uses a group that has ended reads like a lost peer."""
+        return self._fruitless[1] >= ladder.FRUITLESS_GROUPS_MAX
 
     def _leave(self, run):
         self._stop_watching_calls()
@@ -298,7 +311,7 @@ class Worker:
             generation=run.generation,
             step=run.step,
             loss=run.loss if run.loss is not None and math.isfinite(run.loss) else None,
-            parametersDigest=run.state.digest(),
+            parametersDigest=run.state.digest(run.own and run.own.common),
             report=[],
         )
 

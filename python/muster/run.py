@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import gc
 import os
 import time
@@ -84,6 +85,9 @@ class Run:
         self._losses = LossWatch()
         self.state = State({})
         self.own = None  # the state of this rank alone
+        self.script_state = None  # of the script's own objects, under an adapter
+        self.before_steps = lambda: None
+        self.is_new_start = False  # the state is from before the user has started the run again
         self.left = False  # the training function
         self._cached = []
         self._hooks = []
@@ -183,7 +187,7 @@ class Run:
         rank = self.rank if self.sharded else None
         self.state = State(given.shared, self._before_update, rank, given.trained, own_only + given.dropped, self._fresh)
         self._cached = given.cached
-        constructed = Hyperparameters(objects)
+        constructed = Hyperparameters(objects, self.world_size)
         self.state.constructed = constructed.saved
         if self._heap:
             self._heap.note(self.state.trained())
@@ -199,6 +203,8 @@ class Run:
             if own:
                 shared = {name: state for name, state in self.state.unclaimed.items() if name in own_only}
                 own.restore(self._former and self._former.own, saved, shared, given.dropped)
+            if self.script_state:
+                self.script_state.complete()
         except LostError as lost:
             self._former = None  # so that the next group starts from a snapshot
             self._cannot_restore(lost)
@@ -224,11 +230,26 @@ class Run:
             self._undo_ddp_sync = ddp_sync.skip_equal_parameters(list(self.state.models().values()))
 
     def _override(self, constructed):
-        """Called by all ranks. A state from before a reload gets the hyperparameters of the reloaded script."""
-        if revision() and self.form.get("restoreFrom"):
-            saved = next(filter(None, gather(self.state.loaded_as_constructed)), None)
-            for line in constructed.override(saved):
+        """Called by all ranks. A state from before a reload or a new start gets the hyperparameters of the script."""
+        if not self._agent:
+            return
+        note = os.path.join(self._agent.folder, f"restored-{revision()}")
+        if self.form.get("restoreFrom"):
+            offers = gather((self.state.loaded_as_constructed, os.path.exists(note)))
+            self.is_new_start = not any(has_trained for _, has_trained in offers)
+            for line in constructed.override(next((saved for saved, _ in offers if saved), None), self.is_new_start):
                 self.say(line)
+        with contextlib.suppress(OSError):
+            os.mkdir(note)
+
+    def can_roll_back(self):
+        """To a snapshot, if the state of this step turns out to be incomplete."""
+        return not self.form.get("restoreFrom") and bool(self._agent.welcome.get("snapshots"))
+
+    def doubt(self, kind, text):
+        """The result may differ from that of an undisturbed run."""
+        fields = dict(step=self.step, kind=kind, ranks=[], soundStep=self.step, text=text, evidence={})
+        self._agent.link.send("anomaly", generation=self.generation, **fields)
 
     def _prepare_former(self, own):
         """Brings what this process holds to the point from which all ranks continue."""
@@ -313,6 +334,8 @@ class Run:
 
     def _note_own(self, backward=False):
         if self.own and self._in_step and not self.gradients.is_recomputing:
+            if self.script_state and (backward or self._agreement or not self._hooks):
+                self.script_state.before_update()
             self.own.note(backward)
 
     def say(self, line):
@@ -395,6 +418,8 @@ class Run:
     def leaves(self):
         """The training function was cut short: which step does this process hold?"""
         self.left = True
+        if self.script_state:
+            self.script_state.leaves()
         self.skipping.leaves()
         self._undo_ddp_sync()
         self.gradients.leaves()
@@ -456,6 +481,9 @@ class Run:
             raise RuntimeError(f"call run.restore before run.{caller}: training resumes from step {self.step}")
         self._tell_restored()
         self._undo_ddp_sync()
+        self.before_steps()
+        if self.script_state:
+            self.script_state.resumes()
         if self.own and resumes:
             self.own.resumes()
         self.state.begins(self.tail_pending)
@@ -530,6 +558,8 @@ class Run:
         if completion.unchecked():
             completion.arrived()
         self._in_tail = False
+        if self.script_state:
+            self.script_state.tail_ends()
         self.state.tail_ends()
         if self.own:
             self.own.tail_ends()
@@ -653,6 +683,8 @@ class Run:
         elif completion.unchecked():  # a collective during or after the update
             completion.arrived()
         self.skipping.before_commit()
+        if self.script_state:
+            self.script_state.compare_optimizers()
         if self._communicates_late:
             self._all_arrived()
         self._in_step = False
@@ -661,6 +693,8 @@ class Run:
         if self._cached and completion.unchecked():
             completion.arrived()
         self.step_ns = time.monotonic_ns() - self._started_ns
+        if self.script_state:
+            self.script_state.commits()
         if self.own:
             self.own.commit(self.step + 1, tail)
         self.step += 1

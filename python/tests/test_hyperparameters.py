@@ -20,12 +20,12 @@ STEPS = 7
 class Process:
     """Constructs an optimizer, as one process of a run does."""
 
-    def __init__(self, revision: int, schedule: Callable[[Any], Any] | None = None, **settings: Any) -> None:
+    def __init__(self, revision: int, schedule: Callable[[Any], Any] | None = None, world_size: int = 1, **settings: Any) -> None:
         self.optimizer = torch.optim.AdamW([torch.nn.Parameter(torch.ones(2))], **settings)
         self.objects: dict[str, Any] = {"optimizer": self.optimizer, **({"scheduler": schedule(self.optimizer)} if schedule else {})}
         self.environment = mock.patch.dict(os.environ, {hyperparameters.VARIABLE: str(revision)})
-        with self.environment, mock.patch.object(hyperparameters, "_first", {}):
-            self.constructed = Hyperparameters(self.objects)
+        with self.environment, mock.patch.multiple(hyperparameters, _first={}, _origins={}):
+            self.constructed = Hyperparameters(self.objects, world_size)
 
     @property
     def group(self) -> dict[str, Any]:
@@ -39,11 +39,11 @@ class Process:
                 each.step()
         return rates
 
-    def load(self, former: Process) -> list[str]:
+    def load(self, former: Process, is_new_start: bool = False) -> list[str]:
         for name in self.objects.keys() & former.objects.keys():
             self.objects[name].load_state_dict(copy.deepcopy(former.objects[name].state_dict()))
         with self.environment:
-            return self.constructed.override(former.constructed.saved)
+            return self.constructed.override(former.constructed.saved, is_new_start)
 
 
 def sequential(optimizer: Any) -> Any:
@@ -104,6 +104,14 @@ class HyperparametersTest(unittest.TestCase):
         new = Process(1, lr=0.2)  # scaled by another world size, say
         self.assertEqual(new.load(Process(1, lr=0.1)), [])
         self.assertEqual(new.group["lr"], 0.1)
+
+    def test_a_new_start_takes_the_rate_of_the_script_unless_that_may_be_derived(self) -> None:
+        for new, rate in ((Process(0, lr=0.2), 0.2), (Process(0, world_size=2, lr=0.2), 0.007), (Process(0, lr=0.1), 0.007)):
+            old = Process(0, lr=0.1)
+            old.group["lr"] = 0.007
+            lines = new.load(old, is_new_start=True)
+            self.assertEqual(new.group["lr"], rate)
+            self.assertEqual(lines, ["the script changes optimizer.param_groups[0]: lr from 0.007 to 0.2"] * (rate == 0.2))
 
     def test_a_scheduler_can_be_added_or_removed(self) -> None:
         old, plain, scheduled = Process(0, SCHEDULES["steps"], lr=0.1), Process(1, lr=0.1), Process(2, SCHEDULES["steps"], lr=0.2)

@@ -20,7 +20,10 @@ from muster._tensors.skeleton import Place
 PYTHON = Path(__file__).resolve().parents[1]
 
 # A package imports only itself and those before it. The modules on top may import all.
-LAYERS = ["preload", "_private_names", "_data", "_agent", "_tensors", "_groups", "_state", "_saving", "_checks", "_restart", "optim", "measure"]
+LAYERS = [
+    *("preload", "_private_names", "_patching", "_data", "_agent", "_tensors", "_groups", "_state", "_walk"),
+    *("_saving", "_checks", "_restart", "optim", "measure"),
+]
 ON_TOP = ["_launch", "adapters"]  # packages that stand on the public API
 
 

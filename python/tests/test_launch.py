@@ -16,11 +16,11 @@ from muster._launch import first_training
 from muster._launch.collectives import Recorder
 from muster._launch.digest import digest
 from muster._launch.host import HostNotes
-from muster._launch.patches import Patches
 from muster._launch.program import Program
 from muster._launch.rank_reads import RankReads
 from muster._launch.record import Outcome, Place, Record, Tie
-from muster._launch.spare import FileGuard
+from muster._launch.spare import OutsideGuard
+from muster._patching import Patches
 from torch.utils.data import Subset, TensorDataset
 
 PYTHON = Path(__file__).resolve().parents[1]
@@ -62,7 +62,7 @@ def test_a_read_ties_the_script_unless_it_only_logs(tmp_path: Path, monkeypatch:
     try:
         runpy.run_path(str(tmp_path / "train.py"), {"args": Arguments()})
     finally:
-        patches.undo()
+        patches.close()
     assert list(reads.ties()) == ties
     assert "process_index" not in vars(Arguments)
 
@@ -98,7 +98,7 @@ def test_a_collective_that_cannot_be_replayed_is_noticed() -> None:
         dist.reduce(torch.ones(2), 0)
         assert list(recorder.ties()) == [Tie.GROUP]
     finally:
-        patches.undo()
+        patches.close()
         dist.destroy_process_group()
 
 
@@ -108,18 +108,16 @@ def test_a_spare_gives_up_before_it_destroys_a_file_of_the_ranks(tmp_path: Path)
 
     theirs, own = tmp_path / "metrics.csv", tmp_path / "scratch"
     theirs.write_text("1")
-    guard = FileGuard(give_up)
+    guard = OutsideGuard(give_up)
     try:
         for text in "ab":
             own.write_text(text)
         own.unlink()
-        with theirs.open("a") as file:
-            file.write("2")
         with pytest.raises(InterruptedError, match=r"metrics\.csv"):
             theirs.write_text("")
     finally:
         guard.end()
-    assert theirs.read_text() == "12"
+    assert theirs.read_text() == "1"
 
 
 def test_a_line_is_news_once_per_host(tmp_path: Path) -> None:

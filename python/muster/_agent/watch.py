@@ -2,6 +2,7 @@
 it is, the interpreter knows."""
 
 import enum
+import os
 import sys
 import time
 
@@ -50,6 +51,10 @@ MOVES_SECONDS = 1800
 STANDS_SECONDS = 0.5
 
 
+# Where Python waits for a child process, such as a program that scores samples. A data loader's workers are not among these.
+CHILD_CALLS = ("/subprocess.py", "/multiprocessing/pool.py")
+
+
 class PhaseWatch:
     """Called again and again by one thread. A rank that is stuck in code of its own says COMPUTING
     and is found at once; those that wait for it say WAITING and are spared."""
@@ -85,7 +90,9 @@ class PhaseWatch:
         if step != self._step:
             self._step, self._step_began_ns = step, now_ns
         moves = place != self._place or activity == Activity.SAVE
-        if moves and (self._page.in_tail or now_ns - self._step_began_ns < MOVES_SECONDS * 1e9):
+        stands = not moves and now_ns - self._moved_ns > STANDS_SECONDS * 1e9
+        is_patient = stands and (_in_child_call(frame) or waits_for_child(os.path.dirname(self._state)))
+        if (moves or is_patient) and (self._page.in_tail or now_ns - self._step_began_ns < MOVES_SECONDS * 1e9):
             self._page.progressed()
         if moves:
             self._moved_ns = now_ns
@@ -105,6 +112,21 @@ class PhaseWatch:
         """Within the backward pass that is waiting for the gradients of others."""
         with open(self._state) as file:
             return file.read().rsplit(")", 1)[1].split()[0] == "S"
+
+
+def _in_child_call(frame):
+    while frame and frame.f_code.co_filename.endswith(("/selectors.py", "/threading.py")):
+        frame = frame.f_back
+    return frame is not None and frame.f_code.co_filename.endswith(CHILD_CALLS)
+
+
+def waits_for_child(task):
+    """Whether the thread with this folder in /proc sleeps until a child process ends, as in `os.system`."""
+    try:
+        with open(os.path.join(task, "wchan")) as file:
+            return file.read() in ("do_wait", "kernel_wait4")
+    except OSError:
+        return False
 
 
 def activity_in(frame):

@@ -9,6 +9,7 @@ from collections.abc import Callable
 from typing import Any
 
 from .._agent import script
+from .._restart import updates
 from ..preload import muster_hooks
 from .worker import ScriptWorker
 
@@ -30,6 +31,7 @@ class Unmanaged:
         worker.restart_as_whole(self._stop)
         if HOOKS_VARIABLE in os.environ:
             muster_hooks.begin(os.environ[HOOKS_VARIABLE], os.path.dirname(muster_hooks.__file__))
+            updates.follow(worker.agent.page, os.environ[HOOKS_VARIABLE])
 
     def send(self, kind: str, **fields: Any) -> None:
         """As `Link.send`. Such a rank is ready after its first step."""

@@ -18,8 +18,8 @@ import torch.distributed as dist
 
 from .._agent import nccl
 from .._groups.groups import backends_of
+from .._patching import Patches
 from .._tensors.memory import size_of
-from .patches import Patches
 from .record import Tie
 
 # Each writes its result into its first argument.
@@ -29,6 +29,7 @@ RECORDED = (
 )
 BARRIERS = ("barrier", "monitored_barrier")
 RECORDED_BYTES_MAX = 2 << 20
+CREATES_GROUPS = "the script creates process groups before training"
 
 
 class Recorder:
@@ -48,14 +49,21 @@ class Recorder:
         for name in BARRIERS:
             patches.wrap(dist, name, self.uncounted)
         patches.wrap(torch.nn.parallel.DistributedDataParallel, "__init__", self.uncounted)  # the restore replaces what it sends
+        patches.wrap(dist, "new_group", self._new_group)
 
     def ties(self) -> dict[Tie, str]:
         """So far."""
         if _count() != self._counted:
             self._ties.setdefault(Tie.GROUP, "the script calls a collective before training that Muster cannot replay")
         if len(nccl.groups()) > 1:
-            self._ties.setdefault(Tie.GROUP, "the script creates process groups before training")
+            self._ties.setdefault(Tie.GROUP, CREATES_GROUPS)
         return self._ties
+
+    def _new_group(self, plain: Callable[..., Any], *arguments: Any, **named: Any) -> Any:
+        """Also one that is destroyed before training, since a process cannot make it alone."""
+        if not self._within:
+            self._ties.setdefault(Tie.GROUP, CREATES_GROUPS)
+        return plain(*arguments, **named)
 
     def uncounted(self, plain: Callable[..., Any], *arguments: Any, **named: Any) -> Any:
         """Calls a function whose collectives are accounted for."""

@@ -9,6 +9,7 @@ import hashlib
 import os
 from pathlib import Path
 
+from .._state.hyperparameters import revision
 from .record import Record
 
 
@@ -66,6 +67,16 @@ class HostNotes:
         reason = self._read("restarted-as-whole")
         return reason.decode() if reason else None
 
+    def note(self, subject: str, content: bytes = b"") -> None:
+        """For the later processes of this host, until the script is reloaded."""
+        self._write(_name_of(subject), content)
+
+    def noted(self, subject: str) -> bytes | None:
+        return self._read(_name_of(subject))
+
+    def has(self, subject: str) -> bool:
+        return self.noted(subject) is not None
+
     def is_news(self, line: str) -> bool:
         """True for the first process of this host that asks about this line."""
         try:
@@ -89,3 +100,7 @@ class HostNotes:
     def _remove(self, name: str) -> None:
         with contextlib.suppress(OSError):
             (self._folder / name).unlink()
+
+
+def _name_of(subject: str) -> str:
+    return f"note-{revision()}-{hashlib.sha256(os.fsencode(subject)).hexdigest()[:32]}"

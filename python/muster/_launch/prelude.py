@@ -12,10 +12,10 @@ from typing import Any
 import torch
 
 from .._groups import signing
+from .._patching import Patches
 from .._state.rng import Defaults
 from .._tensors import garbage_collection
 from .digest import digest
-from .patches import Patches
 from .rank_reads import RankReads
 from .record import Outcome, Place, Tie
 
@@ -51,7 +51,7 @@ class Prelude:
         """The script is about to train.
 
         ties: known from elsewhere"""
-        self.patches.undo()
+        self.patches.close()
         seed = torch.initial_seed()
         digests = {SEED: digest(None if seed == self._seed else seed), **{name: digest(value) for name, value in inputs.items()}}
         outcome = Outcome({**self._reads.ties(), **ties}, digests, digest(Defaults(torch.device("cpu")).state_dict()))
@@ -82,7 +82,11 @@ def _seed_generators(rank: int) -> int:
     random.seed(seed)
     torch.default_generator.manual_seed(seed)
     if importlib.util.find_spec("numpy"):
-        importlib.import_module("numpy.random").seed([seed >> 32, seed & 0xFFFFFFFF])
+        numpy = importlib.import_module("numpy.random")
+        numpy.seed([seed >> 32, seed & 0xFFFFFFFF])
+        kind, words, *rest = numpy.get_state()
+        words[0] |= seed & 0x7FFFFFFF  # no number depends on these bits, but `datasets` takes the word for a seed
+        numpy.set_state((kind, words, *rest))
     return seed
 
 

@@ -16,6 +16,8 @@ from importlib.machinery import ModuleSpec
 from pathlib import Path
 from typing import Any
 
+from .._walk.ownership import is_library
+
 FOLDER = os.path.dirname(os.path.abspath(__file__))
 SCANNED_FILES_MAX = 500
 USAGE = 2
@@ -56,10 +58,14 @@ class Program:
             for imported in set(_imports(source, name, path)) - asked:
                 asked.add(imported)
                 top = imported.partition(".")[0]
-                waiting += [found for found in _sources(imported) if top == package or (top != "muster" and not is_installed(found[1]))]
+                waiting += [found for found in _sources(imported) if top == package or (top != "muster" and not is_library(found[1]))]
         return False
 
-    def run(self, rewrite: Callable[[ast.Module, str], ast.Module] = lambda tree, path: tree) -> None:
+    def run(
+        self,
+        rewrite: Callable[[ast.Module, str], ast.Module] = lambda tree, path: tree,
+        read: Callable[[str], bytes] = lambda path: Path(path).read_bytes(),
+    ) -> None:
         """Runs it as the module `__main__`."""
         spec = _main_spec(self._module) if self._module else None
         path = str(spec.origin) if spec else os.path.abspath(self._path)
@@ -80,7 +86,7 @@ class Program:
         sys.modules["__main__"] = main
         if spec:
             sys.argv[0] = path
-        tree: Any = compile(Path(path).read_bytes(), path, "exec", ast.PyCF_ONLY_AST, dont_inherit=True)
+        tree: Any = compile(read(path), path, "exec", ast.PyCF_ONLY_AST, dont_inherit=True)
         exec(compile(rewrite(tree, path), path, "exec", dont_inherit=True), vars(main))  # noqa: S102 - this is the script
 
 
@@ -91,11 +97,6 @@ def report(error: Exception) -> None:
         trace = trace.tb_next
     trace = trace if trace or isinstance(error, SyntaxError) else error.__traceback__
     sys.excepthook(type(error), error.with_traceback(trace), trace)
-
-
-def is_installed(path: str) -> bool:
-    """Whether the file belongs to Python or to an installed library."""
-    return path.startswith((os.path.dirname(os.__file__) + os.sep, "<")) or "/site-packages/" in path or "/dist-packages/" in path
 
 
 def _main_spec(module: str) -> ModuleSpec:

@@ -14,9 +14,9 @@ from typing import Any
 import torch
 import torch.distributed as dist
 
+from .._patching import ABSENT, Patches
+from .._walk.ownership import is_library
 from ..preload.muster_hooks import when_imported
-from .patches import ABSENT, Patches
-from .program import is_installed
 from .read_sites import tie_at
 from .record import Tie
 
@@ -55,7 +55,7 @@ FRAMEWORKS = {
 # They read on behalf of their caller.
 GO_BETWEENS = ("os", "collections.abc", "_collections_abc", "torch.utils.data.distributed", "torchdata.stateful_dataloader.sampler")
 WHOLE_ENVIRONMENT = ("__iter__", "copy", "__contains__")  # functions of those that copy it, or test for a name
-OWN = ("muster._launch.patches", __name__)
+OWN = ("muster._patching", __name__)
 
 
 class RankReads:
@@ -88,7 +88,7 @@ class RankReads:
         """Each with the first read that has made it."""
         for module in list(sys.modules.values()):
             path = getattr(module, "__dict__", {}).get("__file__")
-            if isinstance(path, str) and not is_installed(path):
+            if isinstance(path, str) and not is_library(path):
                 for name in filter(functools.partial(_runs_on_rank_zero, module), list(vars(module))):
                     self._ties.setdefault(Tie.MAIN, f"{name} in {os.path.basename(path)} runs only on rank 0")
         return self._ties
@@ -132,7 +132,7 @@ class RankReads:
 
     def _is_script(self, frame: FrameType) -> bool:
         package, path = str(frame.f_globals.get("__name__")).partition(".")[0], frame.f_code.co_filename
-        is_python = is_installed(path) and "-packages/" not in path
+        is_python = is_library(path) and "-packages/" not in path
         return not (is_python or package in FRAMEWORKS or package in self._adapted)
 
 

@@ -8,6 +8,7 @@ from typing import Any, NamedTuple
 
 from .._agent.torchrun import local_world_size
 from .._groups import signing
+from .._restart import ladder
 
 
 class Tie(enum.Enum):
@@ -52,6 +53,8 @@ class Record(NamedTuple):
     generation: in which the ranks ran the prelude; it identifies the record
     inputs, generators: by rank; a single entry stands for all ranks
     collectives: the name and the pickled result of each collective
+    began, seconds, sources: when the ranks first began the script, how long the prelude took, and `Sources.packed`; these
+        are those of the rank that has the record
     """
 
     generation: int
@@ -61,6 +64,9 @@ class Record(NamedTuple):
     inputs: list[dict[str, bytes]]
     generators: list[bytes]
     collectives: list[tuple[str, bytes]]
+    began: float = 0.0
+    seconds: float = 0.0
+    sources: bytes = b""
 
     @staticmethod
     def of(generation: int, place: Place, outcomes: list[Outcome], collectives: list[tuple[str, bytes]]) -> Record:
@@ -95,14 +101,15 @@ class Record(NamedTuple):
         }
         return next((reason for tie, reason in ties.items() if changed[tie]), None)
 
-    def cost(self) -> str | None:
-        """What the ties mean for a recovery, as a line for the user."""
+    def lines(self) -> list[str]:
+        """How the script recovers, and what the ties cost."""
+        choice = ladder.choose(tied=self.ties.get(Tie.GROUP))
         consequences = {
-            Tie.GROUP: "after a failure all ranks run the script again, and continue from the last step",
             Tie.RANK: "spares cannot load ahead, and a recovery waits until a new process has run the script up to training",
             Tie.MAIN: "a recovery of rank 0 waits until a new process has run the script up to training",
         }
-        return next((f"{text}, because {self.ties[tie]}" for tie, text in consequences.items() if tie in self.ties), None)
+        costs = [f"{text}, because {self.ties[tie]}" for tie, text in consequences.items() if tie in self.ties]
+        return [choice.line(), *(costs[:1] if choice.rung is ladder.Rung.IN_PLACE else ())]
 
     def dumps(self) -> bytes:
         """Signed, for the store and for the host's folder."""

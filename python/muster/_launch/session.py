@@ -4,23 +4,25 @@ from __future__ import annotations
 
 import functools
 import inspect
+import json
 import os
 from collections.abc import Callable, Iterator, Mapping
 from types import TracebackType
-from typing import Any
+from typing import Any, NoReturn
 
 import torch
 import torch.distributed as dist
 
 from .._agent import script
 from .._groups.groups import default_backend
+from .._patching import Patches
 from .._private_names.torch import RECOVERY
+from .._restart import ladder
 from ..adapters._registry import Adapters
 from ..preload.muster_hooks import when_imported
 from ..run import GroupEnded, Run
-from . import first_training
+from . import first_training, own_errors
 from .as_whole import Unmanaged
-from .patches import Patches
 from .program import Program
 from .record import Tie
 from .start import Start, Way
@@ -28,6 +30,7 @@ from .worker import ScriptWorker, Stage
 
 NO_ADAPTER = "it trains neither through a framework that has an adapter nor through muster.elastic"
 BACKWARD_PASSES_MAX = 256  # before an adapter's training, as in a search for the learning rate
+SETBACK = "setback"
 EXIT_SECONDS = 30.0  # for all ranks to call sys.exit in the same step
 
 
@@ -64,13 +67,13 @@ class Session:
         self._worker.before_retiring = self._explain_restart
         self._intercept_groups()
         if self._start.way is Way.TOGETHER and self._start.roll.as_whole:
-            self.restart_as_whole(self._start.roll.as_whole)
+            self.restart_as_whole(self._start.roll.as_whole, is_decided=True)
         elif RECOVERY.obstacle:
             self.restart_as_whole(RECOVERY.obstacle)
         else:
             self._adapters.activate(self._start.prelude.watch, self.restart_as_whole)
         try:
-            program.run(self._adapters.rewrite)
+            program.run(self._adapters.rewrite, self._start.effects.sources.read)
         except BaseException as error:
             self._ended(None if _is_success(error) else error)
             raise
@@ -80,6 +83,14 @@ class Session:
         worker = self._worker
         if os.getpid() != self._pid or worker.stage in (Stage.OVER, Stage.STOPPING):
             return
+        effects = self._start.effects
+        if error and not worker.as_whole and not worker.has_lost_peer(error):
+            self._step_down_if_own(error)
+            if effects.blames_itself():
+                worker.say(f"new processes repeat what the script does to files, because without that it raised {own_errors.summary(error)}", True)
+                if not worker.stands_in:
+                    worker.retire("the script needs its effects")
+        effects.end()
         if worker.stands_in:
             self._start.give_up(f"the script failed in a new process with {error!r:.200}" if error else "the script ended before training")
         if error:
@@ -167,6 +178,7 @@ class Session:
             )
         while True:
             run = worker.begin_training(start.roll, cpu)
+            run.before_steps = start.effects.end
             run.gradients.can_replay &= Tie.GROUP not in start.record.ties
             if self._enters(run):
                 try:
@@ -186,7 +198,7 @@ class Session:
             self._start.trains(run.device)
             self._worker.reset_generators(run)
         except (GroupEnded, Exception) as error:
-            if not self._worker.survives(error, run):
+            if not self._survives(error, run):
                 raise
             return False
         return True
@@ -194,16 +206,46 @@ class Session:
     def _conclude(self, run: Run, error: BaseException | None) -> bool:
         """Whether the error is swallowed."""
         if error and not _is_success(error):
-            return self._worker.survives(error, run)
+            return self._survives(error, run)
         try:
             if error:  # the end of the script only if all ranks exit
                 self._start.roll.barrier("exit", EXIT_SECONDS)
             self._result = self._worker.end_training(run)
         except (GroupEnded, Exception) as late:
-            if not self._worker.survives(late, run):
+            if not self._survives(late, run):
                 raise
             return True
         return False
+
+    def _survives(self, error: BaseException, run: Run) -> bool:
+        worker = self._worker
+        if not worker.has_lost_peer(error):
+            self._step_down_if_own(error)
+        survives = worker.survives(error, run)
+        if survives and worker.is_fruitless():
+            self._step_down(f"{ladder.FRUITLESS_GROUPS_MAX} groups in a row have ended without a step, the last with {own_errors.summary(error)}")
+        return survives
+
+    # ---- errors that are not the script's
+
+    def _step_down_if_own(self, error: BaseException) -> None:
+        place = own_errors.place_of_own(error)
+        if place and not (self._worker.stage is Stage.TRAINING and self._worker.has_ended_by(error)):
+            self._step_down(f"Muster's own code has failed at {place} with {own_errors.summary(error)}")
+
+    def _step_down(self, reason: str) -> NoReturn:
+        """This process ends as if it were killed, so nothing that the error has left is used. The master counts no failure."""
+        worker = self._worker
+        if worker.stands_in:
+            self._start.give_up(reason)
+        former = worker.host.noted(SETBACK)
+        setback = ladder.Setback(worker.form["generation"], worker.agent.page.step())
+        worker.host.note(SETBACK, json.dumps(setback).encode())
+        if ladder.after(setback, ladder.Setback(*json.loads(former)) if former else None) is ladder.Rung.FROM_MEMORY:
+            worker.say(f"new processes continue from the state in memory, because {reason}", anywhere=True)
+        else:
+            worker.host.restart_as_whole(reason)
+        worker.retire(reason)
 
     def elastic(self, train: Callable[[Run], Any], backend: str, sharded: bool) -> None:
         """`muster.elastic`, called from a module that the launcher has not seen."""
@@ -215,15 +257,17 @@ class Session:
 
     # ---- scripts that are restarted as a whole
 
-    def restart_as_whole(self, reason: str) -> None:
-        """No adapter takes over in this process."""
+    def restart_as_whole(self, reason: str, is_decided: bool = False) -> None:
+        """No adapter takes over in this process.
+
+        is_decided: by an earlier process, which has given up the committed steps"""
         worker = self._worker
         if worker.as_whole or self._result or os.getpid() != self._pid:
             return
         if worker.stands_in:
             self._start.give_up(reason)
         committed = worker.agent.page.step()
-        if committed:
+        if committed and not is_decided:
             worker.refuse(f"the script cannot continue from step {committed}, because {reason}; undo the change, or start a new run")
         worker.say(_restarts(reason))
         worker.host.restart_as_whole(reason)
@@ -233,8 +277,10 @@ class Session:
         Unmanaged(worker)
 
     def _stop_watching(self) -> None:
+        self._start.effects.end()
+        self._start.effects.sources.end()
         if self._start.prelude.patches.active:
-            self._start.prelude.patches.undo()
+            self._start.prelude.patches.close()
             for milestone in ("restored", "stepped"):
                 self._worker.tell(milestone, step=self._worker.form["startStep"])
 
@@ -256,7 +302,7 @@ class Session:
 
 
 def _restarts(reason: str) -> str:
-    return f"the script does not recover in place, and is restarted as a whole after a failure, because {reason}"
+    return ladder.choose(unadapted=reason).line()
 
 
 def _is_success(error: BaseException) -> bool:

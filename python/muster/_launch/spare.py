@@ -3,17 +3,29 @@
 from __future__ import annotations
 
 import os
-import stat
 import sys
 from collections.abc import Callable
 from typing import Any, NoReturn
 
 import torch
 
-from .patches import Patches
+from .._patching import Patches
+from .._walk.ownership import is_installed
+from .callers import frames, is_script_calling
+from .files import is_scratch, is_temporary, is_within
 
 STREAMS = (1, 2)
-SCRATCH = (".lock", ".pyc", "/__pycache__/", "/.cache/", "/dev/")  # parts of paths whose loss harms no rank
+FIRST, SECOND, BOTH = slice(1), slice(1, 2), slice(2)
+
+# Audit events, with the arguments that name what they change.
+FILE_EVENTS = {
+    **dict.fromkeys(("open", "os.mkdir", "os.remove", "os.rmdir", "os.truncate", "shutil.rmtree"), FIRST),
+    **dict.fromkeys(("os.symlink", "os.link"), SECOND),
+    "os.rename": BOTH,
+}
+PROGRAM_EVENTS = ("subprocess.Popen", "os.system", "os.exec", "os.posix_spawn", "os.spawn")
+TEMPORARY_EVENTS = ("tempfile.mkstemp", "tempfile.mkdtemp")
+QUERYING = ("ctypes", "platform", "uuid", "torch", "triton", "cpuinfo")
 
 
 class Silence:
@@ -34,15 +46,14 @@ class Silence:
             os.close(kept)
 
 
-class FileGuard:
-    """Gives up before the script deletes or overwrites a file that this process has not made. A script may clear its output
-    folder at its start, which is harmless only then."""
+class OutsideGuard:
+    """Gives up before the script changes a file or starts a program, where `RunFiles` and `Children` have not left that out."""
 
     def __init__(self, give_up: Callable[[str], NoReturn]) -> None:
-        self._give_up = give_up
+        self._give_up, self._pid = give_up, os.getpid()
         self._made: set[str] = set()
-        self._watched = {"open", "os.mkdir", "os.remove", "os.rename", "shutil.rmtree"}
-        watched, check = self._watched, self._check
+        self._watched = watched = {*FILE_EVENTS, *PROGRAM_EVENTS, *TEMPORARY_EVENTS}
+        check = self._check
         sys.addaudithook(lambda event, arguments: check(event, arguments) if event in watched else None)
 
     def end(self) -> None:
@@ -50,31 +61,45 @@ class FileGuard:
         self._watched.clear()
 
     def _check(self, event: str, arguments: tuple[Any, ...]) -> None:
-        if event == "open":
-            if arguments[2] & (os.O_CREAT | os.O_TRUNC):
-                self._changes(arguments[0], bool(arguments[2] & os.O_TRUNC) and not arguments[2] & os.O_EXCL)
-        elif event != "os.remove" or arguments[1] in (None, -1):  # else a part of a tree, which has been checked
-            for path in arguments[: 2 if event == "os.rename" else 1]:
-                self._changes(path, event != "os.mkdir")
+        if os.getpid() != self._pid or (event == "open" and not arguments[2] & (os.O_WRONLY | os.O_RDWR)):
+            return
+        if event in TEMPORARY_EVENTS:
+            self._made.add(os.path.abspath(os.fsdecode(arguments[0])))
+        elif event in PROGRAM_EVENTS:
+            if is_script_calling() and not _is_query():
+                self._stop(f"run {arguments[event != 'os.system']!r:.100}")
+        elif event not in ("os.remove", "os.rmdir") or arguments[1] in (None, -1):  # else a part of a tree, which has been checked
+            for name in arguments[FILE_EVENTS[event]]:
+                self._changes(name, event)
 
-    def _changes(self, name: Any, destroys: bool) -> None:
+    def _changes(self, name: Any, event: str) -> None:
         if isinstance(name, int):
             return
         path = os.path.abspath(os.fsdecode(name))
-        try:
-            found = os.stat(path)
-        except OSError:
-            self._made.add(path)
+        exists = os.path.lexists(path)
+        creates = event in ("open", "os.mkdir", "os.rename", "os.symlink", "os.link")
+        if is_scratch(path) or is_within(path, self._made) or not (exists or creates) or (exists and event == "os.mkdir"):
             return
-        has_content = stat.S_ISDIR(found.st_mode) or (stat.S_ISREG(found.st_mode) and found.st_size > 0)
-        if destroys and has_content and not any(part in path for part in SCRATCH) and not self._has_made(path):
-            self.end()
-            self._give_up(f"the script would delete or overwrite {path} while the ranks train")
+        if not exists and is_temporary(path):
+            self._made.add(path)
+        elif is_script_calling() and not (event == "open" and os.path.isdir(path)):  # a file without a name
+            self._stop(f"{'change' if exists else 'create'} {path}")
 
-    def _has_made(self, path: str) -> bool:
-        while path not in self._made and path != os.sep:
-            path = os.path.dirname(path)
-        return path in self._made
+    def _stop(self, action: str) -> None:
+        self.end()
+        self._give_up(f"the script would {action} while the ranks train")
+
+
+def _is_query() -> bool:
+    """Whether a library asks about the machine, as many do when they are imported."""
+    for frame in frames():
+        if not is_installed(frame.f_code.co_filename):
+            return False
+        if frame.f_code.co_name == "<module>" and frame.f_globals.get("__name__") != "__main__":
+            return True
+        if str(frame.f_globals.get("__name__")).partition(".")[0] in QUERYING:
+            return True
+    return False
 
 
 class GpuGuard:
@@ -97,7 +122,7 @@ class GpuGuard:
 
     def end(self) -> None:
         """The prelude has ended."""
-        self._patches.undo()
+        self._patches.close()
 
     def move(self, device: torch.device) -> None:
         """The process has a rank, and this is its device."""

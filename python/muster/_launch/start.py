@@ -5,10 +5,12 @@ from __future__ import annotations
 import base64
 import contextlib
 import enum
+import functools
 import os
 import shutil
 import tempfile
 import threading
+import time
 from collections.abc import Callable, Collection, Mapping
 from typing import Any, NoReturn
 
@@ -20,11 +22,13 @@ from .._groups.groups import forget_groups
 from .._groups.spread import gather
 from ..preload.muster_repairs import read_rank
 from ..run import GroupEnded
+from .blocked import BlockedWatch
 from .collectives import Recorder, Replayer
+from .effects import Effects
 from .prelude import Prelude, can_stand_in
 from .record import Outcome, Place, Record, Tie
 from .roll_call import RollCall
-from .spare import FileGuard, GpuGuard, Silence
+from .spare import GpuGuard, OutsideGuard, Silence
 from .worker import DOUBT_SECONDS, ScriptWorker
 
 START_VARIABLE = "MUSTER_START_SECONDS"  # after which the master kills a process that is not ready
@@ -62,13 +66,17 @@ class Start:
         if torch.version.cuda and form.get("device") is not None:  # scripts choose their GPU by it
             os.environ["LOCAL_RANK"] = str(form["device"])
         read_rank()
-        self.prelude = Prelude(Place.of(form), adapted, on_backward)
-        if form.get("startStep"):
+        self.prelude, self._began = Prelude(Place.of(form), adapted, on_backward), time.monotonic()
+        record = None if self.way is Way.TOGETHER else self.record
+        resumes = bool(form.get("startStep")) and not (self.way is Way.TOGETHER and self.roll.as_whole)
+        self.effects = Effects(self._host, record, resumes, self.way is Way.AHEAD, functools.partial(worker.say, anywhere=True))
+        if resumes and not self.effects.repeats:
             self.prelude.patches.wrap(shutil, "rmtree", self._remove_tree)
         if self.way is Way.TOGETHER:
             self._recorder = Recorder(self.prelude.patches)
         else:
             self._replayer = Replayer(self.prelude.patches, self.record.collectives, self._barrier, self.give_up)
+            self._blocked = BlockedWatch(self.record.seconds, self.give_up)
 
     def _begin_ahead(self, record: Record) -> dict[str, Any]:
         """Returns the form of the stand-in group."""
@@ -79,7 +87,7 @@ class Start:
         self._late.start()
         rank = min(1, record.size - 1)
         local_rank = min(1, record.local_size - 1)
-        self._silence, self._files, self._gpu = Silence(), FileGuard(self.give_up), GpuGuard(local_rank, self.give_up)
+        self._silence, self._outside, self._gpu = Silence(), OutsideGuard(self.give_up), GpuGuard(local_rank, self.give_up)
         host_of = [each // record.local_size for each in range(record.size)]
         return {"generation": record.generation, "rank": rank, "localRank": local_rank, "worldSize": record.size, "hostOf": host_of}
 
@@ -127,7 +135,7 @@ class Start:
     # ---- while the prelude runs
 
     def _remove_tree(self, plain: Callable[..., Any], path: Any, *arguments: Any, **named: Any) -> Any:
-        """A script that clears its output folder at its start does so again in a replacement."""
+        """A script that clears its output folder at its start does so again when the user resumes or reloads the run."""
         if os.path.isdir(path) and not os.path.abspath(os.fsdecode(path)).startswith(os.path.join(tempfile.gettempdir(), "tmp")):
             self._worker.say(f"the script deletes {path} again in a new process, with all that this run has written there", anywhere=True)
         return plain(path, *arguments, **named)
@@ -178,6 +186,7 @@ class Start:
             self._end_together(inputs, sharded, reenter)
             return
         worker = self._worker
+        self._blocked.end()
         self._replayer.finish()
         self._outcome = self.prelude.end(inputs, {})
         differing = self.record.difference(self._outcome, self.prelude.place.rank)
@@ -206,13 +215,14 @@ class Start:
         self._worker.prepare(sharded)
         self._worker.connect()
         outcomes = gather(self._outcome)
-        self.record = Record.of(self._worker.form["generation"], self.prelude.place, outcomes, self._recorder.results)
-        cost = self.record.cost()
-        if cost:
-            self._worker.say(cost)
+        record = Record.of(self._worker.form["generation"], self.prelude.place, outcomes, self._recorder.results)
+        self.record = record._replace(began=self.effects.began, seconds=time.monotonic() - self._began, sources=self.effects.sources.packed())
+        for line in self.record.lines():
+            self._worker.say(line)
 
     def _end_ahead(self, sharded: bool) -> None:
-        self._files.end()
+        self._outside.end()
+        self.effects.files.is_spare = False
         self._gpu.end()
         self._late.cancel()
         self._worker.warm_up()

@@ -165,6 +165,10 @@ class ScriptWorker(Worker):
         """Whether the newest group has ended, at the latest after so long."""
         return bool(self.agent.wait_for_end(self.form["generation"], seconds))
 
+    def has_lost_peer(self, error: BaseException) -> bool:
+        """Whether the error says so."""
+        return _is_lost_peer(error)
+
     def has_ended_by(self, error: BaseException) -> bool:
         """Whether the error comes from the end of the newest group."""
         return _is_lost_peer(error) or self.is_over(SIGN_SECONDS)

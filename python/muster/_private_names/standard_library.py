@@ -16,6 +16,7 @@ NAMES = (
     "_socket",
     "_collections_abc",
     "_frozen_importlib:_call_with_frames_removed",
+    *("_abc", "_csv"),  # their objects belong to a process
     "logging:_startTime",
     "random:_urandom",
     "tempfile:_get_default_tempdir",

@@ -173,6 +173,7 @@ OF_WORKERS = (
 IF_PRESENT = (
     "torch.optim.lr_scheduler:_LRScheduler",  # the base class before PyTorch 2
     "torch.optim:Optimizer._opt_called",  # avoids a scheduler's warning
+    *("torch.nn:Module._forward_hooks", "torch.nn:Module._forward_pre_hooks"),  # a hook that training adds is named
     "torch.nn:Module._metadata",  # of its state dict; tells an export which prefixes are DDP's
     "torch.testing._internal.distributed.fake_pg",  # `can_stand_in` reports its absence
 )

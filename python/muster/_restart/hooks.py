@@ -22,6 +22,8 @@ def imported(kind: str, module: ModuleType, stop_seconds: float, run_folder: str
     """
     if not rank.hooked():
         rank.adopt(rank.Rank(stop_seconds, run_folder))
+    if not rank.this().has_looked:
+        rank.this().has_looked = True
         saves.set_torn_aside()
     if kind:
         ATTACH[kind](module)

@@ -144,6 +144,11 @@ def _total(accelerator: Any) -> int | None:
     return None
 
 
+def is_followed() -> bool:
+    """Whether the script has a loop on Accelerate or Fabric."""
+    return _loop is not None
+
+
 def _the_loop() -> Loop:
     global _loop
     _loop = _loop or Loop()

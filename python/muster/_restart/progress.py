@@ -92,6 +92,10 @@ def reporter() -> Progress:
     return _progress
 
 
+def is_reported() -> bool:
+    return _progress is not None
+
+
 def pause() -> None:
     """An evaluation or a save begins, which may take much longer than a step."""
     if _progress and _progress.phase != Phase.FINISHED:

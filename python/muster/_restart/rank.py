@@ -21,6 +21,7 @@ class Rank:
         self.stop_seconds = stop_seconds
         self.run_folder = Path(run_folder)
         self.process = os.getpid()
+        self.has_looked = False  # for torn checkpoints
         self.number = int(os.environ["RANK"])
         self.restarted = int(os.environ["MUSTER_GENERATION"]) > 1
         size = int(os.environ["LOCAL_WORLD_SIZE"])

@@ -23,11 +23,12 @@ class Training:
 
     current: Training | None = None  # of a framework's trainer, whose inner calls are not those of a script's own loop
 
-    def __init__(self, identity: str = "") -> None:
+    def __init__(self, identity: str = "", is_counted: bool = True) -> None:
+        """is_counted: among the trainings of this process, which are told apart by their order"""
         self._identity = f"{sys.argv[0]} {identity}"
         self._repeats = self._identity in _identities
-        self._step_name = f"step-{zlib.crc32(os.fsencode(sys.argv[0])):08x}-{len(_identities)}"
-        _identities.append(self._identity)
+        self._step_name = f"step-{zlib.crc32(os.fsencode(sys.argv[0])):08x}-{len(_identities) if is_counted else 'plain'}"
+        _identities.extend([self._identity] if is_counted else [])
         self._folder = rank.this().run_folder / "restart"
         self._losses = LossReader()
         self._step_file: int | None = None
@@ -53,6 +54,9 @@ class Training:
         reporter = progress.reporter()
         if not reporter.by_script:
             reporter.step(step, self._read(loss), units, of, self._losses.newest)
+        self.reaches(step)
+
+    def reaches(self, step: int) -> None:
         if self._step_file is not None:
             os.pwrite(self._step_file, b"%20d" % step, 0)
 

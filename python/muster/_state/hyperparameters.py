@@ -1,4 +1,4 @@
-"""Lets the hyperparameters of a reloaded script win over the saved ones.
+"""Lets the hyperparameters of a script that is reloaded, or started again with other settings, win over the saved ones.
 
 Loading an optimizer or a scheduler puts back its learning rate and all other settings. So each saved state also says how
 its script constructed them. What a reloaded script constructs differently is set again after loading; everything else stays
@@ -36,6 +36,7 @@ FORMULAS = (lr_scheduler.LambdaLR, lr_scheduler.OneCycleLR, lr_scheduler.CyclicL
 Settings = Dict[str, Any]  # of one parameter group or scheduler
 
 _first: dict[str, Settings] = {}  # an object may outlive the training function, and is no longer as constructed then
+_origins: dict[str, int | None] = {}  # the world size of that time; None if the script had loaded a checkpoint into its optimizers
 
 
 def revision() -> int:
@@ -46,28 +47,32 @@ def revision() -> int:
 class Hyperparameters:
     """Made before the objects of `run.restore` are loaded."""
 
-    def __init__(self, objects: dict[str, Any]) -> None:
+    def __init__(self, objects: dict[str, Any], world_size: int = 1) -> None:
         objects = {name: each.value if isinstance(each, PerRank) else each for name, each in objects.items()}
         self._optimizers = {name: _inner(each) for name, each in objects.items() if isinstance(each, Optimizer)}
         self._schedulers = {label: found for name, each in objects.items() for label, found in _schedulers(name, each)}
         self._built = {label: _first.setdefault(label, _settings(holder)) for label, holder in self._holders().items()}
-        self.saved = json.dumps([revision(), self._built], default=repr)
+        self._origin = _origins.setdefault("first", None if any(each.state for each in self._optimizers.values()) else world_size)
+        self.saved = json.dumps([revision(), self._built, self._origin], default=repr)
 
     def _holders(self) -> dict[str, dict[str, Any]]:
         groups = {label: group for name, each in self._optimizers.items() for label, group in _groups(name, each)}
         return {**groups, **{label: vars(each) for label, each in self._schedulers.items()}}
 
-    def override(self, saved: str | None) -> list[str]:
+    def override(self, saved: str | None, is_new_start: bool = False) -> list[str]:
         """After loading. Returns a line for each value that has changed.
 
-        saved: the attribute of that name in the process that has saved the state"""
-        former_revision, former = json.loads(saved) if saved else (revision(), {})
-        if former_revision == revision():
-            return []
+        saved: the attribute of that name in the process that has saved the state
+        is_new_start: the user has started the run again. A difference is then the user's, unless the script may have derived it"""
+        former_revision, former, *origin = json.loads(saved) if saved else (revision(), {})
         holders = self._holders()
         before = {label: _settings(holder) for label, holder in holders.items()}
         own = json.loads(self.saved)[1]
         changed = {label: [key for key in own[label] if _differs(former[label], own[label], key)] for label in own if label in former}
+        is_edited = is_new_start and self._origin is not None and origin == [self._origin] and any(changed.values())
+        if former_revision == revision() and not is_edited:
+            return []
+        cause = "the script" if former_revision == revision() else "the reload"
         for label in self._schedulers.keys() & changed.keys():
             self._override_scheduler(label, changed[label], former[label])
         for name, optimizer in self._optimizers.items():
@@ -79,7 +84,7 @@ class Hyperparameters:
                 _recompute(self._schedulers[schedulers[0]], any(changed.get(label) for label in (*groups, *schedulers)))
         for scheduler in self._schedulers.values():
             _follow_rates(scheduler, [before[label].get("lr") for label in self._labels_of(scheduler.optimizer)])
-        return [line for label, holder in holders.items() for line in _lines(label, before[label], _settings(holder))]
+        return [line for label, holder in holders.items() for line in _lines(f"{cause} changes {label}", before[label], _settings(holder))]
 
     def _labels_of(self, optimizer: Any) -> list[str]:
         return [label for name, each in self._optimizers.items() if each is _inner(optimizer) for label, _ in _groups(name, each)]
@@ -194,10 +199,10 @@ def _follow_rates(scheduler: Any, loaded: list[Any]) -> None:
         scheduler._last_lr = copy.deepcopy(rates)
 
 
-def _lines(label: str, before: Settings, after: Settings) -> list[str]:
+def _lines(heading: str, before: Settings, after: Settings) -> list[str]:
     keys = [key for key in after if _differs(before, after, key)]
     changes = [f"{key} from {_shown(before.get(key))} to {_shown(after[key])}" for key in keys]
-    return [f"the reload changes {label}: {', '.join(changes)}"] if changes else []
+    return [f"{heading}: {', '.join(changes)}"] if changes else []
 
 
 def _shown(value: Any) -> str:

@@ -153,8 +153,9 @@ def _recognized(value: Any, adapted: Any, sharded: bool) -> Own | None:
         return None if sharded else Own(adapted, Kind.BOUND, zero.merged)
     if isinstance(value, DataLoader):
         return Own(adapted, Kind.BOUND)  # counts its batches, which mean other records at another world size
-    iterable = hasattr(value, "__iter__") or hasattr(value, "__next__")
-    if iterable and not isinstance(value, (torch.nn.Module, torch.optim.Optimizer)) and not hasattr(value, "keys"):
+    kind = type(value)  # the object's own `__getattr__` may raise anything
+    iterable = hasattr(kind, "__iter__") or hasattr(kind, "__next__")
+    if iterable and not isinstance(value, (torch.nn.Module, torch.optim.Optimizer)) and not hasattr(kind, "keys"):
         return Own(adapted, Kind.SOURCE)
     return None
 

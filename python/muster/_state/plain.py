@@ -70,6 +70,18 @@ class PlainCopy:
             validation.load(self._name, self._plain, _copied(self.value))
 
 
+def refill(current: Any, value: Any) -> Any:
+    """Returns `current` with the content of `value` if both are lists or dicts, else `value`."""
+    if current is not value and isinstance(current, list) and type(value) is list:
+        current[:] = value
+    elif current is not value and isinstance(current, dict) and isinstance(value, dict):
+        current.clear()
+        current.update(value)
+    else:
+        return value
+    return current
+
+
 def _copied(value: Any) -> Any:
     if isinstance(value, dict):
         same = copy.copy(value)

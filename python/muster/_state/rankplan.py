@@ -106,7 +106,8 @@ class _Object:
             self._notes.append(f"rank {rank} recorded nothing at step {self._step}; objects registered after run.restore start fresh")
         if kind is Kind.LATER and (value is None or settled):
             return None if value is None else rank
-        if self._want.early and value is not None and settled is not False:
+        completes = name == validation.SCRIPT  # a record from before the update, by itself
+        if self._want.early and value is not None and (settled is not False or completes):
             return rank
         if self._want.early and self._want.resizes and record is None and not (rolls_back and rank in self._before):
             self.lost.append(rank)

@@ -56,6 +56,7 @@ class RankState:
         self._run, self._agent = run, agent
         self.later = later.LaterObjects()
         self.tail_pending = False  # of the step that was restored
+        self.common: set[str] = set()  # the names in `run.restore` that all ranks have
         self._own = {**own, RANDOM: Own(rng.Defaults(run.device), Kind.DEFAULTS), later.NAME: Own(self.later, Kind.LATER)}
         self._files = RecordFiles(agent.folder)
         self._large: set[str] = set()  # objects of unknown classes that have outgrown being recorded
@@ -106,6 +107,7 @@ class RankState:
                 {record.tail for record in saved if record.committed},
             )
         )
+        self.common = set(offers[0].named).intersection(*(offer.named for offer in offers))
         self._neighbors = [rank for rank, offer in enumerate(offers) if offer.node == offers[run.rank].node]
         for name, (kind, resizes, early) in {name: own for offer in offers for name, own in offer.own.items()}.items():
             without = frozenset(rank for rank, offer in enumerate(offers) if name not in offer.own)
@@ -150,8 +152,7 @@ class RankState:
         values = self._unrecorded(names, {name: value for offer in offers for name, value in offer.shared.items()})
         generation = run.generation
         if now:
-            rolls_back = not run.form.get("restoreFrom") and bool(self._agent.welcome.get("snapshots"))
-            plan = rankplan.plan(self._wanted, now, rankplan.newest(seen, run.step - 1), run.world_size, rolls_back)
+            plan = rankplan.plan(self._wanted, now, rankplan.newest(seen, run.step - 1), run.world_size, run.can_roll_back())
             for note in plan.notes:
                 run.say(note)
             values.update(self._fetch(plan, now, offers, mine))
@@ -162,7 +163,7 @@ class RankState:
     def _unrecorded(self, recorded: set[str], shared: dict[str, bytes]) -> dict[str, bytes]:
         """Objects of which no rank has a record: they are new, or were saved as part of the shared state."""
         run = self._run
-        for name in sorted(self._own.keys() - recorded - {later.NAME, running_statistics.NAME}):
+        for name in sorted(self._own.keys() - recorded - {later.NAME, running_statistics.NAME, validation.SCRIPT}):
             if name == RANDOM:
                 run.say("the saved state has no random number generators; they keep their initial state")
             elif name in shared and run.world_size > 1:

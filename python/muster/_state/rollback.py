@@ -16,6 +16,7 @@ import torch
 
 from .._tensors.memory import has_size
 from .._tensors.parts import stored
+from .added_groups import truncate
 
 SMALL_BYTES = 1 << 20
 CHECKED_STEPS = 2
@@ -62,6 +63,7 @@ class _Point:
             if layer.training != mode:
                 layer.training = mode
         for optimizer, groups in zip(self._optimizers, self._settings):
+            truncate(optimizer, len(groups))
             for group, settings in zip(optimizer.param_groups, groups):
                 for key, value in settings.items():
                     group[key] = group[key].copy_(value) if torch.is_tensor(group.get(key)) and torch.is_tensor(value) else value

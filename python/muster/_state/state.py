@@ -20,7 +20,7 @@ from .._tensors.memory import size_of
 from .._tensors.parts import Part, like, local
 from .._tensors.skeleton import REST, join, leaves, pack, split, unpack
 from .._tensors.tensors import as_bytes
-from . import hyperparameters, validation, zero
+from . import added_groups, hyperparameters, validation, zero
 from .collective_state_dict import Cached
 from .loading import adopt_from, loads_in_place, write
 from .plain import PlainCopy
@@ -67,6 +67,7 @@ class State:
         unmarked = (torch.nn.Module, torch.optim.Optimizer, zero.ZeroShard, Cached, PlainCopy)
         self._others = {name: o for name, o in objects.items() if not isinstance(o, unmarked)}
         self._before_update = before_update
+        self._groups = added_groups.AddedGroups(objects if rank is None else {})
         self._rollback = (Rollback if RECOVERY.works else NoRollback)(self._modules, self.optimizers)
         self._updates = Updates(self.optimizers, self._update_begins, self._rollback.update_undone)
         self._notes: dict[str, Any] = {}
@@ -220,6 +221,7 @@ class State:
     def take(self, former: State) -> None:
         """Of the same process, before it entered the training function again. Both share tensors afterwards, so
         `former` is whole until the first step."""
+        self._groups.follow(former._groups.layout())
         for name, own in self.objects.items():
             if name not in former.objects:
                 self._say(validation.fresh(name))
@@ -318,6 +320,7 @@ class State:
     def load(self, found: dict[str, Any]) -> None:
         """The inverse of `tensors`. What cannot be written in place is cloned: some objects keep the very tensors they are given."""
         rest = self._rest(found)
+        self._groups.follow(rest.get(added_groups.KEY, {}))
         self._check(rest)
         self.loaded_as_constructed = rest.get(hyperparameters.KEY)
         targets = self._targets(self.objects if self._rank is not None else self.models())
@@ -336,14 +339,14 @@ class State:
                 self.unclaimed[name] = join(rest[name], own)
 
     def _check(self, rest: dict[str, Any]) -> None:
-        known = {*self.objects, *(self._apart or ()), validation.CLASSES, hyperparameters.KEY}
+        known = {*self.objects, *(self._apart or ()), validation.CLASSES, hyperparameters.KEY, added_groups.KEY}
         unused = {name: rest[name] for name in sorted(rest.keys() - known)}
         if unused and self._apart is not None:
             raise validation.removed(next(iter(unused)))
         for name, own in self.objects.items():
             if name in rest:
                 validation.check(name, own, rest[name], rest.get(validation.CLASSES, {}).get(name))
-            else:
+            elif name != validation.SCRIPT_LARGE:
                 validation.check_new(name, own.state_dict(), unused)
 
     @without_collector()
@@ -358,6 +361,7 @@ class State:
             handover.give(source, rest, found, self.striped(found))
         else:
             rest, found = handover.take(source, self._targets(self.objects.keys() - set(without)))
+            self._groups.follow(rest.get(added_groups.KEY, {}))
             self._join(rest, found, without)
 
     def striped(self, found: dict[str, Any]) -> set[str]:
@@ -379,11 +383,9 @@ class State:
         return {key: each.detach() for key, each in own.items() if type(each) is torch.Tensor and each.layout == torch.strided}
 
     def _split(self, found: dict[str, Any], without: Collection[str] = ()) -> dict[str, Any]:
-        return {
-            name: split(state_dict_of(own), name, found)
-            for name, own in self.objects.items()
-            if name not in without
-        }
+        rest = {name: split(state_dict_of(own), name, found) for name, own in self.objects.items() if name not in without}
+        layout = self._groups.layout()
+        return {**rest, added_groups.KEY: layout} if layout else rest
 
     def _leaves(self) -> Iterator[tuple[str, Any]]:
         for name, own in self.objects.items():
@@ -391,7 +393,7 @@ class State:
 
     def _join(self, rest: dict[str, Any], found: dict[str, Any], without: Collection[str] = ()) -> None:
         for name, own in self.objects.items():
-            if name in without:
+            if name in without or (name == validation.SCRIPT_LARGE and name not in rest):
                 continue
             if name not in rest:
                 if any(key in found for key, _ in leaves(own.state_dict(), name)):
@@ -408,11 +410,14 @@ class State:
                     raise validation.mismatch(name, f"{place.name} was saved, and the script does not have it")
             validation.load(name, own, join(saved, found))
 
-    def digest(self) -> str:
+    def digest(self, common: Collection[str] | None = None) -> str:
         """Ranks with the same parameters have the same one; of parts, all ranks that of them all. Then
-        called by all."""
+        called by all.
+
+        common: the names of the objects that all ranks have, unlike an average on rank 0"""
         hashed = hashlib.blake2b(digest_size=16)
-        for module in self._modules:
+        lonely = [own for name, own in self.objects.items() if common is not None and self._rank is None and name not in common]
+        for module in (each for each in self._modules if all(each is not own for own in lonely)):
             for parameter in module.parameters():
                 own = local(parameter)
                 raw = as_bytes((own.tensor if isinstance(own, Part) else own).cpu())

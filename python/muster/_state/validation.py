@@ -18,6 +18,9 @@ NEVER_RESTART = 93
 # Key under which a saved state lists the classes of its optimizers and schedulers.
 CLASSES = "muster.classes"
 
+# The names under which `run.restore` gets the state of a script's own objects. States of earlier releases lack them.
+SCRIPT, SCRIPT_LARGE = "muster.script", "muster.script.large"
+
 # Hyperparameters that tell optimizers apart in checkpoints that do not list classes.
 _TELLING = {"alpha", "betas", "dampening", "etas", "lambd", "lr_decay", "max_iter", "momentum_decay", "rho"}
 

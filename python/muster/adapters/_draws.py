@@ -39,6 +39,9 @@ class Draws:
                     self._own[f".{path}{name}"] = value
         self._all = {**defaults, **self._own}
 
+    def generators(self) -> list[Any]:
+        return list(self._all.values())
+
     def take(self) -> dict[str, Any]:
         return {**slow_defaults(), "torch": state_of(torch.default_generator), **self.take_own()}
 

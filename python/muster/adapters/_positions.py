@@ -7,6 +7,7 @@ they are always made to iterate anew, and the position is kept beneath them.
 
 from __future__ import annotations
 
+import contextlib
 import itertools
 import pickle
 from collections.abc import Iterator
@@ -243,11 +244,16 @@ class _Epoch:
 
         def opened() -> Iterator[Any]:
             self._counted, self._delivered = self._count(), batches
-            start()
+            with self._reading():
+                start()
             self._opened(self)
             return self._with_head() if self._shape.dispatches else self._pass
 
         return self._counting(self._wrapped(opened, self._needs_head(batches), synchronizes) if self._shape.is_wrapped else opened())
+
+    def _reading(self) -> contextlib.AbstractContextManager[None]:
+        script = getattr(self._run, "script_state", None)
+        return script.reading(self._pass.draws.generators()) if script else contextlib.nullcontext()
 
     def _with_head(self) -> Iterator[Any]:
         yield from list(self._head)
@@ -274,7 +280,9 @@ class _Epoch:
     def _counting(self, batches: Iterator[Any]) -> Iterator[Any]:
         if not (self._delivered or self._reader.has_workers or self._shape.is_wrapped):
             self._counted = self._count()  # the sampler begins only now, and Lightning calls set_epoch after iter()
-        for batch in batches:
+        with self._reading():
+            first = list(itertools.islice(batches, 1))
+        for batch in itertools.chain((first.pop() for _ in range(len(first))), batches):
             if self._step != self._run.step:  # a recovery goes back to the last commit, or to the batch before it
                 self._step = self._run.step
                 used = min(self._used(), self._delivered) if self._used else self._delivered

@@ -14,7 +14,8 @@ import pytest
 import torch
 import torch.distributed as dist
 from lightning.pytorch.cli import SaveConfigCallback
-from muster import Run, adapters
+from muster import Run, adapters, stateless
+from muster._patching import Patches
 from muster._state import records
 from muster._state.validation import StateError
 from muster.adapters._lightning import LightningAdapter
@@ -22,7 +23,6 @@ from muster.adapters._lightning.checkpoints import CheckpointFiles
 from muster.adapters._lightning.counters import Counters
 from muster.adapters._lightning.own_state import OwnState
 from muster.adapters._lightning.package import Package
-from muster.adapters._lightning.patches import Patches
 from torch.utils.data import DataLoader
 
 sys.path.insert(0, str(Path(__file__).parents[1]))
@@ -39,6 +39,7 @@ class Job:
     """groups: the world size of each, and the step in which it ends; None for the last"""
 
     def __init__(self, rank: int, groups: list[tuple[int, int | None]]) -> None:
+        stateless(self)
         self.rank, self.groups, self.ends_in = rank, groups, None
         self.lines: list[str] = []
         self.seen: list[int] = []

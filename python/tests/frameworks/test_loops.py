@@ -148,7 +148,7 @@ class Session:
     rank = local_rank = 0
     world_size = 1
     device = torch.device("cpu")
-    tail_pending, _in_step = False, True
+    tail_pending, _in_step, sharded, is_new_start = False, True, False, False
     skipping = mock.Mock(acts=False, budget=0)
 
     def __init__(self, survives: bool = True) -> None:
@@ -213,10 +213,10 @@ class Session:
             self.in_tail = False
             self._save()
 
-    def ignore(self, *_: Any) -> None:
+    def ignore(self, *_: Any, **__: Any) -> None:
         pass
 
-    report = guard_parameters = agree_on_updates = say = ignore
+    report = guard_parameters = agree_on_updates = register = say = ignore
 
 
 @pytest.fixture(autouse=True)

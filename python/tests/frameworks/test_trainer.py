@@ -17,12 +17,12 @@ import datasets
 import pytest
 import torch
 import transformers
-from muster import Run, adapters
+from muster import Run, adapters, stateless
+from muster._patching import Patches
 from muster._state.validation import StateError
 from muster.adapters._transformers import checkpoints, support
 from muster.adapters._transformers.batch import Split, split
 from muster.adapters._transformers.call import TrainCall
-from muster.adapters._transformers.patches import Patches
 from muster.adapters._transformers.resuming import Resume
 from transformers import LlamaConfig, LlamaForCausalLM, Trainer, TrainerCallback, TrainingArguments, set_seed
 
@@ -40,6 +40,7 @@ class Job:
     """kills: the point, the step, and the rank that dies there"""
 
     def __init__(self, rank: int, kills: list[tuple[str, int, int]]) -> None:
+        stateless(self)
         self.rank, self.kills = rank, list(kills)
         self.former: Run | None = None
         self.form = {"rank": rank, "localRank": rank, "worldSize": 2, "generation": 0, "startStep": 0, "sourceRank": 0, "needState": []}

@@ -1,5 +1,5 @@
-"""The ordinary attributes that training changes in a module, a datamodule or a callback, such as a counter or the list
-in which `validation_step` collects its outputs. Lightning's checkpoints leave them out."""
+"""The attributes that training changes in Lightning's own callbacks, of which their `state_dict` has only some. States of release
+29a0adb9 have those of the script's module, datamodule and callbacks in the same form."""
 
 from __future__ import annotations
 
@@ -7,6 +7,7 @@ from collections.abc import Collection
 from typing import Any
 
 from ..._state import rng
+from ..._state.plain import refill
 from . import values
 from .values import Packer
 
@@ -67,4 +68,4 @@ class Attributes:
                 self._changed[name] = None
 
     def _assign(self, name: str, value: Any) -> None:
-        self._values[name] = values.refill(self._values.get(name), value)
+        self._values[name] = refill(self._values.get(name), value)

@@ -8,9 +8,9 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
+from ..._patching import Patches
 from ...run import Run
 from .package import Package
-from .patches import Patches
 
 
 class CheckpointFiles:

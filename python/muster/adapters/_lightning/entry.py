@@ -13,6 +13,8 @@ from fractions import Fraction
 from typing import Any
 
 from ... import adapters
+from ..._patching import Patches
+from ..._state import added_groups
 from ..._state.perrank import PerRank
 from ..._state.plain import PlainState
 from ...run import Run
@@ -23,7 +25,6 @@ from .counters import Counters
 from .first_start import FirstStart
 from .loggers import Logs
 from .package import Package
-from .patches import Patches
 from .progress import Flags, Plugins
 from .steps import Steps
 
@@ -64,7 +65,6 @@ class Entry:
         if run.step:
             self._resume(restored["shared"], restored["own"])
         else:
-            self._own.look()  # `restore` may have written the buffers, which is not the work of training
             epoch = trainer.fit_loop.epoch_loop
             run.start_at(trainer.global_step if trainer.lightning_module.automatic_optimization else epoch._batches_that_stepped)
 
@@ -148,8 +148,9 @@ class Entry:
         groups = [(group, {**group}) for optimizer in trainer.optimizers for group in optimizer.param_groups]
         schedulers = [(config.scheduler, copy.deepcopy(config.scheduler.state_dict())) for config in trainer.lr_scheduler_configs]
         trainer._logger_connector._first_loop_iter = None
-        call._call_callback_hooks(trainer, "on_train_epoch_start")
-        call._call_lightning_module_hook(trainer, "on_train_epoch_start")
+        with added_groups.repeated():
+            call._call_callback_hooks(trainer, "on_train_epoch_start")
+            call._call_lightning_module_hook(trainer, "on_train_epoch_start")
         for scheduler, state in schedulers:
             scheduler.load_state_dict(state)
         for group, settings in groups:

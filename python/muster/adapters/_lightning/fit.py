@@ -12,7 +12,9 @@ from typing import Any
 from torch.utils.data import Dataset
 
 from ... import adapters
+from ..._patching import Patches
 from ...run import Run
+from .._ddp import FormerWrappers
 from . import devices, support
 from .batches import Batches
 from .counters import Counters
@@ -22,7 +24,6 @@ from .hooks import Hooks
 from .loggers import Logs
 from .own_state import OwnState
 from .package import Package
-from .patches import Patches
 from .progress import Flags
 
 
@@ -40,6 +41,7 @@ class Fit:
         self._own: OwnState | None = None
         self._initial_own: dict[str, Any] = {}
         self._entered = False
+        self._wrappers = FormerWrappers()
         self._shows_bar = getattr(trainer.progress_bar_callback, "is_enabled", False)
 
     def train(self) -> None:
@@ -144,6 +146,7 @@ class Fit:
         if run.step or run.generation != 1:  # DDP must not overwrite survivors with the weights of a new rank 0
             run.register(model=trainer.lightning_module)
         plain(trainer)
+        self._wrappers.lead_to(trainer.strategy.model)
 
     def _check_sanity(self, plain: Callable[[], None], run: Run) -> None:
         trainer = self._trainer
@@ -151,9 +154,12 @@ class Fit:
             self._own = OwnState(self._package, trainer)
             self._initial_own = copy.deepcopy(self._own.state())
         elif not run.step:
+            self._own.script.start_over()
             self._own.reset(self._initial_own)
             self._own.load(copy.deepcopy(self._initial_own))
         self._own.look()
+        self._own.script.attach(run, trainer.optimizers)
+        self._own.script.watch(self._own.roots)
         if not run.step:
             plain()
         elif trainer.enable_validation and trainer.num_sanity_val_steps:

@@ -8,11 +8,11 @@ from typing import Any, NamedTuple
 import torch
 import torch.distributed as dist
 
+from ..._patching import Patches
 from ..._state.collective_state_dict import collectives
 from ..._state.rng import Defaults
 from ...run import Run
 from .package import Package
-from .patches import Patches
 
 START = ("setup", "on_fit_start", "on_train_start")
 BUILDERS = ("configure_model", "configure_optimizers")  # what they build is the state, so they are not repeated at step 0 either

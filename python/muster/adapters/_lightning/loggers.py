@@ -14,9 +14,9 @@ from pathlib import Path
 from typing import Any
 
 from ..._groups.spread import gather
+from ..._patching import Patches
 from ...run import Run
 from .package import Package
-from .patches import Patches
 
 MARKER = ".muster-run"
 

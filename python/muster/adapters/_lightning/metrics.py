@@ -29,6 +29,9 @@ class Metrics:
         modules = trainer.lightning_module.named_modules()
         self._metrics = {name: module for name, module in modules if isinstance(module, Metric)}
 
+    def objects(self) -> list[Any]:
+        return list(self._metrics.values())
+
     def state(self) -> dict[str, Any]:
         pack, connector = self._packer.pack, self._trainer._logger_connector
         return {

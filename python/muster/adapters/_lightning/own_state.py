@@ -5,8 +5,12 @@ from __future__ import annotations
 from typing import Any
 
 import torch
+from torch.utils.data import DataLoader
 
+from ..._walk.graph import Roots
+from ..._walk.script_state import ScriptState
 from ...run import Run
+from .._draws import LINKS
 from . import values
 from .attributes import Attributes
 from .buffers import Buffers
@@ -26,14 +30,31 @@ class OwnState:
     def __init__(self, package: Package, trainer: Any) -> None:
         self._trainer, self._packer = trainer, Packer()
         self._metrics = Metrics(package, trainer, self._packer)
-        self._attributes = [Attributes(label, owner, {*MANAGED, *stock}, self._packer) for label, owner, stock in _owners(package, trainer)]
+        self._package, self._owners = package, _owners(package, trainer)
+        monitors = {label: each for label, each in self._owners.items() if _is_monitor(package, each)}
+        self._attributes = [Attributes(label, each, _unrecorded(package, each), self._packer) for label, each in monitors.items()]
+        self.script = ScriptState()
         self._datamodule = trainer.datamodule if package.is_scripts(trainer.datamodule, "state_dict") else None
         self.outputs: Any = None
         self.look()
 
     def look(self) -> None:
         """Finds the buffers, which the strategy may have moved or wrapped."""
-        self._buffers = Buffers(self._trainer, self._packer)
+        self._buffers = Buffers(self._trainer)
+
+    def roots(self) -> Roots:
+        trainer, module = self._trainer, self._trainer.lightning_module
+        own = {label: each for label, each in self._owners.items() if each is module or not self._package.owns(each)}
+        loaders = trainer.fit_loop._data_source.instance
+        data = {f"train_dataloader.{name}": vars(loaders).get(name) for name in LINKS} if isinstance(loaders, DataLoader) else {}
+        return Roots(
+            {**own, "hparams": module.hparams, "trainer": trainer, **data},
+            models=[module],
+            optimizers=trainer.optimizers,
+            restored=[*(config.scheduler for config in trainer.lr_scheduler_configs), *self._metrics.objects()],
+            ignored={**dict.fromkeys(own, MANAGED), "trainer": ("accumulate_grad_batches", "should_stop")},
+            settings=["trainer"],
+        )
 
     def state(self) -> dict[str, Any]:
         outputs = self.outputs.items() if isinstance(self.outputs, dict) else ()
@@ -55,6 +76,7 @@ class OwnState:
 
     def reset(self, state: dict[str, Any]) -> list[str]:
         """Ahead of the shared state, which sets some of the same attributes. Returns the names of what is lost."""
+        self.script.revert()
         return [name for each in self._attributes for name in each.reset(state["attributes"].get(each.label, {}))]
 
     def load(self, state: dict[str, Any]) -> list[str]:
@@ -63,6 +85,9 @@ class OwnState:
             self._datamodule.load_state_dict(state["datamodule"])
         for each in self._attributes:
             each.load(state["attributes"].get(each.label, {}))
+        for label in state["attributes"].keys() & self._owners.keys() - {each.label for each in self._attributes}:
+            Attributes(label, self._owners[label], MANAGED, self._packer).load(state["attributes"][label])
+        self.script.load()
         self._buffers.load(state)
         lost = self._metrics.load(state["metrics"]) + self._load_outputs(state["outputs"])
         if state.get("gained"):
@@ -82,23 +107,25 @@ class OwnState:
         return lost
 
 
-def _owners(package: Package, trainer: Any) -> list[tuple[str, Any, Any]]:
-    """Each with a label, and with the attributes that Lightning gives it."""
-    stock = package.root
-    module, datamodule = trainer.lightning_module, trainer.datamodule
-    owners = [(type(module).__name__, module, vars(stock.LightningModule()))]
-    if datamodule is not None:
-        owners.append((type(datamodule).__name__, datamodule, vars(stock.LightningDataModule())))
+def _owners(package: Package, trainer: Any) -> dict[str, Any]:
+    """The objects whose attributes are state, by a label that is the same in every process."""
+    stock = package.root.callbacks
+    owners = {type(each).__name__: each for each in (trainer.lightning_module, trainer.datamodule) if each is not None}
     for callback in trainer.callbacks:
-        monitors = isinstance(callback, (stock.callbacks.ModelCheckpoint, stock.callbacks.EarlyStopping))
-        scripts = not package.owns(callback)
-        if monitors or (scripts and not isinstance(callback, (stock.callbacks.ProgressBar, stock.callbacks.Timer))):
+        if _is_monitor(package, callback) or not (package.owns(callback) or isinstance(callback, (stock.ProgressBar, stock.Timer))):
             name = type(callback).__name__
-            alike = sum(label.partition("#")[0] == name for label, _, _ in owners)
-            # A pickle of these would name a class that another version may lack. The callback's `state_dict` has them.
-            typed = [key for key, value in vars(callback).items() if monitors and package.owns(value) and key in callback.state_dict()]
-            owners.append((f"{name}#{alike + 1}" if alike else name, callback, typed))
+            alike = sum(label.partition("#")[0] == name for label in owners)
+            owners[f"{name}#{alike + 1}" if alike else name] = callback
     return owners
+
+
+def _is_monitor(package: Package, callback: Any) -> bool:
+    return isinstance(callback, (package.root.callbacks.ModelCheckpoint, package.root.callbacks.EarlyStopping))
+
+
+def _unrecorded(package: Package, monitor: Any) -> set[str]:
+    """A pickle of a value of Lightning's would name a class that another version may lack. The callback's `state_dict` has those."""
+    return {*MANAGED, *(key for key, value in vars(monitor).items() if package.owns(value) and key in monitor.state_dict())}
 
 
 def resized(states: list[dict[str, Any]], run: Run) -> dict[str, Any]:

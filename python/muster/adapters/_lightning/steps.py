@@ -10,12 +10,12 @@ import math
 from collections.abc import Callable
 from typing import Any
 
+from ..._patching import Patches
 from ...run import Run
 from .batches import Batches
 from .hooks import versions
 from .own_state import OwnState
 from .package import Package
-from .patches import Patches
 
 UNCOMMITTED_UPDATES_MAX = 64
 

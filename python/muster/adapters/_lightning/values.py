@@ -16,6 +16,7 @@ from typing import Any, NamedTuple
 import torch
 
 from ..._state import records
+from ..._state.plain import refill
 
 BYTES_MAX = 512 << 10  # of one value
 BYTES_PER_ENTRY = 64
@@ -160,15 +161,3 @@ def unpack(packed: Any, current: Any = None) -> Any:
         return refill(current, [pickle.loads(entry) for entry in content])
     known = current if isinstance(current, dict) else {}
     return refill(current, {name: unpack(entry, known.get(name)) for name, entry in content.items()})
-
-
-def refill(current: Any, value: Any) -> Any:
-    """Returns `current` with the content of `value` if both are lists or dicts, else `value`."""
-    if current is not value and isinstance(current, list) and type(value) is list:
-        current[:] = value
-    elif current is not value and isinstance(current, dict) and isinstance(value, dict):
-        current.clear()
-        current.update(value)
-    else:
-        return value
-    return current

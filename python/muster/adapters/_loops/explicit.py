@@ -11,6 +11,7 @@ from collections.abc import Iterator
 from typing import Any, Callable, TypeVar
 
 from ... import adapters
+from ..._walk.ownership import declared_stateless
 
 F = TypeVar("F", bound=Callable[..., Any])
 T = TypeVar("T")
@@ -55,13 +56,11 @@ def training_loop(function: F) -> F:
 
 
 def stateless(value: T) -> T:
-    """Declare that a recovery need not restore an object that a loop on Accelerate or Fabric uses, and return it.
+    """Declare that a recovery need not restore an object of an unchanged script, and return it.
 
     Note:
         Use it for large constant data, and for objects such as connections that cannot be pickled.
     """
-    from .inventory import declared_stateless
-
     declared_stateless.append(value)
     return value
 

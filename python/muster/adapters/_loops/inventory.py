@@ -19,6 +19,7 @@ from torch.utils.data import Dataset, Sampler
 from ..._state import rng
 from ..._state.perrank import _is_metric
 from ..._tensors.memory import size_of
+from ..._walk.ownership import declared_stateless
 from . import passes
 
 SCALARS = (type(None), bool, int, float, complex, str, bytes)
@@ -36,8 +37,6 @@ STATELESS = (
     *("torch.utils.tensorboard.", "torch.amp.autocast_mode.", "torch.profiler.", "torch.distributed.device_mesh."),
     *("accelerate.tracking.", "accelerate.state.", "lightning.fabric.loggers.", "lightning_fabric.loggers."),
 )
-
-declared_stateless: list[Any] = []
 
 
 class UnkeepableError(Exception):

@@ -15,7 +15,8 @@ from typing import Any, NoReturn
 from ... import adapters
 from ...preload.muster_hooks import when_imported
 from ...run import Run
-from . import ddp, passes
+from .. import _ddp as ddp
+from . import passes
 from .inventory import UnkeepableError
 from .rewriting import Plan
 from .state import FABRICS, LoopState
@@ -65,7 +66,7 @@ class Loop:
             return adapters.attempts()
         self._scopes = [Scope(access, self._plan.shared, only_globals=True), Scope(access, self._plan.frames[0])]
         try:
-            self._state = LoopState(self._plan, [scope.read() for scope in self._scopes])
+            self._state = LoopState(self._plan, [scope.read() for scope in self._scopes], access.__globals__["__name__"])
             options = self._state.options()
         except Exception as error:  # noqa: BLE001  # the script's objects may raise anything when they are looked at
             problem = error if isinstance(error, UnkeepableError) else UnkeepableError(f"looking at its objects raised {error!r}")

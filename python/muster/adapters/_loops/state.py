@@ -12,14 +12,17 @@ from torch.nn.parallel import DistributedDataParallel
 from torch.utils.data import IterableDataset
 
 from ..._groups.spread import gather
-from ..._state.perrank import PerRank
+from ..._state.perrank import PerRank, _is_metric
 from ..._state.plain import PlainState
 from ..._state.validation import StateError
 from ..._tensors.memory import size_of
+from ..._walk.graph import Roots
+from ..._walk.script_state import ScriptState
 from ...run import Run
-from . import ddp, passes
+from .. import _ddp as ddp
+from . import passes
 from .framework import Framework
-from .inventory import Inventory, UnkeepableError
+from .inventory import CODE, Inventory, UnkeepableError
 from .rewriting import Plan
 from .variables import Recorder, settings
 
@@ -46,12 +49,13 @@ class LoopState:
     """Raises UnkeepableError if the loop cannot recover in place.
 
     scopes: the values of the variables when the loop is entered
+    module: the name of the one that has the loop
 
     follows_script: the restored loop has taken settings that were changed since it was saved
     """
 
-    def __init__(self, plan: Plan, scopes: list[dict[str, Any]]) -> None:
-        self._plan = plan
+    def __init__(self, plan: Plan, scopes: list[dict[str, Any]], module: str) -> None:
+        self._plan, self._module, self._script = plan, module, ScriptState()
         self.framework = _framework(scopes)
         objection = self.framework.objection()
         if objection:
@@ -126,8 +130,14 @@ class LoopState:
         early = self._plan.direct and len(inventory.optimizers) == 1
         positions = {f"muster.data{number}": each.position.state(run) for number, each in enumerate(inventory.sources.values())}
         run.agree_on_updates()
+        if not run.step:
+            self._script.start_over()
+        self._script.attach(run, inventory.optimizers)
         run.restore(**{"muster.loop": PerRank(loop, lambda others: others[0], early)}, **inventory.stateful, **positions)
         self.framework.restored()
+        self._script.watch(self._roots)
+        self._script.revert()
+        self._script.load()
         inventory.note_groups()
         for optimizer in inventory.optimizers if run.step else ():
             vars(optimizer)["_opt_called"] = True  # or a scheduler warns that it comes before the first update
@@ -138,6 +148,14 @@ class LoopState:
                 f"the loop in {self._plan.where} cannot continue from step {run.step}, because {problem}. The run stops and its checkpoints are kept"
             ) from None
         return values
+
+    def _roots(self) -> Roots:
+        """All but the loop's variables, and what they hold apart from models and optimizers."""
+        inventory = self.inventory
+        models = {name: each for name, each in inventory.stateful.items() if isinstance(each, torch.nn.Module) and not _is_metric(each)}
+        walked = (torch.nn.Module, torch.optim.Optimizer, *CODE)
+        recorded = [each for each in inventory.objects.values() if _is_metric(each) or not isinstance(each, walked)]
+        return Roots(models, list(models.values()), inventory.optimizers, recorded, loop=self._module)
 
     def _begin(self, run: Run) -> list[dict[str, Any]]:
         self._check_world_size(run, self._own)

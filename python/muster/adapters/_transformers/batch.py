@@ -7,8 +7,8 @@ from typing import Any, Callable, NamedTuple
 
 from transformers.trainer_utils import has_length
 
+from ..._patching import Patches
 from ..._state.validation import StateError
-from .patches import Patches
 
 
 class Split(NamedTuple):

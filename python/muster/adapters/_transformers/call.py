@@ -10,20 +10,19 @@ import transformers
 
 from ... import adapters
 from ..._groups.spread import gather
+from ..._patching import Patches
+from ..._walk.script_state import ScriptState
 from ...run import Run
 from .. import _accelerate_state as accelerate_state
+from .._ddp import FormerWrappers
 from .._positions import DataPosition
 from . import checkpoints
-from .attributes import Attributes
 from .callbacks import Callbacks
 from .loop import Kept, TrainingLoop
-from .patches import Patches
+from .objects import OF_THE_PROCESS, WRAPPERS
 from .sharding import Unsharded
 from .tensorboard import TensorBoard
 from .weights import FrozenBase
-
-# Arguments that depend on the rank or on when the process started.
-OF_THE_PROCESS = ("local_rank", "output_dir", "logging_dir", "run_name", "resume_from_checkpoint", "hub_token", "disable_tqdm")
 
 
 class Settings(NamedTuple):
@@ -42,9 +41,9 @@ class TrainCall:
 
     def __init__(self, trainer: Any, train_from: Callable[[Any], Any], checkpoint: Any) -> None:
         self._trainer, self._train_from, self._checkpoint = trainer, train_from, checkpoint
-        attributes = Attributes()
-        callbacks = Callbacks(trainer, attributes)
-        self._kept = Kept(attributes, callbacks, TensorBoard(trainer, callbacks), DataPosition(), FrozenBase())
+        script = ScriptState()
+        callbacks = Callbacks(trainer, script)
+        self._kept = Kept(script, callbacks, TensorBoard(trainer, callbacks), DataPosition(), FrozenBase(), FormerWrappers())
         self._settings: Settings | None = None
         self._main = (False, False)  # whether this process was the first of the world, and of its host
         self._unsharded: Unsharded | None = None
@@ -98,7 +97,7 @@ class TrainCall:
             transformers.logging.set_verbosity(args.get_process_log_level())
         self._main = main
         if not run.step:
-            self._kept.attributes.reset()
+            self._kept.script.start_over()
 
     def _agree(self, run: Run) -> bool:
         """New processes take the settings of those that have trained. Returns whether none has."""
@@ -123,7 +122,7 @@ class TrainCall:
     def _note_wrappers(self) -> Callable[[], None]:
         """Returns a function that takes off what `train()` puts on the model, which it would put on twice."""
         trainer, model = self._trainer, self._trainer.model
-        before = {name: vars(model).get(name) for name in ("forward", "_original_forward", "_is_accelerate_prepared")}
+        before = {name: vars(model).get(name) for name in WRAPPERS}
 
         def unwrap() -> None:
             for name, value in before.items():

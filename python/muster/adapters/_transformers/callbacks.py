@@ -6,10 +6,8 @@ import collections
 import copy
 from typing import Any, Callable
 
-from transformers.trainer_callback import ExportableState
-
 from ..._state.collective_state_dict import collectives
-from .attributes import Attributes
+from ..._walk.script_state import ScriptState
 
 
 class Callbacks:
@@ -18,8 +16,8 @@ class Callbacks:
     collective: pairs of event and callback that have run a collective, so that all ranks must take part when one repeats them
     """
 
-    def __init__(self, trainer: Any, attributes: Attributes) -> None:
-        self._trainer, self._attributes = trainer, attributes
+    def __init__(self, trainer: Any, script: ScriptState) -> None:
+        self._trainer, self._script = trainer, script
         self.collective: set[tuple[str, str]] = set()
         self._begun: set[tuple[str, str]] = set()
         self._epoch: int | None = None
@@ -34,14 +32,6 @@ class Callbacks:
             counts[kind] += 1
             found[kind if counts[kind] == 1 else f"{kind}_{counts[kind]}"] = callback
         return found
-
-    def watch(self) -> None:
-        """Progress bars and integrations have only state that belongs to their process."""
-        for name, callback in self.named().items():
-            if isinstance(callback, ExportableState):
-                self._attributes.watch(name, callback, set(), tuple(callback.state().get("attributes", ())))
-            elif not type(callback).__module__.startswith("transformers.") and hasattr(callback, "__dict__"):
-                self._attributes.watch(name, callback, set())
 
     def forget(self) -> None:
         """The next group begins training for the callbacks again."""
@@ -84,9 +74,11 @@ class Callbacks:
             key = name, step, len(trainer.state.log_history)
             if held_back(callback) or key in self._logged:
                 continue
-            before = collectives(), dict(vars(trainer.control)), list(logs)
+            is_stock = f"{getattr(type(callback).on_log, '__module__', '')}".startswith("transformers.")
+            stamp = bool if is_stock else self._script.stamp
+            before = collectives(), dict(vars(trainer.control)), list(logs), stamp()
             self.deliver(callback, "on_log", logs=logs)
-            if before == (collectives(), vars(trainer.control), list(logs)) and not self._attributes.has_state(name):
+            if before == (collectives(), vars(trainer.control), list(logs), stamp()):
                 self._logged.add(key)
 
     def deliver(self, callback: Any, event: str, **named: Any) -> None:

@@ -17,18 +17,20 @@ import torch
 from transformers import Trainer
 
 from ... import adapters
+from ..._patching import Patches
+from ..._state import added_groups
 from ..._state.collective_state_dict import collectives
 from ..._state.perrank import PerRank
 from ..._state.plain import PlainState
+from ..._walk.script_state import ScriptState
 from ...run import Run
 from .. import _accelerate_state as accelerate_state
+from .._ddp import FormerWrappers
 from .._positions import DataPosition
 from . import checkpoints, objects
-from .attributes import Attributes
 from .batch import GlobalBatch
 from .callbacks import Callbacks
 from .loader import Loader
-from .patches import Patches
 from .progress import Origin, Progress
 from .resuming import Position, Resume
 from .sums import RankSums
@@ -42,11 +44,12 @@ STEP_END = ("on_step_end", "")  # in `Callbacks.collective`
 class Kept(NamedTuple):
     """What a process keeps from one group to the next."""
 
-    attributes: Attributes
+    script: ScriptState
     callbacks: Callbacks
     tensorboard: TensorBoard
     position: DataPosition
     base: FrozenBase
+    wrappers: FormerWrappers
 
 
 class TrainingLoop:
@@ -58,11 +61,12 @@ class TrainingLoop:
     def __init__(self, run: Run, trainer: Any, kept: Kept, patches: Patches, first: bool) -> None:
         self._run, self._trainer, self._kept, self._patches, self._first = run, trainer, kept, patches, first
         self._batch = GlobalBatch(trainer, adapters.first_world_size(), run.world_size)
-        self._progress, self._sums = Progress(trainer), RankSums(trainer, kept.attributes)
+        self._progress, self._sums = Progress(trainer), RankSums(trainer)
         self._loader: Any = None
         self._entry: Resume | None = None
         self._plan = (0, 0, 0)  # epochs, steps of each, and steps in all
         self._saved: dict[str, Any] = {}
+        self._restored: dict[str, Any] = {}  # the objects with tensors
         self._recovers = self._resumes = bool(run.step)  # the latter until the restored epoch is entered
         self._epochs = 0  # that this group has entered
         self._stepped = self._in_tail = self._synced = False
@@ -142,6 +146,7 @@ class TrainingLoop:
             control.should_training_stop = False
             self._progress.origin = Origin(state.global_step, state.num_input_tokens_seen)
             self._restore()
+            self._watch()
             run.start_at(state.global_step)
             self._progress.epoch = state.global_step // self._plan[1]
             self._kept.tensorboard.begin(None if self._first else state.global_step + bool(state.global_step))
@@ -153,11 +158,12 @@ class TrainingLoop:
         """Callbacks begin first, so that what they do to a new process's model is overwritten."""
         run, trainer, kept = self._run, self._trainer, self._kept
         kept.callbacks.train_begins(TensorBoard.takes)
-        if not run.step:
-            self._watch()
+        kept.wrappers.lead_to(trainer.model_wrapped)
         self._progress.watch()
+        self._restored = objects.with_tensors(trainer, kept.callbacks.named(), kept.base)
+        kept.script.attach(run, [self._restored["optimizer"]])
         run.restore(
-            **objects.with_tensors(trainer, kept.callbacks.named(), kept.base),
+            **self._restored,
             trainer=PlainState(self._save, self._saved.update),
             sums=PerRank(PlainState(self._sums.state_dict, self._sums.load_state_dict), self._sums.resize, early=True),
             data=kept.position.state(run),
@@ -167,14 +173,12 @@ class TrainingLoop:
 
     def _watch(self) -> None:
         """After Trainer's set-up, so that the attributes which that assigns do not count as changed by training."""
-        objects.watch(self._trainer, self._kept.attributes)
-        self._kept.callbacks.watch()
+        self._kept.script.watch(lambda: objects.roots(self._trainer, self._kept.callbacks.named(), self._restored))
 
     def _save(self) -> dict[str, Any]:
         kept = self._kept
         return {
             **self._progress.save(),
-            "attributes": kept.attributes.save(),
             "frozen": kept.base.digest,
             "global_batch": self._batch.samples,
             "tensorboard": (self._trainer.args.output_dir, kept.tensorboard.folder),
@@ -200,8 +204,7 @@ class TrainingLoop:
 
     def _continue(self) -> None:
         run, trainer, kept = self._run, self._trainer, self._kept
-        if not kept.attributes.watches():
-            self._watch()
+        self._watch()
         self._load_progress()
         output_dir, folder = self._saved["tensorboard"]
         if folder and output_dir == trainer.args.output_dir:
@@ -211,8 +214,13 @@ class TrainingLoop:
             checkpoints.prepare_repeat(trainer, run.step)
 
     def _load_progress(self) -> None:
+        trainer, kept = self._trainer, self._kept
         self._progress.load(self._saved, self._plan[1])
-        self._kept.attributes.load(self._saved["attributes"], self._sums.marks)
+        kept.script.revert()
+        kept.script.load()
+        if "attributes" in self._saved:
+            owners = {"trainer": trainer, "model": trainer.model, **kept.callbacks.named()}
+            objects.load_attributes(owners, self._saved["attributes"], self._sums.marks)
 
     # ---- epochs
 
@@ -232,7 +240,8 @@ class TrainingLoop:
         run, trainer, progress = self._run, self._trainer, self._progress
         self._resumes = False
         if not progress.closed:
-            self._kept.callbacks.epoch_begins(progress.epoch, resumed=True)
+            with added_groups.repeated():
+                self._kept.callbacks.epoch_begins(progress.epoch, resumed=True)
             self._load_progress()
         if run.tail_pending:
             run.begin_tail()
@@ -336,7 +345,6 @@ class TrainingLoop:
     def _end_tail(self) -> None:
         if self._in_tail:
             self._kept.tensorboard.write()
-            self._kept.attributes.mark()
             self._in_tail = False
             self._run.end_tail()
 

@@ -2,29 +2,53 @@
 
 from __future__ import annotations
 
+import copy
+import pickle
 from typing import Any
 
 import torch
+from transformers.trainer_callback import ExportableState
 
+from ..._state.plain import refill
+from ..._walk.graph import Roots
 from .. import _accelerate_state as accelerate_state
-from .attributes import Attributes
-from .progress import SUMS
 from .weights import FrozenBase, view
 
-# Attributes of Trainer that change in training, and that `Progress` keeps or Trainer sets again.
-NO_STATE = {
-    *SUMS,
-    *("train_dataset", "eval_dataset", "state", "control", "model_wrapped", "is_in_train", "model_preparation_time"),
-    *("_tr_loss", "current_flos", "current_gradient_accumulation_steps", "_train_batch_size", "_created_lr_scheduler"),
-    *("_signature_columns", "_mixed_mesh_grads", "hub_model_id", "push_in_progress", "model_init"),
-}
+# Arguments that depend on the rank or on when the process started.
+OF_THE_PROCESS = ("local_rank", "output_dir", "logging_dir", "run_name", "resume_from_checkpoint", "hub_token", "disable_tqdm")
+OF_THE_GROUP = ("gradient_accumulation_steps", "per_device_train_batch_size", "ignore_data_skip")
+WRAPPERS = ("forward", "_original_forward", "_is_accelerate_prepared")  # which `train()` puts on the model
 
 
-def watch(trainer: Any, attributes: Attributes) -> None:
-    """Trainer's hooks are attributes too, and new in each group."""
-    hooks = {name for name in dir(type(trainer)) if callable(getattr(type(trainer), name, None))}
-    attributes.watch("trainer", trainer, NO_STATE | hooks)
-    attributes.watch("model", trainer.model, {*vars(torch.nn.Module()), "forward", "_original_forward", "_is_accelerate_prepared"})
+def roots(trainer: Any, callbacks: dict[str, Any], restored: dict[str, Any]) -> Roots:
+    """restored: as from `with_tensors`"""
+    stateful = {name: tuple(each.state().get("attributes", ())) for name, each in callbacks.items() if isinstance(each, ExportableState)}
+    own = {name: each for name, each in callbacks.items() if name in stateful or not type(each).__module__.startswith("transformers.")}
+    further = [each for name, each in restored.items() if name != "model" and isinstance(each, torch.nn.Module)]
+    return Roots(
+        {"trainer": trainer, "model": trainer.model, "args": trainer.args, **own},
+        models=[trainer.model, *further],
+        optimizers=[] if trainer.is_fsdp_enabled else [restored["optimizer"]],
+        restored=[trainer.lr_scheduler, trainer.accelerator.scaler, *([restored["optimizer"]] if trainer.is_fsdp_enabled else [])],
+        ignored={"trainer": ("optimizer", "lr_scheduler"), "model": WRAPPERS, "args": OF_THE_PROCESS + OF_THE_GROUP},
+        pinned=stateful,
+        settings=["args"],
+    )
+
+
+def load_attributes(owners: dict[str, Any], saved: tuple[dict[Any, Any], dict[Any, bytes]], marks: dict[Any, bytes] | None) -> None:
+    """From a state of release 29a0adb9, which has the changed attributes of the Trainer, the model and the callbacks.
+
+    saved: their values on the rank that has saved it, and their pickles there in its last backward pass
+    marks: those pickles on this rank"""
+    values, theirs = saved
+    marks = theirs if marks is None else marks
+    for key in (each for each in {**values, **marks} if each[0] in owners):
+        own = vars(owners[key[0]])
+        if marks.get(key) and marks[key] != theirs.get(key):
+            own[key[1]] = refill(own.get(key[1]), pickle.loads(marks[key]))
+        elif key in values and (key in marks or key not in theirs):
+            own[key[1]] = refill(own.get(key[1]), copy.deepcopy(values[key]))
 
 
 def with_tensors(trainer: Any, callbacks: dict[str, Any], base: FrozenBase) -> dict[str, Any]:

@@ -15,8 +15,8 @@ import transformers
 from transformers import Trainer, TrainerState
 from transformers.trainer import TRAINER_STATE_NAME
 
+from ..._patching import Patches
 from ..._state.validation import StateError
-from .patches import Patches
 from .progress import INTERVALS, Origin
 
 # Trainer's own find no files and do nothing. Those of a subclass might insist on files that it has added.

@@ -8,8 +8,6 @@ from typing import Any, Callable
 import numpy
 import torch
 
-from .attributes import Attributes
-
 
 class RankSums:
     """The running loss and the floating-point operations.
@@ -17,11 +15,11 @@ class RankSums:
     Trainer counts a micro-batch after its backward pass, when the other ranks can already complete the step without this
     one. These sums have it before, so that the record that Muster takes in the backward pass is final.
 
-    marks: as `Attributes.marks`, after a restore
+    marks: for `objects.load_attributes`, after a restore
     """
 
-    def __init__(self, trainer: Any, attributes: Attributes) -> None:
-        self._trainer, self._attributes = trainer, attributes
+    def __init__(self, trainer: Any) -> None:
+        self._trainer = trainer
         self._count = trainer.floating_point_ops
         self._loss = self._step_loss = self.operations = self._counted = 0.0
         self._losses: list[torch.Tensor] = []  # read late: reading one waits for the GPU
@@ -42,8 +40,6 @@ class RankSums:
 
     def backward(self, plain: Callable[..., Any], loss: torch.Tensor, **named: Any) -> Any:
         self._ahead = loss.detach()
-        if self._trainer.accelerator.sync_gradients:
-            self._attributes.mark()
         return plain(loss, **named)
 
     def loss(self) -> float:
@@ -72,12 +68,12 @@ class RankSums:
         return float(numpy.float32(self._loss + loss))
 
     def state_dict(self) -> dict[str, Any]:
-        return {"loss": self.loss(), "operations": float(self.operations), "marks": self._attributes.marks}
+        return {"loss": self.loss(), "operations": float(self.operations)}
 
     def load_state_dict(self, state: dict[str, Any]) -> None:
-        self._loss, self.operations, self.marks = state["loss"], state["operations"], state["marks"]
+        self._loss, self.operations, self.marks = state["loss"], state["operations"], state.get("marks")
 
     def resize(self, states: list[dict[str, Any]]) -> dict[str, Any]:
         """Trainer logs the mean of the ranks' losses, and the sum of their operations."""
         loss, operations = (sum(state[name] for state in states) for name in ("loss", "operations"))
-        return {"loss": loss / len(states), "operations": operations / self._trainer.args.world_size, "marks": None}
+        return {"loss": loss / len(states), "operations": operations / self._trainer.args.world_size}

@@ -29,8 +29,7 @@ def await_stop() -> None:
 
 class Data(lightning.LightningDataModule):
     def setup(self, stage: str) -> None:
-        with open("setups.log", "a", encoding="utf-8") as log:
-            print(os.getpid(), file=log)
+        probe.append("setups.log", os.getpid())
         inputs = torch.randn(176, 16)
         self.training, self.validation = random_split(TensorDataset(inputs, (inputs.sum(1) > 0).long()), [144, 32])
 

@@ -5,6 +5,7 @@ $PROBE_KILLS lists where a rank kills itself, once each, such as `1@step=13 0@ev
 
 from __future__ import annotations
 
+import ctypes
 import hashlib
 import json
 import os
@@ -14,9 +15,11 @@ from pathlib import Path
 from typing import Any
 
 
-def _append(file: str, *words: object) -> None:
-    with open(file, "a", encoding="utf-8") as log:
-        log.write(" ".join(map(str, words)) + "\n")
+def append(file: str, *words: object) -> None:
+    """Natively, because Muster drops what a spare appends."""
+    descriptor = ctypes.CDLL(None).open(file.encode(), os.O_WRONLY | os.O_APPEND | os.O_CREAT, 0o644)
+    os.write(descriptor, (" ".join(map(str, words)) + "\n").encode())
+    os.close(descriptor)
 
 
 def _rank() -> str:
@@ -45,13 +48,13 @@ def mark(point: str) -> None:
             done.touch()
             while kill.startswith("*") and len(list(Path().glob(f"killed.*@{point}"))) < int(os.environ.copy()["WORLD_SIZE"]):
                 time.sleep(0.001)
-            _append("steps.log", f"{time.time():.3f}", _rank(), os.getpid(), "killed")
+            append("steps.log", f"{time.time():.3f}", _rank(), os.getpid(), "killed")
             os.kill(os.getpid(), signal.SIGKILL)
 
 
 def step(number: int) -> None:
     """This step, counted from 1, has made its update."""
-    _append("steps.log", f"{time.time():.3f}", _rank(), os.getpid(), number)
+    append("steps.log", f"{time.time():.3f}", _rank(), os.getpid(), number)
     mark(f"step={number}")
 
 
@@ -66,4 +69,4 @@ def done(model: Any, history: Any = None) -> None:
     Path(f"result.{_rank()}").write_text(f"{hashed.hexdigest()[:16]} {history!r}\n", encoding="utf-8")
 
 
-_append("starts.log", os.getpid())
+append("starts.log", os.getpid())

@@ -17,6 +17,26 @@ def report(step):
     probe.step(step)
 
 
+def fail_in_muster(*_):
+    """Muster's record of rank 1 fails once in step 6, and in every process in step 13."""
+    from muster._agent import script
+
+    run = script.session._worker._run
+    if run and run.rank == 1 and (run.step == 12 or (run.step == 5 and not os.path.exists("failed"))):
+        open("failed", "w").close()
+        run.own.note = None
+
+
+generations = []
+
+
+def use_first_group(*_):
+    """As an object that has kept a process group of this process."""
+    generations.append(os.environ.copy()["TORCHELASTIC_RESTART_COUNT"])
+    if generations[0] == "0" != generations[-1]:
+        raise RuntimeError("Connection closed by peer")
+
+
 def main(habits):
     import toy
 
@@ -31,6 +51,8 @@ def main(habits):
     probe.mark("loading")
     dist.barrier()
     os.makedirs("out", exist_ok=True)
+    if "passing-group" in habits:
+        dist.destroy_process_group(dist.new_group())
     if "subgroup" in habits:
         dist.new_group()
     if "main" in habits and dist.get_rank() == 0:
@@ -38,6 +60,10 @@ def main(habits):
     torch.manual_seed(1)
     model = torch.nn.Sequential(torch.nn.Linear(4, 8), torch.nn.Dropout(0.1), torch.nn.Linear(8, 4))
     trainer = toy.Trainer(model, torch.randn(60, 4), report if "steps" in habits else probe.step)
+    if "faulty" in habits:
+        trainer.model.register_forward_pre_hook(fail_in_muster)
+    if "stale" in habits:
+        trainer.model.register_forward_pre_hook(use_first_group)
     trainer.fit(30)
     os.environ.pop("PROBE_AWAITS_SPARE", None)  # spares run ahead only during training
     probe.mark("evaluating")

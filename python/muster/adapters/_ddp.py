@@ -1,15 +1,16 @@
-"""Moves a DDP wrapper to another process group. The script refers to the wrapper, so it must remain the same object."""
+"""Moves a DDP wrapper to another process group. The script may refer to the wrapper, so that object has to remain usable."""
 
 from __future__ import annotations
 
 import functools
 import inspect
+import weakref
 from typing import Any
 
 import torch
 from torch.nn.parallel import DistributedDataParallel
 
-from ... import adapters
+from .. import adapters
 
 ARGUMENTS = "_muster_arguments"
 
@@ -59,3 +60,19 @@ def attach(wrapper: Any, device: torch.device) -> None:
     of_module = {name: vars(wrapper)[name] for name in vars(torch.nn.Module())}  # such as the script's hooks
     wrapper.__init__(wrapper.module, **named)
     vars(wrapper).update(of_module)
+
+
+class FormerWrappers:
+    """For a framework that makes a new wrapper in each group. A loss function, say, may have kept an earlier one."""
+
+    def __init__(self) -> None:
+        self._wrappers: weakref.WeakSet[Any] = weakref.WeakSet()
+
+    def lead_to(self, wrapper: Any) -> None:
+        """From now on all earlier wrappers of the same module act as this one."""
+        if isinstance(wrapper, DistributedDataParallel):
+            for former in [each for each in self._wrappers if each is not wrapper and each.module is wrapper.module]:
+                if vars(former) is not vars(wrapper):
+                    detach(former)
+                    object.__setattr__(former, "__dict__", vars(wrapper))
+            self._wrappers.add(wrapper)

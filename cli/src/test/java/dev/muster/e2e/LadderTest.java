@@ -1,0 +1,61 @@
+package dev.muster.e2e;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.extension.RegisterExtension;
+
+/** What cannot recover in place continues from memory, or else as under torchrun. */
+@Timeout(Await.TEST_SECONDS)
+@Tag("habits")
+class LadderTest {
+  @RegisterExtension final MusterRuns muster = new MusterRuns();
+
+  private FrameworkRuns toy(String habits) {
+    return new FrameworkRuns(muster, "toy_script.py")
+        .libraries("pytorch")
+        .environment("TOY_HABITS", habits)
+        .withoutSpares();
+  }
+
+  @Test
+  void givenErrorsInMustersOwnCode_whenTheyRecur_thenEachCostsOneRungAndNoRestart() {
+    var runs = toy("faulty").flags("--max-restarts", "0");
+    var run = runs.elastic();
+    runs.assertSucceeded(run, 0);
+    assertThat(runs.results()).hasSize(2);
+    assertThat(run.output())
+        .contains("new processes continue from the state in memory, because Muster's own code")
+        .containsOnlyOnce("as a whole after a failure, because Muster's own code has failed at")
+        .doesNotContain("Traceback");
+  }
+
+  @Test
+  void givenSurvivorWhoseErrorReadsLikeLostPeer_whenGroupsBringNoStep_thenItIsReplaced() {
+    var runs = toy("stale");
+    var run = runs.elastic("1@step=5");
+    runs.assertSucceeded(run, 1);
+    runs.assertSameAsTorchrun(run);
+    assertThat(run.output()).contains("without a step, the last with RuntimeError: Connection");
+  }
+
+  @Test
+  void givenGroupThatIsGoneBeforeTraining_whenRankIsKilled_thenAllRunTheScriptAgain() {
+    var runs = toy("passing-group");
+    var run = runs.elastic("1@step=5");
+    var result = runs.assertSucceeded(run, 1);
+    assertThat(result.recoveries().getFirst().stepsRedone()).isZero();
+    assertThat(run.output())
+        .containsOnlyOnce("from the last step, because the script creates process groups");
+  }
+
+  @Test
+  void givenLoopWithoutFramework_whenRankIsKilled_thenItsStepsAndTheLostOnesAreCounted() {
+    var runs = new FrameworkRuns(muster, "plain_loop.py").libraries("pytorch").withoutSpares();
+    var run = runs.elastic("1@step=15");
+    assertThat(runs.assertSucceeded(run, 1).steps()).isEqualTo(20);
+    assertThat(run.output()).containsPattern("begins again at step 0 and has lost 1[56] steps");
+  }
+}

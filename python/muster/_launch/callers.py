@@ -1,0 +1,31 @@
+"""Whose code has made a call: the script's, a library's or Muster's."""
+
+from __future__ import annotations
+
+import os
+import sys
+from collections.abc import Iterator
+from types import FrameType
+
+from .._walk.ownership import PACKAGE, is_installed
+
+# These only pass a call of the script on.
+RELAYS = tuple(PACKAGE + name for name in ("_patching/", "_launch/callers.py", "_launch/files.py", "_launch/children.py", "_launch/spare.py"))
+LAUNCHER = os.path.join(PACKAGE, "_launch", "program.py")
+
+
+def frames() -> Iterator[FrameType]:
+    """Of this thread, innermost first."""
+    frame: FrameType | None = sys._getframe(1)
+    while frame:
+        if not frame.f_code.co_filename.startswith(RELAYS):
+            yield frame
+        frame = frame.f_back
+
+
+def is_script_calling() -> bool:
+    """Whether the script has made the running call, itself or through a library."""
+    for path in (frame.f_code.co_filename for frame in frames()):
+        if path.startswith(PACKAGE) or not is_installed(path):
+            return path == LAUNCHER or not path.startswith(PACKAGE)
+    return False

@@ -1,0 +1,167 @@
+"""Keeps a process that repeats the prelude from undoing what the run has written.
+
+A script may clear its output folder or begin its log with mode "w", which is harmless only at the start of a run. In a later
+process such a call leaves the run's files as they are, and a file that is still open when training resumes is appended to.
+"""
+
+from __future__ import annotations
+
+import builtins
+import contextlib
+import io
+import os
+import shutil
+import tempfile
+import weakref
+from collections.abc import Callable
+from typing import Any, BinaryIO
+
+import torch
+
+from .._patching import Patches
+from .callers import is_script_calling
+from .host import HostNotes
+
+SCRATCH = (".lock", ".pyc", "/__pycache__/", "/.cache/")  # parts of paths
+CACHES = ("XDG_CACHE_HOME", "HF_HOME", "HF_HUB_CACHE", "HF_DATASETS_CACHE", "HF_MODULES_CACHE", "TORCH_HOME", "TRITON_CACHE_DIR")
+SLACK_SECONDS = 2.0  # of a file's times
+
+
+def is_scratch(path: str) -> bool:
+    """Whether it is a cache, a lock or a device, which processes share without harm."""
+    caches = tuple(os.path.join(os.path.abspath(os.environ[name]), "") for name in CACHES if os.environ.get(name))
+    is_device = path.startswith(("/dev/", "/proc/", "/sys/")) and not path.startswith("/dev/shm/")
+    return is_device or (path + os.sep).startswith(caches) or any(part in path + os.sep for part in SCRATCH)
+
+
+def is_within(path: str, folders: set[str]) -> bool:
+    while path not in folders and path != os.sep:
+        path = os.path.dirname(path)
+    return path in folders
+
+
+class RunFiles:
+    """Acts from its construction until `end`.
+
+    since: when the ranks began the script; None in their own prelude, which has all its effects
+    is_spare: it does not append either
+    made: the files and folders that this process has created
+    has_spared: a call of the script has been left out
+    """
+
+    def __init__(self, host: HostNotes, since: float | None, is_spare: bool) -> None:
+        self._host, self._since, self.is_spare = host, since, is_spare
+        self._pid = os.getpid()
+        self._emptied: set[str] = set()
+        self._diverted: list[tuple[BinaryIO, str, Callable[[], Any]]] = []
+        self.made: set[str] = set()
+        self.has_spared = False
+        self._patches = patches = Patches()
+        for module in (builtins, io):
+            patches.wrap(module, "open", self._open)
+        if since is not None:
+            for owner, name in ((os, "remove"), (os, "unlink"), (os, "rmdir"), (shutil, "rmtree")):
+                patches.wrap(owner, name, self._remove)
+            for name in ("rename", "replace"):
+                patches.wrap(os, name, self._rename)
+            patches.wrap(os, "mkdir", self._mkdir)
+            patches.wrap(torch, "save", self._save)
+
+    def end(self) -> None:
+        """What the script writes from now on reaches its files."""
+        self._patches.close()
+        diverted, self._diverted = self._diverted, []
+        for stand_in, path, file in diverted:
+            with contextlib.suppress(AttributeError, ValueError):  # it is closed
+                file().flush()
+            with stand_in, contextlib.suppress(OSError):
+                _redirect(stand_in, path)
+
+    def new_folders(self) -> list[str]:
+        """Those that this process has made for its output."""
+        outer = [path for path in self.made if not is_within(os.path.dirname(path), self.made)]
+        return sorted(path for path in outer if os.path.isdir(path) and not is_scratch(path) and not is_temporary(path))
+
+    def _path(self, name: Any) -> str | None:
+        """None unless the script, in this process, means a file by its name."""
+        if os.getpid() != self._pid or not isinstance(name, (str, bytes, os.PathLike)):
+            return None
+        path = os.path.abspath(os.fsdecode(name))
+        return path if not is_scratch(path) and is_script_calling() else None
+
+    def _is_the_runs(self, path: str | None) -> bool:
+        """An older file is left from another run, as on a new host. One that the ranks have emptied twice holds passing results."""
+        if path is None or self._since is None or is_within(path, self.made) or self._host.has(f"rewritten {path}"):
+            return False
+        try:
+            is_the_runs = os.lstat(path).st_ctime >= self._since - SLACK_SECONDS
+        except OSError:
+            return False
+        self.has_spared |= is_the_runs
+        return is_the_runs
+
+    def _open(self, plain: Callable[..., Any], file: Any, mode: Any = "r", *arguments: Any, **named: Any) -> Any:
+        empties = isinstance(mode, str) and ("w" in mode or "x" in mode)
+        path = self._path(file) if empties or (self.is_spare and "a" in str(mode)) else None
+        if path and empties and self._since is None:
+            if path in self._emptied:
+                self._host.note(f"rewritten {path}")
+            self._emptied.add(path)
+        if path and not named.get("opener") and os.path.isfile(path) and self._is_the_runs(path):
+            stand_in = tempfile.TemporaryFile()  # noqa: SIM115 - `end` closes it
+            opened = plain(f"/proc/self/fd/{stand_in.fileno()}", mode.replace("x", "w"), *arguments, **named)
+            binary = getattr(opened, "buffer", opened)
+            getattr(binary, "raw", binary).name = os.fspath(file)
+            self._diverted.append((stand_in, path, weakref.ref(opened)))
+            return opened
+        is_new = path and not os.path.lexists(path)
+        opened = plain(file, mode, *arguments, **named)
+        self.made.update([path] if path and is_new else [])
+        return opened
+
+    def _save(self, plain: Callable[..., None], *arguments: Any, **named: Any) -> None:
+        """PyTorch opens the file natively."""
+        path = self._path(arguments[1] if len(arguments) > 1 else named.get("f"))
+        if not self._is_the_runs(path):
+            if path and self.is_spare:
+                open(path, "wb").close()  # for the spare's guard to see
+            plain(*arguments, **named)
+
+    def _remove(self, plain: Callable[..., None], path: Any, *arguments: Any, **named: Any) -> None:
+        if named.get("dir_fd") is not None or not self._is_the_runs(self._path(path)):
+            plain(path, *arguments, **named)
+
+    def _rename(self, plain: Callable[..., None], src: Any, dst: Any, **named: Any) -> None:
+        """A script may move the former output aside, or put a finished file in its place."""
+        source, target = (None, None) if named else (self._path(src), self._path(dst))
+        if self._is_the_runs(source):
+            return
+        if not self._is_the_runs(target):
+            plain(src, dst, **named)
+        else:
+            (shutil.rmtree if os.path.isdir(src) else os.remove)(src)
+
+    def _mkdir(self, plain: Callable[..., None], path: Any, *arguments: Any, **named: Any) -> None:
+        whole = None if named.get("dir_fd") is not None else self._path(path)
+        if not (whole and os.path.isdir(whole) and self._is_the_runs(whole)):
+            plain(path, *arguments, **named)
+            self.made.update([whole] if whole else [])
+
+
+def is_temporary(path: str) -> bool:
+    """Whether it is in the folder for temporary files, and not in one of the script's that happens to lie there."""
+    return path.startswith(os.path.join(tempfile.gettempdir(), "")) and not is_within(path, {os.getcwd()} - {tempfile.gettempdir(), os.sep})
+
+
+def _redirect(stand_in: BinaryIO, path: str) -> None:
+    """The script may have duplicated the descriptor, as its standard output say."""
+    own = os.fstat(stand_in.fileno())
+    for descriptor in {*map(int, os.listdir("/proc/self/fd"))} - {stand_in.fileno()}:
+        try:
+            is_same = os.path.samestat(os.fstat(descriptor), own)
+        except OSError:
+            continue
+        if is_same:
+            real = os.open(path, os.O_RDWR | os.O_APPEND | os.O_CREAT, 0o666)
+            os.dup2(real, descriptor, os.get_inheritable(descriptor))
+            os.close(real)

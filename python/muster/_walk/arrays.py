@@ -1,0 +1,191 @@
+"""Tensors and NumPy arrays as nodes. Their memory is compared, because a write through `.data` leaves no other trace.
+
+Reading a GPU's memory waits for it. There a sweep relies on version counters, and only a deep one reads.
+"""
+
+from __future__ import annotations
+
+import ctypes
+import sys
+import zlib
+from collections.abc import Callable
+from typing import Any
+
+import torch
+
+from .._state.rollback import checksum
+from .._tensors.memory import size_of
+from .._tensors.tensors import as_bytes
+from .nodes import UNCOPYABLE, Node
+
+WHOLE_ELEMENTS_MAX = 4096
+SAMPLES = 128
+FORMATS: dict[int, Any] = {1: "B", 2: "H", 4: "I", 8: "Q"}
+OPTIMIZER_BYTES_MAX = 1 << 20
+
+
+def is_array(value: Any) -> bool:
+    """Whether it is a tensor or an array whose bytes are its value."""
+    if type(value) in (torch.Tensor, torch.nn.Parameter):
+        return bool(value.layout == torch.strided and not (value.is_meta or value.is_quantized) and (value.data_ptr() or not value.numel()))
+    return type(value) is getattr(sys.modules.get("numpy"), "ndarray", None) and not value.dtype.hasobject
+
+
+def bytes_in(array: Any) -> int:
+    return int(size_of(array) if torch.is_tensor(array) else array.nbytes)
+
+
+def clone(array: Any) -> Any:
+    return array.detach().clone() if torch.is_tensor(array) else array.copy()
+
+
+def version_of(array: Any) -> int:
+    return int(array._version) if torch.is_tensor(array) and not array.is_inference() else 0
+
+
+def _is_quick(array: Any) -> bool:
+    return not torch.is_tensor(array) or (array.device.type == "cpu" and array.is_contiguous() and array.element_size() in FORMATS)
+
+
+def fingerprint(array: Any) -> int:
+    """Of all elements of a small array, and of samples of a large one. It depends neither on the device nor on the layout."""
+    count = array.numel() if torch.is_tensor(array) else array.size
+    stride = 1 if count <= WHOLE_ELEMENTS_MAX else count // SAMPLES | 1
+    if not torch.is_tensor(array):
+        return zlib.crc32(array.flat[::stride].tobytes())
+    if not count:
+        return 0
+    if _is_quick(array):
+        return zlib.crc32(_memory(array).cast(FORMATS[array.element_size()])[::stride].tobytes())
+    samples = as_bytes(array.detach().reshape(-1)[::stride].clone(memory_format=torch.contiguous_format)).cpu()
+    return zlib.crc32(_memory(samples))
+
+
+def _memory(tensor: torch.Tensor) -> memoryview:
+    return memoryview((ctypes.c_char * size_of(tensor)).from_address(tensor.data_ptr())).cast("B")
+
+
+def _whole_sum(array: Any) -> int | None:
+    if not torch.is_tensor(array):
+        return zlib.crc32(array.tobytes())
+    found = checksum(array)
+    return None if found is None else int(found)
+
+
+class Array(Node):
+    """is_copied: its baseline is kept, so that a first change can be undone
+    is_summed: a deep sweep reads all of it
+    """
+
+    def __init__(self, array: Any, is_copied: bool, is_summed: bool) -> None:
+        self._is_summed = is_summed
+        self._take(array)
+        self._base = clone(array) if is_copied else None
+        self.is_quiet, self.versioned = True, array if torch.is_tensor(array) and not array.is_inference() else None
+
+    def _take(self, array: Any) -> None:
+        self._array, self._has_moved, self._is_rewritten = array, not is_array(array) and array is not None, False
+        if is_array(array):
+            self._version, self._print = version_of(array), fingerprint(array)
+            self._sum = _whole_sum(array) if self._is_summed else None
+
+    def _differs(self, deep: bool) -> bool:
+        array = self._array
+        before, self._version = self._version, version_of(array)
+        is_written = before != self._version
+        looks = deep or (is_written and not self._is_rewritten)
+        if not is_array(array) or ((looks or _is_quick(array)) and fingerprint(array) != self._print):
+            return True
+        if looks and (is_written if self._sum is None else _whole_sum(array) != self._sum):
+            return True
+        self._is_rewritten |= is_written and not _is_quick(array)  # as DDP does with buffers, in each step
+        return False
+
+    def changes(self, deep: bool) -> dict[Any, Any]:
+        self._has_moved = self._has_moved or self._differs(deep)
+        return {"": _alias(self._array)} if self._has_moved else {}
+
+    def write(self, key: Any, value: Any) -> None:
+        array, self._has_moved = self._array, True
+        if not torch.is_tensor(array):
+            array[...] = value
+        elif (array.shape, array.dtype) == (value.shape, value.dtype):
+            with torch.inference_mode(array.is_inference()):
+                array.data.copy_(value)
+        else:
+            array.data = value.to(array.device, copy=True)
+
+    def revert(self, key: Any) -> None:
+        if self._base is None:
+            raise LookupError(key)
+        self.write(key, self._base)
+        self._take(self._array)
+
+
+class Buffer(Array):
+    """Of a layer that `run.restore` has. `Rollback` undoes what an interrupted step has done to it."""
+
+    def __init__(self, buffers: dict[str, Any], name: str, is_summed: bool) -> None:
+        self._buffers, self._name = buffers, name
+        super().__init__(buffers[name], False, is_summed)
+        self.is_quiet, self.versioned = False, None
+
+    def changes(self, deep: bool) -> dict[Any, Any]:
+        now = self._buffers.get(self._name)
+        if now is not self._array:
+            self._array, self._has_moved = now, True
+        if not is_array(now):
+            return {"": None} if self._has_moved and now is None else {}
+        return super().changes(deep)
+
+    def write(self, key: Any, value: Any) -> None:
+        now: Any = self._buffers.get(self._name)
+        self._array = now
+        if value is not None and is_array(now) and now.is_contiguous() and (now.shape, now.dtype) == (value.shape, value.dtype):
+            super().write(key, value)
+        else:
+            self._buffers[self._name] = value
+
+    def revert(self, key: Any) -> None:
+        self._take(self._buffers.get(self._name))
+
+
+class OptimizerState(Node):
+    """The state of an optimizer that shares its work among the ranks, as Muon does.
+
+    is_own: it has been seen to differ between the ranks
+    """
+
+    def __init__(self, read: Callable[[], torch.optim.Optimizer]) -> None:
+        self._read, self.is_own = read, False
+
+    def _parameters(self) -> list[torch.Tensor]:
+        return [parameter for group in self._read().param_groups for parameter in group["params"]]
+
+    def _states(self) -> list[dict[str, Any]]:
+        return [dict(self._read().state.get(parameter, {})) for parameter in self._parameters()]
+
+    def digest(self, with_values: bool) -> int:
+        """Equal on ranks that have the same state."""
+        entries = [[(str(key), with_values and is_array(each) and fingerprint(each)) for key, each in of.items()] for of in self._states()]
+        return zlib.crc32(repr([sorted(each) for each in entries]).encode())
+
+    def changes(self, deep: bool) -> dict[Any, Any]:
+        if not self.is_own:
+            return {}
+        states = self._states()
+        size = sum(bytes_in(each) for state in states for each in state.values() if is_array(each))
+        return {"": states if size <= OPTIMIZER_BYTES_MAX else UNCOPYABLE}
+
+    def write(self, key: Any, value: Any) -> None:
+        self.is_own = True
+        self._read().state.clear()
+        self._read().state.update({parameter: state for parameter, state in zip(self._parameters(), value) if state})
+
+    def revert(self, key: Any) -> None:
+        """`run.restore` has done so."""
+
+
+def _alias(array: Any) -> Any:
+    """Another object, which is copied by value."""
+    return UNCOPYABLE if not is_array(array) else array.detach() if torch.is_tensor(array) else array.view()

@@ -1,0 +1,264 @@
+"""Slots as bytes. An object of the baseline is written as its path, so identities survive; a newer one is copied.
+
+A *small* copy goes into the record of the rank. A *large* one is assumed to be the same on all ranks and travels with the model;
+the record has only its fingerprint.
+"""
+
+from __future__ import annotations
+
+import importlib
+import importlib.util
+import io
+import marshal
+import pickle
+import sys
+import types
+import zlib
+from collections.abc import Collection, Mapping
+from operator import is_
+from typing import Any, Dict, List, NamedTuple, Tuple
+
+import torch
+
+from .._state import records
+from . import arrays
+from .nodes import UNCOPYABLE, Content, Gone
+from .ownership import PLAIN, Owner, is_scripts, owner_of
+from .sweep import Slot
+
+VALUE_BYTES_MAX = 512 << 10  # of a small copy
+RECORD_BYTES_MAX = 2 << 20  # of all of them
+OBJECTS_MAX = 20_000  # in a small copy
+LARGE_BYTES_MAX, LARGE_OBJECTS_MAX = 32 << 20, 500_000  # in a large one, beside its arrays
+CHUNK = 64  # entries of a long list, which are pickled once
+LARGE = b"L"  # begins a fingerprint, and no pickle
+
+Slots = Tuple[Slot, ...]  # several if they share a new object
+Large = Dict[Slots, List[Any]]  # a pickle, and the arrays that it refers to
+
+
+class Copy(NamedTuple):
+    """entries: pickles of the small copies, and fingerprints of the large ones
+    uncopied: slots that have changed, and have no copy
+    """
+
+    entries: dict[Slots, bytes]
+    large: Large
+    uncopied: list[Slot]
+
+
+class _HandleError(Exception):
+    """The value holds a file, a thread or the like, and so belongs to its process."""
+
+
+class _Chunk(NamedTuple):
+    entries: list[Any]
+    pickled: bytes
+    arrays: list[Any]
+
+
+class Copier:
+    """Of one baseline, through all steps."""
+
+    def __init__(self, paths: Mapping[int, str]) -> None:
+        self.paths = paths
+        self.chunks: dict[tuple[int, int], _Chunk] = {}  # by the list's address and the position; of the last copy
+        self.used: dict[tuple[int, int], _Chunk] = {}
+        self._held: dict[Any, tuple[Any, Any, Any]] = {}  # large arrays: each with its stamp, and its value at that time
+        self._hopeless: set[Slot] = set()  # trying again would take long
+
+    def copy(self, changes: Mapping[Slot, Any], spared: Mapping[Slots, bytes] | None = None, deep: bool = False) -> Copy:
+        """spared: entries whose large copies are not made anew; if given, no array is held
+        deep: old entries of long lists are pickled again"""
+        kept = {slots: entry for slots, entry in (spared or {}).items() if entry.startswith(LARGE) and slots[0] in changes}
+        skipped = {slot for slots in kept for slot in slots}
+        self.chunks, self.used = {} if deep else {**self.chunks, **self.used} if spared is not None else self.used, {}
+        pickled, uncopied = self._pickled({slot: value for slot, value in changes.items() if slot not in skipped})
+        found, room = Copy(kept, {}, uncopied), RECORD_BYTES_MAX
+        held: dict[Any, Any] = {}
+        for slots, (raw, writer) in pickled.items():
+            if writer and (writer.arrays or writer.count > OBJECTS_MAX or len(raw) > min(VALUE_BYTES_MAX, room)):
+                values = [self._hold(each, held) for each in writer.arrays] if spared is None else writer.arrays
+                found.large[slots] = [raw, *values]
+                raw = fingerprint(found.large[slots])
+            found.entries[slots] = raw
+            room -= len(raw)
+        self.used = {**self.chunks, **self.used} if spared is not None else self.used
+        self._held = held if spared is None else self._held
+        return found
+
+    def _pickled(self, changes: Mapping[Slot, Any]) -> tuple[dict[Slots, tuple[bytes, _Writer | None]], list[Slot]]:
+        pickled: dict[Slots, tuple[bytes, _Writer | None]] = {}
+        holders: dict[int, Slot] = {}
+        sharing: set[Slot] = set()
+        uncopied, room = [], RECORD_BYTES_MAX
+        for slot in sorted(changes, key=str):
+            value = changes[slot]
+            if type(value) in PLAIN:
+                pickled[slot,] = pickle.dumps(value, 4), None
+                continue
+            writer = _Writer(self, min(VALUE_BYTES_MAX, room))
+            try:
+                if value is UNCOPYABLE or slot in self._hopeless:
+                    raise pickle.PicklingError(slot)
+                pickled[slot,] = writer.dumps(value), writer
+            except _HandleError:
+                continue
+            except Exception:  # noqa: BLE001 - the script's `__reduce__` may raise anything
+                self._hopeless |= {slot} if writer.is_full() or writer.count > OBJECTS_MAX else set()
+                uncopied.append(slot)
+                continue
+            room -= len(pickled[slot,][0])
+            for address in writer.new:
+                sharing |= {holders[address], slot} if holders.setdefault(address, slot) != slot else set()
+        if sharing:
+            slots, writer = tuple(sorted(sharing, key=str)), _Writer(self, VALUE_BYTES_MAX)
+            pickled = {each: copy for each, copy in pickled.items() if each[0] not in sharing}
+            pickled[slots] = writer.dumps(tuple(changes[slot] for slot in slots)), writer
+        return pickled, uncopied
+
+    def _hold(self, array: Any, held: dict[Any, Any]) -> Any:
+        """An array is cloned only once it has been seen to change in place."""
+        key = array.data_ptr() if torch.is_tensor(array) else array.ctypes.data, tuple(array.shape), array.dtype
+        stamp, before = (arrays.version_of(array), arrays.fingerprint(array)), self._held.get(key)
+        held[key] = array, stamp, array if before is None else before[2] if before[1] == stamp else arrays.clone(array)
+        return held[key][2]
+
+
+def fingerprint(large: list[Any]) -> bytes:
+    return LARGE + b"%08x" % zlib.crc32(repr([arrays.fingerprint(each) for each in large[1:]]).encode(), zlib.crc32(large[0]))
+
+
+class _Output(io.BytesIO):
+    def write(self, content: Any) -> int:
+        if self.tell() > LARGE_BYTES_MAX:
+            raise pickle.PicklingError("it is too large")
+        return super().write(content)
+
+
+class _Writer(records._Pickler):
+    """room: for the bytes of arrays; the others are listed in `arrays`
+    new: the mutable objects that it has copied, by address
+    """
+
+    def __init__(self, copier: Copier, room: int) -> None:
+        self._out = _Output()
+        super().__init__(self._out, protocol=4)
+        self._copier, self._room = copier, room
+        self._lists: dict[int, int] = {}
+        self.arrays: list[Any] = []
+        self.new: dict[int, Any] = {}
+        self.count = 0
+
+    def dumps(self, value: Any) -> bytes:
+        self.dump(value)
+        return self._out.getvalue()
+
+    def is_full(self) -> bool:
+        return self._out.tell() > LARGE_BYTES_MAX
+
+    def persistent_id(self, value: Any) -> Any:
+        self.count += 1
+        if self.count > LARGE_OBJECTS_MAX:
+            raise pickle.PicklingError("it has too many objects")
+        kind = type(value)
+        if kind in PLAIN:
+            return None
+        if kind is Content:
+            return "list", self._chunks(value.entries) if len(value.entries) > CHUNK else [list(value.entries)], None
+        if value is Gone:
+            return "gone", None, None
+        path = self._copier.paths.get(id(value))
+        if path is None and kind is types.FunctionType and "<" in value.__qualname__ and is_scripts(value.__globals__.get("__name__")):
+            return "function", self._parts(value), None
+        if path is not None or owner_of(kind) is Owner.NONE or issubclass(kind, (tuple, type, types.FunctionType)):
+            return path
+        self.new[id(value)] = value
+        if kind is list and len(value) > CHUNK:
+            known = id(value) in self._lists
+            return "list", [] if known else self._chunks(value), self._lists.setdefault(id(value), len(self._lists))
+        return self._array(value) if arrays.is_array(value) else None
+
+    def _parts(self, function: Any) -> tuple[Any, ...]:
+        """Of a lambda or a local function, which pickle cannot find by its name."""
+        code = importlib.util.MAGIC_NUMBER + marshal.dumps(function.__code__, 2)
+        cells = tuple(cell if id(cell) in self._copier.paths else (cell.cell_contents,) for cell in function.__closure__ or ())
+        return code, function.__globals__["__name__"], function.__defaults__, function.__kwdefaults__, cells
+
+    def _array(self, array: Any) -> Any:
+        size = arrays.bytes_in(array)
+        if size <= self._room:
+            self._room -= size
+            return None
+        if getattr(array, "grad_fn", None) is not None:  # such as a normalized weight, which the next forward pass makes again
+            raise _HandleError()
+        self.arrays.append(array)
+        return "array", len(self.arrays) - 1, type(array) is torch.nn.Parameter
+
+    def _chunks(self, entries: list[Any]) -> tuple[Any, ...]:
+        """A list that grows in each step costs only its new entries."""
+        copier, found = self._copier, []
+        if len(entries) > LARGE_OBJECTS_MAX:
+            raise pickle.PicklingError("it is too long")
+        for start in range(0, len(entries), CHUNK):
+            key, part = (id(entries), start), entries[start : start + CHUNK]
+            chunk = copier.used.get(key) or copier.chunks.get(key)
+            if chunk is None or len(chunk.entries) != len(part) or not all(map(is_, chunk.entries, part)):
+                writer = _Writer(copier, VALUE_BYTES_MAX)
+                chunk = _Chunk(part, writer.dumps(part), writer.arrays)
+                self.count += writer.count // CHUNK
+            if len(part) == CHUNK:
+                copier.used[key] = chunk
+            found.append((chunk.pickled, len(self.arrays)))
+            self.arrays += chunk.arrays
+        return tuple(found)
+
+    def reducer_override(self, value: Any) -> Any:
+        kind = type(value)
+        if kind is torch.nn.Parameter:
+            return torch.nn.Parameter, (value.detach(), value.requires_grad)
+        if issubclass(kind, types.ModuleType):
+            return importlib.import_module, (value.__name__,)
+        if owner_of(kind) is Owner.PROCESS:
+            raise _HandleError()
+        if owner_of(kind) is Owner.FRAMEWORK or (issubclass(kind, torch.Tensor) and not arrays.is_array(value)):
+            raise pickle.PicklingError(kind)
+        return super().reducer_override(value)
+
+
+def _function(code: bytes, module: str, defaults: Any, named_defaults: Any, cells: Collection[Any]) -> Any:
+    if not code.startswith(importlib.util.MAGIC_NUMBER):
+        raise pickle.UnpicklingError("another version of Python has compiled it")
+    closure = tuple(types.CellType(*cell) if type(cell) is tuple else cell for cell in cells)
+    made = types.FunctionType(marshal.loads(code[len(importlib.util.MAGIC_NUMBER) :]), vars(sys.modules[module]), None, defaults, closure)
+    made.__kwdefaults__ = named_defaults
+    return made
+
+
+class _Reader(pickle.Unpickler):
+    def __init__(self, raw: bytes, objects: Mapping[str, Any], large: list[Any]) -> None:
+        super().__init__(io.BytesIO(raw))
+        self._objects, self._large = objects, large
+        self._lists: dict[int, list[Any]] = {}
+
+    def persistent_load(self, key: Any) -> Any:
+        if type(key) is str:
+            return self._objects[key]
+        kind, content, more = key
+        if kind in ("gone", "function"):
+            return Gone if kind == "gone" else _function(*content)
+        if kind == "array":
+            array = arrays.clone(self._large[content])
+            return torch.nn.Parameter(array, self._large[content].requires_grad) if more else array
+        entries = [] if more is None else self._lists.setdefault(more, [])
+        for part in content:
+            entries += part if type(part) is list else _Reader(part[0], self._objects, self._large[part[1] :]).load()
+        return entries
+
+
+def values_of(slots: Slots, raw: bytes, objects: Mapping[str, Any], large: list[Any]) -> list[Any]:
+    """The inverse of a copy.
+
+    large: the arrays that it refers to"""
+    value = _Reader(raw, objects, large).load()
+    return list(value) if len(slots) > 1 else [value]

@@ -1,0 +1,308 @@
+"""The objects that a script can reach when training begins, each under a path that is the same in every process."""
+
+from __future__ import annotations
+
+import collections
+import enum
+import functools
+import gc
+import random
+import sys
+import types
+from collections.abc import Collection, Mapping, Sequence
+from typing import Any, NamedTuple
+
+import torch
+from torch.utils.data import Dataset, Sampler
+
+from .._data.batch_norms import is_norm
+from .._state import rng
+from . import arrays, nodes
+from .nodes import Attributes, Gone, Node, attributes_of
+from .ownership import (
+    CONTAINERS,
+    PLAIN,
+    Owner,
+    assigned_names,
+    declared_stateless,
+    framework_attributes,
+    is_iterator,
+    is_scripts,
+    is_wiring,
+    owner_of,
+)
+
+ENTRIES_MAX = 1024  # of a container whose entries are walked
+REFERENCES_MAX = 10_000  # in the containers that each sweep compares; those that are farther from the roots are quiet
+OBJECTS_MAX = 100_000
+COPIED_BYTES_MAX, ALL_COPIED_BYTES_MAX = 1 << 20, 32 << 20
+SUMMED_BYTES_MAX = 256 << 20  # of all arrays
+
+OF_LAYERS = frozenset(vars(torch.nn.Module()))
+OF_OPTIMIZERS = ("state", "param_groups", "defaults", "_opt_called", "_step_count")
+OF_SAMPLERS = ("epoch", "_epoch", "seed")  # the position in the data has them
+
+
+class Roots(NamedTuple):
+    """What an adapter knows about a script's objects. All modules of the script, and its running functions, are added to it.
+
+    objects: by names that are the same in every process
+    models, optimizers, restored: `run.restore` or the adapter has their tensors, and all the state of the last
+    ignored: by name in `objects`, further attributes that the adapter has
+    pinned: likewise, attributes that are state although the framework assigns them
+    settings: objects of the framework, whose numbers count if the script's code assigns an attribute of that name
+    loop: the module whose variables the adapter has, with those of the running functions
+    """
+
+    objects: Mapping[str, Any]
+    models: Sequence[torch.nn.Module] = ()
+    optimizers: Sequence[torch.optim.Optimizer] = ()
+    restored: Sequence[Any] = ()
+    ignored: Mapping[str, Collection[str]] = types.MappingProxyType({})
+    pinned: Mapping[str, Collection[str]] = types.MappingProxyType({})
+    settings: Collection[str] = ()
+    loop: str | None = None
+
+
+class Graph:
+    """nodes, objects: by path
+    paths: by address, of the objects that a copy refers to instead of containing them
+    is_cut: the script has more objects than were walked
+    """
+
+    def __init__(self, roots: Roots) -> None:
+        self.nodes: dict[str, Node] = {}
+        self.objects: dict[str, Any] = {}
+        self.paths: dict[int, str] = {}
+        self.is_cut = False
+        numpy = sys.modules.get("numpy.random")
+        defaults = [random.getstate.__self__, torch.default_generator, numpy and numpy.get_state.__self__]  # type: ignore[attr-defined]
+        self._closed = set(map(id, (*roots.restored, *declared_stateless, *defaults)))
+        self._layers = {id(layer) for model in roots.models for layer in model.modules()}
+        trained = [parameter for each in roots.optimizers for group in each.param_groups for parameter in group["params"]]
+        held = [*trained, *(tensor for model in roots.models for tensor in (*model.parameters(), *model.buffers()))]
+        self._held = {tensor.data_ptr() for tensor in held if arrays.is_array(tensor)}
+        self._optimizers = set(map(id, roots.optimizers))
+        self._waiting: collections.deque[tuple[str, Any, Any]] = collections.deque()
+        self._assigned: set[str] = set()
+        self._copied = self._summed = self._references = 0
+        self._walk(roots)
+
+    def _walk(self, roots: Roots) -> None:
+        named = {f"<{name}>": (name, value) for name, value in roots.objects.items() if value is not None}
+        entered = {path: each for path, each in named.items() if self._note(path, each[1]) and each[0] not in roots.settings}
+        for path, (name, value) in entered.items():
+            self._enter(path, value, roots.ignored.get(name, ()))
+            for key in roots.pinned.get(name, ()):
+                self.nodes[f"{path}."].pin(key)  # type: ignore[attr-defined]
+        self._waiting += [(f"<optimizer {number}>", each, None) for number, each in enumerate(roots.optimizers)]
+        self._drain()
+        self._add_modules(roots.loop)
+        self._drain()
+        if not roots.loop:
+            self._add_frames()
+            self._drain()
+        for name in roots.settings:
+            values = vars(roots.objects[name])
+            keys = {key for key in self._assigned & values.keys() if type(values[key]) in PLAIN} - set(roots.ignored.get(name, ()))
+            self.nodes[f"<{name}>."] = Attributes(values, keys.__contains__)
+
+    def _add_modules(self, loop: str | None) -> None:
+        for name in sorted(filter(is_scripts, list(sys.modules)), key=lambda name: (name != "__main__", name)):
+            values = attributes_of(sys.modules[name]) or {}
+            if values.get("__name__") != name or not self._note(f"{name}:", values):
+                continue
+            if name == loop:
+                code = [key for key in sorted(values) if issubclass(type(values[key]), (type, types.FunctionType))]
+                self._waiting += [(f"{name}.{key}", values[key], None) for key in code]
+            else:
+                self._add_attributes(name, values, lambda key: not key.startswith(("__", "_muster")))
+
+    def _add_frames(self) -> None:
+        frame: Any = sys._getframe()
+        while frame:
+            if is_scripts(frame.f_globals.get("__name__")):
+                self._assigned |= assigned_names(frame.f_code)
+                variables = {} if frame.f_locals is frame.f_globals else dict(frame.f_locals)
+                self._waiting += [(f"{frame.f_code.co_name}().{key}", variables[key], None) for key in sorted(variables)]
+            frame = frame.f_back
+
+    def _drain(self) -> None:
+        while self._waiting and not self.is_cut:
+            self._visit(*self._waiting.popleft())
+            self.is_cut = len(self.objects) > OBJECTS_MAX
+        self._waiting.clear()
+
+    def _note(self, path: str, value: Any) -> bool:
+        """Returns whether the object is new, and is to be entered."""
+        if id(value) in self.paths:
+            return False
+        self.objects[path], self.paths[id(value)] = value, path
+        return id(value) not in self._closed
+
+    def _visit(self, path: str, value: Any, slot: Any) -> None:
+        """slot: the node and the key that hold the value, if it can be replaced there"""
+        kind = type(value)
+        owner = owner_of(kind)
+        if owner is Owner.NONE or id(value) in self.paths:
+            return
+        if issubclass(kind, (tuple, frozenset)):
+            entries = gc.get_referents(value)[:ENTRIES_MAX] if issubclass(kind, frozenset) else tuple.__getitem__(value, slice(ENTRIES_MAX))
+            self._waiting += [(f"{path}[{index}]", each, slot) for index, each in enumerate(entries) if type(each) not in PLAIN]
+            return
+        is_opaque = is_iterator(kind) and (owner is Owner.FRAMEWORK or (owner is Owner.SCRIPT and attributes_of(value) is None))
+        if is_opaque and slot and id(value) not in self._closed and _pickles(value):
+            slot[0].pin(slot[1])
+            return
+        if issubclass(kind, torch.nn.parallel.DistributedDataParallel) or (issubclass(kind, torch.Tensor) and not arrays.is_array(value)):
+            return  # a reference would keep a reducer or a shard beyond its group
+        while path in self.objects:
+            path += "'"
+        if not self._note(path, value):
+            return
+        if is_opaque:
+            self.nodes[path] = nodes.OpaqueIterator(value)
+        elif owner is Owner.SCRIPT:
+            self._enter(path, value)
+
+    def _enter(self, path: str, value: Any, ignored: Collection[str] = ()) -> None:
+        kind = type(value)
+        if issubclass(kind, CONTAINERS):
+            self._add_container(path, value)
+            if is_scripts(kind.__module__) and attributes_of(value) is not None:
+                self._add_attributes(path, attributes_of(value), lambda key: True)
+        elif arrays.is_array(value):
+            self._add_array(path, value)
+        elif rng.is_generator_class(kind):
+            if not issubclass(kind, random.SystemRandom):
+                self.nodes[path] = nodes.RandomState(value)
+        elif issubclass(kind, type):
+            self._add_class(path, value)
+        elif kind is types.FunctionType:
+            self._add_function(path, value)
+        elif kind is types.CellType:
+            self._add_attributes(path, lambda: dict(zip(["cell_contents"], gc.get_referents(value))), lambda key: True, _setter(value))
+        elif kind in (types.MethodType, functools.partial, property, staticmethod, classmethod):
+            parts = ("__self__", "__func__", "func", "args", "keywords", "fget", "fset")
+            self._waiting += [(f"{path}.{name}", getattr(value, name), None) for name in parts if hasattr(value, name)]
+        elif not issubclass(kind, (types.ModuleType, types.BuiltinFunctionType)) and kind.__module__ not in ("typing", "numpy"):
+            self._add_instance(path, value, ignored)
+
+    def _add_attributes(self, path: str, read: Any, tracks: Any, write: Any = None) -> None:
+        node = self.nodes[f"{path}."] = Attributes(read, tracks, write)
+        values = [(key, each) for key, each in node.base.items() if type(each) not in PLAIN and each is not nodes.WIRING]
+        self._waiting += [(f"{path}.{key}", each, (node, key)) for key, each in sorted(values, key=lambda item: str(item[0]))]
+        wired = [(key, node.read()[key]) for key, each in node.base.items() if each is nodes.WIRING]
+        self._waiting += [(f"{path}.{key}", each, None) for key, each in wired if owner_of(type(each)) is not Owner.PROCESS]
+
+    def _add_container(self, path: str, container: Any) -> None:
+        kind = nodes.builtin_of(container)
+        if kind.__len__(container) > ENTRIES_MAX:
+            self.nodes[path] = nodes.LongContainer(container)
+            return
+        self._references += kind.__len__(container)
+        node = self.nodes[path] = nodes.Container(container, is_quiet=self._references > REFERENCES_MAX)
+        if PLAIN.issuperset(map(type, node.base)):
+            return
+        items: Any = enumerate(node.base)
+        if issubclass(kind, dict):
+            items = zip((repr(key) if type(key) in PLAIN else f"#{index}" for index, key in enumerate(node.base[::2])), node.base[1::2])
+        self._waiting += [(f"{path}[{name}]", each, (node, "")) for name, each in items if type(each) not in PLAIN]
+
+    def _add_array(self, path: str, array: Any) -> None:
+        is_constant = not torch.is_tensor(array) and not array.flags.writeable
+        if not is_constant and not (torch.is_tensor(array) and array.data_ptr() in self._held):
+            size = arrays.bytes_in(array)
+            is_copied = size <= min(COPIED_BYTES_MAX, ALL_COPIED_BYTES_MAX - self._copied)
+            self._copied += size * is_copied
+            self.nodes[path] = arrays.Array(array, is_copied, self._sums(size))
+
+    def _sums(self, size: int) -> bool:
+        fits = self._summed + size <= SUMMED_BYTES_MAX
+        self._summed += size * fits
+        return fits
+
+    def _add_class(self, path: str, kind: type) -> None:
+        if is_scripts(kind.__module__) and not issubclass(kind, enum.Enum):
+            members = gc.get_referents(vars(kind))[0]  # the dict behind the read-only view
+
+            def tracks(key: str) -> bool:
+                return not key.startswith(("__", "_abc_")) or type(members.get(key)) is types.FunctionType
+
+            self._add_attributes(path, members, tracks, _setter(kind, type))
+            self._waiting += [(f"<class {base.__qualname__}>", base, None) for base in kind.__mro__[1:] if is_scripts(base.__module__)]
+
+    def _add_function(self, path: str, function: Any) -> None:
+        if is_scripts(function.__globals__.get("__name__")):
+            self._assigned |= assigned_names(function.__code__)
+            self._add_attributes(path, vars(function), lambda key: True)
+            parts = [*zip(function.__code__.co_freevars, function.__closure__ or ()), ("defaults", function.__defaults__)]
+            self._waiting += [(f"{path}<{name}>", each, None) for name, each in (*parts, ("named defaults", function.__kwdefaults__))]
+        elif type(vars(function).get("__wrapped__")) is types.FunctionType:
+            self._waiting.append((f"{path}.__wrapped__", function.__wrapped__, None))
+
+    def _add_instance(self, path: str, value: Any, ignored: Collection[str]) -> None:
+        kind = type(value)
+        if is_scripts(kind.__module__):
+            self._waiting.append((f"<class {kind.__qualname__}>", kind, None))
+        slots = {name: each for base in kind.__mro__ if "__slots__" in vars(base) for name, each in vars(base).items() if _is_slot(each)}
+        if slots:
+            self._add_attributes(f"{path}<slots>", functools.partial(_read_slots, value, slots), lambda key: True, _setter(value))
+        values = attributes_of(value)
+        if values is None:
+            return
+        foreign = framework_attributes(kind)
+        untracked = {*ignored, *foreign, *(OF_SAMPLERS if issubclass(kind, Sampler) else ())}
+        if id(value) in self._optimizers:
+            untracked |= {*OF_OPTIMIZERS, *(key for key in values if key.endswith("_hooks"))}
+        if issubclass(kind, torch.nn.Module):
+            untracked |= OF_LAYERS - (set() if id(value) in self._layers else {"training", "_modules", "_parameters", "_buffers"})
+            self._add_layer(path, value, values)
+        self._add_attributes(path, values, lambda key: key not in untracked)
+        given = [key for key in sorted(foreign & values.keys()) if key not in ignored and _is_given(values[key])]
+        self._waiting += [(f"{path}.{key}", values[key], None) for key in given]
+
+    def _add_layer(self, path: str, layer: Any, values: dict[str, Any]) -> None:
+        for name in ("_forward_hooks", "_forward_pre_hooks"):
+            self.nodes[f"{path}.{name}"] = nodes.Structure(values.get(name, {}), lambda hook: not is_wiring(hook))
+        if id(layer) not in self._layers:
+            return
+        self.nodes[f"{path}._modules"] = nodes.Structure(values["_modules"], lambda child: child is not None and not is_norm(child))
+        buffers = values["_buffers"]
+        for name, buffer in () if is_norm(layer) else buffers.items():  # running statistics are recorded together
+            if buffer is None or arrays.is_array(buffer):
+                self.nodes[f"{path}.{name}"] = arrays.Buffer(buffers, name, buffer is not None and self._sums(arrays.bytes_in(buffer)))
+        parts = {**values["_parameters"], **values["_modules"]}
+        self._waiting += [(f"{path}.{name}", each, None) for name, each in parts.items()]
+
+
+def _is_given(value: Any) -> bool:
+    """Whether an attribute of a framework's object holds something that the script has passed, such as a collator."""
+    kind = type(value)
+    is_code = any("__call__" in vars(each) for each in kind.__mro__)
+    return not is_wiring(value) and (is_code or issubclass(kind, Dataset) or is_scripts(kind.__module__))
+
+
+def _pickles(iterator: Any) -> bool:
+    """Whether it is made of Python's own iterators only, which can be copied together with their position."""
+    kind = type(iterator)
+    inner = [each for each in gc.get_referents(iterator) if is_iterator(type(each))]
+    return kind.__module__ in ("builtins", "itertools") and "__reduce__" in vars(kind) and all(map(_pickles, inner))
+
+
+def _is_slot(member: Any) -> bool:
+    return type(member) is types.MemberDescriptorType
+
+
+def _read_slots(value: Any, slots: dict[str, Any]) -> dict[str, Any]:
+    found = {}
+    for name, member in slots.items():
+        try:
+            found[name] = member.__get__(value)
+        except AttributeError:
+            continue
+    return found
+
+
+def _setter(owner: Any, base: Any = object) -> Any:
+    return lambda key, value: base.__delattr__(owner, key) if value is Gone else base.__setattr__(owner, key, value)

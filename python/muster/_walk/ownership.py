@@ -1,0 +1,127 @@
+"""Whose state an object is. Only its class and its code are looked at."""
+
+from __future__ import annotations
+
+import collections
+import dis
+import enum
+import functools
+import numbers
+import os
+import pathlib
+import sys
+import types
+from collections.abc import Callable
+from typing import Any, TypeVar, cast
+
+import torch
+from torch.utils.data import DataLoader, IterableDataset
+
+T = TypeVar("T")
+
+PLAIN = frozenset((type(None), bool, int, float, complex, str, bytes))
+IMMUTABLE = (*PLAIN, numbers.Number, range, enum.Enum, pathlib.PurePath, torch.dtype, torch.device, torch.Size)
+CONTAINERS = (collections.OrderedDict, dict, list, set, collections.deque, bytearray)
+
+# Files, locks, loggers, progress bars and groups.
+HANDLES = (
+    *("logging.", "threading.", "_thread.", "_io.", "io.", "socket.", "subprocess.", "multiprocessing.", "queue.", "tempfile."),
+    *("weakref.", "concurrent.", "asyncio.", "csv.", "_csv.", "_abc.", "os.", "sqlite3.", "tqdm.", "rich.", "loguru.", "muster."),
+    *("wandb.", "mlflow.", "comet_ml.", "neptune.", "clearml.", "tensorboardX.", "fsspec.", "huggingface_hub.", "h5py."),
+    *("torch.distributed.", "torch._C._distributed_c10d.", "torch.utils.tensorboard.", "torch.utils.hooks.", "torch.profiler."),
+    *("torch.cuda.streams.", "torch._dynamo.", "torch.amp.autocast_mode."),
+)
+FRAMEWORKS = (
+    *("transformers.trainer", "transformers.training_args", "transformers.integrations.", "transformers.tokenization"),
+    *("accelerate.", "lightning.", "pytorch_lightning.", "lightning_fabric.", "datasets.", "tokenizers."),
+    *("torch.nn.parallel.", "torch.utils.data.dataloader."),
+)
+
+PACKAGE = os.path.dirname(os.path.dirname(os.path.abspath(__file__))) + os.sep
+STANDARD_LIBRARY = os.path.dirname(os.__file__) + os.sep
+
+declared_stateless: list[Any] = []  # by `muster.stateless`
+
+
+class Owner(enum.Enum):
+    """Of the objects of a class."""
+
+    NONE = enum.auto()  # they cannot change
+    PROCESS = enum.auto()  # they are never entered, copied or replaced
+    FRAMEWORK = enum.auto()  # an adapter restores them
+    SCRIPT = enum.auto()  # also those of a library that is not listed
+
+
+def _by_class(function: Callable[[type], T]) -> Callable[[type], T]:
+    return cast("Callable[[type], T]", functools.lru_cache(maxsize=None)(function))
+
+
+@_by_class
+def owner_of(kind: type) -> Owner:
+    modules = [f"{each.__module__}." for each in kind.__mro__]
+    if issubclass(kind, IMMUTABLE) or any(each.__module__ == "numpy" and each.__name__ in ("generic", "dtype") for each in kind.__mro__):
+        return Owner.NONE
+    if (modules[0].startswith(FRAMEWORKS) and not issubclass(kind, (*CONTAINERS, tuple))) or issubclass(kind, (DataLoader, IterableDataset)):
+        return Owner.FRAMEWORK
+    is_handle = any(each.startswith(HANDLES) for each in modules) and not issubclass(kind, (torch.nn.Module, torch.Tensor))
+    return Owner.PROCESS if is_handle else Owner.SCRIPT
+
+
+def is_library(path: str) -> bool:
+    """Whether the file belongs to Python or to an installed library."""
+    return path.startswith((STANDARD_LIBRARY, "<")) or "/site-packages/" in path or "/dist-packages/" in path
+
+
+def is_installed(path: str) -> bool:
+    """Whether it belongs to one of these, or to Muster."""
+    return is_library(path) or path.startswith(PACKAGE)
+
+
+def is_scripts(module: Any) -> bool:
+    """Whether the module of this name is the script, or one of the user's."""
+    loaded = sys.modules.get(module)
+    path = object.__getattribute__(loaded, "__dict__").get("__file__") if issubclass(type(loaded), types.ModuleType) else None
+    is_own = type(path) is str and path.endswith(".py") and os.path.isabs(path) and not is_installed(path)
+    return module == "__main__" or (is_own and not f"{module}.".startswith((*FRAMEWORKS, *HANDLES, "torch.", "transformers.")))
+
+
+def is_iterator(kind: type) -> bool:
+    return any("__next__" in vars(each) for each in kind.__mro__)
+
+
+def is_wiring(value: Any) -> bool:
+    """Whether a slot with this value is left to its process: a handle, a framework's object, or a library's wrapper or hook."""
+    kind = type(value)
+    owner = owner_of(kind)
+    if owner is not Owner.SCRIPT:
+        return owner is Owner.PROCESS or (owner is Owner.FRAMEWORK and not is_iterator(kind))
+    if kind is functools.partial or kind is types.MethodType:
+        function = value.func if kind is functools.partial else value.__func__
+        return type(function) is not types.FunctionType or not is_scripts(function.__globals__.get("__name__"))
+    if kind is not types.FunctionType:
+        return False
+    module = value.__globals__.get("__name__")
+    return not is_scripts(module) and (value.__closure__ is not None or f"{module}.".startswith((*FRAMEWORKS, *HANDLES)))
+
+
+def assigned_names(code: types.CodeType, on_variables: bool = False) -> set[str]:
+    """The attributes that this code assigns.
+
+    on_variables: only those of the form `variable.name = …`"""
+    names, raw = set(), code.co_code
+    operations, at = raw[::2], -1
+    while (at := operations.find(dis.opmap["STORE_ATTR"], at + 1)) >= 0:
+        is_wide = operations[at - 1] == dis.EXTENDED_ARG
+        if not on_variables or any(word in dis.opname[operations[at - 1 - is_wide]] for word in ("LOAD_FAST", "LOAD_DEREF")):
+            names.add(code.co_names[raw[2 * at + 1] + (raw[2 * at - 1] << 8 if is_wide else 0)])
+    return names.union(*(assigned_names(each, on_variables) for each in code.co_consts if type(each) is types.CodeType))
+
+
+@_by_class
+def framework_attributes(kind: type) -> frozenset[str]:
+    """The attributes that the frameworks among the bases of this class assign. All others belong to the script."""
+    members = [each for base in kind.__mro__ if f"{base.__module__}.".startswith(FRAMEWORKS) for each in vars(base).values()]
+    members = [part for each in members for part in ((each.fget, each.fset) if type(each) is property else (each,))]
+    functions = [each for each in members if type(each) is types.FunctionType]
+    functions += [inner for inner in (vars(each).get("__wrapped__") for each in functions) if type(inner) is types.FunctionType]
+    return frozenset().union(*(assigned_names(each.__code__, on_variables=True) for each in functions))

@@ -1,0 +1,322 @@
+"""What a script's objects have become since training began. Each rank records it in each step, and gets it back."""
+
+from __future__ import annotations
+
+import contextlib
+import functools
+import os
+import pathlib
+import re
+import time
+from collections.abc import Callable, Collection, Iterable, Iterator
+from typing import Any, NamedTuple, TypeVar
+
+import torch
+
+from .._groups.spread import gather
+from .._state.perrank import PerRank
+from .._state.plain import PlainState
+from .._state.rankplan import LostError
+from .._state.validation import SCRIPT, SCRIPT_LARGE
+from . import copies, late_changes
+from .arrays import OptimizerState
+from .copies import Copier, Copy, Large, Slots
+from .graph import OBJECTS_MAX, Graph, Roots
+from .nodes import Attributes, RandomState
+from .sweep import Slot, Sweep
+
+DEEP_SHARE = 0.005  # of the time
+FILES_MAX = 64
+NAMES_MAX = 5
+STATE_LOST = "state-lost"  # as in the Java class Anomaly
+
+F = TypeVar("F", bound=Callable[..., Any])
+
+
+class Record(NamedTuple):
+    """Of one rank. It is stored as a tuple, so fields are only added.
+
+    place: the rank and the world size
+    is_open: taken before the step's update
+    history, earlier: the late changes so far, and before this step
+    ahead: slots that change while data is read, and so run ahead of the step; each with whether that is worth a line
+    files: the slots that named a file or folder when training began
+    """
+
+    place: tuple[int, int]
+    entries: dict[Slots, bytes]
+    uncopied: list[Slot]
+    is_open: bool
+    history: late_changes.History
+    earlier: late_changes.History
+    changed: dict[Slots, tuple[int, int]]
+    ahead: dict[Slot, bool]
+    files: dict[Slot, Any]
+
+
+EMPTY = Record((0, 0), {}, [], False, {}, {}, {}, {}, {})
+STOPPED: Slot = ("the script's objects", "")
+
+
+def _guarded(method: F) -> F:
+    """The script's objects may be anything. If following them fails, training continues, and a recovery says what it lacks."""
+
+    @functools.wraps(method)
+    def call(self: ScriptState, *arguments: Any, **named: Any) -> Any:
+        try:
+            return None if self.has_failed else method(self, *arguments, **named)
+        except Exception as error:  # noqa: BLE001
+            self.fail(error)
+            return None
+
+    return call  # type: ignore[return-value]
+
+
+class ScriptState:
+    """Of one training, through all groups of a process. In each group an adapter calls `attach`, `run.restore`, and then `revert`
+    and `load`. It calls `watch` before these two, at the same point of the script in each process."""
+
+    def __init__(self) -> None:
+        self.has_failed = False
+        self._run: Any = None
+        self._graph: Graph | None = None
+        self._sweep, self._copier = Sweep({}), Copier({})
+        self._optimizers: list[torch.optim.Optimizer] = []
+        self._record = EMPTY
+        self._large: Large = {}
+        self._files: dict[Slot, Any] = {}
+        self._pinned: dict[Slots, bytes] = {}  # the first values of what is always recorded, such as an iterator
+        self._has_resumed = False
+        self._is_saved = False  # `_record` was restored; a state from an earlier release has none
+        self._lost: set[Slot] = set()
+        self._unnoticed: set[Slot] = set()  # had changed at some time before the recovery
+        self._commits, self._deep_due = 0, 0.0
+
+    def fail(self, error: Exception) -> None:
+        self.has_failed, self._graph, self._large = True, None, {}
+        self._record = EMPTY._replace(uncopied=[STOPPED])
+        self._run.tuned(f"Muster no longer records the script's own objects, so a recovery may not be exact: {error!r:.200}")
+
+    # ---- groups
+
+    def attach(self, run: Any, optimizers: Iterable[torch.optim.Optimizer]) -> None:
+        """Before the other calls of a group."""
+        self._run, run.script_state = run, self
+        self._optimizers = [] if run.sharded else list(optimizers)
+        self._large, self._is_saved, self._lost, self._commits, self._has_resumed = {}, False, set(), 0, False
+        record = PerRank(PlainState(lambda: tuple(self._record), self._set), self._resized, early=True)
+        run.register(**{SCRIPT: record, SCRIPT_LARGE: PlainState(lambda: self._large, lambda large: setattr(self, "_large", large))})
+
+    def _set(self, fields: tuple[Any, ...]) -> None:
+        self._record, self._is_saved = Record(*fields[: len(Record._fields)]), True
+
+    def _resized(self, records: list[tuple[Any, ...]]) -> tuple[Any, ...]:
+        return next((each for each in records if each[0][0] == self._run.rank), records[-1])
+
+    def complete(self) -> None:
+        """Called by all ranks within `run.restore`. Raises LostError on all of them if a snapshot would give more."""
+        run, record = self._run, self._record
+        if not run.step or not self._is_saved:
+            self._record, self._is_saved = EMPTY._replace(ahead=record.ahead, uncopied=[STOPPED] * self.has_failed), False
+        if not run.step or not any(gather(self._record.is_open)):
+            return
+        record = self._record
+        changed = {slots: (before, record.entries.get(slots)) for slots, (before, _) in record.changed.items()}
+        others = [late_changes.Committed(*each) for each in gather(None if record.is_open else (record.earlier, changed)) if each]
+        entries, lost = late_changes.complete(record.entries, record.history, others) if record.is_open else (record.entries, [])
+        anywhere = [slot for each in gather(lost) for slots in each for slot in slots]
+        if anywhere and run.can_roll_back():
+            raise LostError(f"a rank failed in the update of step {run.step}, before it had recorded {_named(anywhere)}")
+        history = {**record.history, **late_changes.between(record.entries, entries)}
+        self._record = record._replace(entries=entries, history=history, is_open=False)
+        self._lost |= {slot for slots in lost for slot in slots}
+
+    @_guarded
+    def watch(self, roots: Callable[[], Roots]) -> None:
+        """Takes the baseline, unless this process has one."""
+        if self._graph is None:
+            self._graph = graph = Graph(roots())
+            graph.nodes.update({_of_optimizer(at): OptimizerState(lambda at=at: self._optimizers[at]) for at in range(len(self._optimizers))})  # type: ignore[misc]
+            self._sweep, self._copier = Sweep(graph.nodes), Copier(graph.paths)
+            self._files, self._pinned = _files(graph), self._copier.copy(self._sweep.changes(), spared={}).entries
+            if graph.is_cut:
+                self._run.say(f"the script has over {OBJECTS_MAX} objects, and a recovery restores only the nearest; see muster.stateless")
+        for node in self._graph.nodes.values():
+            node.rebase()
+
+    def start_over(self) -> None:
+        """At step 0: the objects get their first values again, and the next `watch` takes a new baseline."""
+        self._record, self._is_saved = EMPTY._replace(entries=self._pinned), True
+        self.revert()
+        self.load()
+        self._graph, self._is_saved = None, False
+
+    def leaves(self) -> None:
+        """The group has ended. What only a deep sweep finds has changed at a time that is not known."""
+        self._note_unnoticed()
+        self._sweep.forget()
+
+    @_guarded
+    def _note_unnoticed(self) -> None:
+        if self._graph and self._commits:
+            seen = self._sweep.changes().keys()
+            self._unnoticed = self._sweep.changes(deep=True).keys() - seen
+
+    # ---- recovery
+
+    @_guarded
+    def revert(self) -> None:
+        """Undoes the changes that the restored record lacks."""
+        if self._graph and self._is_saved:
+            record = self._record
+            left = {*(slot for slots in record.entries for slot in slots), *record.uncopied, *record.ahead, *self._unnoticed}
+            for path, key in self._sweep.changes(everywhere=True).keys() - left:
+                try:
+                    self._graph.nodes[path].revert(key)
+                except LookupError:
+                    self._lost.add((path, key))
+                self._sweep.ask_again(path)
+
+    @_guarded
+    def load(self) -> None:
+        """Writes the restored record, where the objects differ from it."""
+        if not (self._graph and self._is_saved):
+            return
+        record, run = self._record, self._run
+        self._adopt_files(self._graph)
+        now = self._copier.copy(self._changes(), spared={}, deep=True).entries
+        stale = {slots: entry for slots, entry in record.entries.items() if entry != now.get(slots) or entry.startswith(copies.LARGE)}
+        missing = {slots for slots, entry in stale.items() if entry.startswith(copies.LARGE) and not self._has_large(slots, entry)}
+        if record.place != (run.rank, run.world_size):  # which rank updates which parameter has changed
+            missing |= {slots for slots in record.entries if slots[0][0].startswith("the state of optimizer")}
+        torn = {path for slots in missing if stale.get(slots) != now.get(slots) for path, _ in slots}  # such as a cache and its length
+        for slots in sorted(stale, key=lambda slots: bool(slots[0][1])):  # containers before their iterators
+            if any(path in torn for path, _ in slots) or (slots not in missing and not self._write(self._graph, slots, stale[slots])):
+                self._lost |= set(slots)
+
+    def _has_large(self, slots: Slots, entry: bytes) -> bool:
+        return slots in self._large and copies.fingerprint(self._large[slots]) == entry
+
+    def _write(self, graph: Graph, slots: Slots, entry: bytes) -> bool:
+        raw, *large = self._large[slots] if entry.startswith(copies.LARGE) else [entry]
+        try:
+            for (path, key), value in zip(slots, copies.values_of(slots, raw, graph.objects, large)):
+                self._sweep.ask_again(path)
+                graph.nodes[path].write(key, value)
+        except Exception:  # noqa: BLE001 - the script may have changed, and its `__setstate__` may raise anything
+            return False
+        return True
+
+    def _adopt_files(self, graph: Graph) -> None:
+        """A new process may have named its output after the time."""
+        record, run = self._record, self._run
+        is_successor = record.files and not run.is_new_start and record.place == (run.rank, run.world_size)
+        for (path, key), name in record.files.items() if is_successor else ():
+            node = graph.nodes.get(path)
+            if isinstance(node, Attributes) and type(node.base.get(key)) is type(name) and node.base[key] != name and os.path.exists(str(name)):
+                node.base[key] = self._files[path, key] = name
+                node.write(key, name)
+                self._sweep.ask_again(path)
+
+    def resumes(self) -> None:
+        """The first step or tail of the group follows."""
+        run, record = self._run, self._record
+        lost, self._lost, self._unnoticed = {*self._lost, *self._unnoticed, *record.uncopied}, set(), set()
+        has_resumed, self._has_resumed = self._has_resumed, True
+        if has_resumed or not run.form["startStep"]:
+            return
+        if self.has_failed or lost:
+            run.doubt(STATE_LOST, f"rank {run.rank} continues after step {run.step} without the values of {_named(lost or [STOPPED])}")
+        ahead = [slot for slot, is_told in record.ahead.items() if is_told]
+        if ahead and self._is_saved:
+            run.say(f"a recovery does not restore {_named(ahead)}, which the script changes while it reads data")
+        self._is_saved = False
+
+    # ---- steps
+
+    def _changes(self, deep: bool = False) -> dict[Slot, Any]:
+        ahead = self._record.ahead
+        return {slot: value for slot, value in self._sweep.changes(deep).items() if slot not in ahead}
+
+    def _note(self, copy: Copy, **fields: Any) -> None:
+        place = self._run.rank, self._run.world_size
+        self._record = self._record._replace(place=place, entries=copy.entries, uncopied=copy.uncopied, files=self._files, **fields)
+
+    @_guarded
+    def before_update(self) -> None:
+        """Other ranks may complete the step from now on, although this one fails."""
+        if self._graph:
+            self._note(self._copier.copy(self._changes(), spared=self._record.entries), is_open=True)
+
+    def compare_optimizers(self) -> None:
+        """Called by all ranks before each commit. PyTorch's own optimizers have the same state on all ranks."""
+        self._commits += 1
+        own = [at for at, each in enumerate(self._optimizers) if not type(each).step.__module__.startswith("torch.optim")]
+        if own and self._run.world_size > 1 and self._commits & (self._commits - 1) == 0:
+            nodes: Any = [self._graph.nodes[_of_optimizer(at)] for at in own] if self._graph else []
+            digests = gather([node.digest(with_values=self._commits == 1) for node in nodes])
+            for index, node in enumerate(nodes):
+                node.is_own = node.is_own or len({each[index] for each in digests if each}) > 1
+
+    @_guarded
+    def commits(self) -> None:
+        if self._graph:
+            before, began = self._record, time.monotonic()
+            deep = self._commits <= 2 or began >= self._deep_due
+            copy = self._copier.copy(self._changes(deep), deep=deep)
+            self._deep_due = began + (time.monotonic() - began) / DEEP_SHARE if deep else self._deep_due
+            changed = late_changes.between(before.entries, copy.entries) if before.is_open else {}
+            self._large = copy.large
+            self._note(copy, is_open=False, history={**before.history, **changed}, earlier=before.history, changed=changed)
+
+    @_guarded
+    def tail_ends(self) -> None:
+        if self._graph:
+            copy = self._copier.copy(self._changes())
+            self._large = copy.large
+            self._note(copy)
+
+    @_guarded
+    def stamp(self) -> Any:
+        """Differs from a former one if the script's state may have changed since."""
+        if self._graph is None:
+            return None
+        return object() if self._large else self._copier.copy(self._changes(), spared={}).entries
+
+    @contextlib.contextmanager
+    def reading(self, generators: Collection[Any]) -> Iterator[None]:
+        """Around the first read of a pass over the training data.
+
+        generators: those that the position in the data restores"""
+        before = self._small_entries()
+        yield
+        self._note_ahead(before, generators)
+
+    @_guarded
+    def _small_entries(self) -> dict[Slots, bytes]:
+        return self._copier.copy(self._changes(), spared=self._record.entries).entries if self._graph else {}
+
+    @_guarded
+    def _note_ahead(self, before: dict[Slots, bytes], generators: Collection[Any]) -> None:
+        if self._graph:
+            graph, values = self._graph, self._changes()
+            moved = [slot for slots in late_changes.between(before, self._small_entries()) for slot in slots]
+            ahead = {slot: type(values.get(slot)) in (int, float) or isinstance(graph.nodes[slot[0]], RandomState) for slot in moved}
+            ahead.update({(graph.paths[id(each)], ""): False for each in generators if id(each) in graph.paths})
+            self._record = self._record._replace(ahead={**self._record.ahead, **ahead})
+
+
+def _of_optimizer(index: int) -> str:
+    return f"the state of optimizer {index}"
+
+
+def _files(graph: Graph) -> dict[Slot, Any]:
+    values = [((path, key), value) for path, node in graph.nodes.items() if isinstance(node, Attributes) for key, value in node.base.items()]
+    names = [item for item in values if type(item[1]) is pathlib.PosixPath or (type(item[1]) is str and re.search(r"\d.*\d", item[1][:256]))]
+    return dict([item for item in names if len(str(item[1])) < 1024 and os.path.exists(item[1])][:FILES_MAX])
+
+
+def _named(slots: Iterable[Slot]) -> str:
+    names = sorted({re.sub(r"^__main__\.|[<>]", "", f"{path}{key}") for path, key in slots})
+    shown = [name if name.startswith("the ") else f"`{name}`" for name in names[:NAMES_MAX]]
+    return ", ".join(shown) + (f" and {len(names) - NAMES_MAX} more" if len(names) > NAMES_MAX else "")

@@ -1,0 +1,103 @@
+"""Finds the slots that differ from the baseline, without a Python call for each node.
+
+Most nodes never change. One call in C lists the references of all *cold* nodes, which are compared with the former list. Of the
+*quiet* ones, each sweep compares versions and lengths, and asks a few.
+"""
+
+from __future__ import annotations
+
+import gc
+from collections.abc import Mapping
+from operator import attrgetter, is_
+from typing import Any, Tuple
+
+from .nodes import Node
+
+Slot = Tuple[str, Any]  # a node's path, and a key
+
+QUIET_ASKED = 32  # in each sweep
+
+
+class Sweep:
+    """A node that has changed once is *warm*, and is asked in each sweep from then on."""
+
+    def __init__(self, nodes: Mapping[str, Node]) -> None:
+        self._nodes = nodes
+        self.forget()
+
+    def forget(self) -> None:
+        """Lets go of all values since the baseline, among which a DDP wrapper may be. The next sweep asks every node."""
+        self._changes: dict[str, dict[Any, Any]] = {}
+        self._warm: dict[str, list[Any] | None] = {}  # with their references at the last sweep
+        self._groups: tuple[_Cold, _Quiet] | None = None
+
+    def ask_again(self, path: str) -> None:
+        """Muster has written to this node."""
+        if path in self._nodes and self._groups:
+            self._warm[path] = None
+
+    def changes(self, deep: bool = False, everywhere: bool = False) -> dict[Slot, Any]:
+        """everywhere: all quiet nodes are asked, as they are in a deep sweep"""
+        if self._groups is None:
+            resting = {path: node for path, node in self._nodes.items() if node.watched is not None or node.is_quiet}
+            resting = {path: node for path, node in resting.items() if not node.changes(deep)}
+            self._warm = {path: None for path in self._nodes if path not in resting}
+            cold = {path: node for path, node in resting.items() if not node.is_quiet}
+            self._groups = _Cold(cold), _Quiet({path: node for path, node in resting.items() if node.is_quiet})
+        else:
+            self._warm.update(dict.fromkeys([*self._groups[0].take_moved(), *self._groups[1].take_moved(deep, everywhere)]))
+        for path, before in self._warm.items():
+            node = self._nodes[path]
+            now = None if node.watched is None else gc.get_referents(node.watched)
+            if now is None or before is None or not _are_same(now, before):
+                self._warm[path], self._changes[path] = now, node.changes(deep)
+        return {(path, key): value for path, changes in self._changes.items() if changes for key, value in changes.items()}
+
+
+class _Cold:
+    def __init__(self, nodes: Mapping[str, Node]) -> None:
+        self._nodes = {path: (node.watched, gc.get_referents(node.watched)) for path, node in nodes.items()}
+        self._note()
+
+    def _note(self) -> None:
+        self._watched = [watched for watched, _ in self._nodes.values()]
+        self._references = gc.get_referents(*self._watched)
+        self._sizes = list(map(len, self._watched))  # an entry that moves to the next container leaves the references as they were
+
+    def take_moved(self) -> list[str]:
+        if _are_same(gc.get_referents(*self._watched), self._references) and list(map(len, self._watched)) == self._sizes:
+            return []
+        moved = [path for path, (watched, before) in self._nodes.items() if not _are_same(gc.get_referents(watched), before)]
+        for path in moved:
+            del self._nodes[path]
+        self._note()
+        return moved
+
+
+class _Quiet:
+    def __init__(self, nodes: Mapping[str, Node]) -> None:
+        self._nodes, self._turn = list(nodes.items()), 0
+        self._note()
+
+    def _note(self) -> None:
+        self._versioned = [node.versioned for _, node in self._nodes if node.versioned is not None]
+        self._sized = [node.sized for _, node in self._nodes if node.sized is not None]
+        self._before = self._signs()
+
+    def _signs(self) -> list[int]:
+        return [*map(attrgetter("_version"), self._versioned), *map(len, self._sized)]
+
+    def take_moved(self, deep: bool, everywhere: bool) -> list[str]:
+        """If one has moved, its neighbors probably have too."""
+        self._turn = self._turn + QUIET_ASKED if self._turn + QUIET_ASKED < len(self._nodes) else 0
+        asked = self._nodes[self._turn : self._turn + QUIET_ASKED]
+        if not (deep or everywhere) and self._signs() == self._before and not any(node.changes(False) for _, node in asked):
+            return []
+        moved = dict.fromkeys(path for path, node in self._nodes if node.changes(deep))
+        self._nodes = [each for each in self._nodes if each[0] not in moved]
+        self._note()
+        return list(moved)
+
+
+def _are_same(one: list[Any], other: list[Any]) -> bool:
+    return len(one) == len(other) and all(map(is_, one, other))

@@ -1,0 +1,255 @@
+"""What a prelude does outside its process happens once, although later processes run it again."""
+
+import contextlib
+import importlib
+import logging
+import os
+import shutil
+import subprocess
+import sys
+import tempfile
+import threading
+from pathlib import Path
+
+import pytest
+import torch
+from muster._agent import watch
+from muster._launch import blocked, own_errors
+from muster._launch.effects import Effects
+from muster._launch.host import HostNotes
+from muster._launch.prelude import _seed_generators
+from muster._launch.spare import OutsideGuard
+from muster._restart import ladder
+from muster._state import perrank, validation
+from muster._walk import late_changes
+
+
+@pytest.fixture
+def host(tmp_path, monkeypatch):
+    for name in ("host", "work"):
+        (tmp_path / name).mkdir()
+    monkeypatch.chdir(tmp_path / "work")
+    return HostNotes(tmp_path / "host" / "n0.sock")
+
+
+@contextlib.contextmanager
+def prelude(host, resumes=False, is_spare=False, lines=None):
+    def give_up(reason):
+        raise InterruptedError(reason)
+
+    effects = Effects(host, None, resumes or is_spare, is_spare, [].append if lines is None else lines.append)
+    guard = OutsideGuard(give_up) if is_spare else None
+    try:
+        yield effects
+    finally:
+        if guard:
+            guard.end()
+        effects.end()
+        effects.sources.end()
+
+
+def tree():
+    return {str(path): path.read_bytes() for path in Path().rglob("*") if path.is_file()}
+
+
+def remove_each():
+    for path in Path("out").glob("*"):
+        os.remove(path)
+
+
+CLEARINGS = {
+    "rmtree": lambda: shutil.rmtree("out", ignore_errors=True),
+    "shell": lambda: os.system("rm -rf out"),
+    "subprocess": lambda: subprocess.check_call(["rm", "-rf", "out"]),
+    "each file": remove_each,
+    "moved aside": lambda: os.path.isdir("out") and os.rename("out", "out.old"),
+}
+
+
+@pytest.mark.parametrize("is_spare", [False, True])
+@pytest.mark.parametrize("clearing", CLEARINGS)
+def test_a_later_process_leaves_the_output_as_it_is_and_then_appends(host, clearing, is_spare):
+    def script():
+        CLEARINGS[clearing]()
+        os.makedirs("out", exist_ok=clearing == "each file")
+        Path("out/settings.json").write_text(str(os.urandom(8)))
+        torch.save(torch.rand(1), "out/last.pt")
+        log = open("out/losses.csv", "w")  # noqa: SIM115
+        log.write("step,loss\n")
+        return log, logging.FileHandler("out/log", "w"), Path("out/settings.json").read_text(), subprocess.check_output(["date", "+%N"])
+
+    with prelude(host):
+        log, handler, *first = script()
+    with log, contextlib.closing(handler):
+        log.write("1,2.5\n")
+        handler.stream.write("step 1\n")
+    Path("out/checkpoint-1").write_text("weights")
+    before = tree()
+
+    with prelude(host, resumes=True, is_spare=is_spare):
+        log, handler, *later = script()
+    assert (tree(), later) == (before, first)
+    with log, contextlib.closing(handler):
+        log.write("2,2.4\n")
+        handler.stream.write("step 2\n")
+    assert (Path("out/losses.csv").read_text(), Path("out/log").read_text()) == ("step,loss\n1,2.5\n2,2.4\n", "step 1\nstep 2\n")
+
+
+@pytest.mark.parametrize(
+    ("effect", "named"),
+    [
+        (lambda: os.makedirs("runs/12-00-01"), "create .*runs"),
+        (lambda: torch.save(1, "initial.pt"), "create .*initial.pt"),
+        (lambda: os.open("metrics.csv", os.O_WRONLY | os.O_TRUNC), "change .*metrics.csv"),
+        (lambda: os.truncate("metrics.csv", 0), "change .*metrics.csv"),
+        (lambda: subprocess.Popen(["rm", "metrics.csv"]), "run .*rm"),
+        (lambda: os.system("rm metrics.csv"), "run .*rm metrics.csv"),
+    ],
+)
+def test_a_spare_gives_up_before_any_other_effect(host, effect, named):
+    with prelude(host):
+        Path("metrics.csv").write_text("1")
+    with prelude(host, is_spare=True):
+        with tempfile.TemporaryDirectory() as own:
+            for text in "ab":
+                Path(own, "scratch").write_text(text)
+        with open("metrics.csv", "a") as file:
+            file.write("2")
+        with pytest.raises(InterruptedError, match=named):
+            effect()
+    assert tree() == {"metrics.csv": b"1"}
+
+
+def test_a_new_start_has_all_effects_and_so_has_a_file_for_passing_results(host):
+    def script():
+        read = []
+        for text in "ab":
+            Path("passing").write_text(text)
+            read.append(Path("passing").read_text())
+        return read
+
+    Path("settings").write_text("old")
+    with prelude(host, resumes=True):
+        Path("settings").write_text("new")
+    assert Path("settings").read_text() == "new"
+    with prelude(host):
+        script()
+    with prelude(host, resumes=True):
+        assert script() == ["a", "b"]
+
+
+def test_a_script_that_fails_without_an_effect_has_it_in_the_next_process(host):
+    def script():
+        os.system("touch archive")
+        os.remove("archive")
+
+    with prelude(host):
+        script()
+    with prelude(host, resumes=True) as effects:
+        with pytest.raises(FileNotFoundError):
+            script()
+        assert effects.blames_itself()
+    with prelude(host, resumes=True) as effects:
+        script()
+        assert not effects.blames_itself()
+
+
+def test_a_second_output_folder_is_named(host):
+    lines = []
+    for name, resumes in (("runs-1", False), ("runs-2", True)):
+        with prelude(host, resumes, lines=lines):
+            os.makedirs(f"{name}/logs")
+    assert lines == [f"a new process has made the folder {os.getcwd()}/runs-2, so the run's output may be in two places"]
+
+
+def test_a_later_process_imports_a_module_as_it_was(host, monkeypatch):
+    monkeypatch.syspath_prepend(os.getcwd())
+    lines, penalties = [], []
+    for text, resumes in (("0.0", False), ("50.0", True), ("500.0", False)):
+        Path("edited_loss.py").write_text(f"PENALTY = {text}\n")
+        importlib.invalidate_caches()
+        with prelude(host, resumes, lines=lines):
+            penalties.append(importlib.import_module("edited_loss").PENALTY)
+        del sys.modules["edited_loss"]
+    assert penalties == [0.0, 0.0, 500.0]
+    assert len(lines) == 1 and "edited_loss.py has changed since the run began" in lines[0]
+
+
+def test_numpy_draws_the_same_numbers_and_gives_datasets_a_seed_of_the_run():
+    numpy = pytest.importorskip("numpy")
+    words = set()
+    for rank in range(2):
+        seed = _seed_generators(rank)
+        words.add(int(numpy.random.get_state()[1][0]))
+        assert numpy.random.rand(700).tolist() == numpy.random.RandomState([seed >> 32, seed & 0xFFFFFFFF]).rand(700).tolist()
+    assert len(words) == 2
+
+
+def test_a_prelude_that_waits_alone_is_named_with_its_stack(monkeypatch):
+    monkeypatch.setattr(blocked, "IDLE_SECONDS", 0.2)
+    monkeypatch.setattr(blocked, "LOOK_SECONDS", 0.05)
+    reasons, found = [], threading.Event()
+
+    def wait_for_rank_zero():
+        assert found.wait(120)
+
+    blocked.BlockedWatch(0, lambda reason: (reasons.append(reason), found.set()))
+    wait_for_rank_zero()
+    assert "wait_for_rank_zero (test_effects.py:" in reasons[0]
+
+
+@pytest.mark.parametrize("wait", [lambda fifo: os.system(f"cat {fifo}"), lambda fifo: subprocess.run(["cat", fifo], capture_output=True, check=True)])
+def test_a_rank_that_waits_for_a_child_process_makes_progress(tmp_path, wait):
+    class Page:
+        in_tail, count = False, 0
+        step = seen = staticmethod(lambda *_: 0)
+
+        def progressed(self):
+            self.count += 1
+
+    os.mkfifo(tmp_path / "fifo")
+    thread, page = threading.Thread(target=wait, args=(tmp_path / "fifo",)), Page()
+    thread.start()
+    with open(tmp_path / "fifo", "w"):
+        phases = watch.PhaseWatch(page, thread.ident, thread.native_id)
+        for _ in range(1200):
+            phases.look()
+            thread.join(0.05 * (page.count < 20))
+    thread.join()
+    assert page.count >= 20
+
+
+def raised(call):
+    with pytest.raises(Exception) as caught:
+        call()
+    return caught.value
+
+
+class Odd(torch.nn.Module):
+    def __getattr__(self, name):
+        raise KeyError(name)
+
+    def state_dict(self):
+        return 1 / 0
+
+
+def test_an_error_is_musters_unless_the_script_has_raised_it_or_muster_has_meant_to():
+    assert own_errors.place_of_own(raised(lambda: late_changes.between(None, {}))).startswith("_walk/late_changes.py:")
+    assert own_errors.place_of_own(raised(lambda: validation.class_of(Odd()))).startswith("_state/validation.py:")
+    assert own_errors.place_of_own(raised(lambda: perrank.later("model", Odd()))) is None
+    assert own_errors.place_of_own(raised(lambda: perrank.sort({"model": Odd()}, False)).__cause__) is None
+    assert own_errors.place_of_own(raised(lambda: 1 / 0)) is None
+
+
+@pytest.mark.parametrize(
+    ("setback", "former", "rung"),
+    [
+        ((3, 40), None, "FROM_MEMORY"),
+        ((3, 40), (3, 40), "FROM_MEMORY"),  # of another rank in the same group
+        ((5, 41), (3, 40), "FROM_MEMORY"),
+        ((5, 40), (3, 40), "FROM_CHECKPOINT"),
+        ((1, 0), None, "FROM_CHECKPOINT"),
+    ],
+)
+def test_a_setback_costs_one_rung(setback, former, rung):
+    assert ladder.after(ladder.Setback(*setback), former and ladder.Setback(*former)).name == rung

@@ -1,0 +1,278 @@
+"""The state in a script's own objects, on two ranks that are forks. An exception stands for a kill, after which one rank builds
+the script's objects anew."""
+
+import contextlib
+import os
+import random
+import tempfile
+import types
+from unittest import mock
+
+import habits
+import muster
+import pytest
+import torch
+import torch.distributed as dist
+from muster._state.rankplan import LostError
+from muster._walk import late_changes
+from muster._walk.graph import Roots
+from muster._walk.script_state import ScriptState
+from processes import ranks
+
+STEPS = 10
+POINTS = ("forward", "backward", "update", "tail")
+
+
+class Killed(BaseException):
+    pass
+
+
+class Muon(torch.optim.Optimizer):
+    """Each rank updates some of the parameters, and has only their momentum."""
+
+    def step(self):
+        for number, weight in enumerate(each for group in self.param_groups for each in group["params"]):
+            if number % 2 == dist.get_rank():
+                weight.data -= 0.01 * self.state[weight].setdefault("momentum", torch.zeros_like(weight)).lerp_(weight.grad, 0.5)
+            dist.broadcast(weight.data, number % 2)
+
+
+class Script:
+    def __init__(self, kinds, optimizer):
+        torch.manual_seed(0)
+        self.model = torch.nn.Sequential(torch.nn.Linear(4, 4), torch.nn.Dropout(0.5), torch.nn.Linear(4, 4))
+        self.optimizer = optimizer(self.model[2].parameters())
+        self.habits = [kind(self.model) for kind in kinds]
+
+    def result(self):
+        return [each.tolist() for each in self.model.parameters()], [each.value() for each in self.habits]
+
+
+class Job:
+    """kills: the point, the step, and the rank that dies there"""
+
+    def __init__(self, folder, kills, kinds, optimizer=torch.optim.Adam):
+        muster.stateless(self)
+        self.rank, self.kills, self.build = dist.get_rank(), list(kills), lambda: Script(kinds, optimizer)
+        self.agent = mock.MagicMock(folder=folder, welcome={}, checks={}, **{"over.return_value": False})
+
+    def reach(self, point, step):
+        """The other rank completes a step in whose update one dies."""
+        if self.kills:
+            at, when, dead = self.kills[0]
+            late = at == "update" and self.rank != dead
+            if (point, step) == (("committed", when) if late else (at, when)):
+                raise Killed
+
+    def train(self):
+        script, state, former = self.build(), ScriptState(), None
+        form = {"rank": self.rank, "localRank": self.rank, "worldSize": 2, "generation": 0, "startStep": 0, "sourceRank": 0, "needState": []}
+        while True:
+            form["generation"] += 1
+            run = muster.Run(dict(form), self.agent, mock.MagicMock(), former)
+            with contextlib.suppress(Killed):
+                self.loop(run, script, state)
+                return script.result()
+            dead, held = self.kills.pop(0)[2], torch.tensor([run.leaves()])
+            dist.broadcast(held, 1 - dead)
+            form.update(startStep=int(held), sourceRank=1 - dead, needState=[dead])
+            script, state, former = (self.build(), ScriptState(), None) if dead == self.rank else (script, state, run)
+
+    def loop(self, run, script, state):
+        model, optimizer = script.model, script.optimizer
+        if not run.step:
+            state.start_over()
+            torch.manual_seed(1 + self.rank)
+        state.attach(run, [optimizer])
+        run.restore(model=model, optimizer=optimizer)
+        state.watch(lambda: Roots({"model": model, "habits": script.habits}, [model], [optimizer], loop=__name__))
+        state.revert()
+        state.load()
+        if run.tail_pending:
+            run.begin_tail()
+            self.tail(run, script)
+        while run.step < STEPS:
+            run.begin_step()
+            step = run.step + 1
+            weight = sum(each.forward(model, step, self.rank) for each in script.habits)
+            self.reach("forward", step)
+            model.zero_grad()
+            (weight * model(torch.rand(3, 4))).square().mean().backward()
+            self.reach("backward", step)
+            for parameter in model.parameters():
+                dist.all_reduce(parameter.grad)
+            optimizer.step()
+            self.reach("update", step)
+            for each in script.habits:
+                each.after_update(model, optimizer, step, self.rank)
+            run.commit_step(tail=True)
+            self.reach("committed", step)
+            self.tail(run, script)
+        run.end_steps()
+
+    def tail(self, run, script):
+        for each in script.habits:
+            each.in_tail(script.model, script.optimizer, run.step, self.rank)
+        self.reach("tail", run.step)
+        run.end_tail()
+
+    def doubts(self):
+        return [call.kwargs["text"] for call in self.agent.link.send.call_args_list if call.args == ("anomaly",)]
+
+
+def compare(folder, kills, kinds, optimizer=torch.optim.Adam):
+    """Returns whether the result is that of an undisturbed run, and the doubts of both ranks."""
+    calm, killed = (os.path.join(folder, name) for name in ("calm", "killed"))
+    for each in (calm, killed):
+        os.makedirs(each, exist_ok=True)
+    expected = Job(calm, [], kinds, optimizer).train()
+    job = Job(killed, kills, kinds, optimizer)
+    result = job.train()
+    assert job.kills == []
+    return result == expected, job.doubts()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("kind", habits.ALL)
+def test_a_habit_survives_a_kill_at_each_point_of_a_step(tmp_path, kind):
+    def work(rank):
+        kills = [("forward", 1, 0), ("forward", 3, 0), ("tail", 4, 1), ("backward", 6, 1), ("update", 7, 0), ("update", 8, 1), ("tail", 9, 0)]
+        assert compare(tmp_path, kills, [kind]) == (True, [])
+
+    assert ranks(2, work) == [0, 0]
+
+
+@pytest.mark.slow
+def test_generated_scripts_end_as_without_their_kills_or_say_so(tmp_path):
+    def work(rank):
+        exact = 0
+        for seed in range(40):
+            dice = random.Random(seed)
+            kinds = dice.sample(habits.ALL, dice.randint(2, 6))
+            kills = [(dice.choice(POINTS), step, dice.randrange(2)) for step in sorted(dice.sample(range(1, STEPS + 1), 3))]
+            is_same, doubts = compare(tmp_path / str(seed), kills, kinds)
+            verdicts = torch.tensor([not is_same, len(doubts)])
+            dist.all_reduce(verdicts)
+            assert not verdicts[0] or verdicts[1], (seed, kinds, kills)
+            assert not verdicts[1] or any(point == "update" and step == 1 for point, step, _ in kills), (seed, doubts, kills)
+            exact += not verdicts.any()
+        assert exact >= 35
+
+    assert ranks(2, work) == [0, 0]
+
+
+def test_each_rank_gets_its_own_state_of_an_optimizer_that_shares_its_work(tmp_path):
+    def work(rank):
+        kills = [("forward", 2, 1), ("tail", 4, 0), ("backward", 7, 1)]
+        assert compare(tmp_path, kills, [habits.Unfreezing], lambda parameters: Muon(parameters, {})) == (True, [])
+
+    assert ranks(2, work) == [0, 0]
+
+
+def rates():
+    yield from range(100)
+
+
+class Uncopyable(habits.Habit):
+    def __init__(self, model):
+        self.rates, self.bank = rates(), types.SimpleNamespace(rows=torch.zeros(200_000))
+
+    def forward(self, model, step, rank):
+        self.bank.rows += rank
+        if step == 2:
+            model[0].register_forward_hook(lambda layer, given, output: output / 2)
+        return next(self.rates)
+
+
+def test_what_cannot_be_restored_puts_the_result_in_doubt_by_name(tmp_path):
+    def work(rank):
+        is_same, (doubt,) = compare(tmp_path, [("forward", 5, 1)], [Uncopyable])
+        assert not is_same
+        assert "`habits[0].rates`" in doubt and "`model.0._forward_hooks`" in doubt
+        assert ("`habits[0].bank.rows`" in doubt) == (rank == 1)
+
+    assert ranks(2, work) == [0, 0]
+
+
+class Touchy:
+    def __init__(self):
+        object.__setattr__(self, "count", 0)
+
+    def __getattribute__(self, name):
+        raise KeyError(name)
+
+    def __setattr__(self, name, value):
+        raise KeyError(name)
+
+    def __eq__(self, other):
+        raise KeyError("==")
+
+    __hash__ = None
+
+
+class TouchyList(list):
+    def __len__(self):
+        raise KeyError("len")
+
+    __iter__ = clear = extend = __len__
+
+
+class Files(habits.Habit):
+    def __init__(self, model):
+        self.touchy, self.entries, self.is_open = Touchy(), TouchyList(), False
+
+    def forward(self, model, step, rank):
+        object.__getattribute__(self.touchy, "__dict__")["count"] += 1
+        list.append(self.entries, step)
+        if not self.is_open:
+            self.is_open, self.file = True, tempfile.TemporaryFile()  # noqa: SIM115
+        self.file.write(b"step")
+        return object.__getattribute__(self.touchy, "count") + list.__len__(self.entries)
+
+
+def test_no_method_of_an_object_runs_and_a_file_stays_with_its_process(tmp_path):
+    def work(rank):
+        assert compare(tmp_path, [("forward", 5, 1)], [Files]) == (True, [])
+
+    assert ranks(2, work) == [0, 0]
+
+
+def test_an_error_in_the_walk_costs_one_line_and_a_doubt_after_a_recovery(tmp_path):
+    def work(rank):
+        with mock.patch("muster._walk.copies.Copier.copy", side_effect=ZeroDivisionError):
+            job = Job(str(tmp_path), [("forward", 5, 1)], [habits.Global])
+            job.train()
+        lines = [call.kwargs["text"] for call in job.agent.link.send.call_args_list if call.args == ("tuned",)]
+        assert len(lines) == 1 + rank and "ZeroDivisionError" in lines[0]
+        assert job.doubts() == [f"rank {rank} continues after step 4 without the values of the script's objects"]
+
+    assert ranks(2, work) == [0, 0]
+
+
+class OwnAndLate(habits.Habit):
+    def __init__(self, model):
+        self.total = 0
+
+    def after_update(self, model, optimizer, step, rank):
+        self.total += rank + 1
+
+
+def test_a_value_of_one_rank_that_was_not_yet_recorded_needs_a_snapshot(tmp_path):
+    def work(rank):
+        job = Job(str(tmp_path), [("update", 5, 1)], [OwnAndLate])
+        job.agent.welcome = {"snapshots": True}
+        with pytest.raises(muster.GroupEnded) as ended:
+            job.train()
+        assert isinstance(ended.value.__cause__, LostError) and "`habits[0].total`" in str(ended.value.__cause__)
+
+    assert ranks(2, work) == [0, 0]
+
+
+def test_a_late_change_that_only_other_ranks_make_is_not_taken():
+    slots = (("log.", "lines"),)
+    history = late_changes.between({}, {slots: b"1"})
+    other = late_changes.Committed(history, {slots: (history[slots][1], b"2")})
+    assert late_changes.complete({}, {}, [other]) == ({}, [])
+    assert late_changes.complete({slots: b"1"}, history, [other]) == ({slots: b"2"}, [])
+    assert late_changes.complete({slots: b"1"}, history, []) == ({slots: b"1"}, [slots])
+    assert late_changes.complete({}, {}, [other._replace(earlier={})]) == ({}, [slots])
