@@ -9,7 +9,7 @@ import importlib
 import time
 from typing import Any
 
-from .._agent.page import ControlPage
+from .._agent.page import ControlPage, Phase
 from .._checks.ddp import uncompiled
 from . import loops, progress, rank
 from .rank import tolerated
@@ -58,6 +58,7 @@ class Updates:
         elif id(optimizer) == self._first:
             if self._training is None:
                 self._training = Training("without a framework", is_counted=False)
+                self._page.phase(Phase.COMPUTING)
                 self._training.begins(0 if self._was_empty and optimizer.state else self._step or None, ADVICE)
             self._step, now_ns = self._step + 1, time.monotonic_ns()
             self._page.applied(self._step, max(1, now_ns - self._since_ns), float("nan"), 0.0)

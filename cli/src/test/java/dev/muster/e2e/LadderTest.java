@@ -56,6 +56,8 @@ class LadderTest {
     var runs = new FrameworkRuns(muster, "plain_loop.py").libraries("pytorch").withoutSpares();
     var run = runs.elastic("1@step=15");
     assertThat(runs.assertSucceeded(run, 1).steps()).isEqualTo(20);
-    assertThat(run.output()).containsPattern("begins again at step 0 and has lost 1[56] steps");
+    assertThat(run.output())
+        .contains("ended with SIGKILL after step 15")
+        .containsPattern("begins again at step 0 and has lost 1[56] steps");
   }
 }
