@@ -14,10 +14,13 @@ import pytest
 import torch
 import torch.distributed as dist
 from muster._state.rankplan import LostError
-from muster._walk import late_changes
-from muster._walk.graph import Roots
+from muster._walk import arrays, late_changes
+from muster._walk.graph import Graph, Roots
 from muster._walk.script_state import ScriptState
+from muster._walk.sweep import QUIET_ASKED, Sweep
 from processes import ranks
+
+torch.optim.SGD([torch.zeros(1)], 0.1)  # loads what each fork would otherwise import for seconds
 
 STEPS = 10
 POINTS = ("forward", "backward", "update", "tail")
@@ -276,3 +279,24 @@ def test_a_late_change_that_only_other_ranks_make_is_not_taken():
     assert late_changes.complete({slots: b"1"}, history, [other]) == ({slots: b"2"}, [])
     assert late_changes.complete({slots: b"1"}, history, []) == ({slots: b"1"}, [slots])
     assert late_changes.complete({}, {}, [other._replace(earlier={})]) == ({}, [slots])
+
+
+def test_a_private_flag_that_only_a_library_sets_stays_with_its_process():
+    layer = torch.nn.Linear(1, 1)
+    graph = Graph(Roots({"layer": layer}, [layer], loop=__name__))
+    vars(layer).update(_has_hooks=True, is_frozen=True, _scale=2.0)
+    assert set(Sweep(graph.nodes).changes()) == {("<layer>.", "is_frozen"), ("<layer>.", "_scale")}
+
+
+def test_a_sweep_asks_few_of_many_samples_and_still_finds_each_change():
+    data = [{"x": torch.zeros(2), "tokens": [0] * 100} for _ in range(500)]
+    graph = Graph(Roots({"data": data}, loop=__name__))
+    sweep = Sweep({path: node for path, node in graph.nodes.items() if path.startswith("<data>")})
+    assert sweep.changes() == {}
+    with mock.patch.object(arrays, "fingerprint", wraps=arrays.fingerprint) as asked:
+        assert sweep.changes() == {} and asked.call_count <= QUIET_ASKED
+    data[499]["x"].add_(1)
+    data[498]["tokens"].append(1)
+    assert {path for path, _ in sweep.changes()} == {"<data>[499]['x']", "<data>[498]['tokens']"}
+    data[497]["x"].data.add_(1)
+    assert ("<data>[497]['x']", "") in sweep.changes(deep=True)

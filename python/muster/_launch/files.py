@@ -108,7 +108,7 @@ class RunFiles:
                 self._host.note(f"rewritten {path}")
             self._emptied.add(path)
         if path and not named.get("opener") and os.path.isfile(path) and self._is_the_runs(path):
-            stand_in = tempfile.TemporaryFile()  # noqa: SIM115 - `end` closes it
+            stand_in = tempfile.TemporaryFile(dir=_temporary_folder())  # noqa: SIM115 - `end` closes it
             opened = plain(f"/proc/self/fd/{stand_in.fileno()}", mode.replace("x", "w"), *arguments, **named)
             binary = getattr(opened, "buffer", opened)
             getattr(binary, "raw", binary).name = os.fspath(file)
@@ -150,7 +150,14 @@ class RunFiles:
 
 def is_temporary(path: str) -> bool:
     """Whether it is in the folder for temporary files, and not in one of the script's that happens to lie there."""
-    return path.startswith(os.path.join(tempfile.gettempdir(), "")) and not is_within(path, {os.getcwd()} - {tempfile.gettempdir(), os.sep})
+    folder = _temporary_folder()
+    return is_within(path, {folder}) and not is_within(path, {os.getcwd()} - {folder, os.sep})
+
+
+def _temporary_folder() -> str:
+    """`tempfile.gettempdir` would fix it before the script has chosen it, and holds a lock while it tries one."""
+    chosen = (tempfile.tempdir, *map(os.environ.get, ("TMPDIR", "TEMP", "TMP")))
+    return next((os.path.abspath(each) for each in chosen if each and os.path.isdir(each)), "/tmp")
 
 
 def _redirect(stand_in: BinaryIO, path: str) -> None:

@@ -188,12 +188,13 @@ class Graph:
         elif not issubclass(kind, (types.ModuleType, types.BuiltinFunctionType)) and kind.__module__ not in ("typing", "numpy"):
             self._add_instance(path, value, ignored)
 
-    def _add_attributes(self, path: str, read: Any, tracks: Any, write: Any = None) -> None:
+    def _add_attributes(self, path: str, read: Any, tracks: Any, write: Any = None) -> Attributes:
         node = self.nodes[f"{path}."] = Attributes(read, tracks, write)
         values = [(key, each) for key, each in node.base.items() if type(each) not in PLAIN and each is not nodes.WIRING]
         self._waiting += [(f"{path}.{key}", each, (node, key)) for key, each in sorted(values, key=lambda item: str(item[0]))]
         wired = [(key, node.read()[key]) for key, each in node.base.items() if each is nodes.WIRING]
-        self._waiting += [(f"{path}.{key}", each, None) for key, each in wired if owner_of(type(each)) is not Owner.PROCESS]
+        self._waiting += [(f"{path}.{key}", each, None) for key, each in wired if owner_of(type(each)) is not Owner.PROCESS and not _is_box(each)]
+        return node
 
     def _add_container(self, path: str, container: Any) -> None:
         kind = nodes.builtin_of(container)
@@ -258,7 +259,7 @@ class Graph:
         if issubclass(kind, torch.nn.Module):
             untracked |= OF_LAYERS - (set() if id(value) in self._layers else {"training", "_modules", "_parameters", "_buffers"})
             self._add_layer(path, value, values)
-        self._add_attributes(path, values, lambda key: key not in untracked)
+        self._add_attributes(path, values, lambda key: key not in untracked).assigned = self._assigned
         given = [key for key in sorted(foreign & values.keys()) if key not in ignored and _is_given(values[key])]
         self._waiting += [(f"{path}.{key}", values[key], None) for key in given]
 
@@ -288,6 +289,10 @@ def _pickles(iterator: Any) -> bool:
     kind = type(iterator)
     inner = [each for each in gc.get_referents(iterator) if is_iterator(type(each))]
     return kind.__module__ in ("builtins", "itertools") and "__reduce__" in vars(kind) and all(map(_pickles, inner))
+
+
+def _is_box(value: Any) -> bool:
+    return issubclass(type(value), CONTAINERS)
 
 
 def _is_slot(member: Any) -> bool:

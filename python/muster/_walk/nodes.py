@@ -60,6 +60,7 @@ class Attributes(Node):
     read: returns them; a dict is also watched and written directly
     write: sets one, or deletes it for `Gone`
     pinned: keys that are recorded even if they seem unchanged
+    assigned: the names that the script's code assigns. Any other private flag says that a library has prepared its process
     """
 
     def __init__(self, read: Any, tracks: Callable[[Any], bool], write: Callable[[Any, Any], None] | None = None) -> None:
@@ -67,6 +68,7 @@ class Attributes(Node):
         self.read: Callable[[], Mapping[Any, Any]] = (lambda: read) if type(read) is dict else read
         self._tracks, self._write = tracks, write
         self.pinned: Collection[Any] = ()
+        self.assigned: Collection[str] | None = None
         self.base = {key: value if type(value) in PLAIN or not is_wiring(value) else WIRING for key, value in self._tracked()}
 
     def _tracked(self) -> list[tuple[Any, Any]]:
@@ -81,7 +83,9 @@ class Attributes(Node):
         found = {key: value for key, value in moved.items() if not is_wiring(value)}
         if any(owner_of(type(value)) is Owner.PROCESS and base.get(key) is not WIRING for key, value in moved.items()):
             found = {key: value for key, value in found.items() if type(value) is not bool}  # it says that this process has opened that
-        found.update({key: Gone for key in base.keys() - now.keys() if base[key] is not WIRING})
+        if self.assigned is not None:
+            found = {key: value for key, value in found.items() if type(value) is not bool or key in self.assigned or str(key)[:1] != "_"}
+        found.update({key: Gone for key in base.keys() - now.keys() if base[key] is not WIRING and base[key] is not Gone})
         return {**found, **{key: self.read()[key] for key in self.pinned if key in self.read()}}
 
     def write(self, key: Any, value: Any) -> None:
@@ -94,6 +98,10 @@ class Attributes(Node):
             del values[key]
         else:
             values[key] = value
+
+    def accept(self, key: Any) -> None:
+        """The present value becomes that of the baseline."""
+        self.base[key] = self.read().get(key, Gone)
 
     def revert(self, key: Any) -> None:
         if self.base.get(key) is not WIRING and key not in self.pinned:

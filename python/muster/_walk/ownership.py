@@ -36,6 +36,7 @@ FRAMEWORKS = (
     *("accelerate.", "lightning.", "pytorch_lightning.", "lightning_fabric.", "datasets.", "tokenizers."),
     *("torch.nn.parallel.", "torch.utils.data.dataloader."),
 )
+HANDLES_MAX = 8  # in a container that counts as one
 
 PACKAGE = os.path.dirname(os.path.dirname(os.path.abspath(__file__))) + os.sep
 STANDARD_LIBRARY = os.path.dirname(os.__file__) + os.sep
@@ -95,6 +96,9 @@ def is_wiring(value: Any) -> bool:
     owner = owner_of(kind)
     if owner is not Owner.SCRIPT:
         return owner is Owner.PROCESS or (owner is Owner.FRAMEWORK and not is_iterator(kind))
+    if kind in (dict, collections.OrderedDict, list):  # such as FSDP's notes on a layer
+        entries = value if kind is list else value.values()
+        return 0 < len(value) <= HANDLES_MAX and all(owner_of(type(each)) is Owner.PROCESS for each in entries)
     if kind is functools.partial or kind is types.MethodType:
         function = value.func if kind is functools.partial else value.__func__
         return type(function) is not types.FunctionType or not is_scripts(function.__globals__.get("__name__"))

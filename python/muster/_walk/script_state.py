@@ -90,6 +90,8 @@ class ScriptState:
         self._is_saved = False  # `_record` was restored; a state from an earlier release has none
         self._lost: set[Slot] = set()
         self._unnoticed: set[Slot] = set()  # had changed at some time before the recovery
+        self._left_as: tuple[int, int] | None = None  # the rank and the world size in the former group
+        self._left_with: set[Slot] = set()  # the changes at its end
         self._commits, self._deep_due = 0, 0.0
 
     def fail(self, error: Exception) -> None:
@@ -149,7 +151,7 @@ class ScriptState:
         self._record, self._is_saved = EMPTY._replace(entries=self._pinned), True
         self.revert()
         self.load()
-        self._graph, self._is_saved = None, False
+        self._graph, self._is_saved, self._left_as = None, False, None
 
     def leaves(self) -> None:
         """The group has ended. What only a deep sweep finds has changed at a time that is not known."""
@@ -158,24 +160,28 @@ class ScriptState:
 
     @_guarded
     def _note_unnoticed(self) -> None:
-        if self._graph and self._commits:
-            seen = self._sweep.changes().keys()
-            self._unnoticed = self._sweep.changes(deep=True).keys() - seen
+        if self._graph:
+            self._left_as, self._left_with = (self._run.rank, self._run.world_size), set(self._sweep.changes())
+            self._unnoticed = self._sweep.changes(deep=True).keys() - self._left_with if self._commits else set()
 
     # ---- recovery
 
     @_guarded
     def revert(self) -> None:
-        """Undoes the changes that the restored record lacks."""
-        if self._graph and self._is_saved:
-            record = self._record
-            left = {*(slot for slots in record.entries for slot in slots), *record.uncopied, *record.ahead, *self._unnoticed}
-            for path, key in self._sweep.changes(everywhere=True).keys() - left:
-                try:
-                    self._graph.nodes[path].revert(key)
-                except LookupError:
-                    self._lost.add((path, key))
-                self._sweep.ask_again(path)
+        """Undoes the changes that the restored record lacks. What the script's hooks have set up for another rank or world size stays."""
+        if not (self._graph and self._is_saved):
+            return
+        record, changes = self._record, self._sweep.changes(everywhere=True)
+        kept = {*(slot for slots in record.entries for slot in slots), *record.uncopied, *record.ahead, *self._unnoticed}
+        copy = self._copier.copy({slot: value for slot, value in changes.items() if slot not in kept}, spared={})
+        has_moved = self._left_as not in (None, (self._run.rank, self._run.world_size))
+        for path, key in (*(slot for slots in copy.entries for slot in slots), *copy.uncopied):
+            node = self._graph.nodes[path]
+            self._sweep.ask_again(path)
+            try:
+                node.accept(key) if has_moved and isinstance(node, Attributes) and (path, key) not in self._left_with else node.revert(key)
+            except LookupError:
+                self._lost.add((path, key))
 
     @_guarded
     def load(self) -> None:

@@ -62,7 +62,7 @@ def _feature(trainer: Any, trial: Any) -> str | None:
         "FSDP2 and an optimizer or scheduler that the script has made": fsdp is not None and (trainer.optimizer or trainer.lr_scheduler),
         "tensor, context or model parallelism": getattr(accelerator, "parallelism_config", None) is not None
         or getattr(model, "_device_mesh", None) is not None
-        or trainer.is_model_parallel,
+        or (trainer.is_model_parallel and not _is_on_cpu(model, args.device)),
         "a model that is sharded as it loads": getattr(trainer, "is_distributed_loading_by_transformers", False),
         f"{args.device.type} devices": args.device.type not in ("cpu", "cuda"),
         "a quantized model": getattr(model, "hf_quantizer", None) is not None,
@@ -78,6 +78,11 @@ def _feature(trainer: Any, trial: Any) -> str | None:
         "a second optimizer": any(each is not trainer.optimizer for each in optimizers),
     }
     return next((name for name, is_used in used.items() if is_used), None)
+
+
+def _is_on_cpu(model: Any, device: torch.device) -> bool:
+    """Trainer takes a model for parallel whose device map says `cpu`, because its own device is `cpu:0`."""
+    return bool(device.type == "cpu" and all(parameter.device.type == "cpu" for parameter in model.parameters()))
 
 
 def _offloads(fsdp: Any) -> bool:

@@ -20,8 +20,8 @@ STEPS = int(os.environ["STEPS"])
 EVERY = 10  # steps between evaluations, and between saves
 PLAN = {(int(words[0]), int(words[1])): words[2:] for words in map(str.split, Path("kills.txt").read_text().splitlines())}
 
-_armed = ""
-_last_step = time.monotonic()
+_own = threading.local()  # a recovery restores globals, and the replacement of a killed rank must not be armed
+_own.armed, _own.last_step = "", time.monotonic()
 _save = torch.save
 
 
@@ -41,17 +41,16 @@ def _die() -> None:
 
 def step(number: int) -> None:
     """Call on all ranks after each update."""
-    global _armed, _last_step
     _record("step", number)
-    seconds, planned = time.monotonic() - _last_step, PLAN.get((number, _rank()))
+    seconds, planned = time.monotonic() - _own.last_step, PLAN.get((number, _rank()))
     if planned and not os.path.exists(f"waits.{number}"):
         Path(f"waits.{number}").touch()
         while not os.path.exists(f"go.{number}"):
             time.sleep(0.01)
-        _armed = planned[0]
-        if _armed == "step":
+        _own.armed = planned[0]
+        if _own.armed == "step":
             threading.Timer(float(planned[1]) * seconds, _die).start()
-    _last_step = time.monotonic()
+    _own.last_step = time.monotonic()
 
 
 def loss(number: int, value: float) -> None:
@@ -66,12 +65,12 @@ def watch(model: torch.nn.Module) -> None:
 
 
 def _before_forward(module: torch.nn.Module, inputs: Any) -> None:
-    if _armed == "evaluation" and not module.training:
+    if _own.armed == "evaluation" and not module.training:
         _die()
 
 
 def _save_or_die(*arguments: Any, **named: Any) -> None:
-    if _armed == "save":
+    if _own.armed == "save":
         _die()
     _save(*arguments, **named)
 
