@@ -59,6 +59,8 @@ def main(habits):
         habits.append("reports")
     torch.manual_seed(1)
     model = torch.nn.Sequential(torch.nn.Linear(4, 8), torch.nn.Dropout(0.1), torch.nn.Linear(8, 4))
+    if "ranked" in habits:
+        torch.manual_seed(1 + int(os.environ["RANK"]))
     trainer = toy.Trainer(model, torch.randn(60, 4), report if "steps" in habits else probe.step)
     if "faulty" in habits:
         trainer.model.register_forward_pre_hook(fail_in_muster)
