@@ -300,3 +300,22 @@ def test_a_sweep_asks_few_of_many_samples_and_still_finds_each_change():
     assert {path for path, _ in sweep.changes()} == {"<data>[499]['x']", "<data>[498]['tokens']"}
     data[497]["x"].data.add_(1)
     assert ("<data>[497]['x']", "") in sweep.changes(deep=True)
+
+
+def test_a_new_process_writes_to_the_folder_of_the_one_that_it_replaces(tmp_path):
+    class Output(habits.Habit):
+        def __init__(self, model):
+            self.folder = tempfile.mkdtemp(prefix="2026-", dir=tmp_path)
+
+        def after_update(self, model, optimizer, step, rank):
+            with open(os.path.join(self.folder, "steps"), "a") as file:
+                print(step, file=file)
+
+        def value(self):
+            with open(os.path.join(self.folder, "steps")) as file:
+                return file.read()
+
+    def work(rank):
+        assert compare(tmp_path, [("forward", 5, 1), ("forward", 8, 1)], [Output]) == (True, [])
+
+    assert ranks(2, work) == [0, 0]

@@ -33,10 +33,8 @@ class AddedGroups:
         """By optimizer and position, the names of the parameters in each added group. Empty for most scripts."""
         grown = {name: each for name, each in self._optimizers.items() if len(each.param_groups) > _constructed[each]}
         names = {id(parameter): name for name, parameter in self._parameters().items()} if grown else {}
-        return {
-            name: {at: [names.get(id(each), "") for each in group["params"]] for at, group in enumerate(own.param_groups) if at >= _constructed[own]}
-            for name, own in grown.items()
-        }
+        added = {name: list(enumerate(each.param_groups))[_constructed[each] :] for name, each in grown.items()}
+        return {name: {at: [names.get(id(each), "") for each in group["params"]] for at, group in of} for name, of in added.items()}
 
     def follow(self, layout: Mapping[str, Mapping[int, list[str]]]) -> None:
         """Gives the optimizers the groups of a saved state. Loading it sets their hyperparameters, or reports what does not fit."""

@@ -193,7 +193,7 @@ class Graph:
         values = [(key, each) for key, each in node.base.items() if type(each) not in PLAIN and each is not nodes.WIRING]
         self._waiting += [(f"{path}.{key}", each, (node, key)) for key, each in sorted(values, key=lambda item: str(item[0]))]
         wired = [(key, node.read()[key]) for key, each in node.base.items() if each is nodes.WIRING]
-        self._waiting += [(f"{path}.{key}", each, None) for key, each in wired if owner_of(type(each)) is not Owner.PROCESS and not _is_box(each)]
+        self._waiting += [(f"{path}.{key}", each, None) for key, each in wired if not _holds_handles(each)]
         return node
 
     def _add_container(self, path: str, container: Any) -> None:
@@ -291,8 +291,8 @@ def _pickles(iterator: Any) -> bool:
     return kind.__module__ in ("builtins", "itertools") and "__reduce__" in vars(kind) and all(map(_pickles, inner))
 
 
-def _is_box(value: Any) -> bool:
-    return issubclass(type(value), CONTAINERS)
+def _holds_handles(wiring: Any) -> bool:
+    return owner_of(type(wiring)) is Owner.PROCESS or issubclass(type(wiring), CONTAINERS)
 
 
 def _is_slot(member: Any) -> bool:

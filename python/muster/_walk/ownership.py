@@ -62,7 +62,8 @@ def owner_of(kind: type) -> Owner:
     modules = [f"{each.__module__}." for each in kind.__mro__]
     if issubclass(kind, IMMUTABLE) or any(each.__module__ == "numpy" and each.__name__ in ("generic", "dtype") for each in kind.__mro__):
         return Owner.NONE
-    if (modules[0].startswith(FRAMEWORKS) and not issubclass(kind, (*CONTAINERS, tuple))) or issubclass(kind, (DataLoader, IterableDataset)):
+    is_positioned = issubclass(kind, (DataLoader, IterableDataset))
+    if is_positioned or (modules[0].startswith(FRAMEWORKS) and not issubclass(kind, (*CONTAINERS, tuple))):
         return Owner.FRAMEWORK
     is_handle = any(each.startswith(HANDLES) for each in modules) and not issubclass(kind, (torch.nn.Module, torch.Tensor))
     return Owner.PROCESS if is_handle else Owner.SCRIPT

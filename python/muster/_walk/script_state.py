@@ -138,13 +138,17 @@ class ScriptState:
         """Takes the baseline, unless this process has one."""
         if self._graph is None:
             self._graph = graph = Graph(roots())
-            graph.nodes.update({_of_optimizer(at): OptimizerState(lambda at=at: self._optimizers[at]) for at in range(len(self._optimizers))})  # type: ignore[misc]
+            for index in range(len(self._optimizers)):
+                graph.nodes[_of_optimizer(index)] = OptimizerState(functools.partial(self._optimizer, index))
             self._sweep, self._copier = Sweep(graph.nodes), Copier(graph.paths)
             self._files, self._pinned = _files(graph), self._copier.copy(self._sweep.changes(), spared={}).entries
             if graph.is_cut:
                 self._run.say(f"the script has over {OBJECTS_MAX} objects, and a recovery restores only the nearest; see muster.stateless")
         for node in self._graph.nodes.values():
             node.rebase()
+
+    def _optimizer(self, index: int) -> torch.optim.Optimizer:
+        return self._optimizers[index]
 
     def start_over(self) -> None:
         """At step 0: the objects get their first values again, and the next `watch` takes a new baseline."""
@@ -179,7 +183,10 @@ class ScriptState:
             node = self._graph.nodes[path]
             self._sweep.ask_again(path)
             try:
-                node.accept(key) if has_moved and isinstance(node, Attributes) and (path, key) not in self._left_with else node.revert(key)
+                if has_moved and isinstance(node, Attributes) and (path, key) not in self._left_with:
+                    node.accept(key)
+                else:
+                    node.revert(key)
             except LookupError:
                 self._lost.add((path, key))
 
@@ -219,7 +226,9 @@ class ScriptState:
         is_successor = record.files and not run.is_new_start and record.place == (run.rank, run.world_size)
         for (path, key), name in record.files.items() if is_successor else ():
             node = graph.nodes.get(path)
-            if isinstance(node, Attributes) and type(node.base.get(key)) is type(name) and node.base[key] != name and os.path.exists(str(name)):
+            if not isinstance(node, Attributes) or type(node.base.get(key)) is not type(name):
+                continue
+            if node.base[key] != name and os.path.exists(str(name)):
                 node.base[key] = self._files[path, key] = name
                 node.write(key, name)
                 self._sweep.ask_again(path)
@@ -317,9 +326,15 @@ def _of_optimizer(index: int) -> str:
 
 
 def _files(graph: Graph) -> dict[Slot, Any]:
-    values = [((path, key), value) for path, node in graph.nodes.items() if isinstance(node, Attributes) for key, value in node.base.items()]
-    names = [item for item in values if type(item[1]) is pathlib.PosixPath or (type(item[1]) is str and re.search(r"\d.*\d", item[1][:256]))]
-    return dict([item for item in names if len(str(item[1])) < 1024 and os.path.exists(item[1])][:FILES_MAX])
+    attributes = {path: node.base for path, node in graph.nodes.items() if isinstance(node, Attributes)}
+    names = [((path, key), value) for path, base in attributes.items() for key, value in base.items() if _names_a_file(value)]
+    return dict(names[:FILES_MAX])
+
+
+def _names_a_file(value: Any) -> bool:
+    """Only a name with digits can differ in a new process."""
+    name = str(value) if type(value) in (str, pathlib.PosixPath) else ""
+    return len(name) < 1024 and bool(re.search(r"\d", name)) and os.path.exists(name)
 
 
 def _named(slots: Iterable[Slot]) -> str:
