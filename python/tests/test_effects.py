@@ -175,6 +175,16 @@ def test_a_later_process_imports_a_module_as_it_was(host, monkeypatch):
     assert len(lines) == 1 and "edited_loss.py has changed since the run began" in lines[0]
 
 
+def test_a_later_process_reads_a_configuration_file_as_it_was(host):
+    lines, read = [], []
+    for text, resumes in (("penalty: 0", False), ("penalty: 5", True), ("penalty: 6", False)):
+        Path("config.yaml").write_text(text)
+        with prelude(host, resumes, lines=lines), open("config.yaml", encoding="utf-8") as file:
+            read.append((file.name, file.read()))
+    assert read == [("config.yaml", f"penalty: {number}") for number in (0, 0, 6)]
+    assert len(lines) == 1 and "config.yaml has changed since the run began" in lines[0]
+
+
 def test_numpy_draws_the_same_numbers_and_gives_datasets_a_seed_of_the_run():
     numpy = pytest.importorskip("numpy")
     words = set()

@@ -10,7 +10,7 @@ from types import FrameType
 from .._walk.ownership import PACKAGE, is_installed
 
 # These only pass a call of the script on.
-RELAYS = tuple(PACKAGE + name for name in ("_patching/", "_launch/callers.py", "_launch/files.py", "_launch/children.py", "_launch/spare.py"))
+RELAYS = (f"{PACKAGE}_patching/", *(f"{PACKAGE}_launch/{name}.py" for name in ("callers", "files", "children", "spare")))
 LAUNCHER = os.path.join(PACKAGE, "_launch", "program.py")
 
 

@@ -33,7 +33,7 @@ class Effects:
             host.note(BEGAN, repr(self.began).encode())
         spares = self.repeats and not host.has(UNSPARING)
         self.sources = Sources(host, self.repeats, record.sources if record else b"", say)
-        self.files = RunFiles(host, self.began if spares else None, is_spare)
+        self.files = RunFiles(host, self.sources, self.began if spares else None, is_spare)
         self.children = Children(host, spares)
         self._has_ended = False
 

@@ -21,23 +21,10 @@ import torch
 from .._patching import Patches
 from .callers import is_script_calling
 from .host import HostNotes
+from .paths import is_scratch, is_temporary, is_within, temporary_folder
+from .sources import SETTINGS, Sources
 
-SCRATCH = (".lock", ".pyc", "/__pycache__/", "/.cache/")  # parts of paths
-CACHES = ("XDG_CACHE_HOME", "HF_HOME", "HF_HUB_CACHE", "HF_DATASETS_CACHE", "HF_MODULES_CACHE", "TORCH_HOME", "TRITON_CACHE_DIR")
 SLACK_SECONDS = 2.0  # of a file's times
-
-
-def is_scratch(path: str) -> bool:
-    """Whether it is a cache, a lock or a device, which processes share without harm."""
-    caches = tuple(os.path.join(os.path.abspath(os.environ[name]), "") for name in CACHES if os.environ.get(name))
-    is_device = path.startswith(("/dev/", "/proc/", "/sys/")) and not path.startswith("/dev/shm/")
-    return is_device or (path + os.sep).startswith(caches) or any(part in path + os.sep for part in SCRATCH)
-
-
-def is_within(path: str, folders: set[str]) -> bool:
-    while path not in folders and path != os.sep:
-        path = os.path.dirname(path)
-    return path in folders
 
 
 class RunFiles:
@@ -49,8 +36,8 @@ class RunFiles:
     has_spared: a call of the script has been left out
     """
 
-    def __init__(self, host: HostNotes, since: float | None, is_spare: bool) -> None:
-        self._host, self._since, self.is_spare = host, since, is_spare
+    def __init__(self, host: HostNotes, sources: Sources, since: float | None, is_spare: bool) -> None:
+        self._host, self._sources, self._since, self.is_spare = host, sources, since, is_spare
         self._pid = os.getpid()
         self._emptied: set[str] = set()
         self._diverted: list[tuple[BinaryIO, str, Callable[[], Any]]] = []
@@ -101,6 +88,8 @@ class RunFiles:
         return is_the_runs
 
     def _open(self, plain: Callable[..., Any], file: Any, mode: Any = "r", *arguments: Any, **named: Any) -> Any:
+        if mode in ("r", "rt", "rb") and not named.get("opener"):
+            return self._open_to_read(plain, file, mode, *arguments, **named)
         empties = isinstance(mode, str) and ("w" in mode or "x" in mode)
         path = self._path(file) if empties or (self.is_spare and "a" in str(mode)) else None
         if path and empties and self._since is None:
@@ -108,16 +97,25 @@ class RunFiles:
                 self._host.note(f"rewritten {path}")
             self._emptied.add(path)
         if path and not named.get("opener") and os.path.isfile(path) and self._is_the_runs(path):
-            stand_in = tempfile.TemporaryFile(dir=_temporary_folder())  # noqa: SIM115 - `end` closes it
-            opened = plain(f"/proc/self/fd/{stand_in.fileno()}", mode.replace("x", "w"), *arguments, **named)
-            binary = getattr(opened, "buffer", opened)
-            getattr(binary, "raw", binary).name = os.fspath(file)
+            stand_in = tempfile.TemporaryFile(dir=temporary_folder())  # noqa: SIM115 - `end` closes it
+            opened = _named(plain(f"/proc/self/fd/{stand_in.fileno()}", mode.replace("x", "w"), *arguments, **named), file)
             self._diverted.append((stand_in, path, weakref.ref(opened)))
             return opened
         is_new = path and not os.path.lexists(path)
         opened = plain(file, mode, *arguments, **named)
         self.made.update([path] if path and is_new else [])
         return opened
+
+    def _open_to_read(self, plain: Callable[..., Any], file: Any, *arguments: Any, **named: Any) -> Any:
+        path = self._path(file) if isinstance(file, (str, os.PathLike)) and str(os.fspath(file)).endswith(SETTINGS) else None
+        is_settled = path and not is_within(path, self.made) and not self._host.has(f"rewritten {path}")
+        former = self._sources.settings(path) if path and is_settled else None
+        if former is None or self._since is None:
+            return plain(file, *arguments, **named)
+        self.has_spared = True
+        with tempfile.TemporaryFile(dir=temporary_folder(), buffering=0) as stand_in:
+            stand_in.write(former)
+            return _named(plain(f"/proc/self/fd/{stand_in.fileno()}", *arguments, **named), file)
 
     def _save(self, plain: Callable[..., None], *arguments: Any, **named: Any) -> None:
         """PyTorch opens the file natively."""
@@ -148,16 +146,10 @@ class RunFiles:
             self.made.update([whole] if whole else [])
 
 
-def is_temporary(path: str) -> bool:
-    """Whether it is in the folder for temporary files, and not in one of the script's that happens to lie there."""
-    folder = _temporary_folder()
-    return is_within(path, {folder}) and not is_within(path, {os.getcwd()} - {folder, os.sep})
-
-
-def _temporary_folder() -> str:
-    """`tempfile.gettempdir` would fix it before the script has chosen it, and holds a lock while it tries one."""
-    chosen = (tempfile.tempdir, *map(os.environ.get, ("TMPDIR", "TEMP", "TMP")))
-    return next((os.path.abspath(each) for each in chosen if each and os.path.isdir(each)), "/tmp")
+def _named(opened: Any, name: Any) -> Any:
+    binary = getattr(opened, "buffer", opened)
+    getattr(binary, "raw", binary).name = os.fspath(name)
+    return opened
 
 
 def _redirect(stand_in: BinaryIO, path: str) -> None:

@@ -87,7 +87,8 @@ class Session:
         if error and not worker.as_whole and not worker.has_lost_peer(error):
             self._step_down_if_own(error)
             if effects.blames_itself():
-                worker.say(f"new processes repeat what the script does to files, because without that it raised {own_errors.summary(error)}", True)
+                cause = f"without that it raised {own_errors.summary(error)}"
+                worker.say(f"new processes repeat what the script does to files, because {cause}", anywhere=True)
                 if not worker.stands_in:
                     worker.retire("the script needs its effects")
         effects.end()
@@ -223,7 +224,8 @@ class Session:
             self._step_down_if_own(error)
         survives = worker.survives(error, run)
         if survives and worker.is_fruitless():
-            self._step_down(f"{ladder.FRUITLESS_GROUPS_MAX} groups in a row have ended without a step, the last with {own_errors.summary(error)}")
+            last = own_errors.summary(error)
+            self._step_down(f"{ladder.FRUITLESS_GROUPS_MAX} groups in a row have ended without a step, the last with {last}")
         return survives
 
     # ---- errors that are not the script's

@@ -1,10 +1,12 @@
-"""The script and the user's modules as they were when the run began. They may be edited for the next experiment meanwhile."""
+"""The script, the user's modules and its configuration files as they were when the run began. They may be edited for the next experiment meanwhile."""
 
 from __future__ import annotations
 
+import collections
 import importlib.machinery
 import importlib.util
 import linecache
+import os
 import pickle
 import zlib
 from collections.abc import Callable
@@ -13,10 +15,13 @@ from typing import Any
 
 from .._patching import Patches
 from .._walk.ownership import is_installed
-from .files import is_scratch
 from .host import HostNotes
+from .paths import is_scratch
 
 PACKED_BYTES_MAX = 400_000  # for other hosts
+SETTINGS = (".json", ".yaml", ".yml", ".toml", ".ini", ".cfg", ".conf", ".gin", ".env")
+SETTINGS_MAX, SETTINGS_BYTES_MAX = 64, 256 << 10
+READS_MAX = 8  # of one file; a script that reads it more often waits for it to change
 
 
 class Sources:
@@ -29,6 +34,7 @@ class Sources:
     def __init__(self, host: HostNotes, repeats: bool, packed: bytes, say: Callable[[str], None]) -> None:
         self._host, self._repeats, self._say = host, repeats, say
         self._read: dict[str, bytes] = {}
+        self._settings_read: collections.Counter[str] = collections.Counter()
         self._given: dict[str, bytes] = pickle.loads(zlib.decompress(packed)) if packed else {}
         self._patches = Patches()
         self._patches.wrap(importlib.machinery.SourceFileLoader, "get_code", self._get_code)
@@ -46,8 +52,26 @@ class Sources:
             self._host.note(f"source {path}", source)
         if source != now:
             linecache.cache[path] = len(source), None, importlib.util.decode_source(source).splitlines(True), path
-            self._say(f"{path} has changed since the run began, and new processes run it as it was; muster reload applies the change")
+            self._say_changed(path)
         return source
+
+    def settings(self, path: str) -> bytes | None:
+        """What a configuration file that the script opens contained for the ranks; None if that is what it contains now."""
+        is_counted = path in self._settings_read or len(self._settings_read) < SETTINGS_MAX
+        if not is_counted or is_installed(path) or not os.path.isfile(path) or os.path.getsize(path) > SETTINGS_BYTES_MAX:
+            return None
+        self._settings_read[path] += 1
+        now = Path(path).read_bytes()
+        former = self._given.get(path, self._host.noted(f"source {path}")) if self._repeats else None
+        self._read[path] = now if former is None else former
+        self._host.note(f"source {path}", self._read[path])
+        if former in (None, now) or self._settings_read[path] > READS_MAX:
+            return None
+        self._say_changed(path)
+        return former
+
+    def _say_changed(self, path: str) -> None:
+        self._say(f"{path} has changed since the run began, and new processes take it as it was; muster reload applies the change")
 
     def packed(self) -> bytes:
         """Empty if they are too large."""

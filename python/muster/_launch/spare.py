@@ -12,7 +12,7 @@ import torch
 from .._patching import Patches
 from .._walk.ownership import is_installed
 from .callers import frames, is_script_calling
-from .files import is_scratch, is_temporary, is_within
+from .paths import is_scratch, is_temporary, is_within
 
 STREAMS = (1, 2)
 FIRST, SECOND, BOTH = slice(1), slice(1, 2), slice(2)

@@ -216,7 +216,8 @@ class Start:
         self._worker.connect()
         outcomes = gather(self._outcome)
         record = Record.of(self._worker.form["generation"], self.prelude.place, outcomes, self._recorder.results)
-        self.record = record._replace(began=self.effects.began, seconds=time.monotonic() - self._began, sources=self.effects.sources.packed())
+        seconds = time.monotonic() - self._began
+        self.record = record._replace(began=self.effects.began, seconds=seconds, sources=self.effects.sources.packed())
         for line in self.record.lines():
             self._worker.say(line)
 

@@ -19,10 +19,12 @@ os.system("rm -rf out/checkpoint-*")
 with args.main_process_first():
     if not os.path.exists("penalty.py"):
         Path("penalty.py").write_text("WEIGHT = 0.1\n")
+        Path("settings.json").write_text('{"decay": 0.9}')
         Path("labels.json").write_text(json.dumps(list({f"topic {number}" for number in range(12)})))
 sys.path.append(os.getcwd())
 penalty = importlib.import_module("penalty")
 labels, in_a_set = json.loads(Path("labels.json").read_text()), list({f"topic {number}" for number in range(12)})
+decay = json.loads(Path("settings.json").read_text())["decay"]
 seen = 0
 
 torch.manual_seed(0)
@@ -39,7 +41,7 @@ class Criterion:
         global seen
         seen += int((x > 0).sum())
         output = self.wrapper(x)
-        self.normalizer = 0.9 * self.normalizer + 0.1 * float(x.abs().mean())
+        self.normalizer = decay * self.normalizer + 0.1 * float(x.abs().mean())
         return ((output - x).square().mean() + penalty.WEIGHT * output.square().mean()) / self.normalizer
 
 
@@ -70,6 +72,7 @@ class Habits(TrainerCallback):
         model[1].p *= 0.9 + 0.1 * self.dice.random()
         if state.global_step == 2:
             Path("penalty.py").write_text("WEIGHT = 50.0\n")
+            Path("settings.json").write_text('{"decay": 0.1}')
 
     def on_step_end(self, args, state, control, **_):
         self.counts[state.global_step % 3] += 1

@@ -23,6 +23,7 @@ class HabitsTest {
     assertThat(run.output())
         .containsOnlyOnce("the script recovers in place after a failure")
         .containsOnlyOnce("penalty.py has changed since the run began")
+        .containsOnlyOnce("settings.json has changed since the run began")
         .contains("with a warm spare; training resumes from step 9")
         .doesNotContain("in doubt", "spares cannot load ahead", "without a step");
   }
