@@ -319,3 +319,27 @@ def test_a_new_process_writes_to_the_folder_of_the_one_that_it_replaces(tmp_path
         assert compare(tmp_path, [("forward", 5, 1), ("forward", 8, 1)], [Output]) == (True, [])
 
     assert ranks(2, work) == [0, 0]
+
+
+def test_a_rollback_to_a_step_at_which_a_change_was_not_yet_noticed_is_in_doubt():
+    data = [{"x": torch.zeros(2)} for _ in range(500)]
+    run = mock.Mock(sharded=False, rank=0, world_size=1, step=0, is_new_start=False, form={"startStep": 4})
+    state = ScriptState()
+    state.attach(run, [])
+    state.watch(lambda: Roots({"data": data}, loop=__name__))
+    records = []
+    with mock.patch("muster._walk.script_state.DEEP_SHARE", 1e-12):
+        for run.step in range(40):  # noqa: B020
+            if run.step == 3:
+                data[499]["x"].data.add_(1)
+            state.compare_optimizers()
+            state.commits()
+            records.append(state._record)
+    assert not records[3].entries and records[-1].entries
+    state.leaves()
+    run.step = 4
+    state.attach(run, [])
+    state._set(tuple(records[3]))
+    state.revert()
+    state.resumes()
+    assert "`data[499]['x']`" in run.doubt.call_args.args[1]

@@ -75,13 +75,14 @@ def _whole_sum(array: Any) -> int | None:
 class Array(Node):
     """is_copied: its baseline is kept, so that a first change can be undone
     is_summed: a deep sweep reads all of it
+    is_quiet: as for `Node`
     """
 
-    def __init__(self, array: Any, is_copied: bool, is_summed: bool) -> None:
+    def __init__(self, array: Any, is_copied: bool, is_summed: bool, is_quiet: bool = False) -> None:
         self._is_summed = is_summed
         self._take(array)
         self._base = clone(array) if is_copied else None
-        self.is_quiet, self.versioned = True, array if torch.is_tensor(array) and not array.is_inference() else None
+        self.is_quiet, self.versioned = is_quiet, array if torch.is_tensor(array) and not array.is_inference() else None
 
     def _take(self, array: Any) -> None:
         self._array, self._has_moved, self._is_rewritten = array, not is_array(array) and array is not None, False
@@ -128,7 +129,7 @@ class Buffer(Array):
     def __init__(self, buffers: dict[str, Any], name: str, is_summed: bool) -> None:
         self._buffers, self._name = buffers, name
         super().__init__(buffers[name], False, is_summed)
-        self.is_quiet, self.versioned = False, None
+        self.versioned = None
 
     def changes(self, deep: bool) -> dict[Any, Any]:
         now = self._buffers.get(self._name)

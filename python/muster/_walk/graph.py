@@ -34,6 +34,7 @@ from .ownership import (
 
 ENTRIES_MAX = 1024  # of a container whose entries are walked
 REFERENCES_MAX = 10_000  # in the containers that each sweep compares; those that are farther from the roots are quiet
+ARRAYS_MAX = 512  # that each sweep looks into; likewise, and so are those in a list of samples
 OBJECTS_MAX = 100_000
 COPIED_BYTES_MAX, ALL_COPIED_BYTES_MAX = 1 << 20, 32 << 20
 SUMMED_BYTES_MAX = 256 << 20  # of all arrays
@@ -85,7 +86,8 @@ class Graph:
         self._optimizers = set(map(id, roots.optimizers))
         self._waiting: collections.deque[tuple[str, Any, Any]] = collections.deque()
         self._assigned: set[str] = set()
-        self._copied = self._summed = self._references = 0
+        self._copied = self._summed = self._references = self._arrays = 0
+        self._samples: tuple[str, ...] = ()  # the beginnings of their paths
         self._walk(roots)
 
     def _walk(self, roots: Roots) -> None:
@@ -205,6 +207,8 @@ class Graph:
         node = self.nodes[path] = nodes.Container(container, is_quiet=self._references > REFERENCES_MAX)
         if PLAIN.issuperset(map(type, node.base)):
             return
+        if kind is list and len(node.base) > nodes.SAMPLES and type(node.base[0]) in (dict, list, tuple):
+            self._samples += (f"{path}[",)
         items: Any = enumerate(node.base)
         if issubclass(kind, dict):
             items = zip((repr(key) if type(key) in PLAIN else f"#{index}" for index, key in enumerate(node.base[::2])), node.base[1::2])
@@ -216,7 +220,9 @@ class Graph:
             size = arrays.bytes_in(array)
             is_copied = size <= min(COPIED_BYTES_MAX, ALL_COPIED_BYTES_MAX - self._copied)
             self._copied += size * is_copied
-            self.nodes[path] = arrays.Array(array, is_copied, self._sums(size))
+            is_quiet = self._arrays >= ARRAYS_MAX or path.startswith(self._samples)
+            self._arrays += not is_quiet
+            self.nodes[path] = arrays.Array(array, is_copied, self._sums(size), is_quiet)
 
     def _sums(self, size: int) -> bool:
         fits = self._summed + size <= SUMMED_BYTES_MAX

@@ -30,7 +30,7 @@ FILES_MAX = 64
 NAMES_MAX = 5
 STATE_LOST = "state-lost"  # as in the Java class Anomaly
 
-F = TypeVar("F", bound=Callable[..., Any])
+F = TypeVar("F", bound="Callable[..., Any]")
 
 
 class Record(NamedTuple):
@@ -92,7 +92,8 @@ class ScriptState:
         self._unnoticed: set[Slot] = set()  # had changed at some time before the recovery
         self._left_as: tuple[int, int] | None = None  # the rank and the world size in the former group
         self._left_with: set[Slot] = set()  # the changes at its end
-        self._commits, self._deep_due = 0, 0.0
+        self._found_late: dict[str, range] = {}  # by path, the steps whose records may lack a change that had happened
+        self._commits, self._deep_due, self._deep_step = 0, 0.0, 0
 
     def fail(self, error: Exception) -> None:
         self.has_failed, self._graph, self._large = True, None, {}
@@ -103,7 +104,7 @@ class ScriptState:
 
     def attach(self, run: Any, optimizers: Iterable[torch.optim.Optimizer]) -> None:
         """Before the other calls of a group."""
-        self._run, run.script_state = run, self
+        self._run, run.script_state, self._deep_step = run, self, run.step
         self._optimizers = [] if run.sharded else list(optimizers)
         self._large, self._is_saved, self._lost, self._commits, self._has_resumed = {}, False, set(), 0, False
         record = PerRank(PlainState(lambda: tuple(self._record), self._set), self._resized, early=True)
@@ -155,7 +156,7 @@ class ScriptState:
         self._record, self._is_saved = EMPTY._replace(entries=self._pinned), True
         self.revert()
         self.load()
-        self._graph, self._is_saved, self._left_as = None, False, None
+        self._graph, self._is_saved, self._left_as, self._found_late = None, False, None, {}
 
     def leaves(self) -> None:
         """The group has ended. What only a deep sweep finds has changed at a time that is not known."""
@@ -182,6 +183,8 @@ class ScriptState:
         for path, key in (*(slot for slots in copy.entries for slot in slots), *copy.uncopied):
             node = self._graph.nodes[path]
             self._sweep.ask_again(path)
+            if self._run.step in self._found_late.get(path, ()):
+                self._lost.add((path, key))
             try:
                 if has_moved and isinstance(node, Attributes) and (path, key) not in self._left_with:
                     node.accept(key)
@@ -250,8 +253,14 @@ class ScriptState:
     # ---- steps
 
     def _changes(self, deep: bool = False) -> dict[Slot, Any]:
-        ahead = self._record.ahead
-        return {slot: value for slot, value in self._sweep.changes(deep).items() if slot not in ahead}
+        changes = self._sweep.changes()
+        late = self._sweep.take_late()
+        if deep:
+            before, changes = changes, self._sweep.changes(deep)
+            late += [path for path, _ in changes.keys() - before.keys()]
+        self._found_late.update(dict.fromkeys(late, range(self._deep_step + 1, self._run.step + 1)))
+        self._deep_step = self._run.step + 1 if deep else self._deep_step
+        return {slot: value for slot, value in changes.items() if slot not in self._record.ahead}
 
     def _note(self, copy: Copy, **fields: Any) -> None:
         place = self._run.rank, self._run.world_size

@@ -31,6 +31,13 @@ class Sweep:
         self._warm: dict[str, list[Any] | None] = {}  # with their references at the last sweep
         self._groups: tuple[_Cold, _Quiet] | None = None
 
+    def take_late(self) -> list[str]:
+        """The paths of quiet nodes that were found only in their turn, and so may have changed some sweeps earlier."""
+        late: list[str] = []
+        if self._groups:
+            late, self._groups[1].late = self._groups[1].late, late
+        return late
+
     def ask_again(self, path: str) -> None:
         """Muster has written to this node."""
         if path in self._nodes and self._groups:
@@ -77,6 +84,7 @@ class _Cold:
 class _Quiet:
     def __init__(self, nodes: Mapping[str, Node]) -> None:
         self._nodes, self._turn = list(nodes.items()), 0
+        self.late: list[str] = []
         self._note()
 
     def _note(self) -> None:
@@ -91,9 +99,11 @@ class _Quiet:
         """If one has moved, its neighbors probably have too."""
         self._turn = self._turn + QUIET_ASKED if self._turn + QUIET_ASKED < len(self._nodes) else 0
         asked = self._nodes[self._turn : self._turn + QUIET_ASKED]
-        if not (deep or everywhere) and self._signs() == self._before and not any(node.changes(False) for _, node in asked):
+        has_sign = self._signs() != self._before
+        if not (deep or everywhere or has_sign) and not any(node.changes(False) for _, node in asked):
             return []
         moved = dict.fromkeys(path for path, node in self._nodes if node.changes(deep))
+        self.late += moved if len(asked) < len(self._nodes) and not (deep or everywhere or has_sign) else ()
         self._nodes = [each for each in self._nodes if each[0] not in moved]
         self._note()
         return list(moved)
