@@ -329,7 +329,8 @@ def test_a_rollback_to_a_step_at_which_a_change_was_not_yet_noticed_is_in_doubt(
     state.watch(lambda: Roots({"data": data}, loop=__name__))
     records = []
     with mock.patch("muster._walk.script_state.DEEP_SHARE", 1e-12):
-        for run.step in range(40):  # noqa: B020
+        for step in range(40):
+            run.step = step
             if run.step == 3:
                 data[499]["x"].data.add_(1)
             state.compare_optimizers()
