@@ -27,6 +27,7 @@ class PythonClientTest {
 
   @Test
   @Tag("scripts")
+  @Timeout(2 * Await.TEST_SECONDS) // they take a quarter of an hour beside other real runs
   void givenThePackage_whenItsSlowTestsRun_thenAllPass() throws Exception {
     pytest(Torch.python(), "tests", "-m", "slow", REPORT + "slow.xml");
   }
