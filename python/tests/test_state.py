@@ -65,6 +65,12 @@ class TakeTest(unittest.TestCase):
         self.assertTrue(torch.equal(former.weight, new.weight))
         self.assertIsNot(former.weight, new.weight)
 
+    def test_a_module_that_one_rank_alone_has_is_not_in_the_digest(self):
+        model = torch.nn.Linear(4, 4)
+        with_average = State({"m": model, "average": torch.nn.Linear(4, 4)})
+        self.assertEqual(State({"m": model}).digest({"m"}), with_average.digest({"m"}))
+        self.assertNotEqual(State({"m": model}).digest(), with_average.digest({"m", "average"}))
+
     def test_the_same_parameters_have_the_same_digest(self):
         one, other = torch.nn.Linear(3, 3), torch.nn.Linear(3, 3)
         self.assertNotEqual(State({"m": one}).digest(), State({"m": other}).digest())

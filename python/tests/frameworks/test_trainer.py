@@ -245,6 +245,11 @@ def test_a_set_up_that_cannot_recover_in_place_is_named(tmp_path: Path, monkeypa
     assert "hyperparameter search" in support.unsupported(trainer, {"learning_rate": 0.1})
     assert "auto_find_batch_size" in support.unsupported(build(Job(0, []), str(tmp_path), auto_find_batch_size=True), None)
     assert "OwnLoop has a training loop of its own" in support.unsupported(OwnLoop(trainer.model, trainer.args, eval_dataset=[]), None)
+    trainer.is_model_parallel = True  # as for a device map that says "cpu"
+    assert support.unsupported(trainer, None) is None
+    apart = build(Job(0, []), str(tmp_path))
+    apart.is_model_parallel, apart.model = True, apart.model.to("meta")
+    assert "model parallelism" in support.unsupported(apart, None)
     monkeypatch.setenv("WORLD_SIZE", "2")
     assert "use_cpu=True" in support.unsupported(trainer, None)
 
