@@ -2,6 +2,7 @@
 the script's objects anew."""
 
 import contextlib
+import logging
 import os
 import random
 import tempfile
@@ -248,6 +249,28 @@ def test_an_error_in_the_walk_costs_one_line_and_a_doubt_after_a_recovery(tmp_pa
         lines = [call.kwargs["text"] for call in job.agent.link.send.call_args_list if call.args == ("tuned",)]
         assert len(lines) == 1 + rank and "ZeroDivisionError" in lines[0]
         assert job.doubts() == [f"rank {rank} continues after step 4 without the values of the script's objects"]
+
+    assert ranks(2, work) == [0, 0]
+
+
+class Tracker:
+    def __init__(self):
+        self.log, self.count = logging.getLogger("tracker"), 0
+
+
+class MadeLate(habits.Habit):
+    def __init__(self, model):
+        self.tracker = None
+
+    def forward(self, model, step, rank):
+        self.tracker = self.tracker or Tracker()
+        self.tracker.count += 1
+        return self.tracker.count
+
+
+def test_an_object_that_training_makes_is_restored_although_it_has_a_logger(tmp_path):
+    def work(rank):
+        assert compare(tmp_path, [("forward", 5, 1)], [MadeLate]) == (True, [])
 
     assert ranks(2, work) == [0, 0]
 

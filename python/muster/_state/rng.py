@@ -94,12 +94,8 @@ def _memory(value: Any) -> bytes:
 
 
 def is_generator(value: Any) -> bool:
-    return is_generator_class(type(value))
-
-
-def is_generator_class(kind: type) -> bool:
     numpy = sys.modules.get("numpy.random")
-    return issubclass(kind, (torch.Generator, random.Random, *((numpy.Generator, numpy.RandomState) if numpy else ())))
+    return issubclass(type(value), (torch.Generator, random.Random, *((numpy.Generator, numpy.RandomState) if numpy else ())))
 
 
 class Generator:

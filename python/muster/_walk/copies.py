@@ -9,6 +9,7 @@ from __future__ import annotations
 import importlib
 import importlib.util
 import io
+import logging
 import marshal
 import pickle
 import sys
@@ -67,24 +68,24 @@ class Copier:
         self._held: dict[Any, tuple[Any, Any, Any]] = {}  # large arrays: each with its stamp, and its value at that time
         self._hopeless: set[Slot] = set()  # trying again would take long
 
-    def copy(self, changes: Mapping[Slot, Any], spared: Mapping[Slots, bytes] | None = None, deep: bool = False) -> Copy:
-        """spared: entries whose large copies are not made anew; if given, no array is held
+    def copy(self, changes: Mapping[Slot, Any], reused: Mapping[Slots, bytes] | None = None, deep: bool = False) -> Copy:
+        """reused: entries whose large copies are not made anew; if given, no array is held
         deep: old entries of long lists are pickled again"""
-        kept = {slots: entry for slots, entry in (spared or {}).items() if entry.startswith(LARGE) and slots[0] in changes}
+        kept = {slots: entry for slots, entry in (reused or {}).items() if entry.startswith(LARGE) and slots[0] in changes}
         skipped = {slot for slots in kept for slot in slots}
-        self.chunks, self.used = {} if deep else {**self.chunks, **self.used} if spared is not None else self.used, {}
+        self.chunks, self.used = {} if deep else self.used, {}
         pickled, uncopied = self._pickled({slot: value for slot, value in changes.items() if slot not in skipped})
         found, room = Copy(kept, {}, uncopied), RECORD_BYTES_MAX
         held: dict[Any, Any] = {}
         for slots, (raw, writer) in pickled.items():
             if writer and (writer.arrays or writer.count > OBJECTS_MAX or len(raw) > min(VALUE_BYTES_MAX, room)):
-                values = [self._hold(each, held) for each in writer.arrays] if spared is None else writer.arrays
+                values = [self._hold(each, held) for each in writer.arrays] if reused is None else writer.arrays
                 found.large[slots] = [raw, *values]
                 raw = fingerprint(found.large[slots])
             found.entries[slots] = raw
             room -= len(raw)
-        self.used = {**self.chunks, **self.used} if spared is not None else self.used
-        self._held = held if spared is None else self._held
+        self.used = {**self.chunks, **self.used} if reused is not None else self.used
+        self._held = held if reused is None else self._held
         return found
 
     def _pickled(self, changes: Mapping[Slot, Any]) -> tuple[dict[Slots, tuple[bytes, _Writer | None]], list[Slot]]:
@@ -219,7 +220,7 @@ class _Writer(records._Pickler):
             return torch.nn.Parameter, (value.detach(), value.requires_grad)
         if issubclass(kind, types.ModuleType):
             return importlib.import_module, (value.__name__,)
-        if owner_of(kind) is Owner.PROCESS:
+        if owner_of(kind) is Owner.PROCESS and not issubclass(kind, logging.Logger):  # which is pickled by its name
             raise _HandleError()
         if owner_of(kind) is Owner.FRAMEWORK or (issubclass(kind, torch.Tensor) and not arrays.is_array(value)):
             raise pickle.PicklingError(kind)

@@ -175,7 +175,7 @@ class Graph:
                 self._add_attributes(path, attributes_of(value), lambda key: True)
         elif arrays.is_array(value):
             self._add_array(path, value)
-        elif rng.is_generator_class(kind):
+        elif rng.is_generator(value):
             if not issubclass(kind, random.SystemRandom):
                 self.nodes[path] = nodes.RandomState(value)
         elif issubclass(kind, type):

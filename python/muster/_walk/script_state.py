@@ -142,7 +142,7 @@ class ScriptState:
             for index in range(len(self._optimizers)):
                 graph.nodes[_of_optimizer(index)] = OptimizerState(functools.partial(self._optimizer, index))
             self._sweep, self._copier = Sweep(graph.nodes), Copier(graph.paths)
-            self._files, self._pinned = _files(graph), self._copier.copy(self._sweep.changes(), spared={}).entries
+            self._files, self._pinned = _files(graph), self._copier.copy(self._sweep.changes(), reused={}).entries
             if graph.is_cut:
                 self._run.say(f"the script has over {OBJECTS_MAX} objects, and a recovery restores only the nearest; see muster.stateless")
         for node in self._graph.nodes.values():
@@ -178,7 +178,7 @@ class ScriptState:
             return
         record, changes = self._record, self._sweep.changes(everywhere=True)
         kept = {*(slot for slots in record.entries for slot in slots), *record.uncopied, *record.ahead, *self._unnoticed}
-        copy = self._copier.copy({slot: value for slot, value in changes.items() if slot not in kept}, spared={})
+        copy = self._copier.copy({slot: value for slot, value in changes.items() if slot not in kept}, reused={})
         has_moved = self._left_as not in (None, (self._run.rank, self._run.world_size))
         for path, key in (*(slot for slots in copy.entries for slot in slots), *copy.uncopied):
             node = self._graph.nodes[path]
@@ -200,7 +200,7 @@ class ScriptState:
             return
         record, run = self._record, self._run
         self._adopt_files(self._graph)
-        now = self._copier.copy(self._changes(), spared={}, deep=True).entries
+        now = self._copier.copy(self._changes(), reused={}, deep=True).entries
         stale = {slots: entry for slots, entry in record.entries.items() if entry != now.get(slots) or entry.startswith(copies.LARGE)}
         missing = {slots for slots, entry in stale.items() if entry.startswith(copies.LARGE) and not self._has_large(slots, entry)}
         if record.place != (run.rank, run.world_size):  # which rank updates which parameter has changed
@@ -270,7 +270,7 @@ class ScriptState:
     def before_update(self) -> None:
         """Other ranks may complete the step from now on, although this one fails."""
         if self._graph:
-            self._note(self._copier.copy(self._changes(), spared=self._record.entries), is_open=True)
+            self._note(self._copier.copy(self._changes(), reused=self._record.entries), is_open=True)
 
     def compare_optimizers(self) -> None:
         """Called by all ranks before each commit. PyTorch's own optimizers have the same state on all ranks."""
@@ -305,7 +305,7 @@ class ScriptState:
         """Differs from a former one if the script's state may have changed since."""
         if self._graph is None:
             return None
-        return object() if self._large else self._copier.copy(self._changes(), spared={}).entries
+        return object() if self._large else self._copier.copy(self._changes(), reused={}).entries
 
     @contextlib.contextmanager
     def reading(self, generators: Collection[Any]) -> Iterator[None]:
@@ -318,7 +318,7 @@ class ScriptState:
 
     @_guarded
     def _small_entries(self) -> dict[Slots, bytes]:
-        return self._copier.copy(self._changes(), spared=self._record.entries).entries if self._graph else {}
+        return self._copier.copy(self._changes(), reused=self._record.entries).entries if self._graph else {}
 
     @_guarded
     def _note_ahead(self, before: dict[Slots, bytes], generators: Collection[Any]) -> None:
