@@ -9,6 +9,7 @@ import subprocess
 import sys
 import tempfile
 import threading
+import time
 from pathlib import Path
 
 import pytest
@@ -33,11 +34,11 @@ def host(tmp_path, monkeypatch):
 
 
 @contextlib.contextmanager
-def prelude(host, resumes=False, is_spare=False, lines=None):
+def prelude(host, resumes=False, is_spare=False, lines=None, size=2, generation=None):
     def give_up(reason):
         raise InterruptedError(reason)
 
-    effects = Effects(host, None, resumes or is_spare, is_spare, [].append if lines is None else lines.append)
+    effects = Effects(host, None, generation or time.monotonic_ns(), size, resumes or is_spare, [].append if lines is None else lines.append)
     guard = OutsideGuard(give_up) if is_spare else None
     try:
         yield effects
@@ -148,10 +149,44 @@ def test_a_script_that_fails_without_an_effect_has_it_in_the_next_process(host):
     with prelude(host, resumes=True) as effects:
         with pytest.raises(FileNotFoundError):
             script()
-        assert effects.blames_itself()
+        assert effects.may_have_caused_failure()
     with prelude(host, resumes=True) as effects:
         script()
-        assert not effects.blames_itself()
+        assert not effects.may_have_caused_failure()
+
+
+@pytest.mark.parametrize("clear", [lambda: Path("rows").write_text(""), lambda: Path("rows").unlink(True), lambda: os.system("rm -f rows")])
+def test_data_that_is_built_by_appending_is_not_doubled(host, clear):
+    for resumes in (False, True):
+        with prelude(host, resumes):
+            clear()
+            with open("rows", "a") as file:
+                file.write("row\n")
+            assert Path("rows").read_text() == "row\n"
+
+
+def test_tensors_that_pass_through_one_file_are_read_back(host):
+    for resumes in (False, True):
+        with prelude(host, resumes):
+            for number in range(2):
+                torch.save(number, "passing.pt")
+                assert torch.load("passing.pt") == number
+
+
+def test_at_another_world_size_each_rank_writes_its_files_again_and_runs_the_same_code(host):
+    for generation, size in enumerate((3, 2, 2, 3), 1):
+        for rank in range(size):
+            with prelude(host, resumes=generation > 1, size=size, generation=generation) as effects:
+                Path(f"shard-{rank}").write_text(str(list(range(rank, 6, size))))
+                assert Path(f"shard-{rank}").read_text() == str(list(range(rank, 6, size)))
+                assert (effects.start.repeats, effects.start.skips) == (generation > 1, generation == 3)
+
+
+def test_all_ranks_of_a_resumed_run_have_their_effects(host):
+    for rank in range(2):
+        with prelude(host, resumes=True, generation=7):
+            Path("written-by").write_text(str(rank))
+            assert Path("written-by").read_text() == str(rank)
 
 
 def test_a_second_output_folder_is_named(host):

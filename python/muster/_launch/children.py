@@ -27,13 +27,13 @@ class Children:
     """Acts from its construction until `end`.
 
     repeats: the ranks have run the prelude before
-    has_spared: a program has been left out
+    has_skipped: a program has been left out
     """
 
     def __init__(self, host: HostNotes, repeats: bool) -> None:
         self._host, self._repeats, self._pid = host, repeats, os.getpid()
         self._counts: collections.Counter[str] = collections.Counter()
-        self.has_spared = False
+        self.has_skipped = False
         self._patches = Patches()
         for owner, name in ((os, "system"), (subprocess, "run"), (subprocess, "call")):
             self._patches.wrap(owner, name, self._run)
@@ -50,7 +50,7 @@ class Children:
         name = f"result {self._counts[command]} of {command}"
         noted = self._host.noted(name) if self._repeats else None
         if noted:
-            self.has_spared = True
+            self.has_skipped = True
             result, error = pickle.loads(noted)
         else:
             try:

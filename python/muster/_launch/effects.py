@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import json
 import time
 from collections.abc import Callable
+from typing import NamedTuple
 
 from .children import Children
 from .files import RunFiles
@@ -11,8 +13,34 @@ from .host import HostNotes
 from .record import Record
 from .sources import Sources
 
-BEGAN = "began"
-UNSPARING = "the script needs its effects"
+LAST_START = "last start"
+NEEDS_EFFECTS = "the script needs its effects"
+
+
+class ScriptStart(NamedTuple):
+    """One start of the script by all ranks together.
+
+    began: when they last had its effects
+    repeats: they have run it before, and continue from a step
+    skips: its effects are still there
+    """
+
+    generation: int
+    world_size: int
+    began: float
+    repeats: bool
+    skips: bool
+
+
+def next_start(former: ScriptStart | None, generation: int, world_size: int, resumes: bool, now: float) -> ScriptStart:
+    """Pure. At another world size the script may write other files, such as a shard of the data for each rank.
+
+    former: the newest on this host, which another rank of the same generation may have noted"""
+    if former and former.generation == generation:
+        return former
+    if former and resumes and former.world_size == world_size:
+        return ScriptStart(generation, world_size, former.began, True, True)
+    return ScriptStart(generation, world_size, now, resumes and former is not None, False)
 
 
 class Effects:
@@ -20,21 +48,25 @@ class Effects:
 
     record: of the ranks, if this process stands in
     resumes: the ranks run the script together, and then continue from a step
-    began: when the ranks first began the script
     """
 
-    def __init__(self, host: HostNotes, record: Record | None, resumes: bool, is_spare: bool, say: Callable[[str], None]) -> None:
+    def __init__(
+        self, host: HostNotes, record: Record | None, generation: int, world_size: int, resumes: bool, say: Callable[[str], None]
+    ) -> None:
         self._host, self._say = host, say
-        noted = host.noted(BEGAN)
-        self._is_known_here = noted is not None
-        times = [*([float(noted)] if noted and (record or resumes) else []), *([record.began] if record else [])]
-        self.repeats, self.began = bool(times), min(times, default=time.time())
-        if not noted:
-            host.note(BEGAN, repr(self.began).encode())
-        spares = self.repeats and not host.has(UNSPARING)
-        self.sources = Sources(host, self.repeats, record.sources if record else b"", say)
-        self.files = RunFiles(host, self.sources, self.began if spares else None, is_spare)
-        self.children = Children(host, spares)
+        noted = host.noted(LAST_START)
+        former = ScriptStart(*json.loads(noted)) if noted else None
+        if record:
+            self.start = ScriptStart(record.generation, record.size, record.began, True, True)
+        else:
+            self.start = next_start(former, generation, world_size, resumes, time.time())
+        if former is None or former.generation < self.start.generation:
+            host.note(LAST_START, json.dumps(self.start).encode())
+        self._is_known_here = former is not None
+        skips = self.start.skips and not host.has(NEEDS_EFFECTS)
+        self.sources = Sources(host, self.start.repeats, record.sources if record else b"", say)
+        self.files = RunFiles(host, self.sources, self.start.began if skips else None)
+        self.children = Children(host, skips)
         self._has_ended = False
 
     def end(self) -> None:
@@ -46,9 +78,9 @@ class Effects:
             for folder in self.files.new_folders()[:1] if self._is_known_here else ():
                 self._say(f"a new process has made the folder {folder}, so the run's output may be in two places")
 
-    def blames_itself(self) -> bool:
+    def may_have_caused_failure(self) -> bool:
         """The script has failed. If an effect was left out, that may be why, and later processes on this host have all effects."""
-        is_suspect = not self._has_ended and (self.files.has_spared or self.children.has_spared)
+        is_suspect = not self._has_ended and (self.files.has_skipped or self.children.has_skipped)
         if is_suspect:
-            self._host.note(UNSPARING)
+            self._host.note(NEEDS_EFFECTS)
         return is_suspect

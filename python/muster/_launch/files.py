@@ -1,7 +1,7 @@
 """Keeps a process that repeats the prelude from undoing what the run has written.
 
 A script may clear its output folder or begin its log with mode "w", which is harmless only at the start of a run. In a later
-process such a call leaves the run's files as they are, and a file that is still open when training resumes is appended to.
+process no write changes the run's files, and a file that is still open when training resumes is appended to.
 """
 
 from __future__ import annotations
@@ -31,28 +31,27 @@ class RunFiles:
     """Acts from its construction until `end`.
 
     since: when the ranks began the script; None in their own prelude, which has all its effects
-    is_spare: it does not append either
     made: the files and folders that this process has created
-    has_spared: a call of the script has been left out
+    has_skipped: a call of the script has been left out
     """
 
-    def __init__(self, host: HostNotes, sources: Sources, since: float | None, is_spare: bool) -> None:
-        self._host, self._sources, self._since, self.is_spare = host, sources, since, is_spare
+    def __init__(self, host: HostNotes, sources: Sources, since: float | None) -> None:
+        self._host, self._sources, self._since = host, sources, since
         self._pid = os.getpid()
         self._emptied: set[str] = set()
         self._diverted: list[tuple[BinaryIO, str, Callable[[], Any]]] = []
         self.made: set[str] = set()
-        self.has_spared = False
+        self.has_skipped = False
         self._patches = patches = Patches()
         for module in (builtins, io):
             patches.wrap(module, "open", self._open)
+        patches.wrap(torch, "save", self._save)
         if since is not None:
             for owner, name in ((os, "remove"), (os, "unlink"), (os, "rmdir"), (shutil, "rmtree")):
                 patches.wrap(owner, name, self._remove)
             for name in ("rename", "replace"):
                 patches.wrap(os, name, self._rename)
             patches.wrap(os, "mkdir", self._mkdir)
-            patches.wrap(torch, "save", self._save)
 
     def end(self) -> None:
         """What the script writes from now on reaches its files."""
@@ -84,18 +83,15 @@ class RunFiles:
             is_the_runs = os.lstat(path).st_ctime >= self._since - SLACK_SECONDS
         except OSError:
             return False
-        self.has_spared |= is_the_runs
+        self.has_skipped |= is_the_runs
         return is_the_runs
 
     def _open(self, plain: Callable[..., Any], file: Any, mode: Any = "r", *arguments: Any, **named: Any) -> Any:
         if mode in ("r", "rt", "rb") and not named.get("opener"):
             return self._open_to_read(plain, file, mode, *arguments, **named)
         empties = isinstance(mode, str) and ("w" in mode or "x" in mode)
-        path = self._path(file) if empties or (self.is_spare and "a" in str(mode)) else None
-        if path and empties and self._since is None:
-            if path in self._emptied:
-                self._host.note(f"rewritten {path}")
-            self._emptied.add(path)
+        path = self._path(file) if empties or "a" in str(mode) else None
+        self._note_emptied(path if empties else None)
         if path and not named.get("opener") and os.path.isfile(path) and self._is_the_runs(path):
             stand_in = tempfile.TemporaryFile(dir=temporary_folder())  # noqa: SIM115 - `end` closes it
             opened = _named(plain(f"/proc/self/fd/{stand_in.fileno()}", mode.replace("x", "w"), *arguments, **named), file)
@@ -106,23 +102,31 @@ class RunFiles:
         self.made.update([path] if path and is_new else [])
         return opened
 
+    def _note_emptied(self, path: str | None) -> None:
+        if path and self._since is None:
+            if path in self._emptied:
+                self._host.note(f"rewritten {path}")
+            self._emptied.add(path)
+
     def _open_to_read(self, plain: Callable[..., Any], file: Any, *arguments: Any, **named: Any) -> Any:
         path = self._path(file) if isinstance(file, (str, os.PathLike)) and str(os.fspath(file)).endswith(SETTINGS) else None
         is_settled = path and not is_within(path, self.made) and not self._host.has(f"rewritten {path}")
-        former = self._sources.settings(path) if path and is_settled else None
-        if former is None or self._since is None:
+        former = self._sources.settings(path, is_kept=self._since is not None) if path and is_settled else None
+        if former is None:
             return plain(file, *arguments, **named)
-        self.has_spared = True
-        with tempfile.TemporaryFile(dir=temporary_folder(), buffering=0) as stand_in:
+        self.has_skipped = True
+        with tempfile.TemporaryFile(dir=temporary_folder()) as stand_in:
             stand_in.write(former)
+            stand_in.flush()
             return _named(plain(f"/proc/self/fd/{stand_in.fileno()}", *arguments, **named), file)
 
     def _save(self, plain: Callable[..., None], *arguments: Any, **named: Any) -> None:
         """PyTorch opens the file natively."""
         path = self._path(arguments[1] if len(arguments) > 1 else named.get("f"))
+        self._note_emptied(path)
         if not self._is_the_runs(path):
-            if path and self.is_spare:
-                open(path, "wb").close()  # for the spare's guard to see
+            if path and self._since is not None:
+                open(path, "wb").close()  # for a spare's guard to see
             plain(*arguments, **named)
 
     def _remove(self, plain: Callable[..., None], path: Any, *arguments: Any, **named: Any) -> None:

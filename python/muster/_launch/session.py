@@ -86,7 +86,7 @@ class Session:
         effects = self._start.effects
         if error and not worker.as_whole and not worker.has_lost_peer(error):
             self._step_down_if_own(error)
-            if effects.blames_itself():
+            if effects.may_have_caused_failure():
                 cause = f"without that it raised {own_errors.summary(error)}"
                 worker.say(f"new processes repeat what the script does to files, because {cause}", anywhere=True)
                 if not worker.stands_in:

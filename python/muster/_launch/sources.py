@@ -1,4 +1,4 @@
-"""The script, the user's modules and its configuration files as they were when the run began. They may be edited for the next experiment meanwhile."""
+"""The script, the user's modules and configuration files as they were when the run began. The user may edit them meanwhile."""
 
 from __future__ import annotations
 
@@ -55,14 +55,19 @@ class Sources:
             self._say_changed(path)
         return source
 
-    def settings(self, path: str) -> bytes | None:
-        """What a configuration file that the script opens contained for the ranks; None if that is what it contains now."""
+    def settings(self, path: str, is_kept: bool) -> bytes | None:
+        """What a configuration file that the script opens contained for the ranks; None if the script is to read the file itself.
+
+        is_kept: false if this process has all effects of the script, which may write the file again"""
         is_counted = path in self._settings_read or len(self._settings_read) < SETTINGS_MAX
         if not is_counted or is_installed(path) or not os.path.isfile(path) or os.path.getsize(path) > SETTINGS_BYTES_MAX:
             return None
         self._settings_read[path] += 1
         now = Path(path).read_bytes()
         former = self._given.get(path, self._host.noted(f"source {path}")) if self._repeats else None
+        if former not in (None, now) and not is_kept:
+            self._say(f"{path} has changed since the run began, and new processes read it as it is now")
+            former = None
         self._read[path] = now if former is None else former
         self._host.note(f"source {path}", self._read[path])
         if former in (None, now) or self._settings_read[path] > READS_MAX:

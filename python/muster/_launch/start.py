@@ -69,8 +69,9 @@ class Start:
         self.prelude, self._began = Prelude(Place.of(form), adapted, on_backward), time.monotonic()
         record = None if self.way is Way.TOGETHER else self.record
         resumes = bool(form.get("startStep")) and not (self.way is Way.TOGETHER and self.roll.as_whole)
-        self.effects = Effects(self._host, record, resumes, self.way is Way.AHEAD, functools.partial(worker.say, anywhere=True))
-        if resumes and not self.effects.repeats:
+        say = functools.partial(worker.say, anywhere=True)
+        self.effects = Effects(self._host, record, form["generation"], form["worldSize"], resumes, say)
+        if resumes and not self.effects.start.skips:
             self.prelude.patches.wrap(shutil, "rmtree", self._remove_tree)
         if self.way is Way.TOGETHER:
             self._recorder = Recorder(self.prelude.patches)
@@ -135,7 +136,7 @@ class Start:
     # ---- while the prelude runs
 
     def _remove_tree(self, plain: Callable[..., Any], path: Any, *arguments: Any, **named: Any) -> Any:
-        """A script that clears its output folder at its start does so again when the user resumes or reloads the run."""
+        """A script that clears its output folder at its start does so again at a resume, a reload or another world size."""
         if os.path.isdir(path) and not os.path.abspath(os.fsdecode(path)).startswith(os.path.join(tempfile.gettempdir(), "tmp")):
             self._worker.say(f"the script deletes {path} again in a new process, with all that this run has written there", anywhere=True)
         return plain(path, *arguments, **named)
@@ -217,13 +218,12 @@ class Start:
         outcomes = gather(self._outcome)
         record = Record.of(self._worker.form["generation"], self.prelude.place, outcomes, self._recorder.results)
         seconds = time.monotonic() - self._began
-        self.record = record._replace(began=self.effects.began, seconds=seconds, sources=self.effects.sources.packed())
+        self.record = record._replace(began=self.effects.start.began, seconds=seconds, sources=self.effects.sources.packed())
         for line in self.record.lines():
             self._worker.say(line)
 
     def _end_ahead(self, sharded: bool) -> None:
         self._outside.end()
-        self.effects.files.is_spare = False
         self._gpu.end()
         self._late.cancel()
         self._worker.warm_up()
