@@ -16,7 +16,7 @@ import torch
 import torch.distributed as dist
 
 from ._agent import nccl, script, torchrun
-from ._agent.agent import FENCED, Agent, fence
+from ._agent.agent import Agent, fence
 from ._agent.page import Phase
 from ._agent.signals import Signals
 from ._checks.collective_watch import CollectiveWatch, Membership
@@ -27,7 +27,8 @@ from ._groups.groups import ProcessGroup, default_backend, forget_meshes
 from ._groups.hang_detection import GpuStuckWatch, StuckWatch
 from ._groups.store_client import locate, own_endpoint
 from ._private_names.torch import OF_WORKERS, RECOVERY
-from ._restart import ladder
+from ._restart import ladder, own_errors
+from ._restart.fallback import FALLBACK, retire
 from ._saving.saver import Saver
 from ._state import warmup
 from ._state.rng import Defaults
@@ -60,7 +61,6 @@ TRANSPORT = ("gloo/transport", "gloo connectfullmesh")
 NCCL_CALL = ("nccl last error",)
 
 DEBUG = "MUSTER_DEBUG"
-RETIRES = "[retires]"  # as in the Java class Retirement
 
 # Who is not wanted for so long is a spare.
 CALM_SECONDS = 0.1
@@ -105,8 +105,9 @@ def elastic(train: Callable[[Run], Any], backend: Optional[str] = None, sharded:
     if script.session and RECOVERY.works:  # the call was hidden from the launcher, which is a worker already
         script.session.elastic(train, backend, sharded)
     elif script.in_groups():
-        nccl.configure_watchdog()
-        Worker(backend, sharded).work(train)
+        with FALLBACK.guarding():
+            nccl.configure_watchdog()
+            Worker(backend, sharded).work(train)
     else:
         _once(train, backend, sharded)
 
@@ -137,6 +138,7 @@ class Worker:
         self._step_thread = threading.get_ident(), threading.get_native_id()
         self._giving_up = threading.Lock()
         self._agent = Agent.connect(os.environ, self._ended)
+        FALLBACK.page = self._agent.page
         self._saver = Saver(self._agent)
         self._notices = [feature.notice() for feature in OF_WORKERS if not feature.works]
 
@@ -186,13 +188,7 @@ class Worker:
     def _hand_back(self, run) -> NoReturn:
         """This process cannot enter another group. Its successor starts from the newest snapshot."""
         self._saver.bequeath(run)
-        self._retire(RECOVERY.obstacle)
-
-    def _retire(self, reason) -> NoReturn:
-        """The master starts a new process, and counts no failure."""
-        with contextlib.suppress(OSError):
-            self._agent.link.send("failed", generation=0, step=-1, error=f"{RETIRES} {reason}")
-        exit_at_once(FENCED)
+        retire(RECOVERY.obstacle)
 
     def _rehearse(self):
         warmup.update()
@@ -220,9 +216,6 @@ class Worker:
         except (GroupEnded, Exception) as error:
             if not self._survives(error, run):
                 raise
-            if self.is_fruitless():
-                self._failed(error, run)
-                raise
         self._leave(run)
         if not (RECOVERY.works or finished or self._agent.halts(run.generation) or self._agent.is_stopped()):
             self._hand_back(run)
@@ -236,10 +229,16 @@ class Worker:
         elif isinstance(error, TooLargeError):  # as others have found out
             self._failed_for_good(error, run)
         else:
+            own = own_errors.explanation(error)  # which may come from the garbage that an aborted NCCL collective leaves
+            if own and not (self._group.life.had_nccl and self._peer_lost(error, run)):
+                FALLBACK.step_down(own)
             cause = error.__cause__ if isinstance(error, StateError) else error
             if cause is None or not (self._goes_on(cause, run) or self._agent.gives_up(run.generation)):
                 if isinstance(error, StateError):
                     self._failed_for_good(error, run)
+                if run.script_state and run.script_state.can_step_down() and not run.is_new_start:
+                    follows_recovery = 0 < run.step == run.form["startStep"]
+                    FALLBACK.if_from_recovery(error, ladder.ScriptError(run.generation, run.step, follows_recovery))
                 self._failed(error, run)
                 return False
             run.interrupted()
@@ -248,11 +247,12 @@ class Worker:
             had_new_member = run.form["startStep"] and (run.form.get("needState") or run.form.get("restoreFrom"))
             is_repeat = step == run.step and not had_new_member and _mentions(cause, PEER_LOST + TRANSPORT + NCCL_CALL)
             self._fruitless = run.step, count + 1 if is_repeat else 1
+            if self._fruitless[1] >= ladder.FRUITLESS_GROUPS_MAX:  # a use of a group that has ended reads like a lost peer
+                last = own_errors.summary(error)
+                FALLBACK.step_down(f"{ladder.FRUITLESS_GROUPS_MAX} groups in a row have ended without a step, the last with {last}")
+                self._failed(error, run)
+                return False
         return True
-
-    def is_fruitless(self):
-        """Whether the error is this process's own after all: one that uses a group that has ended reads like a lost peer."""
-        return self._fruitless[1] >= ladder.FRUITLESS_GROUPS_MAX
 
     def _leave(self, run):
         self._stop_watching_calls()
@@ -357,14 +357,6 @@ class Worker:
     def _failed(self, error, run):
         self._saver.keep_held(run)  # nobody else may hold it
         self._agent.link.send("failed", generation=run.generation, step=run.step, error=_traceback(error))
-
-
-def exit_at_once(code: int) -> NoReturn:
-    """No `finally` block and no exit handler runs."""
-    for stream in (sys.stdout, sys.stderr):
-        with contextlib.suppress(Exception):
-            stream.flush()
-    os._exit(code)
 
 
 def _mentions(error, signs):

@@ -2,14 +2,12 @@
 
 from __future__ import annotations
 
-import contextlib
 import gc
 import os
 import time
 from typing import Any, Iterable, Iterator, Optional
 
 import torch
-from torch.utils.hooks import unserializable_hook
 
 from ._agent.page import Phase
 from ._checks.gradients import GradientCheck
@@ -17,21 +15,19 @@ from ._checks.replica_watch import ReplicaWatch
 from ._checks.skipping import Skipping
 from ._data.layout import BATCH_VARIABLE, VARIABLE, Batch, evenly, share, sizes
 from ._data.micro_batch import MicroBatch
-from ._data.nonfinite_loss import LossWatch
-from ._groups import completion, replicas
-from ._groups.spread import gather
-from ._groups.update_barrier import Agreement
+from ._groups import completion
 from ._private_names.torch import RECOVERY
-from ._state import ddp_sync, initial_values, perrank, records, running_statistics, validation
-from ._state.hyperparameters import Hyperparameters, revision
+from ._run.reporter import Reporter
+from ._run.restorer import Restorer, Unreadable
+from ._run.update_gate import UpdateGate
+from ._state import ddp_sync, initial_values, perrank, running_statistics, validation
+from ._state.hyperparameters import Hyperparameters
 from ._state.rankplan import LostError
 from ._state.rankstate import RankState
 from ._state.state import State
 from ._state.tail import Stage
-from ._state.zero import is_zero
 from ._tensors.memory import has_size
 
-LOOKS_UNTIL = 1024  # steps; ranks that hold the same show it sooner
 COLLECTED_ELEMENTS_MIN = 1 << 20  # a smaller former model can wait for Python's next garbage collection
 UNREADABLE = "[unreadable]"  # as in the Java class RestoreProblem
 
@@ -82,15 +78,14 @@ class Run:
         self.step = form["startStep"]
         self.tail_pending = False
         self.loss = None
-        self._losses = LossWatch()
         self.state = State({})
         self.own = None  # the state of this rank alone
         self.script_state = None  # of the script's own objects, under an adapter
         self.before_steps = lambda: None
+        self.step_down = None  # restarts the script as a whole, given the reason; under an adapter
         self.is_new_start = False  # the state is from before the user has started the run again
         self.left = False  # the training function
         self._cached = []
-        self._hooks = []
         self.form = form
         self.sharded = sharded
         self._agent = agent
@@ -98,7 +93,7 @@ class Run:
         self._former = former
         self._undo_ddp_sync = lambda: None
         self._registered = {}  # ahead of `restore`
-        self._restored = self._stepped = self._in_step = False
+        self._restored = self._in_step = False
         self._stepping = self._in_tail = False
         self._jumped = False  # by `start_at`, and no step was committed since
         self.step_ns = 0  # what the newest step took
@@ -107,14 +102,10 @@ class Run:
         several = agent and "," in os.environ.get(BATCH_VARIABLE, "")
         self.micro = MicroBatch(self, agent, former and former.micro) if several else None
         self.gradients = GradientCheck(self, agent, former and former.gradients)
-        self._samples = None
         self.skipping = Skipping(self, agent)
-        self._parts = None  # numbers of those that the ranks hold, as they were told
-        self._in_parts = bool(agent and sharded and self.world_size > 1)
-        # of a host that is silent nobody could say otherwise which step it holds
-        self._communicates_late = False  # after a step's first update began: ZeRO's broadcast, another optimizer's gradients
-        self._apart = apart = bool(agent and len(form.get("hosts") or []) > 1)
-        self._agreement = Agreement(agent, self.generation) if self._in_parts or apart else None
+        in_parts = bool(agent and sharded and self.world_size > 1)
+        self._restorer, self._gate = Restorer(self, agent, saver, in_parts), UpdateGate(self, agent, saver, in_parts)
+        self._reporter = Reporter(self, agent)
         self.asked: Optional[int] = None  # newest step that others may hold; known once it was left
         self._replicas = ReplicaWatch(self, agent, former and former._replicas)
         if former and not self._continues(former):
@@ -197,9 +188,9 @@ class Run:
             given.own.update(running_statistics.as_own(self.state.layers()))
         own = RankState(self, self._agent, given.own) if self._agent else None
         try:
-            self._prepare_former(own)
+            self._restorer.prepare(self._former, own)
             self._replicas.before_restore(self._former)
-            saved = self._restore_shared(given.own)
+            saved = self._restorer.restore(self._former, given.own)
             if own:
                 shared = {name: state for name, state in self.state.unclaimed.items() if name in own_only}
                 own.restore(self._former and self._former.own, saved, shared, given.dropped)
@@ -208,39 +199,27 @@ class Run:
         except LostError as lost:
             self._former = None  # so that the next group starts from a snapshot
             self._cannot_restore(lost)
+        except Unreadable as problem:
+            self._cannot_restore(problem)
         for cached in self._cached:
             cached.apply()
-        self._override(constructed)
+        self._restorer.override(constructed)
         if not self.step:
             self.state.start_over()
         self.tail_pending = bool(own and own.tail_pending)
         self.state.restored(self.tail_pending)
-        late = len(self.state.optimizers) > 1 or any(map(is_zero, self.state.optimizers))
-        self._communicates_late = any(gather(late)) if self._spans_gpu_hosts() else late
+        self._gate.restored()
         self.gradients.restored()
-        self._all_arrived()
+        self._gate.all_arrived()
         if not self.step:
             initial_values.regain(self.state.trained())
         self.own = own
         self._replicas.restored(self.state)
-        self._watch_backward()
+        self._gate.watch_backward()
         self._tell_restored()
         if self._agent and self.step and self.world_size > 1 and not self.sharded:
             self._undo_ddp_sync()
             self._undo_ddp_sync = ddp_sync.skip_equal_parameters(list(self.state.models().values()))
-
-    def _override(self, constructed):
-        """Called by all ranks. A state from before a reload or a new start gets the hyperparameters of the script."""
-        if not self._agent:
-            return
-        note = os.path.join(self._agent.folder, f"restored-{revision()}")
-        if self.form.get("restoreFrom"):
-            offers = gather((self.state.loaded_as_constructed, os.path.exists(note)))
-            self.is_new_start = not any(has_trained for _, has_trained in offers)
-            for line in constructed.override(next((saved for saved, _ in offers if saved), None), self.is_new_start):
-                self.say(line)
-        with contextlib.suppress(OSError):
-            os.mkdir(note)
 
     def can_roll_back(self):
         """To a snapshot, if the state of this step turns out to be incomplete."""
@@ -251,92 +230,10 @@ class Run:
         fields = dict(step=self.step, kind=kind, ranks=[], soundStep=self.step, text=text, evidence={})
         self._agent.link.send("anomaly", generation=self.generation, **fields)
 
-    def _prepare_former(self, own):
-        """Brings what this process holds to the point from which all ranks continue."""
-        former = self._former
-        held = former.state if former and former.holds(self.step) else None
-        if held and self.step:
-            if not held.is_intact():
-                raise validation.overwritten()
-            held.put_back_again()
-        if own and self.step and not self.form.get("restoreFrom"):
-            if own.agree_on_tail(former and former.own, held and held.stage) and held:
-                former._undo_tail()
-
     def _undo_tail(self):
         self.state.undo_tail()
         if self.own:
             self.own.undo_tail()
-
-    def _restore_shared(self, own):
-        """Returns the records of ranks in the snapshot that this rank has read."""
-        saved = []
-        holds = bool(self._former and self._former.holds(self.step))
-        if self.step:
-            initial_values.lose(self.state.trained())
-        elif (self.sharded or self.world_size == 1) and not initial_values.are_kept(self.state.trained()):
-            raise initial_values.lost()
-        if self.sharded and self.step:
-            if holds:
-                self.state.borrow(self._former.state)
-            self.state.settle()
-        if self.form.get("restoreFrom"):
-            if self._in_parts and self.step:
-                self.state.compare()
-            saved = self._recall()
-        elif self.sharded:
-            self._complete()
-        elif holds:
-            self.state.take(self._former.state)
-        if self.world_size > 1 and not self.sharded:
-            if self.step == 0:
-                self._spread_initial(own)
-            elif self.form["needState"]:
-                source = self.form["sourceRank"]
-                self.state.spread(source, holds or self.rank == source)
-        if self._in_parts and self.step and self._parts is None:
-            self._number_parts()
-        return saved
-
-    def _spread_initial(self, own):
-        """From rank 0, unless its model has outlived the training function and was trained."""
-        trained = self.state.trained()
-        kept = gather(initial_values.are_kept(trained))
-        if not any(kept):
-            raise initial_values.lost()
-        source = kept.index(True)
-        if self.rank != source:
-            initial_values.lose(trained)
-            if self._former:
-                self._former._discard()  # it shares the tensors that are overwritten
-        self.state.spread(source, self.rank == source, without=[*own, *self.state.plain])
-
-    def _recall(self):
-        """Nobody holds the state any more: the source reads it for all."""
-        if self.form["sourceRank"] not in (self.rank, -1):
-            return []
-        try:
-            found = self._saver.recall(self.form, self.state)
-        except OSError as problem:
-            self._cannot_restore(problem)
-        saved = records.take_from(found)
-        self.state.load(found)
-        return saved
-
-    def _watch_backward(self):
-        """Without an agreement before the update, the other ranks can complete a step as soon as they have this
-        rank's gradients."""
-        if self.own and self.world_size > 1 and not self._agreement:
-            for optimizer in self.state.optimizers:
-                trained = [p for group in optimizer.param_groups for p in group["params"] if p.requires_grad]
-                hook = unserializable_hook(lambda _: self._note_own(backward=True))
-                self._hooks += [p.register_hook(hook) for p in trained[:1] if p.is_leaf]
-
-    def _note_own(self, backward=False):
-        if self.own and self._in_step and not self.gradients.is_recomputing:
-            if self.script_state and (backward or self._agreement or not self._hooks):
-                self.script_state.before_update()
-            self.own.note(backward)
 
     def say(self, line):
         """To the user, once for all ranks."""
@@ -366,46 +263,9 @@ class Run:
 
     def await_remedy(self):
         """An anomaly was reported, and the master ends this group because of it. Raises `GroupEnded` then."""
-        self._phase(Phase.IDLE)
+        self._reporter.phase(Phase.IDLE)
         self._agent.wait_for_end(self.generation, None)
         raise GroupEnded()
-
-    def _complete(self):
-        """Each rank has its part, or gets it from one that holds the same."""
-        if self.step == 0:
-            return
-        try:
-            try:
-                found, parts = self._exchanged()
-            except replicas.Unlike:
-                self.state.compare()
-                found, parts = self._exchanged()
-            self.state.load(found)
-        except OSError as problem:
-            self._cannot_restore(problem)
-        if parts:
-            self._note_parts(parts)
-
-    def _exchanged(self):
-        former = self._former
-        held = self.state.of_former(former.state) if former and former.holds(self.step) else {}
-        wanted = self.state.tensors()
-        striped = replicas.Striped(self.state.striped(wanted), former.state.striped(held) if held else ())
-        return replicas.complete(wanted, held, self.state.whole()[0], striped)
-
-    def _tell_parts(self):
-        """Called by all ranks: layers may have got names since."""
-        self.state.compare()
-        self._number_parts()
-
-    def _number_parts(self):
-        """Called by all ranks. Who holds the same part can replace a lost one."""
-        self._note_parts(replicas.numbers(self.state.tensors()))
-
-    def _note_parts(self, parts):
-        if self.local_rank == 0 and parts != self._parts:  # every agent keeps them for a new master
-            self._agent.link.send("parts", generation=self.generation, byRank=parts)
-        self._parts = parts
 
     def holds(self, step):
         return self.held == step
@@ -423,8 +283,6 @@ class Run:
         self.skipping.leaves()
         self._undo_ddp_sync()
         self.gradients.leaves()
-        for hook in self._hooks:
-            hook.remove()
         self.held = self.state.held(0 if self._jumped else self.step) if self._restored else self._held_before()
         if (self._in_step or self._in_tail) and not RECOVERY.works:  # what has happened since the commit cannot be undone
             self.held = -1
@@ -433,10 +291,8 @@ class Run:
         self._replicas.leaves(self.held)
         if self.micro:
             self.micro.leaves()
-        if self._agreement:
-            self.asked = self._agreement.asked
-            self._agreement.close()
-            self._agreement = None
+        asked = self._gate.close()
+        self.asked = self.asked if asked is None else asked
         self.state.lighten()
         return self.held
 
@@ -496,8 +352,7 @@ class Run:
             A `PerRank` that changes between the backward pass and the update then costs no rollback. It adds a small
             collective to each step, and saves the record in each backward pass.
         """
-        if self._agent and self.world_size > 1 and not self._agreement:
-            self._agreement = Agreement(self._agent, self.generation)
+        self._gate.agree_on_updates()
 
     def plan(self, total: int) -> None:
         """Report the step at which training ends."""
@@ -548,7 +403,7 @@ class Run:
         if self.tail_pending:
             self._prepare_steps("begin_tail")
             self.tail_pending, self._in_tail = False, True
-            self._phase(Phase.TAIL)
+            self._reporter.phase(Phase.TAIL)
 
     def end_tail(self) -> None:
         """End the tail, if one is open. `begin_step` and `end_steps` do so too."""
@@ -563,7 +418,7 @@ class Run:
         self.state.tail_ends()
         if self.own:
             self.own.tail_ends()
-        self._phase(Phase.COMPUTING)
+        self._reporter.phase(Phase.COMPUTING)
 
     def guard_parameters(self) -> None:
         """Announce an evaluation, so that Muster notices weights that are swapped through `.data`.
@@ -574,7 +429,7 @@ class Run:
         if self._agent and self._stepping:
             self._saver.before_update(self)
             self.state.guard()
-            self._phase(Phase.TAIL)
+            self._reporter.phase(Phase.TAIL)
 
     def end_steps(self) -> None:
         """End training: take the last snapshot and stop hang detection. An open step without an update is dropped."""
@@ -584,10 +439,6 @@ class Run:
         self._stepping = self._in_step = False
         self.gradients.steps_end()
         self._through()
-
-    def _phase(self, phase):
-        if self._agent:
-            self._agent.page.phase(phase)
 
     def _refresh_cached(self):
         for cached in self._cached if self._agent else ():
@@ -618,7 +469,7 @@ class Run:
     def uses(self, samples):
         """Told by `Samples`: what each step uses is written down from now on."""
         self.skipping.samples = samples
-        self._samples = samples if samples.part.first else None  # others of its copy use the same
+        self._reporter.samples = samples if samples.part.first else None  # others of its copy use the same
 
     def tuned(self, text):
         """How this rank works has changed, and why."""
@@ -660,10 +511,7 @@ class Run:
             self._agent.begins(self.generation, self.step + 1, self._hand_over)
             if self._agent.over(self.generation):
                 raise GroupEnded()
-            if self._samples:
-                self._agent.samples.delivered(self.form, self.step, self._samples)
-            self._agent.page.begins(self.step + 1)
-            self._agent.page.phase(Phase.COMPUTING)
+            self._reporter.begins()
         if self.micro:
             self.micro.begins()
         self.gradients.begins()
@@ -679,14 +527,13 @@ class Run:
         if not self.state.updated():
             completion.arrived()
             self.gradients.judge(updates=False)
-            self._agree()  # others may wait with their updates
+            self._gate.agree()  # others may wait with their updates
         elif completion.unchecked():  # a collective during or after the update
             completion.arrived()
         self.skipping.before_commit()
         if self.script_state:
             self.script_state.compare_optimizers()
-        if self._communicates_late:
-            self._all_arrived()
+        self._gate.before_commit()
         self._in_step = False
         self.state.ends()
         self._refresh_cached()
@@ -705,60 +552,26 @@ class Run:
             self.micro.after(self.step_ns / 1e9)
         self.state.begins(tail)
         if self._agent:
-            rate = self._units * 1e9 / self.step_ns
-            loss = float("nan") if self.loss is None else self.loss
-            self._agent.page.applied(self.step, self.step_ns, loss, rate)
-            self._note_committed()
-            self._note_loss()
+            self._reporter.committed(self._units)
             self.gradients.reported(self.loss)
             self.skipping.committed()
-            if self._in_parts and (jumped or self.step <= LOOKS_UNTIL and self.step & (self.step - 1) == 0):
-                self._tell_parts()
+            self._restorer.committed(jumped)
             if self._replicas.committed():
                 self._saver.after(self, self._replicas.took_ns)
-            self._tell_stepped()
+            self._reporter.milestone("stepped")
             if tail:
-                self._phase(Phase.TAIL)
-
-    def _note_loss(self):
-        told = self._losses.after(self.step, self.loss) if self.rank == 0 else None
-        if told:
-            self._agent.link.send("lossNotFinite", generation=self.generation, **told)
-
-    def _note_committed(self):
-        if self._samples:
-            self._agent.samples.committed(self.generation, self.step, self.loss)
+                self._reporter.phase(Phase.TAIL)
 
     def _before_update(self):
         completion.arrived()
         if self._restored and not self.state.updated():
             self.gradients.judge(updates=True)
             self._replicas.before_update()
-            self._agree()
+            self._gate.agree()
 
     def arrived(self):
         """For the packages below `_groups`."""
         completion.arrived()
-
-    def _all_arrived(self):
-        """Called by all ranks."""
-        completion.arrived()
-        if self._spans_gpu_hosts():
-            completion.confirm()
-
-    def _spans_gpu_hosts(self):
-        return self._apart and torch.distributed.get_backend() == "nccl"
-
-    def _agree(self):
-        self._note_own()
-        if self._saver:
-            self._saver.before_update(self)
-        if self.own:
-            self.own.mirror()
-        if self._in_step:
-            self.skipping.before_update()
-        if self._agreement:
-            self._agreement.reach(self.step + 1)
 
     def _ends_alone(self):
         """A rank may have worked alone since its last commit, for longer than a collective would wait."""
@@ -776,7 +589,7 @@ class Run:
     def _through(self):
         """No steps are left; what follows, an evaluation say, may take as long as it likes."""
         self._replicas.last()
-        self._tell_stepped()
+        self._reporter.milestone("stepped")
         if self._agent:
             self._agent.page.phase(Phase.FINISHED)
             self._saver.last(self)
@@ -785,11 +598,5 @@ class Run:
         former, self._former = self._former, None
         if former:
             former._discard(self.state.layers())
-        if self._agent and not self._restored:
-            self._agent.link.send("restored", generation=self.generation, step=self.step)
+        self._reporter.milestone("restored")
         self._restored = True
-
-    def _tell_stepped(self):
-        if self._agent and not self._stepped:
-            self._agent.link.send("stepped", generation=self.generation, step=self.step)
-        self._stepped = True

@@ -15,14 +15,15 @@ from pathlib import Path
 import pytest
 import torch
 from muster._agent import watch
-from muster._launch import blocked, own_errors
+from muster._launch import blocked
 from muster._launch.effects import Effects
 from muster._launch.host import HostNotes
 from muster._launch.prelude import _seed_generators
 from muster._launch.spare import OutsideGuard
-from muster._restart import ladder
+from muster._restart import ladder, own_errors
 from muster._state import perrank, validation
 from muster._walk import late_changes
+from muster.adapters._loops.inventory import Inventory
 
 
 @pytest.fixture
@@ -286,6 +287,21 @@ def test_an_error_is_musters_unless_the_script_has_raised_it_or_muster_has_meant
     assert own_errors.place_of_own(raised(lambda: 1 / 0)) is None
 
 
+def test_an_error_in_a_method_that_only_muster_calls_is_musters():
+    class Sealed(dict):
+        def items(self):
+            raise KeyError("items")
+
+    assert own_errors.place_of_own(raised(lambda: Inventory(()).add("config", Sealed()))).startswith("adapters/_loops/inventory.py:")
+
+
+def test_a_recovery_is_blamed_only_for_an_error_that_came_with_it_and_recurs():
+    first = ladder.ScriptError(2, 7, follows_recovery=True)
+    assert ladder.blames_recovery(first._replace(generation=3), first)
+    assert not ladder.blames_recovery(first, first)
+    assert not ladder.blames_recovery(first._replace(generation=3), first._replace(follows_recovery=False))
+
+
 @pytest.mark.parametrize(
     ("setback", "former", "rung"),
     [
@@ -297,4 +313,27 @@ def test_an_error_is_musters_unless_the_script_has_raised_it_or_muster_has_meant
     ],
 )
 def test_a_setback_costs_one_rung(setback, former, rung):
-    assert ladder.after(ladder.Setback(*setback), former and ladder.Setback(*former)).name == rung
+    counted = ladder.counted(*setback, "one", former and ladder.Setback(*former, "another"))
+    assert ladder.after(counted, is_as_whole=False, can_restart_as_whole=True).name == rung
+
+
+def rungs(generations, reasons, can_restart_as_whole):
+    """After setbacks that all happen at step 40."""
+    found, setback = [], None
+    for generation, reason in zip(generations, reasons):
+        setback = ladder.counted(generation, 40, reason, setback)
+        rung = ladder.after(setback, "FROM_CHECKPOINT" in found, can_restart_as_whole)
+        found.append(rung and rung.name)
+    return found
+
+
+def test_setbacks_reach_the_last_rung_and_then_end():
+    assert rungs(range(1, 10), "a" * 9, True) == ["FROM_MEMORY", "FROM_CHECKPOINT", *["UNFOLLOWED"] * 6, None]
+
+
+def test_without_a_lower_rung_the_same_error_gets_one_new_process():
+    assert rungs([1, 2, 3], "abb", False) == ["FROM_MEMORY", "FROM_MEMORY", None]
+
+
+def test_an_error_in_a_spare_gives_up_no_state():
+    assert rungs([0, 0, 0], "abb", True) == ["FROM_MEMORY", "FROM_MEMORY", None]

@@ -338,8 +338,8 @@ def test_ranks_that_swap_their_shards_cut_them_alike() -> None:
         former = entered(2, rank=rank, size=2)
         former.state, former.held = shard(1 - rank, 1), 2
         run = entered(2, rank=rank, size=2)
-        run.state, run._former = shard(rank, 2), former
-        run._exchanged()
+        run.state = shard(rank, 2)
+        run._restorer.exchanged(former)
         assert_equal(run.state.objects, shard(rank, 1).objects)
 
     assert ranks(2, work) == [0, 0]
@@ -391,7 +391,7 @@ def test_a_lazy_module_has_no_size_yet(tmp_path: Any) -> None:
 def test_an_update_after_the_first_is_confirmed_between_hosts() -> None:
     """Only the first one of a step waits for all ranks."""
     objects, run = built(1), entered(0)
-    with mock.patch.object(Run, "_spans_gpu_hosts", return_value=True), mock.patch.object(completion, "confirm") as confirm:
+    with mock.patch.object(run._gate, "_spans_gpu_hosts", return_value=True), mock.patch.object(completion, "confirm") as confirm:
         run.restore(**objects, second=torch.optim.SGD(objects["model"].parameters(), lr=0.1))
         confirm.reset_mock()
         for _ in run.steps(2):

@@ -19,6 +19,8 @@ from muster._walk import arrays, late_changes
 from muster._walk.graph import Graph, Roots
 from muster._walk.script_state import ScriptState
 from muster._walk.sweep import QUIET_ASKED, Sweep
+from muster.adapters._loops.inventory import Inventory
+from muster.adapters._loops.variables import Recorder
 from processes import ranks
 
 torch.optim.SGD([torch.zeros(1)], 0.1)  # loads what each fork would otherwise import for seconds
@@ -311,6 +313,30 @@ def test_a_private_flag_that_only_a_library_sets_stays_with_its_process():
     assert set(Sweep(graph.nodes).changes()) == {("<layer>.", "is_frozen"), ("<layer>.", "_scale")}
 
 
+def test_a_model_that_a_library_has_wrapped_in_its_holder_is_no_change():
+    def work(rank):
+        layer = torch.nn.Linear(1, 1)
+        loss = torch.nn.ModuleDict({"model": layer})
+        graph = Graph(Roots({"layer": layer, "loss": loss}, [layer], loop=__name__))
+        loss["model"] = torch.nn.parallel.DistributedDataParallel(layer)
+        assert Sweep(graph.nodes).changes() == {}
+
+    assert ranks(1, work) == [0]
+
+
+def test_a_loop_restores_containers_without_their_own_methods():
+    class Frozen(dict):
+        clear = update = __setitem__ = TouchyList.clear
+
+    config, inventory = Frozen(steps=1), Inventory(())
+    inventory.add("config", config)
+    recorder = Recorder(inventory, lambda loader: None)
+    record = recorder.dumps([])
+    dict.update(config, steps=2)
+    recorder.loads(record, torch.device("cpu"))
+    assert config == {"steps": 1}
+
+
 def test_a_sweep_asks_few_of_many_samples_and_still_finds_each_change():
     data = [{"x": torch.zeros(2), "tokens": [0] * 100} for _ in range(500)]
     graph = Graph(Roots({"data": data}, loop=__name__))
@@ -346,7 +372,7 @@ def test_a_new_process_writes_to_the_folder_of_the_one_that_it_replaces(tmp_path
 
 def test_a_rollback_to_a_step_at_which_a_change_was_not_yet_noticed_is_in_doubt():
     data = [{"x": torch.zeros(2)} for _ in range(500)]
-    run = mock.Mock(sharded=False, rank=0, world_size=1, step=0, is_new_start=False, form={"startStep": 4})
+    run = mock.Mock(sharded=False, rank=0, world_size=1, step=0, is_new_start=False, step_down=None, form={"startStep": 4})
     state = ScriptState()
     state.attach(run, [])
     state.watch(lambda: Roots({"data": data}, loop=__name__))

@@ -14,6 +14,8 @@ LENGTH = struct.Struct(">I")
 class Link:
     """Any thread may send; one thread receives."""
 
+    newest = None  # of this process; the agent takes one link from each
+
     def __init__(self, path, worker, token):
         self._socket = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
         self._socket.connect(path)
@@ -27,6 +29,7 @@ class Link:
             pid=os.getpid(),
             stepThreadId=threading.get_native_id(),
         )
+        Link.newest = self
 
     def send(self, kind, /, **fields):
         body = json.dumps({"type": kind, **fields}, allow_nan=False).encode()

@@ -67,6 +67,10 @@ class ControlPage:
         """Anything that shows that this worker does not hang."""
         self._longs[20] += 1
 
+    def generation(self):
+        """Entered last; 0 before the first."""
+        return self._longs[16]
+
     def step(self):
         """Applied last."""
         return self._longs[17]

@@ -2,21 +2,23 @@
 
 from __future__ import annotations
 
+import contextlib
 import sys
 
 from .._agent import script
+from .._restart.fallback import FALLBACK
 from .program import Program, report
 from .session import Session
 
 
 def main() -> None:
-    program = Program(sys.argv[1:])
-    session = Session() if script.in_groups() and not program.calls_elastic() else None
     try:
-        if session:
-            session.run(program)
-        else:
-            program.run()
+        with FALLBACK.guarding() if script.in_groups() else contextlib.nullcontext():
+            program = Program(sys.argv[1:])
+            if script.in_groups() and not program.calls_elastic():
+                Session().run(program)
+            else:
+                program.run()
     except Exception as error:  # noqa: BLE001 - of the script
         report(error)
         sys.exit(1)

@@ -29,7 +29,7 @@ class Unmanaged:
         os.environ["MUSTER_GENERATION"] = str(self.generation)
         script._script = self  # type: ignore[assignment]
         worker.restart_as_whole(self._stop)
-        if HOOKS_VARIABLE in os.environ:
+        if HOOKS_VARIABLE in os.environ and worker.host.is_followed():
             muster_hooks.begin(os.environ[HOOKS_VARIABLE], os.path.dirname(muster_hooks.__file__))
             updates.follow(worker.agent.page, os.environ[HOOKS_VARIABLE])
 

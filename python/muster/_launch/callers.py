@@ -7,10 +7,9 @@ import sys
 from collections.abc import Iterator
 from types import FrameType
 
+from .._restart.own_errors import RELAYS
 from .._walk.ownership import PACKAGE, is_installed
 
-# These only pass a call of the script on.
-RELAYS = (f"{PACKAGE}_patching/", *(f"{PACKAGE}_launch/{name}.py" for name in ("callers", "files", "children", "spare")))
 LAUNCHER = os.path.join(PACKAGE, "_launch", "program.py")
 
 

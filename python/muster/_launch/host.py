@@ -1,23 +1,21 @@
-"""What the processes of one host tell each other through their shared folder."""
+"""What the processes of one host tell each other about the prelude."""
 
 from __future__ import annotations
 
 import base64
-import contextlib
 import fcntl
-import hashlib
 import os
 from pathlib import Path
 
-from .._state.hyperparameters import revision
+from .._restart.notes import Notes
 from .record import Record
 
 
-class HostNotes:
-    """A note that cannot be written or read only makes a recovery slower."""
+class HostNotes(Notes):
+    """Also the record with which spares run ahead."""
 
     def __init__(self, socket: Path) -> None:
-        self._folder = socket.parent
+        super().__init__(socket.parent)
         self._from_other_nodes = socket.with_suffix(".prelude").name  # as in the Java class PreludeFile
         self._training = os.open(self._folder / "script-trains", os.O_CREAT | os.O_RDWR, 0o600)
 
@@ -57,50 +55,3 @@ class HostNotes:
     def is_withdrawn(self, record: Record) -> bool:
         """Since `withdraw`."""
         return self._read(f"prelude-withdrawn-{record.generation}") is not None
-
-    def restart_as_whole(self, reason: str) -> None:
-        """Later processes leave the framework alone."""
-        self._write("restarted-as-whole", reason.encode())
-
-    def why_as_whole(self) -> str | None:
-        """The reason that was given to `restart_as_whole`."""
-        reason = self._read("restarted-as-whole")
-        return reason.decode() if reason else None
-
-    def note(self, subject: str, content: bytes = b"") -> None:
-        """For the later processes of this host, until the script is reloaded."""
-        self._write(_name_of(subject), content)
-
-    def noted(self, subject: str) -> bytes | None:
-        return self._read(_name_of(subject))
-
-    def has(self, subject: str) -> bool:
-        return self.noted(subject) is not None
-
-    def is_news(self, line: str) -> bool:
-        """True for the first process of this host that asks about this line."""
-        try:
-            os.mkdir(self._folder / f"said-{hashlib.sha256(line.encode()).hexdigest()[:16]}")
-        except OSError as problem:
-            return not isinstance(problem, FileExistsError)
-        return True
-
-    def _write(self, name: str, content: bytes) -> None:
-        draft = self._folder / f"{name}.{os.getpid()}"
-        with contextlib.suppress(OSError):
-            draft.write_bytes(content)
-            draft.replace(self._folder / name)
-
-    def _read(self, name: str) -> bytes | None:
-        try:
-            return (self._folder / name).read_bytes()
-        except OSError:
-            return None
-
-    def _remove(self, name: str) -> None:
-        with contextlib.suppress(OSError):
-            (self._folder / name).unlink()
-
-
-def _name_of(subject: str) -> str:
-    return f"note-{revision()}-{hashlib.sha256(os.fsencode(subject)).hexdigest()[:32]}"

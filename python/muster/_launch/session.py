@@ -4,11 +4,10 @@ from __future__ import annotations
 
 import functools
 import inspect
-import json
 import os
 from collections.abc import Callable, Iterator, Mapping
 from types import TracebackType
-from typing import Any, NoReturn
+from typing import Any
 
 import torch
 import torch.distributed as dist
@@ -17,11 +16,12 @@ from .._agent import script
 from .._groups.groups import default_backend
 from .._patching import Patches
 from .._private_names.torch import RECOVERY
-from .._restart import ladder
+from .._restart import ladder, own_errors
+from .._restart.fallback import FALLBACK
 from ..adapters._registry import Adapters
 from ..preload.muster_hooks import when_imported
 from ..run import GroupEnded, Run
-from . import first_training, own_errors
+from . import first_training
 from .as_whole import Unmanaged
 from .program import Program
 from .record import Tie
@@ -30,7 +30,6 @@ from .worker import ScriptWorker, Stage
 
 NO_ADAPTER = "it trains neither through a framework that has an adapter nor through muster.elastic"
 BACKWARD_PASSES_MAX = 256  # before an adapter's training, as in a search for the learning rate
-SETBACK = "setback"
 EXIT_SECONDS = 30.0  # for all ranks to call sys.exit in the same step
 
 
@@ -54,6 +53,7 @@ class Session:
 
     def __init__(self) -> None:
         self._pid = os.getpid()
+        FALLBACK.can_restart_as_whole = True
         self._worker = ScriptWorker()
         self._adapters = Adapters()
         self._start = Start(self._worker, self._adapters.packages, self._backward)
@@ -84,13 +84,15 @@ class Session:
         if os.getpid() != self._pid or worker.stage in (Stage.OVER, Stage.STOPPING):
             return
         effects = self._start.effects
-        if error and not worker.as_whole and not worker.has_lost_peer(error):
-            self._step_down_if_own(error)
-            if effects.may_have_caused_failure():
-                cause = f"without that it raised {own_errors.summary(error)}"
-                worker.say(f"new processes repeat what the script does to files, because {cause}", anywhere=True)
-                if not worker.stands_in:
-                    worker.retire("the script needs its effects")
+        own = own_errors.explanation(error)
+        if own and worker.stands_in:
+            self._start.give_up(own)
+        FALLBACK.if_own(error)
+        if error and not worker.as_whole and not worker.has_lost_peer(error) and effects.may_have_caused_failure():
+            cause = f"without that it raised {own_errors.summary(error)}"
+            worker.say(f"new processes repeat what the script does to files, because {cause}", anywhere=True)
+            if not worker.stands_in:
+                worker.retire("the script needs its effects")
         effects.end()
         if worker.stands_in:
             self._start.give_up(f"the script failed in a new process with {error!r:.200}" if error else "the script ended before training")
@@ -179,7 +181,7 @@ class Session:
             )
         while True:
             run = worker.begin_training(start.roll, cpu)
-            run.before_steps = start.effects.end
+            run.before_steps, run.step_down = start.effects.end, FALLBACK.restart_as_whole
             run.gradients.can_replay &= Tie.GROUP not in start.record.ties
             if self._enters(run):
                 try:
@@ -199,7 +201,7 @@ class Session:
             self._start.trains(run.device)
             self._worker.reset_generators(run)
         except (GroupEnded, Exception) as error:
-            if not self._survives(error, run):
+            if not self._worker.survives(error, run):
                 raise
             return False
         return True
@@ -207,47 +209,16 @@ class Session:
     def _conclude(self, run: Run, error: BaseException | None) -> bool:
         """Whether the error is swallowed."""
         if error and not _is_success(error):
-            return self._survives(error, run)
+            return self._worker.survives(error, run)
         try:
             if error:  # the end of the script only if all ranks exit
                 self._start.roll.barrier("exit", EXIT_SECONDS)
             self._result = self._worker.end_training(run)
         except (GroupEnded, Exception) as late:
-            if not self._survives(late, run):
+            if not self._worker.survives(late, run):
                 raise
             return True
         return False
-
-    def _survives(self, error: BaseException, run: Run) -> bool:
-        worker = self._worker
-        if not worker.has_lost_peer(error):
-            self._step_down_if_own(error)
-        survives = worker.survives(error, run)
-        if survives and worker.is_fruitless():
-            last = own_errors.summary(error)
-            self._step_down(f"{ladder.FRUITLESS_GROUPS_MAX} groups in a row have ended without a step, the last with {last}")
-        return survives
-
-    # ---- errors that are not the script's
-
-    def _step_down_if_own(self, error: BaseException) -> None:
-        place = own_errors.place_of_own(error)
-        if place and not (self._worker.stage is Stage.TRAINING and self._worker.has_ended_by(error)):
-            self._step_down(f"Muster's own code has failed at {place} with {own_errors.summary(error)}")
-
-    def _step_down(self, reason: str) -> NoReturn:
-        """This process ends as if it were killed, so nothing that the error has left is used. The master counts no failure."""
-        worker = self._worker
-        if worker.stands_in:
-            self._start.give_up(reason)
-        former = worker.host.noted(SETBACK)
-        setback = ladder.Setback(worker.form["generation"], worker.agent.page.step())
-        worker.host.note(SETBACK, json.dumps(setback).encode())
-        if ladder.after(setback, ladder.Setback(*json.loads(former)) if former else None) is ladder.Rung.FROM_MEMORY:
-            worker.say(f"new processes continue from the state in memory, because {reason}", anywhere=True)
-        else:
-            worker.host.restart_as_whole(reason)
-        worker.retire(reason)
 
     def elastic(self, train: Callable[[Run], Any], backend: str, sharded: bool) -> None:
         """`muster.elastic`, called from a module that the launcher has not seen."""
@@ -271,6 +242,7 @@ class Session:
         committed = worker.agent.page.step()
         if committed and not is_decided:
             worker.refuse(f"the script cannot continue from step {committed}, because {reason}; undo the change, or start a new run")
+        FALLBACK.is_as_whole = True
         worker.say(_restarts(reason))
         worker.host.restart_as_whole(reason)
         if self._has_begun:

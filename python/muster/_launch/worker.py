@@ -23,10 +23,11 @@ from .._data import loader_tuning
 from .._groups import store_client
 from .._groups.groups import ProcessGroup
 from .._groups.sockets import Sockets
+from .._restart.fallback import exit_at_once, retire
 from .._state import warmup
 from .._state.validation import NEVER_RESTART
 from .._tensors.heap import Heap
-from ..elastic import PEER_LOST, TRANSPORT, Worker, _mentions, exit_at_once
+from ..elastic import PEER_LOST, TRANSPORT, Worker, _mentions
 from ..preload import muster_ending
 from ..run import GroupEnded, Run, _device
 from .host import HostNotes
@@ -384,7 +385,7 @@ class ScriptWorker(Worker):
         run = self._run
         if self.stage is Stage.WAITING and run and run.left:
             self._saver.bequeath(run)
-        self._retire(reason)
+        retire(reason)
 
     def _exit_stopped(self) -> NoReturn:
         """A spare, or the job was stopped before its end. Loggers of a rank still get to close."""

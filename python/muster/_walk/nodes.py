@@ -117,6 +117,7 @@ class Container(Node):
             self.is_quiet = is_quiet or self._kind is bytearray
             self.watched, self.sized = (None, container) if self.is_quiet else (container, None)
         self.is_pinned = False
+        self.base: list[Any] = []
         self.base = list(self._content())
 
     def pin(self, key: Any) -> None:
@@ -125,10 +126,16 @@ class Container(Node):
     def _content(self) -> list[Any]:
         container, kind = self._container, self._kind
         if issubclass(kind, dict):
-            return [part for item in list(kind.items(container)) if not is_wiring(item[1]) for part in item]
+            return [part for item in map(self._unwired, list(kind.items(container))) for part in item]
         if kind is set and PLAIN.issuperset(map(type, set.__iter__(container))):
             return sorted(set.__iter__(container), key=repr)
         return container if type(container) is list else list(kind.__iter__(container))  # `copies` knows a growing list by its identity
+
+    def _unwired(self, item: tuple[Any, Any]) -> tuple[Any, ...]:
+        """If a library has put its wrapper in the place of a model, a new process keeps the model and wraps it itself."""
+        if not is_wiring(item[1]):
+            return item
+        return next((each for each in zip(self.base[::2], self.base[1::2]) if is_same(each[0], item[0])), ())
 
     def changes(self, deep: bool) -> dict[Any, Any]:
         now = self._content()
@@ -138,13 +145,9 @@ class Container(Node):
 
     def write(self, key: Any, value: Any) -> None:
         container, kind = self._container, self._kind
-        wiring = [item for item in kind.items(container) if is_wiring(item[1])] if issubclass(kind, dict) else []
-        kind.clear(container)
         if issubclass(kind, dict):
-            for name, each in (*zip(value[::2], value[1::2]), *wiring):
-                kind.__setitem__(container, name, each)
-        else:
-            (kind.update if kind is set else kind.extend)(container, value)
+            value = [*zip(value[::2], value[1::2]), *(item for item in kind.items(container) if is_wiring(item[1]))]
+        refill(container, value)
 
     def revert(self, key: Any) -> None:
         self.write(key, self.base)
@@ -261,6 +264,17 @@ def attributes_of(value: Any) -> dict[str, Any] | None:
 
 def builtin_of(container: Any) -> Any:
     return next(kind for kind in CONTAINERS if issubclass(type(container), kind))
+
+
+def refill(container: Any, entries: Iterable[Any]) -> None:
+    """Replaces the entries, or the items of a dict, without a call of a subclass's methods."""
+    kind = builtin_of(container)
+    kind.clear(container)
+    if issubclass(kind, dict):
+        for name, each in entries:
+            kind.__setitem__(container, name, each)
+    else:
+        (kind.update if kind is set else kind.extend)(container, entries)
 
 
 def is_same(one: Any, other: Any) -> bool:

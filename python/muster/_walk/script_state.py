@@ -41,6 +41,7 @@ class Record(NamedTuple):
     history, earlier: the late changes so far, and before this step
     ahead: slots that change while data is read, and so run ahead of the step; each with whether that is worth a line
     files: the slots that named a file or folder when training began
+    is_resumed: the run has begun from a stored state, which a restart as a whole would give up
     """
 
     place: tuple[int, int]
@@ -52,6 +53,7 @@ class Record(NamedTuple):
     changed: dict[Slots, tuple[int, int]]
     ahead: dict[Slot, bool]
     files: dict[Slot, Any]
+    is_resumed: bool = False
 
 
 EMPTY = Record((0, 0), {}, [], False, {}, {}, {}, {}, {})
@@ -86,7 +88,7 @@ class ScriptState:
         self._large: Large = {}
         self._files: dict[Slot, Any] = {}
         self._pinned: dict[Slots, bytes] = {}  # the first values of what is always recorded, such as an iterator
-        self._has_resumed = False
+        self._has_resumed = self._has_warned = False
         self._is_saved = False  # `_record` was restored; a state from an earlier release has none
         self._lost: set[Slot] = set()
         self._unnoticed: set[Slot] = set()  # had changed at some time before the recovery
@@ -97,8 +99,15 @@ class ScriptState:
 
     def fail(self, error: Exception) -> None:
         self.has_failed, self._graph, self._large = True, None, {}
-        self._record = EMPTY._replace(uncopied=[STOPPED])
-        self._run.tuned(f"Muster no longer records the script's own objects, so a recovery may not be exact: {error!r:.200}")
+        self._record = EMPTY._replace(uncopied=[STOPPED], is_resumed=self._record.is_resumed)
+        self._run.tuned(f"{self._consequence()}, because Muster no longer records the script's own objects: {error!r:.200}")
+
+    def can_step_down(self) -> bool:
+        """Whether a restart as a whole gives up only steps of this start."""
+        return bool(self._run.step_down) and not self._record.is_resumed
+
+    def _consequence(self) -> str:
+        return "after a failure the script is restarted as a whole" if self.can_step_down() else "a recovery may not be exact"
 
     # ---- groups
 
@@ -243,8 +252,12 @@ class ScriptState:
         has_resumed, self._has_resumed = self._has_resumed, True
         if has_resumed or not run.form["startStep"]:
             return
+        self._record = record._replace(is_resumed=record.is_resumed or run.is_new_start)
         if self.has_failed or lost:
-            run.doubt(STATE_LOST, f"rank {run.rank} continues after step {run.step} without the values of {_named(lost or [STOPPED])}")
+            names = _named(lost or [STOPPED])
+            if self.can_step_down():
+                run.step_down(f"a recovery cannot restore {names}")
+            run.doubt(STATE_LOST, f"rank {run.rank} continues after step {run.step} without the values of {names}")
         ahead = [slot for slot, is_told in record.ahead.items() if is_told]
         if ahead and self._is_saved:
             run.say(f"a recovery does not restore {_named(ahead)}, which the script changes while it reads data")
@@ -264,6 +277,9 @@ class ScriptState:
 
     def _note(self, copy: Copy, **fields: Any) -> None:
         place = self._run.rank, self._run.world_size
+        if copy.uncopied and not self._has_warned and not fields.get("is_open"):
+            self._has_warned = True
+            self._run.say(f"{self._consequence()}, because a recovery cannot restore {_named(copy.uncopied)}; see muster.stateless")
         self._record = self._record._replace(place=place, entries=copy.entries, uncopied=copy.uncopied, files=self._files, **fields)
 
     @_guarded

@@ -14,6 +14,7 @@ from typing import Any, Callable, NoReturn
 import torch
 
 from ..._state.records import _Pickler
+from ..._walk.nodes import refill
 from . import passes
 from .inventory import SCALARS, Inventory, UnkeepableError, is_array
 
@@ -95,9 +96,8 @@ class Recorder:
         for key, content in contents.items():
             container = reader.created.get(key, inventory.containers.get(key))
             if container is not None:
-                container.clear()
                 content = pickle.loads(content) if isinstance(content, bytes) else content
-                (container.extend if hasattr(container, "extend") else container.update)(content)
+                refill(container, content.items() if isinstance(content, dict) else content)
         self.load_fields()
         for layer, mode in zip(inventory.layers, training):
             vars(layer)["training"] = bool(mode)

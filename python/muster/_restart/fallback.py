@@ -1,0 +1,125 @@
+"""Takes a run one rung down the ladder. The process ends as if it were killed, so nothing that an error has left is used, but the
+master counts no failure."""
+
+from __future__ import annotations
+
+import contextlib
+import functools
+import json
+import os
+import sys
+import threading
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from typing import Any, NoReturn
+
+from .._agent.agent import FENCED
+from .._agent.link import Link
+from .._agent.page import ControlPage
+from . import ladder, own_errors
+from .notes import Notes
+
+RETIRES = "[retires]"  # as in the Java class Retirement
+REPLACED = "a new process takes the place of one without a rank"
+
+
+class Fallback:
+    """Of this process; any thread.
+
+    page: once the process has one
+    can_restart_as_whole, is_as_whole: the script can run, or runs, without recovery in place
+    """
+
+    def __init__(self) -> None:
+        self.page: ControlPage | None = None
+        self.can_restart_as_whole = self.is_as_whole = False
+        self._worker: int | None = None  # the process that is guarded; its forks are not
+        self._stepping_down = threading.RLock()
+
+    @contextlib.contextmanager
+    def guarding(self) -> Iterator[None]:
+        """Around all that a managed worker does. It also covers the other threads from now on."""
+        if self._worker is None:
+            self._worker = os.getpid()
+            threading.excepthook = functools.partial(self._thread_failed, threading.excepthook)
+        try:
+            yield
+        except Exception as error:
+            self.if_own(error)
+            raise
+
+    def _thread_failed(self, plain: Callable[[Any], object], failure: Any) -> None:
+        self.if_own(failure.exc_value)
+        plain(failure)
+
+    def if_own(self, error: BaseException | None) -> None:
+        """Steps down if the error is Muster's."""
+        reason = own_errors.explanation(error)
+        if reason:
+            self.step_down(reason)
+
+    def if_from_recovery(self, error: BaseException, now: ladder.ScriptError) -> None:
+        """Restarts the script as a whole if recovering in place may cause its error."""
+        notes, subject = _notes(), f"error after step {now.step}"
+        first = notes.noted(subject)
+        if not first:
+            notes.note(subject, json.dumps(now).encode())
+        elif ladder.blames_recovery(now, ladder.ScriptError(*json.loads(first))):
+            self.restart_as_whole(f"each recovery has ended with {own_errors.summary(error)}")
+
+    def step_down(self, reason: str) -> None:
+        """Returns only if there is no rung left."""
+        if self._worker != os.getpid():
+            return
+        with self._stepping_down:
+            notes = _notes()
+            generation, step = (self.page.generation(), self.page.step()) if self.page else (0, 0)
+            subject = "setback" if generation else "setback without a rank"
+            former = notes.noted(subject)
+            setback = ladder.counted(generation, step, reason, ladder.Setback(*json.loads(former)) if former else None)
+            rung = ladder.after(setback, self.is_as_whole, self.can_restart_as_whole)
+            if rung is None:
+                return
+            notes.note(subject, json.dumps(setback).encode())
+            if rung is ladder.Rung.FROM_CHECKPOINT:
+                self.restart_as_whole(reason)
+            if rung is ladder.Rung.UNFOLLOWED:
+                notes.stop_following()
+            now = "new processes continue from the state in memory" if rung is ladder.Rung.FROM_MEMORY else rung.value
+            line = f"{now if generation else REPLACED}, because {reason}"
+            if notes.is_news(line):
+                _send("tuned", text=line)
+            retire(reason)
+
+    def restart_as_whole(self, reason: str) -> NoReturn:
+        """The new processes print the reason."""
+        _notes().restart_as_whole(reason)
+        retire(reason)
+
+
+FALLBACK = Fallback()
+
+
+def retire(reason: str) -> NoReturn:
+    """The master starts a new process, and counts no failure."""
+    _send("failed", generation=0, step=-1, error=f"{RETIRES} {reason}")
+    exit_at_once(FENCED)
+
+
+def exit_at_once(code: int) -> NoReturn:
+    """No `finally` block and no exit handler runs."""
+    for stream in (sys.stdout, sys.stderr):
+        with contextlib.suppress(Exception):
+            stream.flush()
+    os._exit(code)
+
+
+def _notes() -> Notes:
+    return Notes(Path(os.environ["MUSTER_SOCKET"]).parent)
+
+
+def _send(kind: str, **fields: Any) -> None:
+    with contextlib.suppress(OSError):
+        of = os.environ
+        link = Link.newest or Link(of["MUSTER_SOCKET"], of["MUSTER_WORKER"], of["MUSTER_TOKEN"])
+        link.send(kind, **fields)

@@ -1,0 +1,149 @@
+"""Gives each rank the state from which its group starts: from its own process, from another rank, or from a snapshot."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+from collections.abc import Collection
+from typing import Any
+
+from .._groups import replicas
+from .._groups.spread import gather
+from .._state import initial_values, records, validation
+from .._state.hyperparameters import Hyperparameters, revision
+from .._state.rankstate import RankState
+
+LOOKS_UNTIL = 1024  # steps; ranks that hold the same show it sooner
+
+
+class Restorer:
+    """All ranks call its methods together. Those that restore raise `Unreadable` if the state cannot be had.
+
+    in_parts: the ranks hold shards of one state
+    """
+
+    def __init__(self, run: Any, agent: Any, saver: Any, in_parts: bool) -> None:
+        self._run, self._agent, self._saver, self._in_parts = run, agent, saver, in_parts
+        self._parts: list[int] | None = None  # numbers of those that the ranks hold, as they were told
+
+    def prepare(self, former: Any, own: RankState | None) -> None:
+        """Brings what this process holds to the point from which all ranks continue."""
+        run = self._run
+        held = former.state if former and former.holds(run.step) else None
+        if held and run.step:
+            if not held.is_intact():
+                raise validation.overwritten()
+            held.put_back_again()
+        if own and run.step and not run.form.get("restoreFrom") and own.agree_on_tail(former and former.own, held and held.stage) and held:
+            former._undo_tail()
+
+    def restore(self, former: Any, own: Collection[str]) -> list[Any]:
+        """Restores what the ranks share. Returns the records of ranks in the snapshot that this rank has read."""
+        run, state, saved = self._run, self._run.state, []
+        holds = bool(former and former.holds(run.step))
+        if run.step:
+            initial_values.lose(state.trained())
+        elif (run.sharded or run.world_size == 1) and not initial_values.are_kept(state.trained()):
+            raise initial_values.lost()
+        if run.sharded and run.step:
+            if holds:
+                state.borrow(former.state)
+            state.settle()
+        if run.form.get("restoreFrom"):
+            if self._in_parts and run.step:
+                state.compare()
+            saved = self._recall()
+        elif run.sharded:
+            self._complete(former)
+        elif holds:
+            state.take(former.state)
+        if run.world_size > 1 and not run.sharded:
+            if run.step == 0:
+                self._spread_initial(former, own)
+            elif run.form["needState"]:
+                source = run.form["sourceRank"]
+                state.spread(source, holds or run.rank == source)
+        if self._in_parts and run.step and self._parts is None:
+            self._note_parts(replicas.numbers(state.tensors()))
+        return saved
+
+    def _spread_initial(self, former: Any, own: Collection[str]) -> None:
+        """From rank 0, unless its model has outlived the training function and was trained."""
+        run = self._run
+        trained = run.state.trained()
+        kept = gather(initial_values.are_kept(trained))
+        if not any(kept):
+            raise initial_values.lost()
+        source = kept.index(True)
+        if run.rank != source:
+            initial_values.lose(trained)
+            if former:
+                former._discard()  # it shares the tensors that are overwritten
+        run.state.spread(source, run.rank == source, without=[*own, *run.state.plain])
+
+    def _recall(self) -> list[Any]:
+        """No rank holds the state any more: the source reads it for all."""
+        run = self._run
+        if run.form["sourceRank"] not in (run.rank, -1):
+            return []
+        try:
+            found = self._saver.recall(run.form, run.state)
+        except OSError as problem:
+            raise Unreadable(problem) from problem
+        saved: list[Any] = records.take_from(found)
+        run.state.load(found)
+        return saved
+
+    def _complete(self, former: Any) -> None:
+        """Each rank has its shard, or gets it from one that holds the same."""
+        run = self._run
+        if run.step == 0:
+            return
+        try:
+            try:
+                found, parts = self.exchanged(former)
+            except replicas.Unlike:
+                run.state.compare()
+                found, parts = self.exchanged(former)
+            run.state.load(found)
+        except OSError as problem:
+            raise Unreadable(problem) from problem
+        if parts:
+            self._note_parts(parts)
+
+    def exchanged(self, former: Any) -> Any:
+        state = self._run.state
+        held = state.of_former(former.state) if former and former.holds(self._run.step) else {}
+        wanted = state.tensors()
+        striped = replicas.Striped(state.striped(wanted), former.state.striped(held) if held else ())
+        return replicas.complete(wanted, held, state.whole()[0], striped)
+
+    def override(self, constructed: Hyperparameters) -> None:
+        """A state from before a reload or a new start gets the hyperparameters of the script."""
+        run = self._run
+        if not self._agent:
+            return
+        note = os.path.join(self._agent.folder, f"restored-{revision()}")
+        if run.form.get("restoreFrom"):
+            offers = gather((run.state.loaded_as_constructed, os.path.exists(note)))
+            run.is_new_start = not any(has_trained for _, has_trained in offers)
+            for line in constructed.override(next((saved for saved, _ in offers if saved), None), run.is_new_start):
+                run.say(line)
+        with contextlib.suppress(OSError):
+            os.mkdir(note)
+
+    def committed(self, has_jumped: bool) -> None:
+        """Now and then tells the agent which ranks hold the same shard, and so can replace each other. Layers may have got names since."""
+        run = self._run
+        if self._in_parts and (has_jumped or run.step <= LOOKS_UNTIL and run.step & (run.step - 1) == 0):
+            run.state.compare()
+            self._note_parts(replicas.numbers(run.state.tensors()))
+
+    def _note_parts(self, parts: list[int]) -> None:
+        if self._run.local_rank == 0 and parts != self._parts:  # every agent keeps them for a new master
+            self._agent.link.send("parts", generation=self._run.generation, byRank=parts)
+        self._parts = parts
+
+
+class Unreadable(Exception):
+    """A snapshot or another rank's shard did not arrive. Unlike after a `LostError`, what this process holds is still good."""
