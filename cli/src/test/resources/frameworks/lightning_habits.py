@@ -1,5 +1,7 @@
 """A Lightning script with a memory bank, a running normalizer, and an optimizer that shares its work and gains a group."""
 
+import os
+
 import lightning
 import probe
 import torch
@@ -35,6 +37,8 @@ class Model(lightning.LightningModule):
         super().__init__()
         self.save_hyperparameters()
         self.net, self.loss = torch.nn.Sequential(torch.nn.Linear(4, 8), torch.nn.Tanh(), torch.nn.Linear(8, 4)), Loss()
+        if os.environ.get("HAS_GENERATOR"):
+            self.decays = (0.99**step for step in range(1000))
 
     def __getattr__(self, name):
         if name in ("__iter__", "keys"):
@@ -51,7 +55,9 @@ class Model(lightning.LightningModule):
 
     def training_step(self, batch):
         probe.mark(f"forward={self.global_step + 1}")
-        self.hparams.weight *= 0.99
+        if os.environ.get("HAS_UNSEEN_STATE"):
+            os.environ["SEEN"] = os.environ["SEEN"] if self.global_step else "1"
+        self.hparams.weight *= next(self.decays) if hasattr(self, "decays") else 0.99
         return self.hparams.weight * self.loss(self.net(batch[0]), batch[0])
 
     def on_train_batch_end(self, *_):

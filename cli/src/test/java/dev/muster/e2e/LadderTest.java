@@ -52,6 +52,33 @@ class LadderTest {
   }
 
   @Test
+  void givenStateThatCannotBeCarried_whenRankIsKilled_thenTheScriptRestartsAsAnnounced() {
+    var runs =
+        new FrameworkRuns(muster, "lightning_habits.py")
+            .environment("HAS_GENERATOR", "1")
+            .withoutSpares();
+    var run = runs.elastic("1@step=9");
+    runs.assertSucceeded(run, 1);
+    runs.assertSameAsTorchrun(run);
+    assertThat(run.output())
+        .containsPattern("restarted as a whole, because a recovery cannot restore `[\\w.]+decays`")
+        .contains("the script does not recover in place")
+        .doesNotContain("in doubt");
+  }
+
+  @Test
+  void givenErrorThatOnlyFollowsRecoveries_whenItRecurs_thenTheScriptRestartsAsAWhole() {
+    var runs =
+        new FrameworkRuns(muster, "lightning_habits.py")
+            .environment("HAS_UNSEEN_STATE", "1")
+            .withoutSpares();
+    var run = runs.elastic("1@step=9");
+    runs.assertSucceeded(run, 1);
+    runs.assertSameAsTorchrun(run);
+    assertThat(run.output()).contains("because each recovery has ended with KeyError: 'SEEN'");
+  }
+
+  @Test
   void givenLoopWithoutFramework_whenRankIsKilled_thenItsStepsAndTheLostOnesAreCounted() {
     var runs = new FrameworkRuns(muster, "plain_loop.py").libraries("pytorch").withoutSpares();
     var run = runs.elastic("1@step=15");
