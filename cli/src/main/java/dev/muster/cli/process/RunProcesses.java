@@ -216,6 +216,11 @@ public final class RunProcesses {
     return said;
   }
 
+  /** Whether {@link #restartAgents} may have something to do; it reads no file in a calm run. */
+  boolean lacksAgent() {
+    return !formers.isEmpty() || agents.stream().anyMatch(agent -> !agent.givenUp && died(agent));
+  }
+
   /** An agent that exits with the outcome of a failed run has not died. */
   private boolean died(Agent agent) {
     return !agent.service.alive()

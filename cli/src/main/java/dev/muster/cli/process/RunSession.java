@@ -23,7 +23,7 @@ import java.util.concurrent.TimeUnit;
  * its own.
  */
 public final class RunSession {
-  private static final long POLL_NS = TimeUnit.MILLISECONDS.toNanos(40);
+  private static final long POLL_NS = TimeUnit.MILLISECONDS.toNanos(100);
   private static final long FULL_BYTES = 1L << 20;
   private static final long STUCK_NS = TimeUnit.SECONDS.toNanos(5);
   private static final long COPY_NS = TimeUnit.SECONDS.toNanos(1);
@@ -186,7 +186,10 @@ public final class RunSession {
   }
 
   private void restartAgents() throws IOException {
-    if (signal == 0 && processes.masterAlive() && reader.progress().state() != RunState.DRAINING) {
+    if (signal == 0
+        && processes.lacksAgent()
+        && processes.masterAlive()
+        && reader.progress().state() != RunState.DRAINING) {
       processes.restartAgents().forEach(display::say);
     }
   }
