@@ -525,6 +525,7 @@ class Run:
 
     def _commit(self, tail=False):
         if not self.state.updated():
+            self._replicas.before_wait()
             completion.arrived()
             self.gradients.judge(updates=False)
             self._gate.agree()  # others may wait with their updates
@@ -563,6 +564,8 @@ class Run:
                 self._reporter.phase(Phase.TAIL)
 
     def _before_update(self):
+        if self._in_step and not self.state.updated():
+            self._replicas.before_wait()
         completion.arrived()
         if self._restored and not self.state.updated():
             self.gradients.judge(updates=True)

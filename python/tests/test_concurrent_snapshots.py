@@ -11,12 +11,15 @@ import pytest
 import torch
 from muster._saving import saver as module
 from muster._state.state import State
-from muster._tensors.tensors import read
+from muster._tensors import tensors
+from muster._tensors.host_memory import available_bytes
+from muster._tensors.tensors import TensorFile, read
 
 
 @pytest.fixture
 def saving(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Any:
     monkeypatch.setattr(module, "on_gpu", lambda _: True)
+    monkeypatch.setattr("muster._tensors.tensors.Registration", mock.Mock())
     parts = mock.Mock()
     monkeypatch.setattr(module, "Staging", lambda: parts.staging)
     parts.agent.configure_mock(welcome={"controlPage": str(tmp_path / "page")}, save_every=1, file_is_free=True)
@@ -28,7 +31,8 @@ def saving(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Any:
 
 def test_the_step_goes_on_and_the_snapshot_keeps_its_number(saving: Any, tmp_path: Path) -> None:
     copied = threading.Event()
-    saving.staging.finish.side_effect = lambda: copied.wait() and {"a": torch.ones(2)}
+    saving.staging.begin.side_effect = lambda _found, _steady, rooms: rooms["a"].fill_(1)
+    saving.staging.finish.side_effect = copied.wait
     saving.saver.after(saving.run)
     saving.agent.link.send.assert_not_called()
     saving.run.step = 5
@@ -39,7 +43,7 @@ def test_the_step_goes_on_and_the_snapshot_keeps_its_number(saving: Any, tmp_pat
 
 
 def test_a_state_that_changed_during_the_copy_is_not_saved(saving: Any) -> None:
-    saving.staging.finish.return_value = None
+    saving.staging.finish.return_value = False
     saving.saver.after(saving.run)
     saving.saver.before_update(saving.run)
     saving.saver.finish()
@@ -51,6 +55,40 @@ def test_without_pinned_memory_the_step_waits_for_the_copy(saving: Any) -> None:
     saving.staging.begin.side_effect = RuntimeError("out of memory")
     saving.saver.after(saving.run)
     assert saving.agent.link.send.call_args[0] == ("keep",)
+
+
+def test_the_places_of_a_file_hold_what_a_write_would(saving: Any, tmp_path: Path) -> None:
+    found = {"a": torch.randn(3, 2).T, "b": torch.tensor(7), "c": torch.zeros(0, 4, dtype=torch.float16), "d": torch.tensor([True])}
+    TensorFile(str(tmp_path / "written")).write(found)
+    for name, place in TensorFile(str(tmp_path / "placed")).places(found).items():
+        place.copy_(found[name])
+    assert (tmp_path / "placed").read_bytes() == (tmp_path / "written").read_bytes()
+
+
+def test_a_state_for_which_memory_is_short_lies_on_disk_and_the_step_waits(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    found = {"a": torch.ones(tensors.PIECE_BYTES // 2)}
+    rooms = iter([1 << 40, tensors.SPARED_BYTES])  # another rank takes the rest meanwhile
+    monkeypatch.setattr(tensors, "available_bytes", lambda: next(rooms))
+    file = TensorFile(str(tmp_path / "state"), str(tmp_path / "disk"))
+    assert file.places(found) is None
+    file.write(found)
+    assert read(str(tmp_path / "disk" / "state"))["a"].eq(1).all()
+
+
+def test_the_cache_of_a_control_group_counts_as_available(tmp_path: Path) -> None:
+    files = {
+        "proc/meminfo": "MemTotal: 90 kB\nMemAvailable: 80 kB\n",
+        "proc/self/cgroup": "0::/pod/rank\n",
+        "sys/fs/cgroup/pod/rank/memory.max": "max\n",
+        "sys/fs/cgroup/pod/memory.max": "5000\n",
+        "sys/fs/cgroup/pod/memory.current": "4900\n",
+        "sys/fs/cgroup/pod/memory.stat": "anon 900\ninactive_file 3000\n",
+    }
+    assert available_bytes(tmp_path) is None
+    for name, text in files.items():
+        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
+        (tmp_path / name).write_text(text)
+    assert available_bytes(tmp_path) == 3100
 
 
 def test_buffers_and_parameters_that_change_in_a_step_are_not_steady() -> None:

@@ -179,6 +179,44 @@ def test_slices_cover_each_element_once(monkeypatch: pytest.MonkeyPatch) -> None
     assert (len(squares), sum(squares)) == (7, weight.numel())
 
 
+def test_many_tensors_need_one_hook_and_are_measured_in_turn() -> None:
+    def work(_: int) -> None:
+        model = torch.nn.Sequential(*(torch.nn.Linear(1, 1, bias=False) for _ in range(3 * gradient_norms.CPU_TENSORS_MAX)))
+        for layer in model:
+            torch.nn.init.ones_(layer.weight)
+        wrapper = DistributedDataParallel(model)
+        norms, squares = gradient_norms.GradientNorms(list(model.parameters()), [wrapper]), []
+        for step in range(norms.slices):
+            model.zero_grad()
+            norms.begin(step)
+            wrapper(torch.ones(1)).backward()
+            squares.append(round(norms.end() ** 2))
+            assert len(norms.local.read()) == squares[-1] <= gradient_norms.CPU_TENSORS_MAX + 1
+            assert [bool(p._post_accumulate_grad_hooks) for p in model.parameters()] == [True] + [False] * (len(model) - 1)
+        assert sum(squares) == len(model) + norms.slices - 1  # the first is in each
+
+    on_both_ranks(work)
+
+
+def test_a_model_that_leaves_out_its_last_gradient_is_measured_again_from_the_next_step() -> None:
+    class Branches(torch.nn.ModuleList):
+        def forward(self, branch: int) -> torch.Tensor:
+            return self[branch].weight.sum()
+
+    def work(_: int) -> None:
+        model = Branches(torch.nn.Linear(1, 1, bias=False) for _ in range(2))
+        wrapper = DistributedDataParallel(model, find_unused_parameters=True)
+        norms, found = gradient_norms.GradientNorms(list(model.parameters()), [wrapper]), []
+        for step, branch in enumerate([0, 0, 1, 1, 0, 1]):
+            model.zero_grad()
+            norms.begin(step)
+            wrapper(branch).backward()
+            found.append(norms.end())
+        assert found == [1, 1, None, 1, 1, 1]
+
+    on_both_ranks(work)
+
+
 def test_a_recomputation_changes_nothing(tmp_path: Path) -> None:
     def work(rank: int) -> None:
         expected = Job(tmp_path / "calm", rank, checked=False, bf16=True).run().result()

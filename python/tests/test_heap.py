@@ -32,7 +32,7 @@ def test_a_spare_builds_a_model_in_pages_that_it_has_faulted_in(tmp_path: Path) 
     def work(_: int) -> None:
         torch.set_num_threads(1)  # a fork has no OpenMP threads
         trained(tmp_path, ELEMENTS)
-        with mock.patch.object(heap, "_available_bytes", return_value=1 << 40):
+        with mock.patch.object(heap, "available_bytes", return_value=1 << 40):
             heap.Heap(str(tmp_path)).prepare(lambda _: False)
         torch.ones(1024).sum()
         before = faults()
@@ -59,7 +59,7 @@ def test_a_spare_does_nothing_for_a_small_model_or_during_a_recovery(tmp_path: P
 def test_a_spare_takes_no_memory_that_is_scarce(tmp_path: Path) -> None:
     trained(tmp_path, ELEMENTS)
     spare = heap.Heap(str(tmp_path))
-    assert heap._available_bytes() > 0
-    with mock.patch.object(heap, "_available_bytes", return_value=10 * heap.MODEL_BYTES_MIN):
+    assert heap.available_bytes() > 0
+    with mock.patch.object(heap, "available_bytes", return_value=10 * heap.MODEL_BYTES_MIN):
         spare.prepare(lambda _: False)
     assert not spare._keeps

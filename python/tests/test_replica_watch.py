@@ -13,8 +13,11 @@ import pytest
 import torch
 import torch.distributed as dist
 from muster._checks import replica_watch
+from muster._checks.digest_exchange import Seat
 from muster._checks.digests import COLUMNS, Name, Piece, Tensors, checksum, read, slices
-from muster._groups.spread import gather
+from muster._checks.peers import Entry, Peers
+from muster._checks.replica_verdicts import Verdicts
+from muster._groups.spread import gather, gather_alike
 from muster._state.state import State
 from muster.run import GroupEnded
 from processes import ranks
@@ -143,6 +146,65 @@ def test_the_minority_is_named_within_two_passes(tmp_path: Path, small_bytes: in
         assert (told["ranks"], told["evidence"]["elements"]) == ([2], "more than 32")
 
     assert ranks(3, work) == [0, 0, 0]
+
+
+def test_slices_that_take_too_long_are_spread_over_more_steps(tmp_path: Path) -> None:
+    def work(_: int) -> None:
+        replica_watch.SMALL_BYTES, replica_watch.PACED_PERIOD_MIN, replica_watch.SLICES_SHARE = 0, PERIOD, 1e-12
+        job = Job(tmp_path, every=64)
+        with mock.patch.object(replica_watch, "begin_reading", wraps=replica_watch.begin_reading) as digested:
+            (told,) = job.train(100, at(30, 1, lambda job: flip(job.model.frozen)))
+        assert digested.call_count <= PERIOD
+        assert (told["step"], told["ranks"], job.saved) == (64, [1], [1, 2, 4])
+
+    assert ranks(3, work) == [0, 0, 0]
+
+
+def test_an_exchange_ahead_of_the_update_finds_a_flip_and_the_next_snapshot(tmp_path: Path) -> None:
+    def as_on_nccl(job: Job, step: int) -> None:
+        job.run._replicas._on_nccl = True
+        at(25, 1, lambda job: flip(job.model.frozen))(job, step)
+        if step == 13 and job.rank == 0:
+            job.agent.save_every = 14
+
+    def work(_: int) -> None:
+        replica_watch.SMALL_BYTES, job = 0, Job(tmp_path)
+        with mock.patch.object(replica_watch, "torch", mock.Mock(**{"device.return_value": torch.device("cpu")})):
+            (told,) = job.train(100, as_on_nccl)
+        assert (told["step"], told["ranks"], job.saved) == (28, [1], [1, 2, 4, 14])
+
+    assert ranks(3, work) == [0, 0, 0]
+
+
+def test_the_reports_of_replicas_travel_once_and_are_compared_once() -> None:
+    def work(rank: int) -> None:
+        told = gather_alike({"digest": rank // 3})
+        assert told == [{"digest": 0}] * 3 + [{"digest": 1}] and told[0] is told[2]
+        assert gather_alike(rank) == [0, 1, 2, 3]
+
+    assert ranks(4, work) == [0] * 4
+    names = [Name(f"layer{number}.weight") for number in range(10)]
+    shards = [{name: Entry(f"shard {shard}", shard, 1, 4, True, False) for name in names} for shard in range(2)]
+    peers, reports = Peers(1024), shards * 512
+    with mock.patch.object(peers, "_set_of", wraps=peers._set_of) as asked:
+        assert peers.splits(reports, range(1024)) == []
+        peers.learn(reports)
+    assert asked.call_count == 2 * len(shards) * len(names)
+    assert (peers.groupings, Seat(peers, 7).slots) == ([(0, 1) * 512], 2)
+    reports[7] = {**shards[1], names[3]: shards[1][names[3]]._replace(digest=9)}
+    assert [(split.name, split.minority()) for split in peers.splits(reports, range(1024))] == [(names[3], [7])]
+
+
+def test_many_ranks_with_different_shards_gather_no_reports(tmp_path: Path) -> None:
+    def work(rank: int) -> None:
+        replica_watch.WIDE_RANKS_MIN, job = 2, Job(tmp_path)
+        job.run.sharded = True
+        with mock.patch.object(Tensors, "layout", return_value=f"shard {rank}"), mock.patch.object(Verdicts, "investigate") as gathered:
+            assert job.train(3) == []
+        gathered.assert_not_called()
+        assert rank or "no two ranks hold the same shard" in job.sent("tuned")[0]["text"]
+
+    assert ranks(2, work) == [0, 0]
 
 
 def test_no_snapshot_and_no_last_step_is_taken_from_replicas_that_differ(tmp_path: Path) -> None:

@@ -35,10 +35,10 @@ class SaverTest(unittest.TestCase):
             os.mkdir(folder + "/gone")
             made = tensors._made
 
-            def full(where, size):
+            def full(where, size, **named):
                 if where == path:
                     raise OSError(28, "No space left on device")
-                return made(where, size)
+                return made(where, size, **named)
 
             with mock.patch.object(tensors, "_made", full):
                 file = tensors.TensorFile(path, disk)

@@ -9,12 +9,13 @@ from __future__ import annotations
 import functools
 import random
 from collections.abc import Iterable
-from typing import Any, NamedTuple
+from typing import Any, List, NamedTuple, Tuple
 
 import torch
 
 from .._state.rollback import as_integers
 from .._state.state import State
+from .._tensors import readback
 from .._tensors.parts import Part, local, stored
 
 COLUMNS = 4093  # a prime, so that elements at a regular distance fall into different columns
@@ -131,16 +132,24 @@ class Tensors:
         return found
 
 
-def read(digests: dict[Piece, torch.Tensor]) -> dict[Piece, int]:
-    """Copies digests to the host, once for each device and type."""
+Stacks = List[Tuple[List[Piece], torch.Tensor]]  # digests, by device and type
+
+
+def begin_reading(digests: dict[Piece, torch.Tensor]) -> Stacks:
+    """Queues their copies to the host."""
     alike: dict[Any, list[Piece]] = {}
     for piece, digest in digests.items():
         alike.setdefault((digest.device, digest.dtype), []).append(piece)
-    return {
-        piece: value
-        for pieces in alike.values()
-        for piece, value in zip(pieces, torch.stack([digests[piece] for piece in pieces]).tolist())
-    }
+    return [(pieces, readback.begin(torch.stack([digests[piece] for piece in pieces]))) for pieces in alike.values()]
+
+
+def values_in(stacks: Stacks) -> dict[Piece, int]:
+    return {piece: value for pieces, stack in stacks for piece, value in zip(pieces, readback.read(stack).tolist())}
+
+
+def read(digests: dict[Piece, torch.Tensor]) -> dict[Piece, int]:
+    """It waits for the device."""
+    return values_in(begin_reading(digests))
 
 
 def slices(sizes: dict[Name, int], count: int) -> list[list[Piece]]:

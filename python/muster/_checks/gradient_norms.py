@@ -6,16 +6,19 @@ from __future__ import annotations
 import functools
 import math
 import weakref
+from operator import attrgetter
 from typing import Any, NamedTuple
 
 import torch
 from torch.autograd import Variable
 from torch.utils.hooks import unserializable_hook
 
+from .._tensors import readback
 from . import ddp
 
 # On a CPU, reading all gradients twice can take several percent of a step. A larger model is measured in slices, one per step.
 CPU_ELEMENTS_MAX = 1 << 22
+CPU_TENSORS_MAX = 32  # of one wrapper; a CPU has no kernel for many tensors at once
 WHOLE_ELEMENTS_MAX = 1 << 12  # Slicing a smaller tensor costs more than it saves.
 
 # This hook runs after all hooks of the script that can change a gradient. PyTorch 1.13 lacks it.
@@ -31,7 +34,8 @@ class LocalNorms(NamedTuple):
 
     def read(self) -> list[float]:
         """In the order of the parameters. It waits for the device."""
-        return _read([norm for _, norm in sorted(self.norms, key=lambda each: each[0])])
+        norms = [norm for _, norm in sorted(self.norms, key=lambda each: each[0])]
+        return _stacked(norms).tolist() if norms else []
 
 
 class _Module:
@@ -42,6 +46,9 @@ class _Module:
     is_partial: a backward pass may leave out parameters
     computed: the number of gradients since the last measurement
     is_due: the reduced gradients are measured before the update
+    shares: of the parameters, one of which is measured in a step. Each has the first, whose gradient depends on most others
+    hooks: by position. Once a backward pass has shown which gradient comes `last`, only that one keeps its hook
+    is_dynamic: all keep theirs, because a step has passed without that gradient
     """
 
     def __init__(self, wrapper: Any, parameters: list[torch.Tensor], first: int) -> None:
@@ -51,7 +58,15 @@ class _Module:
         self.is_partial = wrapper is not None and bool(wrapper.find_unused_parameters or wrapper.static_graph)
         self.computed = 0
         self.awaits_end = self.is_due = False
-        self.reduced: list[torch.Tensor] = []
+        self.reduced: torch.Tensor | None = None
+        count = max(1, math.ceil(sum(p.device.type == "cpu" for p in parameters) / CPU_TENSORS_MAX))
+        self.shares = [parameters[:1] + parameters[1 + index :: count] for index in range(count)]
+        self.hooks: dict[int, Any] = {}
+        self.last: int | None = None
+        self.is_dynamic = False
+
+    def has_one_hook(self) -> bool:
+        return len(self.hooks) == 1 < len(self.parameters)
 
 
 class GradientNorms:
@@ -72,32 +87,50 @@ class GradientNorms:
             self._modules += [_Module(wrapper, own, sum(len(each.parameters) for each in self._modules))] if own else []
         self.is_averaged = bool(self._modules)
         self._modules = self._modules or [_Module(None, list(plain), 0)]
-        watched = [(module, parameter) for module in self._modules for parameter in module.parameters]
-        self.slices = max(1, math.ceil(sum(p.numel() for _, p in watched if p.device.type == "cpu") / CPU_ELEMENTS_MAX))
+        self._shares = max(len(module.shares) for module in self._modules)
+        elements = sum(max(sum(p.numel() for p in share if p.device.type == "cpu") for share in each.shares) for each in self._modules)
+        self._cuts = max(1, math.ceil(elements / CPU_ELEMENTS_MAX))  # of each tensor
+        self.slices = self._shares * self._cuts
         self.local = LocalNorms([])
-        self._slice, self._is_open = 0, False
+        self._share = self._cut = 0
+        self._is_open = False
         self._before_reduction, self._after_reduction = ddp.uncompiled(self._measure_local), ddp.uncompiled(self._measure_reduced)
-        on_gradient = ddp.uncompiled(self._gradient_is_computed)
-        self._hooks = []
-        for position, (module, parameter) in enumerate(watched):
-            register = parameter.register_post_accumulate_grad_hook if AFTER_ACCUMULATION else parameter.register_hook
-            self._hooks.append(register(unserializable_hook(functools.partial(on_gradient, module, position))))
+        self._on_gradient = ddp.uncompiled(self._gradient_is_computed)
+        for module in self._modules:
+            self._hook_all(module)
+
+    def _hook_all(self, module: _Module) -> None:
+        for position, parameter in enumerate(module.parameters):
+            if position not in module.hooks and parameter.requires_grad:
+                register = parameter.register_post_accumulate_grad_hook if AFTER_ACCUMULATION else parameter.register_hook
+                module.hooks[position] = register(unserializable_hook(functools.partial(self._on_gradient, module, position)))
 
     def begin(self, step: int) -> None:
         """Measures from now until `end`."""
-        self.local, self._slice, self._is_open = LocalNorms([]), step % self.slices, True
+        self._cut, self._share = divmod(step % self.slices, self._shares)
+        self.local, self._is_open = LocalNorms([]), True
         for module in self._modules:
-            module.computed, module.awaits_end, module.is_due, module.reduced = 0, False, False, []
+            module.computed, module.awaits_end, module.is_due, module.reduced = 0, False, False, None
 
     def end(self) -> float | None:
-        """Returns the norm of the reduced gradients, infinity for NaN too, or None if there were none. It waits for the device."""
+        """Returns the norm of the reduced gradients, infinity for NaN too, or None if there were none."""
         self._is_open = False
         for module in self._modules:
             module.is_partial = module.is_partial or (module.computed > 0 and module.wrapper() is None)
             if module.computed or module.is_due:
                 self._measure_reduced(module)
-        norms = [norm for module in self._modules for norm in module.reduced]
-        return total(_read(norms)) if norms else None
+            self._adjust_hooks(module)
+        norms = [norm for module in self._modules if module.reduced is not None for norm in readback.read(module.reduced).tolist()]
+        return total(norms) if norms else None
+
+    def _adjust_hooks(self, module: _Module) -> None:
+        if module.has_one_hook():
+            if module.reduced is None:
+                module.is_dynamic = True
+                self._hook_all(module)
+        elif module.reduced is not None and module.wrapper() is not None and not (module.is_overwritten or module.is_dynamic):
+            for position in module.hooks.keys() - {module.last}:
+                module.hooks.pop(position).remove()
 
     def pause(self) -> None:
         """Measures nothing until the next `begin`."""
@@ -109,9 +142,9 @@ class GradientNorms:
 
     def close(self) -> None:
         """The parameters may outlive the group."""
-        for hook in self._hooks:
+        for hook in (hook for module in self._modules for hook in module.hooks.values()):
             hook.remove()
-        self._hooks, self._modules, self._is_open = [], [], False
+        self._modules, self._is_open = [], False
 
     def _gradient_is_computed(self, module: _Module, position: int, given: torch.Tensor) -> None:
         if not self._is_open:
@@ -120,13 +153,13 @@ class GradientNorms:
         accumulates = wrapper is not None and ddp.accumulates(wrapper)
         if module.is_overwritten and not (accumulates and AFTER_ACCUMULATION):
             gradient = given.grad if AFTER_ACCUMULATION else given
-            if gradient is not None:
-                self.local.norms.append((position, _norms([self._part(gradient)])[0]))
+            if gradient is not None and (not position or (position - 1 - self._share) % len(module.shares) == 0):
+                self.local.norms.append((module.first + position, _norms([self._part(gradient)])[0]))
         if accumulates:
             return
-        module.computed += 1
+        module.computed, module.last = module.computed + 1, position
         # Reentrant activation checkpointing runs a backward pass for each segment, and only the last one reduces.
-        if not module.awaits_end and (module.is_partial or module.computed >= len(module.parameters)):
+        if not module.awaits_end and (module.is_partial or module.has_one_hook() or module.computed >= len(module.parameters)):
             module.awaits_end = True
             _queue(functools.partial(self._before_reduction, module))
 
@@ -140,20 +173,22 @@ class GradientNorms:
             _queue(functools.partial(self._after_reduction, module))
 
     def _measure_reduced(self, module: _Module) -> None:
-        module.computed, module.awaits_end, module.reduced = 0, False, self._measure(module)
+        norms = self._measure(module)
+        module.computed, module.awaits_end, module.reduced = 0, False, readback.begin(_stacked(norms)) if norms else None
 
     def _measure(self, module: _Module) -> list[torch.Tensor]:
-        return _norms([self._part(gradient) for gradient in [p.grad for p in module.parameters] if gradient is not None])
+        share = module.shares[self._share % len(module.shares)]
+        return _norms([self._part(gradient) for gradient in [p.grad for p in share] if gradient is not None])
 
     def _part(self, gradient: torch.Tensor) -> torch.Tensor:
         if gradient.requires_grad:
             gradient = gradient.detach()
         if gradient.is_sparse:
             return gradient._values()
-        if self.slices == 1 or gradient.is_cuda or gradient.numel() <= WHOLE_ELEMENTS_MAX:
+        if self._cuts == 1 or gradient.is_cuda or gradient.numel() <= WHOLE_ELEMENTS_MAX:
             return gradient
         rows = gradient.view(-1) if gradient.is_contiguous() else gradient
-        return rows[len(rows) * self._slice // self.slices : len(rows) * (self._slice + 1) // self.slices]
+        return rows[len(rows) * self._cut // self._cuts : len(rows) * (self._cut + 1) // self._cuts]
 
 
 def total(norms: list[float]) -> float:
@@ -177,7 +212,7 @@ def _norms(gradients: list[torch.Tensor]) -> list[torch.Tensor]:
     return list(norms(gradients)) if gradients else []
 
 
-def _read(norms: list[torch.Tensor]) -> list[float]:
-    if not norms or not norms[0].is_cuda:
-        return [norm.item() for norm in norms]
-    return torch.stack([norm.to(norms[0].device) for norm in norms]).tolist()
+def _stacked(norms: list[torch.Tensor]) -> torch.Tensor:
+    if len(set(map(attrgetter("device"), norms))) > 1:
+        norms = [norm.to(norms[0].device) for norm in norms]
+    return torch.stack(norms)

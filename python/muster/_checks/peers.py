@@ -93,9 +93,10 @@ class Peers:
         positions = {labels: at for at, labels in enumerate(self.groupings) if labels.count(labels[rank]) > 1}
         return {name: positions[labels] for name, labels in self.labels.items() if labels in positions}
 
-    def agree(self, hashes: Sequence[Sequence[int]]) -> bool:
-        """Takes, by rank, one hash for each of `groupings`."""
-        return all(hashes[rank][at] == hashes[label][at] for at, labels in enumerate(self.groupings) for rank, label in enumerate(labels))
+    @staticmethod
+    def sets(labels: Labels) -> list[int]:
+        """The labels that several ranks have."""
+        return sorted({label for rank, label in enumerate(labels) if label != rank})
 
     def agreed_on(self, digests: dict[Piece, int]) -> None:
         """This rank's peers have the same digests."""
@@ -110,7 +111,11 @@ class Peers:
         layers: dict[str, set[Labels]] = {}
         for name, labels in self.labels.items():
             layers.setdefault(name.layer(), set()).add(labels)
-        for name in sorted({name for report in reports for name in report}):
+        leaders = [(seats[rank], reports[rank]) for rank in set(self._leaders(reports, seats))]
+        for name in sorted({name for _, report in leaders for name in report}):
+            held = {(self._set_of(name, seat, report), report[name].digest) for seat, report in leaders if name in report}
+            if len(held) == len(dict(held)):
+                continue
             sets: dict[Hashable, dict[int, list[int]]] = {}
             for rank, report in enumerate(reports):
                 if name in report:
@@ -128,15 +133,30 @@ class Peers:
 
     def learn(self, reports: Sequence[Report]) -> None:
         """The differences in these reports are intended, so the ranks that have them are peers no longer."""
-        sizes = {name: entry.size_bytes for report in reports for name, entry in report.items()}
+        leader_of = self._leaders(reports, range(len(reports)))
+        leaders = {rank: reports[rank] for rank in sorted(set(leader_of))}
+        sizes = {name: entry.size_bytes for report in leaders.values() for name, entry in report.items()}
         self.labels = dict(self.labels)
+        expanded: dict[Hashable, Labels] = {}
         for name in sorted(sizes.keys() | self.labels.keys()):  # a parameter comes before its optimizer state
             first: dict[Hashable, int] = {}
-            self.labels[name] = tuple(
-                first.setdefault((self._set_of(name, rank, report), report[name].digest), rank) if name in report else rank
-                for rank, report in enumerate(reports)
-            )
+            owner = Name(name.parameter)
+            shared = {
+                rank: first.setdefault((self._set_of(name, rank, report), report[name].digest), rank)
+                for rank, report in leaders.items()
+                if name in report and (owner in report or owner not in self.labels)
+            }
+            key = tuple(shared.items())
+            if key not in expanded:
+                expanded[key] = tuple(shared.get(leader, rank) for rank, leader in enumerate(leader_of))
+            self.labels[name] = expanded[key]
         self._index(sizes)
+
+    def _leaders(self, reports: Sequence[Report], seats: Sequence[int]) -> list[int]:
+        """By rank, the lowest one that has the very same report and is its peer for each tensor. It stands for the others."""
+        distinct = set(self.labels.values())
+        first: dict[Hashable, int] = {}
+        return [first.setdefault((id(report), *(labels[seats[rank]] for labels in distinct)), rank) for rank, report in enumerate(reports)]
 
     def _set_of(self, name: Name, seat: int, report: Report) -> Hashable:
         """Equal on peers. Optimizer state is compared only among the peers of its parameter."""

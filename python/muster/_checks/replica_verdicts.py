@@ -7,7 +7,7 @@ import os
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from .._groups.spread import gather, spread_object
+from .._groups.spread import gather, gather_alike, spread_object
 from .._tensors.memory import size_of
 from . import differences
 from .differences import Difference
@@ -111,7 +111,7 @@ class Verdicts:
         holders = sum(seat >= 0 for seat in seats) if peers.has_replicas() else 0
         if holders > 1:
             names = peers.of(seats[run.rank]) if seats[run.rank] >= 0 else {}
-            reports = gather(_report(held, [Piece(name) for name in names], peers)[1] if held else {})
+            reports = gather_alike(_report(held, [Piece(name) for name in names], peers)[1] if held else {})
             self._judge(held, peers.splits(reports, seats), reports, newest.sound_step, at_commit=False)
         overwritten = [rank for rank, each in enumerate(told) if each.overwritten]
         if overwritten and holders:
@@ -130,7 +130,7 @@ class Verdicts:
         """Compares each tensor. Returns the digests, unless it finds a fault."""
         run, peers = self._run, self.findings.peers
         digests, report = _report(tensors, pieces, peers)
-        reports = gather(report)
+        reports = gather_alike(report)
         splits = peers.splits(reports, range(run.world_size))
         self._judge(tensors, splits, reports, self.findings.sound_step, at_commit)
         peers.learn(reports)
@@ -145,7 +145,8 @@ class Verdicts:
     def _judge(self, tensors: Tensors | None, splits: list[Split], reports: Sequence[Report], sound_step: int, at_commit: bool) -> None:
         run, searched = self._run, differences.candidates(splits)
         located = differences.locate(tensors, searched, run.rank) if searched else []
-        trained = len({name for report in reports for name, entry in report.items() if entry.moved and not name.key})
+        distinct = {id(report): report for report in reports}.values()
+        trained = len({name for report in distinct for name, entry in report.items() if entry.moved and not name.key})
         found = differences.faults(splits, located, trained, at_commit)
         if found:
             ranks = differences.minority(found)

@@ -1,13 +1,13 @@
 """When replicas are compared.
 
-A large state is digested one slice a step, a small one as a whole. The ranks exchange hashes of these digests about twice a
-second, and at least once in each pass. Only the ranks that take snapshots know when the next one is due, so the exchange also
-carries that interval, and a step may be saved only if all ranks have compared it in full.
+A large state is digested in slices, one in every few steps, and a small one as a whole. The ranks exchange hashes of these digests
+about twice a second, and at least once in each pass. Only the ranks that take snapshots know when the next one is due, so the
+exchange also carries that interval, and a step may be saved only if all ranks have compared it in full.
 """
 
 from __future__ import annotations
 
-import hashlib
+import math
 import time
 from typing import Any
 
@@ -15,17 +15,23 @@ import torch
 import torch.distributed as dist
 
 from .._groups import completion
+from .._groups.spread import fingerprint, gather
 from .._groups.transfer import there
 from .._private_names.torch import REPLICA_CHECK
 from .._state.state import State
 from . import ddp
-from .digests import Name, Piece, Tensors, read, slices
+from .digest_exchange import Exchange, Pace, Seat
+from .digests import Piece, Stacks, Tensors, begin_reading, read, slices, values_in
+from .peers import Peers
 from .replica_verdicts import Verdicts
 
 SMALL_BYTES = 4 << 20
 EXCHANGE_NS = 500_000_000  # well within the notice that the master gives of an extra snapshot
 FIRST_GAPS = (1, 1, 2)  # steps before each of the first comparisons, which show what the script synchronizes
 NOTES_SHARE = 0.005  # of the time, for the digests of a small state between two exchanges
+SLICES_SHARE = 0.002  # of the time, for the slices of a large state
+PACED_PERIOD_MIN = 50  # the default; a user who asks for a shorter pass gets a slice in every step
+WIDE_RANKS_MIN = 65  # From here on, ranks that each hold another shard do not search for single tensors that they share.
 
 
 class ReplicaWatch:
@@ -39,14 +45,16 @@ class ReplicaWatch:
         self._period = int(dict(agent.checks).get("replicas", 0)) if agent and REPLICA_CHECK.works else 0
         self._verdicts: Verdicts = Verdicts(run, agent, former._verdicts.findings if former and self._period else None)
         self._tensors: Tensors | None = None  # None: nothing is compared
-        self._compared: dict[Name, int] = {}  # as `Peers.of`
+        self._seat = Seat(Peers(1), 0)
         self._slices: list[list[Piece]] = []  # empty for a small state
-        self._rolled = 0  # steps since the last full comparison
-        self._pending: dict[Piece, torch.Tensor] = {}  # since the last exchange
+        self._rolled = 0  # slices since the last full comparison
+        self._pending: Stacks = []  # since the last exchange
+        self._sent: Exchange | None = None  # in this step, ahead of its wait for the GPU
         self._at_commit: dict[Piece, int] = {}  # only while a dispute is open
-        self._intervals: set[int] = set()  # between the snapshots of any rank
+        self._intervals: frozenset[int] = frozenset()  # between the snapshots of any rank
         self._due = 0  # the step of the next exchange
-        self._note_every = self._period
+        self._stride = 1  # as in `Pace`
+        self._slice_ns, self._step_ns = 0, EXCHANGE_NS  # averages
         self._verified = -1  # the newest step that this group has compared in full
         self._exchanged = (run.step, time.monotonic_ns())
         self._digest_ns = self._exchange_ns = self.took_ns = 0  # the least that the first two have taken
@@ -76,7 +84,7 @@ class ReplicaWatch:
 
     def _plan(self) -> None:
         peers = self._verdicts.findings.peers
-        self._compared = peers.of(self._run.rank)
+        self._seat = Seat(peers, self._run.rank)
         self._slices = slices(peers.sizes, self._period) if sum(peers.sizes.values()) > SMALL_BYTES else []
 
     def committed(self) -> bool:
@@ -96,7 +104,7 @@ class ReplicaWatch:
             self._verdicts.report_blame()
         elif self._slices:
             self._roll(self._tensors)
-        elif step % self._note_every == 0:
+        elif step % self._stride == 0:
             self._note(step)
         self._remember()
         return self._verified == step
@@ -113,31 +121,54 @@ class ReplicaWatch:
             self._verdicts.findings.peers.unsteady |= {piece.name for piece, _ in changed}
 
     def _digests(self) -> dict[Piece, int]:
-        return read(self._tensors.digests(map(Piece, self._compared))) if self._tensors else {}
+        return read(self._tensors.digests(map(Piece, self._seat.compared))) if self._tensors else {}
 
     def _is_saved(self, step: int) -> bool:
         return any(step % interval == 0 for interval in self._intervals)
 
+    def before_wait(self) -> None:
+        """Ahead of the step's wait for the GPU, so that an exchange needs none of its own. It has the slices of earlier commits."""
+        step = self._run.step + 1
+        if self._on_nccl and self._tensors and self._slices and step >= self._due and not (self._sent or ddp.joins()):
+            self._sent = self._exchange(self._take_pending(), step)
+
+    def _take_pending(self) -> dict[Piece, int]:
+        pending, self._pending = self._pending, []
+        return values_in(pending)
+
     def _roll(self, tensors: Tensors) -> None:
-        pieces = self._slices[self._rolled % len(self._slices)]
-        self._rolled += 1
-        self._pending.update(tensors.digests(piece for piece in pieces if piece.name in self._compared))
-        if self._run.step >= self._due:
-            digests, self._pending = read(self._pending), {}
-            agree = self._exchange(digests)
+        step, began = self._run.step, time.thread_time_ns()
+        if step % self._stride == 0:
+            pieces = self._slices[self._rolled % len(self._slices)]
+            self._rolled += 1
+            self._pending += begin_reading(tensors.digests(piece for piece in pieces if piece.name in self._seat.compared))
+            self._slice_ns += (time.thread_time_ns() - began - self._slice_ns) // min(self._rolled, len(self._slices))
+        if self._sent or step >= self._due:
+            exchange, self._sent = self._sent or self._exchange(self._take_pending(), step, waits=True), None
+            agree = self._agree(exchange)
             if agree:
-                self._verdicts.findings.peers.agreed_on(digests)
-            if not agree or self._is_saved(self._run.step):
+                self._verdicts.findings.peers.agreed_on(exchange.digests)
+            if not agree or self._is_saved(step):
                 self._compare_all(tensors, at_commit=True)
+
+    def _has_only_shards(self, tensors: Tensors, pieces: list[Piece]) -> bool:
+        """Comparing the reports of that many ranks would take each of them seconds."""
+        run = self._run
+        if not run.sharded or run.world_size < WIDE_RANKS_MIN:
+            return False
+        layouts = [(piece.name, tensors.layout(piece.name)) for piece in pieces if tensors.get(piece.name) is not None]
+        return len(set(gather(fingerprint(layouts)))) == run.world_size
 
     def _compare_all(self, tensors: Tensors, at_commit: bool) -> None:
         findings, began = self._verdicts.findings, time.monotonic_ns()
         peers = findings.peers
-        pieces = [Piece(name) for name in tensors.names() if name in self._compared or name not in peers.labels]
+        pieces = [Piece(name) for name in tensors.names() if name in self._seat.compared or name not in peers.labels]
+        if not peers.comparisons and self._has_only_shards(tensors, pieces):
+            pieces = []
         digests = read(tensors.digests(pieces))
         digest_ns = time.monotonic_ns() - began
         self._digest_ns = min(digest_ns, self._digest_ns or digest_ns)
-        if not self._exchange(digests):
+        if not self._agree(self._exchange(digests, self._run.step, waits=True)):
             digests = self._verdicts.investigate(tensors, pieces, at_commit)
             self._plan()
         peers.agreed_on(digests)
@@ -146,35 +177,37 @@ class ReplicaWatch:
         if peers.comparisons < len(FIRST_GAPS):
             self._due = self._run.step + FIRST_GAPS[peers.comparisons]
         self._verified = findings.sound_step = self._run.step
-        self._pending, self._rolled = {}, 0
+        self._pending, self._sent, self._rolled = [], None, 0
         self.took_ns = digest_ns + self._exchange_ns
         if not peers.has_replicas():
             self.close()
             if self._run.sharded:
                 self._run.say("no two ranks hold the same shard of a model, so Muster cannot compare them to find silent corruption")
 
-    def _exchange(self, digests: dict[Piece, int]) -> bool:
-        """Returns whether all peers agree, and no rank has a new tensor."""
-        run, peers, began = self._run, self._verdicts.findings.peers, time.monotonic_ns()
-        step_ns = max(1, (began - self._exchanged[1]) // max(1, run.step - self._exchanged[0]))
-        is_new = any(piece.name not in self._compared for piece in digests)
-        note_every = 1 << int(self._digest_ns / NOTES_SHARE / step_ns).bit_length()
-        head = [int(self._agent.save_every), EXCHANGE_NS // step_ns, note_every, is_new]
+    def _exchange(self, digests: dict[Piece, int], step: int, waits: bool = False) -> Exchange:
+        began = time.monotonic_ns()
+        if step > self._exchanged[0]:
+            self._step_ns = max(1, (began - self._exchanged[1]) // (step - self._exchanged[0]))
+        step_ns = self._step_ns
+        stride = 1 << int(self._digest_ns / NOTES_SHARE / step_ns).bit_length()
+        if self._slices:
+            stride = math.ceil(self._slice_ns / SLICES_SHARE / step_ns) if self._period >= PACED_PERIOD_MIN else 1
+        pace = Pace(frozenset({int(self._agent.save_every)} - {0}), EXCHANGE_NS // step_ns, stride)
         device = torch.device("cuda") if self._on_nccl else there()
-        own = torch.tensor(head + _hashes(digests, self._compared, len(peers.groupings)), dtype=torch.int64, device=device)
-        told = own.new_empty(run.world_size, len(own))
-        dist.all_gather(list(told.unbind()), own)
-        if own.is_cuda:
+        exchange = Exchange(self._seat, digests, pace, device)
+        if waits and device.type == "cuda":
             completion.arrived()
-        rows = told.tolist()
-        intervals, gaps, strides, new = list(zip(*rows))[: len(head)]
-        self._intervals = {interval for interval in intervals if interval > 0}
-        self._due = run.step + max(1, min(*gaps, self._period))
-        self._note_every = max(1, *strides)
-        self._exchanged = (run.step, time.monotonic_ns())
-        exchange_ns = self._exchanged[1] - began  # the least leaves out the wait for slower ranks
-        self._exchange_ns = min(exchange_ns, self._exchange_ns or exchange_ns)
-        return not any(new) and peers.agree([row[len(head) :] for row in rows])
+        self._exchanged = (step, time.monotonic_ns())
+        if waits:  # the least leaves out the wait for slower ranks
+            self._exchange_ns = min(self._exchanged[1] - began, self._exchange_ns or self._exchanged[1] - began)
+        return exchange
+
+    def _agree(self, exchange: Exchange) -> bool:
+        """Follows the pace of all ranks from now on. Returns whether all peers agree, and no rank has a new tensor."""
+        pace, agree = exchange.result()
+        self._intervals, self._stride = pace.intervals, max(1, pace.stride)
+        self._due = self._run.step + max(1, min(pace.gap, self._period))
+        return agree
 
     def _note(self, step: int, left: bool = False) -> None:
         notes = self._verdicts.findings.notes
@@ -195,17 +228,8 @@ class ReplicaWatch:
 
     def close(self) -> None:
         """Ends the comparisons, and lets go of the model."""
-        self._tensors, self._pending = None, {}
+        self._tensors, self._pending, self._sent = None, [], None
 
     def refuse_if_tainted(self) -> None:
         """Called by one rank that has left its group; raises OSError if its state must not be saved."""
         self._verdicts.refuse_if_tainted()
-
-
-def _hashes(digests: dict[Piece, int], positions: dict[Name, int], count: int) -> list[int]:
-    """One for each grouping of the ranks."""
-    parts: list[list[tuple[str, str, float, int]]] = [[] for _ in range(count)]
-    for piece, digest in digests.items():
-        if piece.name in positions:
-            parts[positions[piece.name]].append((*piece.name, piece.begin, digest))
-    return [int.from_bytes(hashlib.blake2b(repr(sorted(part)).encode(), digest_size=7).digest(), "big") for part in parts]

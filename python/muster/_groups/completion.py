@@ -22,6 +22,7 @@ import torch
 import torch.distributed as dist
 
 from .._agent import nccl, nccl2, script
+from .._tensors import readback
 
 MODULUS = 2**31 - 1
 MULTIPLIER = 48271
@@ -121,8 +122,9 @@ def confirm() -> None:
     token = pow(MULTIPLIER, life.confirmations, MODULUS)  # NCCL's buffers may still hold an earlier sum
     total = torch.full((1,), token, dtype=torch.int64, device="cuda")
     dist.all_reduce(total)
+    readback.begin(total)
     arrived()
-    if total.item() != token * dist.get_world_size():
+    if readback.read(total).item() != token * dist.get_world_size():
         raise AbortedError("a rank on another host has left the group")
 
 

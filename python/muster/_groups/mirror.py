@@ -7,6 +7,7 @@ import ctypes
 import torch
 import torch.distributed as dist
 
+from .._tensors import readback
 from .signing import sign, verify
 from .transfer import received, there
 
@@ -38,10 +39,12 @@ class Mirror:
         return [verify(ctypes.string_at(each.data_ptr(), len(each))) for each in kept]
 
     def _pass_on(self, own: torch.Tensor, sizes: list[int]) -> list[torch.Tensor]:
-        own = own.to(there())
+        own = own.to(there(), non_blocking=True)
         rooms = [own.new_empty(size) for size in sizes]
         receives = [dist.P2POp(dist.irecv, room, sender) for room, sender in zip(rooms, self._senders)]
         for work in dist.batch_isend_irecv([*receives, dist.P2POp(dist.isend, own, self._keeper)]):
             work.wait()
+        for room in rooms:
+            readback.begin(room)
         received()
-        return [room.cpu() for room in rooms]
+        return list(map(readback.read, rooms))

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ctypes
+import hashlib
 import pickle
 from typing import Any
 
@@ -82,10 +83,27 @@ def gather(told: Any) -> list[Any]:
     return [_object(torch.cat(part)[:size]) for part, size in zip(parts, sizes)]
 
 
+def gather_alike(told: Any) -> list[Any]:
+    """As `gather`, for a large value that many ranks share. It travels once, and these ranks have one object in the result."""
+    prints = gather(fingerprint(told))
+    first: dict[bytes, int] = {}
+    for rank, each in enumerate(prints):
+        first.setdefault(each, rank)
+    if 2 * len(first) > len(prints):
+        return gather(told)
+    values = {each: spread_object(told, rank) for each, rank in first.items()}
+    return [values[each] for each in prints]
+
+
+def fingerprint(value: Any) -> bytes:
+    """Of plain values."""
+    return hashlib.blake2b(repr(value).encode(), digest_size=16).digest()
+
+
 def _gather_bytes(own: torch.Tensor, room: int) -> list[torch.Tensor]:
     padded = own.new_zeros(room, device=there())
     padded[: own.numel()] = own
     heard = [torch.empty_like(padded) for _ in range(dist.get_world_size())]
     dist.all_gather(heard, padded)
     received()
-    return [raw.cpu() for raw in heard]
+    return list(torch.stack(heard).cpu())

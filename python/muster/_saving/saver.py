@@ -54,7 +54,7 @@ class Saver:
         self._path = agent.welcome["controlPage"] + ".state"
         self._file = self._tensors()
         self._saved: tuple[int, int] | None = None  # generation and step of the newest
-        self._staging: Staging | None = Staging()  # None: there is no pinned memory
+        self._staging: Staging | None = Staging()  # None: CUDA cannot copy to the file
         self._copied = threading.Event()  # the state may change
         self._copied.set()
         self._handing: threading.Thread | None = None
@@ -182,22 +182,23 @@ class Saver:
 
     def _begin_copy(self, found: dict[str, Any], run: Any) -> Staging | None:
         try:
-            if self._staging:
-                self._staging.begin(found, run.state.steady())
+            rooms = self._file.places(found) if self._staging else None
+            if self._staging and rooms:
+                self._staging.begin(found, run.state.steady(), rooms)
+                return self._staging
         except RuntimeError as problem:
             self._staging = None
-            print(f"cannot copy snapshots through pinned memory, so steps wait for them: {problem}", file=sys.stderr, flush=True)
-        return self._staging
+            print(f"the GPU cannot copy snapshots while it computes, so steps wait for them: {problem}", file=sys.stderr, flush=True)
+        return None
 
     def _finish_copy(self, staging: Staging, snapshot: tuple[int, int, int, int, int, int]) -> None:
         """On a thread of its own."""
         try:
             try:
-                found = staging.finish()
+                is_whole = staging.finish()
             finally:
                 self._copied.set()
-            if found is not None:
-                self._file.write(found)
+            if is_whole:
                 self._saved = snapshot[:2]
                 self._keep(*snapshot)
                 return

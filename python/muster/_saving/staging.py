@@ -1,4 +1,4 @@
-"""Copies a state from the GPU to pinned memory, concurrently with the next step's forward and backward passes."""
+"""Copies a state from the GPU to the state file, concurrently with the next step's forward and backward passes."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ def on_gpu(found: dict[str, Any]) -> bool:
 
 
 class Staging:
-    """One copy is under way at most. Its pinned memory is kept for the next.
+    """One copy is under way at most.
 
     Tensors that only an update changes are copied on a stream of their own, so the update has to wait for `finish`. All
     others, such as running means, are copied on the current stream, ahead of the step that changes them.
@@ -25,55 +25,41 @@ class Staging:
     def __init__(self) -> None:
         self._stream: Any = None
         self._done: Any = None
-        self._pinned: dict[str, torch.Tensor] = {}
-        self._copies: dict[str, Any] = {}
         self._concurrent: list[tuple[str, torch.Tensor, int]] = []  # with their versions; keeps their memory allocated
         self._changing: set[str] = set()  # names of tensors that were written to during a copy
 
     @torch.no_grad()
-    def begin(self, found: dict[str, Any], steady: Iterable[Any]) -> None:
+    def begin(self, found: dict[str, Any], steady: Iterable[Any], rooms: dict[str, torch.Tensor]) -> None:
         """Returns without waiting for the GPU.
 
-        steady: tensors that are not expected to change before the next update"""
+        steady: tensors that are not expected to change before the next update
+        rooms: by name, in memory that is registered with CUDA"""
         places = {_storage(tensor) for tensor in steady if tensor.is_cuda}
         tensors = {name: _tensor(value) for name, value in found.items()}
-        self._pinned = {name: self._room(name, tensor) for name, tensor in tensors.items() if tensor.is_cuda}
         current = torch.cuda.current_stream()
         self._concurrent = []
-        for name, pinned in self._pinned.items():
-            tensor = tensors[name]
+        for name, tensor in tensors.items():
             if tensor.device == current.device and name not in self._changing and _storage(tensor) in places:
                 self._concurrent.append((name, tensor, tensor._version))
             else:
-                pinned.copy_(tensor, non_blocking=tensor.device == current.device)
+                rooms[name].copy_(tensor, non_blocking=tensor.device == current.device)
         if self._stream is None or self._stream.device != current.device:
             self._stream = torch.cuda.Stream()
         self._stream.wait_stream(current)
         with torch.cuda.stream(self._stream):
             for name, tensor, _ in self._concurrent:
-                self._pinned[name].copy_(tensor, non_blocking=True)
+                rooms[name].copy_(tensor, non_blocking=True)
         self._done = self._stream.record_event(torch.cuda.Event(blocking=True))
-        copies = {name: self._pinned[name] if tensor.is_cuda else tensor.clone() for name, tensor in tensors.items()}
-        self._copies = {
-            name: Part(copies[name], value.shape, value.offset) if isinstance(value, Part) else copies[name]
-            for name, value in found.items()
-        }
 
-    def finish(self) -> dict[str, Any] | None:
-        """Waits for the copy, on any thread. Returns None if a tensor was written to meanwhile; later copies take that
+    def finish(self) -> bool:
+        """Waits for the copy, on any thread. Returns False if a tensor was written to meanwhile; later copies take that
         tensor on the current stream."""
         with torch.cuda.device(self._stream.device):
             self._done.synchronize()
         written = {name for name, tensor, version in self._concurrent if tensor._version != version}
         self._changing |= written
-        copies, self._copies, self._concurrent = self._copies, {}, []
-        return None if written else copies
-
-    def _room(self, name: str, tensor: torch.Tensor) -> torch.Tensor:
-        known = self._pinned.get(name)
-        if known is not None and (known.shape, known.dtype) == (tensor.shape, tensor.dtype):
-            return known
-        return torch.empty(tensor.shape, dtype=tensor.dtype, pin_memory=True)
+        self._concurrent = []
+        return not written
 
 
 def _tensor(value: Any) -> torch.Tensor:

@@ -14,6 +14,7 @@ from typing import Any, NamedTuple
 
 import torch
 
+from .._tensors import readback
 from .._tensors.parts import Part
 from .._tensors.tensors import as_bytes
 
@@ -54,7 +55,7 @@ class _Pickler(pickle.Pickler):
     def reducer_override(self, value: Any) -> Any:
         if type(value) not in (torch.Tensor, torch.nn.Parameter) or value.layout != torch.strided:
             return NotImplemented
-        raw = as_bytes(value).cpu()
+        raw = as_bytes(readback.read(value))
         content = bytes((ctypes.c_char * raw.numel()).from_address(raw.data_ptr())) if raw.numel() else b""
         return _tensor, (content, str(value.dtype)[len("torch.") :], tuple(value.shape), value.is_cuda)
 

@@ -9,18 +9,20 @@ too: those of trained parameters in the first steps, and then as often as fits i
 from __future__ import annotations
 
 import copy
+import itertools
 import time
+from operator import attrgetter, methodcaller
 from typing import Any
 
 import torch
 
 from .._tensors.memory import has_size
-from .._tensors.parts import stored
+from .._tensors.parts import DTensor, stored
 from .added_groups import truncate
 
 SMALL_BYTES = 1 << 20
 CHECKED_STEPS = 2
-CHECKSUM_SHARE = 0.01  # of the time
+CHECKSUM_SHARE = 0.002  # of the time
 
 _INTEGERS = {1: torch.uint8, 2: torch.int16, 4: torch.int32, 8: torch.int64}
 
@@ -30,7 +32,7 @@ class _Point:
 
     def __init__(self, layers: list[torch.nn.Module], optimizers: list[torch.optim.Optimizer]) -> None:
         self._layers, self._optimizers = layers, optimizers
-        self._modes = [layer.training for layer in layers]
+        self._modes = list(map(attrgetter("training"), layers))
         self._settings = [
             [{k: v.clone() if torch.is_tensor(v) else v for k, v in group.items() if k != "params"} for group in optimizer.param_groups]
             for optimizer in optimizers
@@ -81,6 +83,7 @@ class Rollback:
         self._optimizers = optimizers
         trained = {p: None for optimizer in optimizers for group in optimizer.param_groups for p in group["params"]}
         self._parameters = list({**{p: None for module in modules for p in module.parameters()}, **trained})
+        self._has_shards = any(isinstance(p, DTensor) for p in self._parameters)
         # Positions in `_watched`:
         self.moving: set[int] = set()  # of tensors that change before the update
         self._untrained = {i for i, p in enumerate(self._parameters) if p not in trained}  # no optimizer has them
@@ -98,9 +101,10 @@ class Rollback:
     @torch.no_grad()
     def take(self) -> None:
         """A step begins."""
-        buffers = [b for layer in self._layers if layer._buffers for b in layer._buffers.values() if b is not None]
+        buffers = [b for of in self._buffers() for b in of.values() if b is not None]
         large = [b for b in buffers if b.numel() * b.element_size() > SMALL_BYTES]
-        self._watched = [stored(tensor) for tensor in self._parameters + large]
+        parameters = list(map(stored, self._parameters)) if self._has_shards else self._parameters
+        self._watched = [*parameters, *map(stored, large)]
         before, self._versions = self._versions, _versions(self._watched)
         if len(before) != len(self._versions):
             self._steps, self._sums = 0, []
@@ -119,6 +123,9 @@ class Rollback:
         self._before_tail = None
         self._take_copies()
 
+    def _buffers(self) -> list[dict[str, Any]]:
+        return list(filter(None, map(attrgetter("_buffers"), self._layers)))
+
     def take_settings(self) -> None:
         """Only training modes and hyperparameters are put back until the next `take`."""
         self._point, self._forgotten = _Point(self._layers, self._optimizers), False
@@ -126,7 +133,7 @@ class Rollback:
     def _take_copies(self) -> None:
         self.take_settings()  # frees the former copies first
         point = self._point
-        point.buffers = [(layer._buffers, dict(layer._buffers)) for layer in self._layers if layer._buffers]
+        point.buffers = [(of, dict(of)) for of in self._buffers()]
         small = [b for _, of in point.buffers for b in of.values() if b is not None and b.numel() * b.element_size() <= SMALL_BYTES]
         point.copies = [(t, t.clone()) for t in small + [self._watched[i] for i in self.moving if i < len(self._watched)]]
         point.extra_states = [(layer, copy.deepcopy(layer.get_extra_state())) for layer in self._extras]
@@ -180,7 +187,7 @@ class Rollback:
         began = time.monotonic()
         before, self._sums = self._sums, [checksum(tensor) for tensor in self._watched]
         if before:
-            self._constant = {i for i in self._constant if _same(before[i], self._sums[i])}
+            self._constant -= _differing({i: (before[i], self._sums[i]) for i in self._constant})
         if torch.cuda.is_initialized():
             torch.cuda.current_stream().synchronize()
         self._due = began + 2 * (time.monotonic() - began) / CHECKSUM_SHARE
@@ -207,16 +214,15 @@ class Rollback:
         """Among the tensors that have no copy.
 
         summed: positions whose checksums are up to date"""
-        changed = set()
+        changed, sums = set(), {}
         for i, tensor in enumerate(self._watched):
             if i in self.moving:
                 continue
             if i in summed and self._sums[i] is not None:
-                if not _same(self._sums[i], checksum(tensor)):
-                    changed.add(i)
+                sums[i] = self._sums[i], checksum(tensor)
             elif _version(tensor) != self._versions[i]:
                 changed.add(i)
-        return changed
+        return changed | _differing(sums)
 
     @torch.no_grad()
     def put_back(self) -> bool:
@@ -274,7 +280,7 @@ def _is_plain(tensor: torch.Tensor) -> bool:
 def _versions(tensors: list[torch.Tensor]) -> list[tuple[int, int]]:
     """As `_version` of each, without a call for each."""
     try:
-        return [(tensor._version, tensor.data_ptr()) for tensor in tensors]
+        return list(zip(map(attrgetter("_version"), tensors), map(methodcaller("data_ptr"), tensors)))
     except (RuntimeError, ValueError):
         return [_version(tensor) for tensor in tensors]
 
@@ -300,5 +306,14 @@ def as_integers(tensor: torch.Tensor) -> torch.Tensor | None:
     return tensor.detach().view(integers)
 
 
-def _same(one: torch.Tensor | None, other: torch.Tensor | None) -> bool:
-    return one is None or other is None or (one.dtype == other.dtype and one.item() == other.item())
+def _differing(pairs: dict[int, tuple[Any, Any]]) -> set[int]:
+    """The keys of the checksums that differ. It waits once for each device and type."""
+    known = {key: pair for key, pair in pairs.items() if pair[0] is not None and pair[1] is not None}
+    alike: dict[Any, list[int]] = {}
+    for key, (one, other) in known.items():
+        alike.setdefault((one.dtype, other.dtype, one.device, other.device), []).append(key)
+    found: set[int] = set()
+    for (dtype, other_dtype, _, device), keys in alike.items():
+        ones, others = (torch.stack([known[key][side] for key in keys]) for side in (0, 1))
+        found.update(keys if dtype != other_dtype else itertools.compress(keys, (ones.to(device) != others).tolist()))
+    return found

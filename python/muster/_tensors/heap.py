@@ -1,7 +1,7 @@
-"""Keeps page faults out of the recovery of a large model on CPUs, where they take longer than the copies and the step.
+"""Keeps page faults out of the steps and the recovery of a large model on CPUs.
 
-glibc returns freed gradients and buckets to the kernel, and faults them in again 4 KiB at a time. So from a recovery on, the
-heap is not trimmed, and it grows into address space that is marked for huge pages. A GPU's caching allocator needs no such help.
+glibc returns freed gradients and buckets to the kernel, and faults them in again 4 KiB at a time. So the heap is not trimmed, and
+in a recovery it grows into address space that is marked for huge pages. A GPU's caching allocator needs no such help.
 A spare faults its heap in while it waits, if that takes under a third of the available memory.
 """
 
@@ -11,11 +11,11 @@ import contextlib
 import ctypes
 import os
 from collections.abc import Callable, Iterator
-from pathlib import Path
 from typing import Any
 
 import torch
 
+from .host_memory import available_bytes
 from .memory import advise_huge_pages, size_of
 from .parts import stored
 
@@ -28,12 +28,6 @@ LOOK_SECONDS = 0.5
 PIECE_BYTES = 16 << 20  # that a spare faults in before it looks for a command again
 PREPARED_MODELS = 5  # the reserve without temporaries
 AVAILABLE_SHARE_MAX = 1 / 3  # that a spare takes; snapshots may need the rest
-
-# The mount, limit and usage of cgroup v2 and v1, by the controllers that /proc/self/cgroup names.
-CGROUP_FILES = {
-    "": ("/sys/fs/cgroup", "memory.max", "memory.current"),
-    "memory": ("/sys/fs/cgroup/memory", "memory.limit_in_bytes", "memory.usage_in_bytes"),
-}
 
 # As in malloc.h, with glibc's default number of mappings and the highest threshold that it would choose.
 M_TRIM_THRESHOLD, M_MMAP_THRESHOLD, M_MMAP_MAX = -1, -3, -4
@@ -56,6 +50,12 @@ class Heap:
     def note(self, parameters: list[torch.Tensor]) -> None:
         """These are trained."""
         self._model_bytes = sum(size_of(p) for p in map(stored, parameters) if p.device.type == "cpu")
+        if self._model_bytes >= MODEL_BYTES_MIN and self._libc:
+            self._stop_trimming()
+
+    def _stop_trimming(self) -> None:
+        self._libc.mallopt(M_TRIM_THRESHOLD, -1)
+        self._libc.mallopt(M_MMAP_THRESHOLD, MAPPED_BYTES_MIN)
 
     def prepare(self, is_wanted: Callable[[float], bool]) -> None:
         """In a new process; returns when it is wanted, or has nothing more to do.
@@ -66,7 +66,7 @@ class Heap:
                 return
         model_bytes = self._hinted()
         size = PREPARED_MODELS * model_bytes
-        if not size or is_wanted(LOOK_SECONDS) or size > AVAILABLE_SHARE_MAX * _available_bytes():
+        if not size or is_wanted(LOOK_SECONDS) or size > AVAILABLE_SHARE_MAX * (available_bytes() or 0):
             return
         with self._reserved(RESERVED_MODELS * model_bytes) as room:
             for piece in range(room, room + size, PIECE_BYTES) if room else ():
@@ -101,8 +101,7 @@ class Heap:
             yield 0
             return
         self._keeps = True
-        self._libc.mallopt(M_TRIM_THRESHOLD, -1)
-        self._libc.mallopt(M_MMAP_THRESHOLD, MAPPED_BYTES_MIN)
+        self._stop_trimming()
         self._libc.mallopt(M_MMAP_MAX, 0)  # DDP's first bucket has the size of the model
         room = self._libc.malloc(size)
         try:
@@ -124,25 +123,6 @@ class Heap:
                 return int(file.read())
         except (OSError, ValueError):
             return 0
-
-
-def _available_bytes() -> int:
-    """On the host, and below the limits of this process's control groups."""
-    try:
-        lines = Path("/proc/meminfo").read_text(encoding="ascii").splitlines()
-        rooms = [sum(int(line.split()[1]) << 10 for line in lines if line.startswith("MemAvailable:"))]
-        groups = [line.split(":", 2) for line in Path("/proc/self/cgroup").read_text(encoding="utf-8").splitlines()]
-    except OSError:
-        return 0
-    for _, controllers, path in groups:
-        if controllers not in CGROUP_FILES:
-            continue
-        root, *names = CGROUP_FILES[controllers]
-        for level in (Path(path), *Path(path).parents):
-            with contextlib.suppress(OSError, ValueError):  # not mounted here, or "max"
-                limit, used = (int(Path(f"{root}{level}", name).read_text(encoding="ascii")) for name in names)
-                rooms.append(limit - used)
-    return min(rooms)
 
 
 def _glibc() -> Any:

@@ -80,7 +80,10 @@ def leaves(value, name=""):
 
 
 def pack(rest):
-    return torch.frombuffer(bytearray(pickle.dumps(rest)), dtype=torch.uint8)
+    """Padded, because a snapshot whose size changes is allocated again."""
+    content = bytearray(pickle.dumps(rest))
+    unit = max(1 << 10, 1 << max(0, len(content).bit_length() - 3))
+    return torch.frombuffer(content + bytes(-len(content) % unit), dtype=torch.uint8)
 
 
 def unpack(tensor):

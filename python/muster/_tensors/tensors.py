@@ -4,6 +4,7 @@ metadata what it is a part of."""
 
 from __future__ import annotations
 
+import errno
 import itertools
 import json
 import mmap
@@ -15,7 +16,9 @@ import torch
 
 from .coalescing import batches, elements, join_into
 from .garbage_collection import without_collector
+from .host_memory import available_bytes
 from .parts import Part
+from .registration import Registration
 
 # By their names in safetensors. PyTorch has some of them only in newer versions.
 NAMES = {
@@ -43,6 +46,9 @@ TYPES = {getattr(torch, name): word for word, name in NAMES.items() if hasattr(t
 DTYPES = {word: dtype for dtype, word in TYPES.items()}
 LENGTH = struct.Struct("<Q")
 
+SPARED_BYTES = 256 << 20  # of the host's or the container's memory, which a file in shared memory leaves to the ranks
+PIECE_BYTES = 32 << 20  # that are taken at once, since the other ranks of the host take theirs at the same time
+
 
 def plain(tensor: torch.Tensor) -> torch.Tensor:
     """The same, or what safetensors has a name for: of other complex numbers a dimension more, with the
@@ -66,10 +72,9 @@ class TensorFile:
         self._disk = disk  # folder; None: shared memory only
         self._map: mmap.mmap | None = None
         self._layout: _Layout | None = None  # most states have the same one each time
+        self._registration: Registration | None = None  # of the map
 
-    @without_collector()
-    def write(self, found: dict[str, Any]) -> None:
-        """found: by name, each as `split` gives it."""
+    def _lay_out(self, found: dict[str, Any]) -> tuple[mmap.mmap, _Layout, dict[str, torch.Tensor]]:
         parts = {name: _text(part) for name, part in found.items() if isinstance(part, Part)}
         tensors = {name: own.tensor if name in parts else own for name, own in found.items()}
         kinds = [(name, tensor.dtype, tensor.shape) for name, tensor in tensors.items()]
@@ -78,8 +83,30 @@ class TensorFile:
         head = self._layout.head
         memory = self._room(len(head) + self._layout.size)
         memory[: len(head)] = head
-        at = len(head)
-        for names, dtype, count, size in self._layout.batches:
+        return memory, self._layout, tensors
+
+    @without_collector()
+    def places(self, found: dict[str, Any]) -> dict[str, torch.Tensor] | None:
+        """Instead of `write`: the place of each tensor, to which a GPU can copy directly. None while the file lies on disk.
+        Raises RuntimeError if CUDA cannot use the memory."""
+        memory, layout, tensors = self._lay_out(found)
+        if os.path.islink(self._path):
+            return None
+        self._registration = self._registration or Registration(memory)
+        places, at = {}, len(layout.head)
+        for names, dtype, count, size in layout.batches:
+            flat = torch.frombuffer(memory, dtype=dtype, count=count, offset=at) if count else torch.empty(0, dtype=dtype)
+            pieces = flat.split([tensors[name].numel() for name in names])
+            places.update({name: piece.view(tensors[name].shape) for name, piece in zip(names, pieces)})
+            at += size
+        return places
+
+    @without_collector()
+    def write(self, found: dict[str, Any]) -> None:
+        """found: by name, each as `split` gives it."""
+        memory, layout, tensors = self._lay_out(found)
+        at = len(layout.head)
+        for names, dtype, count, size in layout.batches:
             if count:
                 flat = torch.frombuffer(memory, dtype=dtype, count=count, offset=at)
                 join_into(flat, [tensors[name] for name in names])
@@ -87,10 +114,10 @@ class TensorFile:
 
     def _room(self, size: int) -> mmap.mmap:
         if self._map is None or len(self._map) != size or not os.path.exists(self._path):
-            self._map = None
+            self._map = self._registration = None
             remove(self._path)  # somebody may still look at the former
             try:
-                self._map = _made(self._path, size)
+                self._map = _made(self._path, size, in_memory=self._disk is not None)
             except OSError as problem:
                 if self._disk is None or isinstance(problem, FileNotFoundError):  # the agent recreates a deleted folder
                     raise
@@ -102,10 +129,15 @@ class TensorFile:
         return self._map
 
 
-def _made(path: str, size: int) -> mmap.mmap:
+def _made(path: str, size: int, in_memory: bool = False) -> mmap.mmap:
+    """in_memory: the pages count against the memory limit, and taking too many would end in an OOM kill"""
     with open(path, "x+b") as file:
         try:
-            os.posix_fallocate(file.fileno(), 0, size)  # a write without room ends the process
+            for at in range(0, size, PIECE_BYTES):
+                available = available_bytes() if in_memory and size > PIECE_BYTES else None
+                if available is not None and size - at + SPARED_BYTES > available:
+                    raise OSError(errno.ENOMEM, os.strerror(errno.ENOMEM), path)
+                os.posix_fallocate(file.fileno(), at, min(PIECE_BYTES, size - at))  # a write without room ends the process
             return mmap.mmap(file.fileno(), size)
         except OSError:
             os.unlink(path)

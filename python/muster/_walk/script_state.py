@@ -25,7 +25,7 @@ from .graph import OBJECTS_MAX, Graph, Roots
 from .nodes import Attributes, RandomState
 from .sweep import Slot, Sweep
 
-DEEP_SHARE = 0.005  # of the time
+DEEP_SHARE = 0.002  # of the time
 FILES_MAX = 64
 NAMES_MAX = 5
 STATE_LOST = "state-lost"  # as in the Java class Anomaly

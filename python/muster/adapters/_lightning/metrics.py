@@ -16,6 +16,12 @@ CONNECTOR = ("_callback_metrics", "_logged_metrics", "_progress_bar_metrics", "_
 JOINS = {"dim_zero_sum": torch.add, "dim_zero_max": torch.maximum, "dim_zero_min": torch.minimum}
 
 
+def step_tensors(trainer: Any) -> list[torch.Tensor]:
+    """Those that `self.log` has changed, among others."""
+    held = [vars(result).get(name) for result in trainer.fit_loop.epoch_loop._results.values() for name in RESULT_TENSORS]
+    return [each for each in held if isinstance(each, torch.Tensor)]
+
+
 class Metrics:
     """Of this rank. The results of a validation need no record, because one that is cut short begins again."""
 

@@ -11,9 +11,11 @@ from collections.abc import Callable
 from typing import Any
 
 from ..._patching import Patches
+from ..._tensors import readback
 from ...run import Run
 from .batches import Batches
 from .hooks import versions
+from .metrics import step_tensors
 from .own_state import OwnState
 from .package import Package
 
@@ -52,7 +54,7 @@ class Steps:
         patches.wrap(epoch.val_loop, "run", self._validate)
         patches.skip(epoch, "_broadcast_sigterm_tensor")  # a collective in each batch; Muster ends the run at a step
         self._run.skipping.loss_ahead = lambda: self._mean_loss(self._ahead)
-        if self._automatic and (self._wants_batch or self._run.skipping.acts):
+        if self._automatic:
             patches.wrap(epoch.automatic_optimization, "_training_step", self._training_step)
         if not self._automatic and len(self._trainer.optimizers) > 1:
             patches.wrap(self._trainer.strategy, "optimizer_step", self._optimizer_step)
@@ -82,6 +84,9 @@ class Steps:
     def _training_step(self, plain: Callable[..., Any], *arguments: Any) -> Any:
         """The outputs have to be in the record that is written during the backward pass."""
         result = plain(*arguments)
+        if self._run.device.type == "cuda":
+            for tensor in (*step_tensors(self._trainer), *([] if result.loss is None else [result.loss])):
+                readback.begin(tensor)
         if self._wants_batch:
             self._own.outputs = {} if result.loss is None else result.asdict()
         self._ahead = self._losses if result.loss is None else [*self._losses, result.loss]
@@ -114,7 +119,7 @@ class Steps:
     def _mean_loss(self, losses: list[Any]) -> float | None:
         """Lightning has divided each by the number of batches that it accumulates."""
         share = self._trainer.accumulate_grad_batches / len(losses) if losses else 0
-        return sum(float(each.mean()) for each in losses) * share if losses else None
+        return sum(float(readback.read(each).mean()) for each in losses) * share if losses else None
 
     def _gradient_versions(self) -> list[Any]:
         if self._automatic or len(self._trainer.optimizers) == 1:

@@ -8,6 +8,8 @@ from typing import Any, Callable
 import numpy
 import torch
 
+from ..._tensors import readback
+
 
 class RankSums:
     """The running loss and the floating-point operations.
@@ -31,7 +33,7 @@ class RankSums:
         self.operations += float(self._counted)
         loss = plain(model, inputs, *arguments, **named)
         self._ahead = None
-        self._losses.append(loss.detach())
+        self._losses.append(readback.begin(loss.detach()))
         return loss
 
     def floating_point_ops(self, _: Any) -> float:
@@ -39,15 +41,15 @@ class RankSums:
         return self._counted
 
     def backward(self, plain: Callable[..., Any], loss: torch.Tensor, **named: Any) -> Any:
-        self._ahead = loss.detach()
+        self._ahead = readback.begin(loss.detach())
         return plain(loss, **named)
 
     def loss(self) -> float:
         """With the bits of Trainer's sum."""
-        for each in map(float, self._losses):
+        for each in map(float, map(readback.read, self._losses)):
             self._loss, self._step_loss = self._added(each), self._step_loss + each
         self._losses = []
-        return self._loss if self._ahead is None else self._added(float(self._ahead))
+        return self._loss if self._ahead is None else self._added(float(readback.read(self._ahead)))
 
     def step_loss(self) -> float:
         self.loss()

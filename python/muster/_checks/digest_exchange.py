@@ -1,0 +1,74 @@
+"""The one collective by which replicas are compared: a maximum over a few numbers, whatever the number of replicas."""
+
+from __future__ import annotations
+
+import hashlib
+from typing import NamedTuple
+
+import torch
+import torch.distributed as dist
+
+from .._tensors import readback
+from .digests import Name, Piece
+from .peers import Peers
+
+ABSENT = -(1 << 62)
+
+
+class Pace(NamedTuple):
+    """What a rank asks for, or all ranks together. All but `intervals` are in steps.
+
+    intervals: between the snapshots of a rank. Of more than two, only the shortest and the longest come through
+    gap: until the next exchange
+    stride: between two notes of a small state, or two slices of a large one
+    """
+
+    intervals: frozenset[int]
+    gap: int
+    stride: int
+
+
+class Seat:
+    """This rank's place in the exchanges, until the peers change. Each set of peers has a slot for its highest and lowest hash.
+
+    compared: as `Peers.of`
+    """
+
+    def __init__(self, peers: Peers, rank: int) -> None:
+        self.compared: dict[Name, int] = peers.of(rank)
+        sets = [(at, label) for at, labels in enumerate(peers.groupings) for label in peers.sets(labels)]
+        self.slots = len(sets)
+        self.slot_of = {at: slot for slot, (at, label) in enumerate(sets) if peers.groupings[at][rank] == label}
+
+    def hashes(self, digests: dict[Piece, int]) -> dict[int, int]:
+        """By slot."""
+        parts: dict[int, list[tuple[str, str, float, int]]] = {slot: [] for slot in self.slot_of.values()}
+        for piece, digest in digests.items():
+            if piece.name in self.compared:
+                parts[self.slot_of[self.compared[piece.name]]].append((*piece.name, piece.begin, digest))
+        return {slot: _hash(sorted(part)) for slot, part in parts.items()}
+
+
+class Exchange:
+    """All ranks begin one together. It does not wait for a GPU."""
+
+    def __init__(self, seat: Seat, digests: dict[Piece, int], pace: Pace, device: torch.device) -> None:
+        self.digests = digests
+        is_new = any(piece.name not in seat.compared for piece in digests)
+        head = [max(pace.intervals, default=ABSENT), -min(pace.intervals, default=-ABSENT), -pace.gap, pace.stride, is_new]
+        own = head + [ABSENT] * (2 * seat.slots)
+        for slot, value in seat.hashes(digests).items():
+            own[len(head) + 2 * slot : len(head) + 2 * slot + 2] = value, -value
+        self._highest = torch.tensor(own, dtype=torch.int64).to(device, non_blocking=True)
+        dist.all_reduce(self._highest, dist.ReduceOp.MAX)
+        readback.begin(self._highest)
+
+    def result(self) -> tuple[Pace, bool]:
+        """Once the collective has arrived. The flag says that all peers agree, and that no rank has a new tensor."""
+        longest, shortest, gap, stride, is_new, *hashes = readback.read(self._highest).tolist()
+        intervals = frozenset() if longest == ABSENT else frozenset((longest, -shortest))
+        return Pace(intervals, -gap, stride), not is_new and not any(map(sum, zip(hashes[::2], hashes[1::2])))
+
+
+def _hash(value: object) -> int:
+    return int.from_bytes(hashlib.blake2b(repr(value).encode(), digest_size=7).digest(), "big")

@@ -1,0 +1,36 @@
+"""How much memory this process may still take. The Java class HostMemory finds the same for the agent."""
+
+from __future__ import annotations
+
+import contextlib
+from pathlib import Path
+
+# The mount, limit, usage and reclaimable cache of cgroup v2 and v1, by the controllers that /proc/self/cgroup names.
+CGROUP_FILES = {
+    "": ("sys/fs/cgroup", "memory.max", "memory.current", "inactive_file"),
+    "memory": ("sys/fs/cgroup/memory", "memory.limit_in_bytes", "memory.usage_in_bytes", "total_inactive_file"),
+}
+
+
+def available_bytes(root: Path = Path("/")) -> int | None:
+    """On the host, and below the limits of this process's control groups; None if nothing can be read."""
+    rooms, groups = [], []
+    with contextlib.suppress(OSError, ValueError):
+        rooms.append(_field(root / "proc/meminfo", "MemAvailable:") << 10)
+    with contextlib.suppress(OSError):
+        groups = [line.split(":", 2) for line in (root / "proc/self/cgroup").read_text(encoding="utf-8").splitlines()]
+    for _, controllers, path in groups:
+        if controllers not in CGROUP_FILES:
+            continue
+        mount, limit, usage, cache = CGROUP_FILES[controllers]
+        for level in (Path(path), *Path(path).parents):
+            folder = Path(f"{root / mount}{level}")
+            with contextlib.suppress(OSError, ValueError):  # not mounted here, or "max"
+                room = int((folder / limit).read_bytes()) - int((folder / usage).read_bytes())
+                rooms.append(room + _field(folder / "memory.stat", cache))
+    return min(rooms, default=None)
+
+
+def _field(file: Path, name: str) -> int:
+    fields = dict(line.split()[:2] for line in file.read_text(encoding="ascii").splitlines())
+    return int(fields.get(name, ""))

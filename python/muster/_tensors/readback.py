@@ -1,0 +1,58 @@
+"""Reads small tensors from a GPU without waiting for the work that was queued after them.
+
+`tensor.cpu()` waits until the stream is empty, and the GPU then idles until the next kernel is launched.
+"""
+
+from __future__ import annotations
+
+import weakref
+from typing import Any, NamedTuple
+
+import torch
+
+from .memory import is_same, size_of
+
+BYTES_MAX = 1 << 20
+
+
+class _Copy(NamedTuple):
+    """source: removes the copy when the tensor is freed"""
+
+    source: Any
+    version: int
+    on_host: torch.Tensor
+    done: Any
+
+
+_copies: dict[int, _Copy] = {}  # by the address of the elements, so that a detached tensor finds its copy too
+
+
+def begin(tensor: torch.Tensor) -> torch.Tensor:
+    """Queues a copy of the tensor's present value, and returns the tensor."""
+    if _can_copy(tensor) and _copy_of(tensor) is None:
+        key = tensor.data_ptr()
+        on_host = tensor.detach().to("cpu", non_blocking=True)
+        done = torch.cuda.current_stream(tensor.device).record_event()
+        _copies[key] = _Copy(weakref.ref(tensor, lambda _: _copies.pop(key, None)), tensor._version, on_host, done)
+    return tensor
+
+
+def read(tensor: torch.Tensor) -> torch.Tensor:
+    """As `tensor.cpu()`. After `begin`, it waits only for that copy, unless the tensor has changed since."""
+    copy = _copy_of(tensor)
+    if copy is None:
+        return tensor.cpu()
+    if not copy.done.query():
+        copy.done.synchronize()
+    return copy.on_host
+
+
+def _can_copy(tensor: torch.Tensor) -> bool:
+    is_plain = tensor.is_cuda and type(tensor) is torch.Tensor and tensor.layout == torch.strided and not tensor.is_inference()
+    return is_plain and hasattr(tensor, "_version") and 0 < size_of(tensor) <= BYTES_MAX
+
+
+def _copy_of(tensor: torch.Tensor) -> _Copy | None:
+    copy = _copies.get(tensor.data_ptr()) if _can_copy(tensor) else None
+    source = copy.source() if copy else None
+    return copy if copy and source is not None and is_same(source, tensor) and copy.version == source._version == tensor._version else None
