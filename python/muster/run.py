@@ -82,7 +82,7 @@ class Run:
         self.own = None  # the state of this rank alone
         self.script_state = None  # of the script's own objects, under an adapter
         self.before_steps = lambda: None
-        self.step_down = None  # restarts the script as a whole, given the reason; under an adapter
+        self.step_down: Any = None  # restarts the script as a whole, given the reason; under an adapter
         self.is_new_start = False  # the state is from before the user has started the run again
         self.left = False  # the training function
         self._cached = []

@@ -211,4 +211,17 @@ class Settings(Habit):
         return self.call(step)
 
 
+class GrowingDataset(Habit):
+    class Replay(torch.utils.data.Dataset):
+        def __init__(self):
+            self.rows = []
+
+    def __init__(self, model):
+        self.replay = self.Replay()
+
+    def forward(self, model, step, rank):
+        self.replay.rows.append(step + rank)
+        return 1 + sum(self.replay.rows) / 100
+
+
 ALL = Habit.__subclasses__()

@@ -337,6 +337,20 @@ def test_a_loop_restores_containers_without_their_own_methods():
     assert config == {"steps": 1}
 
 
+def test_a_loop_restores_an_iterator_beyond_the_end_that_its_list_has_in_a_new_process():
+    def recorder(queue):
+        inventory = Inventory(())
+        inventory.add("queue", queue)
+        return Recorder(inventory, lambda loader: None)
+
+    queue = [1]
+    former, turns = recorder(queue), iter(queue)
+    queue += [2, 3]
+    assert (next(turns), next(turns)) == (1, 2)
+    (restored,) = recorder([1]).loads(former.dumps([{"turns": turns}]), torch.device("cpu"))
+    assert list(restored["turns"]) == [3]
+
+
 def test_a_sweep_asks_few_of_many_samples_and_still_finds_each_change():
     data = [{"x": torch.zeros(2), "tokens": [0] * 100} for _ in range(500)]
     graph = Graph(Roots({"data": data}, loop=__name__))

@@ -53,6 +53,7 @@ class Roots(NamedTuple):
     pinned: likewise, attributes that are state although the framework assigns them
     settings: objects of the framework, whose numbers count if the script's code assigns an attribute of that name
     loop: the module whose variables the adapter has, with those of the running functions
+    held: by path, what these variables lead to and the adapter does not record, such as a closure
     """
 
     objects: Mapping[str, Any]
@@ -63,6 +64,7 @@ class Roots(NamedTuple):
     pinned: Mapping[str, Collection[str]] = types.MappingProxyType({})
     settings: Collection[str] = ()
     loop: str | None = None
+    held: Mapping[str, Any] = types.MappingProxyType({})
 
 
 class Graph:
@@ -100,6 +102,7 @@ class Graph:
         self._waiting += [(f"<optimizer {number}>", each, None) for number, each in enumerate(roots.optimizers)]
         self._drain()
         self._add_modules(roots.loop)
+        self._waiting += [(path, each, None) for path, each in roots.held.items()]
         self._drain()
         if not roots.loop:
             self._add_frames()

@@ -19,6 +19,7 @@ from torch.utils.data import Dataset, Sampler
 from ..._state import rng
 from ..._state.perrank import _is_metric
 from ..._tensors.memory import size_of
+from ..._walk.nodes import attributes_of
 from ..._walk.ownership import declared_stateless
 from . import passes
 
@@ -28,12 +29,14 @@ CODE = (type, types.FunctionType, types.BuiltinFunctionType, types.ModuleType)
 OBJECTS_MAX = 20_000
 SMALL_BYTES = 64 << 10  # larger tensors are taken to be data until they are written
 
-# Objects of these modules write, transform or configure. Training does not depend on what they remember.
+# Objects of these modules configure, and rarely change.
+SETTINGS = ("functools.", "omegaconf.", "transformers.configuration", "transformers.data.")
+# Those of these write or transform. Training does not depend on what they remember.
 STATELESS = (
-    *("logging.", "_io.", "io.", "functools.", "contextlib.", "re.", "loguru.", "rich.", "tqdm.", "omegaconf."),
+    *("logging.", "_io.", "io.", "contextlib.", "re.", "loguru.", "rich.", "tqdm."),
     *("wandb.", "mlflow.", "huggingface_hub.", "tensorboardX.", "datasets.", "tokenizers.", "tiktoken.", "evaluate.module."),
-    *("transformers.tokenization", "transformers.configuration", "transformers.processing", "transformers.image_processing"),
-    *("transformers.feature_extraction", "transformers.generation.", "transformers.data."),
+    *("transformers.tokenization", "transformers.processing", "transformers.image_processing"),
+    *("transformers.feature_extraction", "transformers.generation."),
     *("torch.utils.tensorboard.", "torch.amp.autocast_mode.", "torch.profiler.", "torch.distributed.device_mesh."),
     *("accelerate.tracking.", "accelerate.state.", "lightning.fabric.loggers.", "lightning_fabric.loggers."),
 )
@@ -50,6 +53,7 @@ class Inventory:
     fields: single attributes of objects that are otherwise not copied
     stateful: what `run.restore` takes, by name
     versions: of the large tensors
+    walked: by path, those whose changes are left to the walk: functions, settings, datasets and large tensors
     """
 
     def __init__(self, attributes: tuple[str, ...]) -> None:
@@ -59,6 +63,7 @@ class Inventory:
         self.fields: dict[str, tuple[Any, str]] = {}
         self.stateful: dict[str, Any] = {}
         self.versions: dict[int, int] = {}
+        self.walked: dict[str, Any] = {}
         self.sources: dict[int, passes.Source] = {}
         self.layers: list[torch.nn.Module] = []
         self.parameters: list[torch.Tensor] = []
@@ -71,6 +76,10 @@ class Inventory:
 
     def keep(self, key: str, owner: Any, *names: str) -> None:
         self.fields.update({f"{key}.{name}": (owner, name) for name in names if name in vars(owner)})
+
+    def records(self, value: Any) -> bool:
+        """Whether a record or `run.restore` has the state of this object, although a loader leads to it too."""
+        return id(attributes_of(value)) in self.keys or any(value is each for each in self.stateful.values())
 
     def note_groups(self) -> None:
         """An optimizer makes new parameter groups when it loads a state."""
@@ -92,6 +101,7 @@ class Inventory:
         key = f"{path}:{type(value).__name__}"
         if isinstance(value, CODE) or any(value is each for each in declared_stateless):
             self.note(key, value)
+            self.walked[path] = value
         elif isinstance(value, types.MethodType):
             self.add(f"{path}.__self__", value.__self__)
         elif not self._add_known(path, key, value):
@@ -114,6 +124,8 @@ class Inventory:
             self._add_data(path, value)
         elif rng.is_generator(value) or (has_state and not _holds_model(value)):
             self.register(path, value)
+        elif any(each.startswith(SETTINGS) for each in modules):
+            self.walked[path] = value
         elif any(each.startswith(STATELESS) for each in modules):
             if "tqdm.std." in modules:
                 self.keep(path, value, "n")
@@ -123,7 +135,7 @@ class Inventory:
                 self.add(f"{path}.evaluation_modules", vars(value).get("evaluation_modules"))
         elif isinstance(value, torch.Tensor):
             if size_of(value) > SMALL_BYTES:
-                self.versions[id(value)] = value._version
+                self.versions[id(value)], self.walked[path] = value._version, value
         elif not is_array(value):
             return False
         self.note(key, value)
@@ -193,6 +205,10 @@ class Inventory:
             self.keep(path, part, "dl_state_dict")  # which a repeated `save_state` writes
         if "_epoch" in attributes and hasattr(part, "set_epoch") and hasattr(part, "epoch"):
             self.fields[f"{path}.epoch"] = _EpochOf(part), "epoch"
+        if isinstance(part, Dataset):
+            self.walked[path] = part
+        if "collate_fn" in attributes:
+            self.walked[f"{path}.collate_fn"] = attributes["collate_fn"]
         for name, inner in parts_of(part):
             self._add_data(f"{path}.{name}", inner)
 

@@ -11,6 +11,7 @@ import torch
 from torch.nn.parallel import DistributedDataParallel
 from torch.utils.data import IterableDataset
 
+from ... import adapters
 from ..._groups.spread import gather
 from ..._state.perrank import PerRank, _is_metric
 from ..._state.plain import PlainState
@@ -22,7 +23,7 @@ from ...run import Run
 from .. import _ddp as ddp
 from . import passes
 from .framework import Framework
-from .inventory import CODE, Inventory, UnkeepableError
+from .inventory import Inventory, UnkeepableError
 from .rewriting import Plan
 from .variables import Recorder, settings
 
@@ -137,25 +138,33 @@ class LoopState:
         self.framework.restored()
         self._script.watch(self._roots)
         self._script.revert()
-        self._script.load()
         inventory.note_groups()
         for optimizer in inventory.optimizers if run.step else ():
             vars(optimizer)["_opt_called"] = True  # or a scheduler warns that it comes before the first update
         try:
             values = self._resume(run) if run.step else self._begin(run)
         except UnkeepableError as problem:
+            if run.world_size == adapters.first_world_size() and self.can_step_down(run):
+                run.step_down(f"the loop in {self._plan.where} cannot continue from step {run.step}: {problem}")
             raise StateError(
                 f"the loop in {self._plan.where} cannot continue from step {run.step}, because {problem}. The run stops and its checkpoints are kept"
             ) from None
+        self._script.load()
         return values
 
+    def can_step_down(self, run: Run) -> bool:
+        """Whether a restart as a whole gives up only steps of this start."""
+        return self._script.can_step_down() and not run.is_new_start
+
     def _roots(self) -> Roots:
-        """All but the loop's variables, and what they hold apart from models and optimizers."""
+        """All that the recorder does not restore."""
         inventory = self.inventory
         models = {name: each for name, each in inventory.stateful.items() if isinstance(each, torch.nn.Module) and not _is_metric(each)}
-        walked = (torch.nn.Module, torch.optim.Optimizer, *CODE)
+        walked = (torch.nn.Module, torch.optim.Optimizer)
         recorded = [each for each in inventory.objects.values() if _is_metric(each) or not isinstance(each, walked)]
-        return Roots(models, list(models.values()), inventory.optimizers, recorded, loop=self._module)
+        held = set(map(id, inventory.walked.values())) - set(map(id, filter(inventory.records, inventory.walked.values())))
+        recorded = [each for each in recorded if id(each) not in held]
+        return Roots(models, list(models.values()), inventory.optimizers, recorded, loop=self._module, held=inventory.walked)
 
     def _begin(self, run: Run) -> list[dict[str, Any]]:
         self._check_world_size(run, self._own)

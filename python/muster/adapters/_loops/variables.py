@@ -91,13 +91,18 @@ class Recorder:
     def loads(self, record: bytes, device: torch.device) -> list[dict[str, Any]]:
         """Restores the inventory, and returns the values."""
         inventory = self._inventory
-        reader = _Reader(record, inventory, device)
-        values, contents, self._fields, (training, trainable) = reader.load()
-        for key, content in contents.items():
-            container = reader.created.get(key, inventory.containers.get(key))
-            if container is not None:
-                content = pickle.loads(content) if isinstance(content, bytes) else content
-                refill(container, content.items() if isinstance(content, dict) else content)
+        created: dict[str, Any] = {}
+        for _ in range(2):  # an iterator cannot take a position that its list has not reached yet
+            reader, has_grown = _Reader(record, inventory, device, created), False
+            values, contents, self._fields, (training, trainable) = reader.load()
+            for key, content in contents.items():
+                container = created.get(key, inventory.containers.get(key))
+                if container is not None:
+                    content = pickle.loads(content) if isinstance(content, bytes) else content
+                    has_grown = has_grown or len(content) > len(container)
+                    refill(container, content.items() if isinstance(content, dict) else content)
+            if not (has_grown and reader.has_iterator):
+                break
         self.load_fields()
         for layer, mode in zip(inventory.layers, training):
             vars(layer)["training"] = bool(mode)
@@ -161,10 +166,14 @@ def _refuse_loader() -> NoReturn:
 class _Reader(pickle.Unpickler):
     """created: containers that the recording process had and this one lacks, as when it has loaded a checkpoint"""
 
-    def __init__(self, record: bytes, inventory: Inventory, device: torch.device) -> None:
+    def __init__(self, record: bytes, inventory: Inventory, device: torch.device, created: dict[str, Any]) -> None:
         super().__init__(io.BytesIO(record))
-        self._inventory, self._device = inventory, device
-        self.created: dict[str, Any] = {}
+        self._inventory, self._device, self._created = inventory, device, created
+        self.has_iterator = False
+
+    def find_class(self, module: str, name: str) -> Any:
+        self.has_iterator = self.has_iterator or (module == "builtins" and name in ("iter", "reversed"))
+        return super().find_class(module, name)
 
     def persistent_load(self, key: Any) -> Any:
         objects = self._inventory.objects
@@ -174,7 +183,7 @@ class _Reader(pickle.Unpickler):
             return _overwritten(objects.get(key[0]), key[1])
         path, _, kind = key.rpartition(":")
         if key not in objects and kind in _NEW:
-            return self.created.setdefault(key, _NEW[kind]())
+            return self._created.setdefault(key, _NEW[kind]())
         if key not in objects:
             raise UnkeepableError(f"the saved loop has `{path or key}`, and this process has not")
         version = self._inventory.versions.get(id(objects[key]))
