@@ -224,4 +224,22 @@ class GrowingDataset(Habit):
         return 1 + sum(self.replay.rows) / 100
 
 
+class PartialStateDict(Habit):
+    def __init__(self, model):
+        self.average, self.updates = torch.zeros(1), 0
+
+    def state_dict(self):
+        return {"average": self.average}
+
+    def load_state_dict(self, state):
+        self.average = state["average"].clone()
+
+    def after_update(self, model, optimizer, step, rank):
+        self.updates += 1
+        self.average = self.average + (step - self.average) / self.updates
+
+    def value(self):
+        return self.average.tolist(), self.updates
+
+
 ALL = Habit.__subclasses__()

@@ -20,7 +20,7 @@ from ..._state import rng
 from ..._state.perrank import _is_metric
 from ..._tensors.memory import size_of
 from ..._walk.nodes import attributes_of
-from ..._walk.ownership import declared_stateless
+from ..._walk.ownership import assigned_names, declared_stateless, is_scripts
 from . import passes
 
 SCALARS = (type(None), bool, int, float, complex, str, bytes)
@@ -124,6 +124,7 @@ class Inventory:
             self._add_data(path, value)
         elif rng.is_generator(value) or (has_state and not _holds_model(value)):
             self.register(path, value)
+            self.keep(path, value, *_counters_of(value))
         elif any(each.startswith(SETTINGS) for each in modules):
             self.walked[path] = value
         elif any(each.startswith(STATELESS) for each in modules):
@@ -247,6 +248,14 @@ def _unwrapped(module: Any) -> Any:
         if not inner:
             return module
         module = inner[0]
+
+
+def _counters_of(value: Any) -> list[str]:
+    """The numbers that the methods of a script's class change, and that its `state_dict` may leave out."""
+    members = [item for kind in type(value).__mro__ if is_scripts(kind.__module__) for item in vars(kind).items()]
+    methods = [each for name, each in members if type(each) is types.FunctionType and name not in ("__init__", "load_state_dict")]
+    assigned = set().union(*(assigned_names(each.__code__) for each in methods))
+    return [name for name, each in (attributes_of(value) or {}).items() if name in assigned and type(each) in (bool, int, float)]
 
 
 def _holds_model(value: Any) -> bool:

@@ -264,8 +264,8 @@ class Loop:
         try:
             record = self._state.record([*scopes, own])
         except UnkeepableError as problem:
-            consequence = "restarts the script as a whole" if self._state.can_step_down(self._run) else "stops the run"
-            self._warn(problem, f"until that changes, a failure {consequence}")
+            consequence = "a failure restarts the script as a whole" if self._state.can_step_down(self._run) else "a failure stops the run"
+            self._warn(problem, f"until that changes, {consequence}")
             return str(problem)
         try:
             self._state.check_size(b"" if self._has_warned else record[-1], scopes)

@@ -23,7 +23,7 @@ class GeneratedHabitsTest {
   @RegisterExtension final MusterRuns muster = new MusterRuns();
 
   static IntStream seeds() {
-    return IntStream.range(0, Integer.getInteger("muster.habits.seeds", 15));
+    return IntStream.range(0, Integer.getInteger("muster.habits.seeds", 18));
   }
 
   private static String kill(Random dice, int step) {
