@@ -36,6 +36,7 @@ FRAMEWORKS = (
     *("accelerate.", "lightning.", "pytorch_lightning.", "lightning_fabric.", "datasets.", "tokenizers."),
     *("torch.nn.parallel.", "torch.utils.data.dataloader."),
 )
+REWIRING = ("transformers.modeling_utils.",)  # adds a hook each time that gradient checkpointing is turned on, as TRL does in each step
 HANDLES_MAX = 8  # in a container that counts as one
 
 PACKAGE = os.path.dirname(os.path.dirname(os.path.abspath(__file__))) + os.sep
@@ -106,7 +107,7 @@ def is_wiring(value: Any) -> bool:
     if kind is not types.FunctionType:
         return False
     module = value.__globals__.get("__name__")
-    return not is_scripts(module) and (value.__closure__ is not None or f"{module}.".startswith((*FRAMEWORKS, *HANDLES)))
+    return not is_scripts(module) and (value.__closure__ is not None or f"{module}.".startswith((*FRAMEWORKS, *HANDLES, *REWIRING)))
 
 
 def assigned_names(code: types.CodeType, on_variables: bool = False) -> set[str]:

@@ -61,7 +61,8 @@ class TrlTest {
   private static void assertRecoveredInPlace(FrameworkRuns runs, MusterProcess run, int kills) {
     runs.assertSucceeded(run, kills);
     assertThat(runs.processesOf(0).size() + runs.processesOf(1).size()).isEqualTo(2 + kills);
-    assertThat(run.output()).doesNotContain("spares cannot load ahead", "does not recover in");
+    assertThat(run.output())
+        .doesNotContain("spares cannot load ahead", "does not recover in", "in doubt");
   }
 
   /** The warnings and errors of the script's processes, without their labels. */
