@@ -80,11 +80,16 @@ def is_installed(path: str) -> bool:
     return is_library(path) or path.startswith(PACKAGE)
 
 
+@functools.lru_cache(maxsize=None)
+def _is_users(path: str) -> bool:
+    return path.endswith(".py") and os.path.isabs(path) and not is_installed(path)
+
+
 def is_scripts(module: Any) -> bool:
     """Whether the module of this name is the script, or one of the user's."""
     loaded = sys.modules.get(module)
     path = object.__getattribute__(loaded, "__dict__").get("__file__") if issubclass(type(loaded), types.ModuleType) else None
-    is_own = type(path) is str and path.endswith(".py") and os.path.isabs(path) and not is_installed(path)
+    is_own = type(path) is str and _is_users(path)
     return module == "__main__" or (is_own and not f"{module}.".startswith((*FRAMEWORKS, *HANDLES, "torch.", "transformers.")))
 
 

@@ -150,6 +150,7 @@ class Session:
     device = torch.device("cpu")
     tail_pending, _in_step, sharded, is_new_start = False, True, False, False
     skipping = mock.Mock(acts=False, budget=0)
+    step_down = None
 
     def __init__(self, survives: bool = True) -> None:
         self.survives, self.reason, self.step, self.form = survives, "", 0, {}
@@ -233,6 +234,7 @@ def play(text: str, session: Session | None, interrupted_at: int = -1) -> tuple[
     """Returns what the script has computed, and how many marks it has passed."""
     script.session, marks = session, itertools.count()
 
+    @muster.stateless
     def mark() -> None:
         if next(marks) == interrupted_at:
             raise Interrupted
