@@ -28,7 +28,7 @@ from ._groups.hang_detection import GpuStuckWatch, StuckWatch
 from ._groups.store_client import locate, own_endpoint
 from ._private_names.torch import OF_WORKERS, RECOVERY
 from ._restart import ladder, own_errors
-from ._restart.fallback import FALLBACK, retire
+from ._restart.fallback import FALLBACK, exit_at_once, retire
 from ._saving.saver import Saver
 from ._state import warmup
 from ._state.rng import Defaults
@@ -349,7 +349,7 @@ class Worker:
         """Another start would end in the same way."""
         self._failed(error, run)
         print(error, file=sys.stderr, flush=True)
-        sys.exit(NEVER_RESTART)
+        exit_at_once(NEVER_RESTART)  # the agent kills a failed process that is slow to end, and the code would be lost
 
     def _peer_lost(self, error, run):
         return _mentions(error, PEER_LOST) or completion.ended() is not None or self._agent.wait_for_end(run.generation, DOUBT_SECONDS)

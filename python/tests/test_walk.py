@@ -160,7 +160,8 @@ def test_generated_scripts_end_as_without_their_kills_or_say_so(tmp_path):
             verdicts = torch.tensor([not is_same, len(doubts)])
             dist.all_reduce(verdicts)
             assert not verdicts[0] or verdicts[1], (seed, kinds, kills)
-            assert not verdicts[1] or any(point == "update" and step == 1 for point, step, _ in kills), (seed, doubts, kills)
+            firsts = (1, 5) if habits.Unfreezing in kinds else (1,)  # updates that change a value for the first time
+            assert not verdicts[1] or any(point == "update" and step in firsts for point, step, _ in kills), (seed, doubts, kills)
             exact += not verdicts.any()
         assert exact >= 35
 

@@ -6,6 +6,7 @@ Each rank leaves a digest of all its state in the folder. Under torchrun the scr
 
 from __future__ import annotations
 
+import atexit
 import hashlib
 import os
 import random
@@ -109,6 +110,8 @@ def train(run: muster.Run) -> None:
             dist.broadcast(parameter.data, 0)
     else:
         kind = torch.optim.SGD if (FOLDER / "other-optimizer").exists() else torch.optim.Adam
+        if kind is torch.optim.SGD and run.rank == 0:
+            atexit.register(signal.pause)  # as a tracker that uploads its files
         optimizer = kind(model.student.parameters(), lr=0.01)
     if (FOLDER / "added").exists():
         objects["average"] = torch.optim.swa_utils.AveragedModel(model)
