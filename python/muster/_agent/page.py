@@ -63,6 +63,12 @@ class ControlPage:
         """On steps; one thread."""
         self._longs[40 + activity] += duration_ns
 
+    def overhead(self, bookkeeping_ns, checks_ns, snapshots_ns):
+        """Publish the training time that Muster has taken since this process started."""
+        self._longs[56] = int(bookkeeping_ns)
+        self._longs[57] = int(checks_ns)
+        self._longs[58] = int(snapshots_ns)
+
     def progressed(self):
         """Anything that shows that this worker does not hang."""
         self._longs[20] += 1

@@ -137,6 +137,12 @@ final class JobFlags {
   private Integer badBatches;
 
   @Option(
+      names = "--overhead-budget",
+      paramLabel = "PERCENT",
+      description = "Share of training time for Muster's checks and snapshots. Default: 1%%.")
+  private String overheadBudget;
+
+  @Option(
       names = "--fail",
       paramLabel = "rank=R@step=S",
       description =
@@ -217,6 +223,7 @@ final class JobFlags {
     put(overrides, "muster.job.max-restarts", maxRestarts);
     put(overrides, "muster.job.loss-spike", lossSpike);
     put(overrides, "muster.job.bad-batches", badBatches);
+    put(overrides, "muster.overhead-budget", overheadBudget);
     put(overrides, "muster.job.replace", noReplace ? Boolean.FALSE : null);
     put(overrides, "muster.job.spares", spares);
     put(overrides, "muster.job.store", store);

@@ -98,7 +98,8 @@ public final class JobSpecReader {
             from.get(Keys.CHECK_GRADIENTS),
             from.get(Keys.RECOMPUTE_EVERY),
             TrainingChecks.SpikeRule.of(from.get(Keys.LOSS_SPIKE)),
-            from.get(Keys.BAD_BATCHES)));
+            from.get(Keys.BAD_BATCHES),
+            from.get(Keys.OVERHEAD_BUDGET)));
   }
 
   private static JobSpec.WorkerSpec worker(Checks from) {

@@ -59,6 +59,7 @@ final class JobSpecWriter {
   private void checks(TrainingChecks checks) {
     line(Keys.LOSS_SPIKE, checks.lossSpike().word());
     line(Keys.BAD_BATCHES, checks.badBatches());
+    line(Keys.OVERHEAD_BUDGET, Units.percentage(checks.budget()));
     line(Keys.CHECK_REPLICAS, checks.replicas());
     line(Keys.CHECK_GRADIENTS, checks.gradients());
     line(Keys.RECOMPUTE_EVERY, checks.recomputeEvery());

@@ -50,6 +50,8 @@ final class Keys {
   static final Key<String> MEANWHILE =
       Parsers.oneOf("muster.job.meanwhile", List.of("wait", "train"));
   static final Key<List<JobSpec.Fault>> FAULTS = Parsers.faults("muster.job.faults");
+  static final Key<Double> OVERHEAD_BUDGET =
+      Parsers.percentage("muster.overhead-budget", 0.0001, 1);
   static final Key<Integer> CHECK_REPLICAS =
       Parsers.count("muster.checks.replicas", 0, Integer.MAX_VALUE);
   static final Key<Boolean> CHECK_GRADIENTS = Parsers.flag("muster.checks.gradients");
@@ -117,6 +119,7 @@ final class Keys {
           NODE_TRIALS,
           MEANWHILE,
           FAULTS,
+          OVERHEAD_BUDGET,
           CHECK_REPLICAS,
           CHECK_GRADIENTS,
           RECOMPUTE_EVERY,

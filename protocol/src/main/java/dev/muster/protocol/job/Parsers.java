@@ -43,6 +43,15 @@ public final class Parsers {
         v -> decimal(v).map(BigDecimal::doubleValue).filter(n -> n >= min && n <= max));
   }
 
+  /** Reads a percentage as a fraction. It needs its sign: a bare 0.5 could mean half. */
+  static Key<Double> percentage(String path, double min, double max) {
+    return new Key<>(
+        path,
+        "a percentage from %s to %s with its %% sign and no comma, such as 1%% or 0.5%%"
+            .formatted(Units.percentage(min), Units.percentage(max)),
+        v -> text(v).flatMap(Units::fraction).filter(n -> n >= min && n <= max));
+  }
+
   public static Key<Boolean> flag(String path) {
     return new Key<>(path, "true or false", v -> word(v).flatMap(Parsers::truth));
   }

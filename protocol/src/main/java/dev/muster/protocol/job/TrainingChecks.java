@@ -11,9 +11,18 @@ import java.util.Map;
  * @param recomputeEvery steps between two micro-batches that are computed twice; 0 means never
  * @param lossSpike what happens when the loss jumps
  * @param badBatches the number of batches that may be skipped because a loader failed on them
+ * @param budget the fraction of training time for these checks, bookkeeping and snapshots together
  */
 public record TrainingChecks(
-    int replicas, boolean gradients, int recomputeEvery, SpikeRule lossSpike, int badBatches) {
+    int replicas,
+    boolean gradients,
+    int recomputeEvery,
+    SpikeRule lossSpike,
+    int badBatches,
+    double budget) {
+  /** The default of {@link #budget}. */
+  public static final double DEFAULT_BUDGET = 0.01;
+
   /** The defaults of reference.conf. */
   public static final TrainingChecks DEFAULT = new TrainingChecks(50, true, 0, SpikeRule.GO_ON, 0);
 
@@ -34,6 +43,20 @@ public record TrainingChecks(
 
   /** The name under which workers receive the shortest hang timeout, in seconds. */
   public static final String HANG_FLOOR = "hang-floor";
+
+  /** The name under which workers receive {@link #budget}. */
+  public static final String BUDGET = "budget";
+
+  /** A journal without a budget reads as 0, which no setting can be. */
+  public TrainingChecks {
+    budget = budget == 0 ? DEFAULT_BUDGET : budget;
+  }
+
+  /** Creates checks with the default budget. */
+  public TrainingChecks(
+      int replicas, boolean gradients, int recomputeEvery, SpikeRule lossSpike, int badBatches) {
+    this(replicas, gradients, recomputeEvery, lossSpike, badBatches, DEFAULT_BUDGET);
+  }
 
   /** What happens when the loss jumps far above its recent values. */
   public enum SpikeRule {
@@ -64,6 +87,7 @@ public record TrainingChecks(
         GRADIENTS, Boolean.toString(gradients),
         RECOMPUTE_EVERY, Integer.toString(recomputeEvery),
         LOSS_SPIKE, lossSpike.word(),
-        BAD_BATCHES, Integer.toString(badBatches));
+        BAD_BATCHES, Integer.toString(badBatches),
+        BUDGET, Double.toString(budget));
   }
 }

@@ -1,5 +1,6 @@
 package dev.muster.protocol.job;
 
+import java.math.BigDecimal;
 import java.util.Optional;
 import java.util.regex.Pattern;
 
@@ -17,6 +18,7 @@ final class Units {
   private static final long[] BYTES = {1L << 40, 1L << 30, 1L << 20, 1L << 10};
   private static final String[] BYTE_NAMES = {"TiB", "GiB", "MiB", "KiB"};
   private static final Pattern FAULT = Pattern.compile("rank=([0-9]{1,9})@step=([0-9]{1,18})");
+  private static final Pattern PERCENTAGE = Pattern.compile("([0-9]{0,3}\\.?[0-9]{1,9})\\h*%");
 
   private Units() {}
 
@@ -43,6 +45,18 @@ final class Units {
       }
     }
     return value + smallest;
+  }
+
+  static String percentage(double fraction) {
+    var percent = BigDecimal.valueOf(fraction).movePointRight(2);
+    return percent.stripTrailingZeros().toPlainString() + "%";
+  }
+
+  static Optional<Double> fraction(String percentage) {
+    var match = PERCENTAGE.matcher(percentage.strip());
+    return match.matches()
+        ? Optional.of(new BigDecimal(match.group(1)).movePointLeft(2).doubleValue())
+        : Optional.empty();
   }
 
   static Optional<JobSpec.Fault> fault(String text) {

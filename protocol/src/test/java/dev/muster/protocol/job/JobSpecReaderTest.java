@@ -100,6 +100,26 @@ class JobSpecReaderTest {
     assertThat(ConfigFiles.uncommented(Sources.reference())).isEmpty();
   }
 
+  @ParameterizedTest
+  @CsvSource({"1%, 0.01", "1 %, 0.01", ".7%, 0.007", "0.01%, 0.0001", "100%, 1"})
+  void givenAnOverheadBudget_whenRead_thenWorkersAndAResumedRunGetItsFraction(
+      String text, double fraction) throws Exception {
+    var settings = overridden("muster.overhead-budget", text);
+    var stored = Files.writeString(folder.resolve("job.conf"), JobSpecWriter.render(settings));
+
+    assertThat(settings.job().checks().toMap()).containsEntry("budget", "" + fraction);
+    assertThat(JobSpecReader.read(List.of(stored), Map.of())).isEqualTo(settings);
+  }
+
+  @ParameterizedTest
+  @ValueSource(strings = {"1", "0.01", "0,5%", "0", "0%", "-1%", "200%", "%", "NaN%"})
+  void givenAnOverheadBudgetThatIsNoPercentageInRange_whenRead_thenItShowsOne(String text) {
+    assertThat(catchThrowable(() -> overridden("muster.overhead-budget", text)))
+        .hasMessageContainingAll(
+            "muster.overhead-budget",
+            "a percentage from 0.01% to 100% with its % sign and no comma, such as 1% or 0.5%");
+  }
+
   @Test
   void givenWorkersOnly_whenRead_thenMinWorkersFollows() throws Exception {
     assertThat(overridden("muster.job.workers", "7").job().minWorkers()).isEqualTo(7);
