@@ -1,5 +1,6 @@
 package dev.muster.worker.agent;
 
+import dev.muster.protocol.OverheadTime;
 import dev.muster.protocol.WorkerId;
 import dev.muster.protocol.local.ControlPage;
 import java.util.List;
@@ -13,6 +14,7 @@ import java.util.List;
  * @param stopped whether the process is stopped (SIGSTOP, debugger); only for HANG
  * @param spentNs on steps since the process started, by {@link
  *     dev.muster.protocol.local.Activity#ordinal}; empty or all 0: it does not tell
+ * @param overhead since the process started
  */
 public record Reading(
     WorkerId worker,
@@ -26,7 +28,37 @@ public record Reading(
     long stepDurationNs,
     long starvedNs,
     boolean stopped,
-    List<Long> spentNs) {
+    List<Long> spentNs,
+    OverheadTime overhead) {
+  /** Creates the reading of a worker that does not measure its overhead. */
+  public Reading(
+      WorkerId worker,
+      long generation,
+      long appliedStep,
+      long stepInFlight,
+      ControlPage.Phase phase,
+      long progress,
+      double loss,
+      double unitsPerSecond,
+      long stepDurationNs,
+      long starvedNs,
+      boolean stopped,
+      List<Long> spentNs) {
+    this(
+        worker,
+        generation,
+        appliedStep,
+        stepInFlight,
+        phase,
+        progress,
+        loss,
+        unitsPerSecond,
+        stepDurationNs,
+        starvedNs,
+        stopped,
+        spentNs,
+        OverheadTime.NONE);
+  }
 
   /** Of a worker that does not tell what it spends its time on. */
   public Reading(
@@ -69,7 +101,8 @@ public record Reading(
         stepDurationNs,
         starvedNs,
         stopped,
-        spentNs);
+        spentNs,
+        overhead);
   }
 
   /** Why a look was asked for; comes back with it. */

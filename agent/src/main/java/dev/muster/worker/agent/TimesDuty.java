@@ -24,6 +24,7 @@ final class TimesDuty {
   private final MasterLink link;
   private final Map<WorkerId, Reading> before = new HashMap<>(); // when it was last told
   private long generation;
+  private OverheadMeter overhead = new OverheadMeter(0);
   private long toldNs;
   private long planned; // steps in all; 0: no script has said it
 
@@ -49,11 +50,15 @@ final class TimesDuty {
   void looked(LocalGroup group, List<Reading> readings, Effects<AgentEvent> fx) {
     if (group.generation().number() != generation) {
       generation = group.generation().number();
+      overhead = new OverheadMeter(generation);
       begin(readings, fx);
-    } else if (fx.nowNs() - toldNs >= EVERY_NS) {
+    }
+    overhead.read(readings, fx.nowNs());
+    if (fx.nowNs() - toldNs >= EVERY_NS) {
       var times = times(group, readings);
       if (!times.isEmpty()) {
-        link.tell(new ToMaster.StepTimes(node, group.generation(), times), fx);
+        link.tell(
+            new ToMaster.StepTimes(node, group.generation(), times, overhead.costliest()), fx);
       }
       begin(readings, fx);
     }

@@ -111,6 +111,7 @@ final class Pages {
                 page.stepDurationNs(),
                 0,
                 false,
-                page.spentNs()));
+                page.spentNs(),
+                page.overhead()));
   }
 }

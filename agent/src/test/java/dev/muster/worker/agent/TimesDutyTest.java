@@ -6,6 +6,7 @@ import static dev.muster.worker.agent.AgentFixture.worker;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.muster.protocol.Generation;
+import dev.muster.protocol.OverheadTime;
 import dev.muster.protocol.local.ControlPage.Phase;
 import dev.muster.protocol.message.ToMaster;
 import dev.muster.protocol.message.ToMaster.RankTime;
@@ -72,5 +73,29 @@ class TimesDutyTest {
     page(0, 110, 0);
     agent.advanceMs(10_500);
     assertThat(told()).isEmpty();
+  }
+
+  private void overhead(int number, long step, Phase phase, OverheadTime time) {
+    agent.readings.removeIf(r -> r.worker().equals(worker(number)));
+    agent.readings.add(
+        new Reading(
+            worker(number), 1, step, step, phase, step, 1, 1, MS, 0, false, List.of(MS), time));
+  }
+
+  @Test
+  void givenRanksWithOverhead_whenReported_thenTheCostliestCountsFromTheEndOfItsRestore() {
+    overhead(0, 10, Phase.RESTORING, OverheadTime.NONE);
+    overhead(1, 10, Phase.RESTORING, OverheadTime.NONE);
+    agent.advanceMs(4_100);
+    overhead(0, 10, Phase.COMPUTING, new OverheadTime(900, 0, 0));
+    overhead(1, 10, Phase.COMPUTING, new OverheadTime(100, 0, 0));
+    agent.advanceMs(1_000);
+    overhead(0, 20, Phase.COMPUTING, new OverheadTime(905, 9, 0));
+    overhead(1, 20, Phase.COMPUTING, new OverheadTime(104, 2, 30));
+    agent.advanceMs(6_000);
+
+    var training = told().getFirst().training();
+    assertThat(training.overhead()).isEqualTo(new OverheadTime(4, 2, 30));
+    assertThat(training.elapsedNs()).isBetween(5_500 * MS, 6_500 * MS);
   }
 }

@@ -7,6 +7,7 @@ import dev.muster.master.jmx.JobStatus;
 import dev.muster.master.jmx.MasterSnapshot;
 import dev.muster.master.page.AnomalyText;
 import dev.muster.master.page.EventText;
+import dev.muster.master.page.OverheadText;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.stream.Collectors;
@@ -103,6 +104,9 @@ public final class StatusTable {
                 + Figures.duration(job.checkpointAgeSeconds())
                 + " ago"
             : "no checkpoint yet");
+    if (job.overhead() != null) {
+      OverheadText.lines(job.overhead()).forEach(line -> lines.add("overhead  " + line));
+    }
     if (!job.slowRank().isEmpty()) {
       lines.add("slow  " + job.slowRank());
     }

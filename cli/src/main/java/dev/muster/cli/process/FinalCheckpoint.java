@@ -52,7 +52,8 @@ final class FinalCheckpoint {
             result.drains(),
             result.anomalies(),
             result.anomalyCounts(),
-            result.inDoubt());
+            result.inDoubt(),
+            result.overhead());
     Files.createDirectories(folder.root());
     RunFiles.write(folder.result(), corrected);
     return corrected;

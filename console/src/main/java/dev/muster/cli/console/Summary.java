@@ -1,8 +1,10 @@
 package dev.muster.cli.console;
 
 import dev.muster.master.page.AnomalyText;
+import dev.muster.master.page.OverheadText;
 import dev.muster.protocol.job.ShellLine;
 import dev.muster.protocol.run.FirstCause;
+import dev.muster.protocol.run.Overhead;
 import dev.muster.protocol.run.Recovery;
 import dev.muster.protocol.run.Result;
 import dev.muster.protocol.run.RunState;
@@ -14,6 +16,7 @@ import java.util.Locale;
 public final class Summary {
   private static final int RECOVERIES_SHOWN = 50; // a run of months may have thousands
   private static final int ANOMALIES_SHOWN = 5;
+  private static final double OVERHEAD_FROM_SECONDS = 60; // a shorter run says little about it
   private static final String ROW = "  %3s  %-7s %7s %7s %7s %7s %8s %7s %11s %7s  %s";
 
   private Summary() {}
@@ -63,6 +66,7 @@ public final class Summary {
     } else {
       lines.add("  restarts            " + Math.max(0, result.generations() - 1));
     }
+    overhead(result.overhead(), lines);
     anomalies(result, lines);
     firstCause(result.firstCause(), lines);
     checkpoint(result, resume, lines);
@@ -139,6 +143,14 @@ public final class Summary {
         Figures.ms(r.firstStepMs()),
         r.stepsRedone() == Recovery.UNKNOWN ? "-" : r.stepsRedone(),
         r.cause());
+  }
+
+  private static void overhead(Overhead overhead, List<String> lines) {
+    if (overhead != null && overhead.trainingSeconds() >= OVERHEAD_FROM_SECONDS) {
+      var text = OverheadText.lines(overhead);
+      lines.add("  overhead            " + text.getFirst());
+      text.stream().skip(1).forEach(line -> lines.add("    " + line));
+    }
   }
 
   private static void anomalies(Result result, List<String> lines) {

@@ -243,7 +243,10 @@ public final class TopScreen {
             .limit(LOSSES_MAX)
             .map(one -> share(one.getKey(), one.getValue(), view))
             .collect(Collectors.joining("  "));
-    return share("productive", view.slotSeconds().getOrDefault("productive", 0.0), view)
+    var goodput =
+        view.goodput() > 0 ? Figures.format("goodput %.1f %%: ", 100 * view.goodput()) : "";
+    return goodput
+        + share("productive", view.slotSeconds().getOrDefault("productive", 0.0), view)
         + "  "
         + lost;
   }

@@ -6,6 +6,8 @@ import dev.muster.protocol.run.GroupFormed;
 import dev.muster.protocol.run.JobDetail.Doing;
 import dev.muster.protocol.run.RunState;
 import dev.muster.protocol.run.Sample;
+import java.math.BigDecimal;
+import java.math.BigInteger;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
@@ -37,16 +39,26 @@ public final class RunAccount {
   private long startStep;
   private long formedNs;
   private boolean over;
+  private double overheadShare; // as the current master has measured it
+  private BigInteger earlierStepsNs = BigInteger.ZERO; // under earlier masters
+  private BigInteger earlierOverheadNs = BigInteger.ZERO;
 
   private static final class Host {
     final int index;
     int slots;
     int workers;
+    int spares;
+    int members;
     boolean down;
     boolean leaves;
 
     Host(int index) {
       this.index = index;
+    }
+
+    /** A spare beside ranks waits for one of their GPUs. Without ranks, the node stands idle. */
+    int sparesWithoutGpu() {
+      return members > 0 ? spares : 0;
     }
   }
 
@@ -95,7 +107,27 @@ public final class RunAccount {
 
   /** Until the last line. */
   public Account account() {
-    return ledger.account(nowNs);
+    var booked = ledger.account(nowNs);
+    var stepsNs = booked.of(TimeClass.PRODUCTIVE);
+    var overheadNs = overheadIn(stepsNs);
+    var classes = new HashMap<>(booked.gpuNs());
+    classes.put(TimeClass.PRODUCTIVE, stepsNs.subtract(overheadNs));
+    classes.put(TimeClass.OVERHEAD, overheadNs);
+    return new Account(booked.allocated(), classes);
+  }
+
+  /** Only steps that were kept have overhead: the others are lost as a whole. */
+  private BigInteger overheadIn(BigInteger stepsNs) {
+    var recentNs = new BigDecimal(stepsNs.subtract(earlierStepsNs));
+    var ns = recentNs.multiply(BigDecimal.valueOf(overheadShare)).toBigInteger();
+    return earlierOverheadNs.add(ns).min(stepsNs).max(BigInteger.ZERO);
+  }
+
+  /** Returns the productive share of the time, without spares that have no GPU; NaN at first. */
+  public double goodput() {
+    var account = account();
+    var paidNs = account.allocated().subtract(ledger.standbyWithoutGpu());
+    return account.of(TimeClass.PRODUCTIVE).doubleValue() / paidNs.doubleValue();
   }
 
   /** Until the last line. */
@@ -119,6 +151,9 @@ public final class RunAccount {
   public void sample(Sample sample) {
     at(sample.atEpochMillis());
     sample.ready().forEach(this::ready);
+    if (sample.overhead() > 0) {
+      overheadShare = sample.overhead();
+    }
     if (sample.step() > training.step && sample.generation() == generation) {
       training.step = sample.step();
       training.steppedNs = (sample.steppedEpochMillis() - beginEpochMillis) * MS;
@@ -247,7 +282,7 @@ public final class RunAccount {
     } else if (worker.condition() == FleetListener.STARTING) {
       ledger.ready(nowNs, worker.host().index);
     }
-    workers.put(name, new Worker(worker.host(), FleetListener.SPARE));
+    change(name, new Worker(worker.host(), FleetListener.SPARE));
   }
 
   private void enter(String name) {
@@ -260,7 +295,20 @@ public final class RunAccount {
     }
     long from = Math.max(FleetListener.SPARE, worker.condition());
     ledger.entered(nowNs, worker.host().index, 1, from, generation, false, false);
-    workers.put(name, new Worker(worker.host(), generation));
+    change(name, new Worker(worker.host(), generation));
+  }
+
+  private void change(String name, Worker worker) {
+    count(workers.put(name, worker), -1);
+    count(worker, 1);
+  }
+
+  private void count(Worker worker, int change) {
+    var host = worker.host();
+    int before = host.sparesWithoutGpu();
+    host.spares += worker.condition() == FleetListener.SPARE ? change : 0;
+    host.members += worker.condition() > FleetListener.SPARE ? change : 0;
+    ledger.addSparesWithoutGpu(nowNs, host.sparesWithoutGpu() - before);
   }
 
   private void gone(Event event) {
@@ -286,6 +334,7 @@ public final class RunAccount {
 
   private void end(String name) {
     var worker = workers.remove(name);
+    count(worker, -1);
     if (worker.condition() == generation) {
       stop();
     }
@@ -320,6 +369,9 @@ public final class RunAccount {
         history.skipTo(nowNs);
       }
     }
+    var stepsNs = ledger.account(nowNs).of(TimeClass.PRODUCTIVE);
+    earlierOverheadNs = overheadIn(stepsNs);
+    earlierStepsNs = stepsNs;
     if (over && event.topic().equals("job.reopened")) {
       over = false;
       ledger.reopened(nowNs);

@@ -20,7 +20,8 @@ public enum TimeClass {
   IDLE("empty slot"),
   DOWN("node down or under repair"),
   UNFINISHED("last step, still unfinished"),
-  OVER("after the job ended");
+  OVER("after the job ended"),
+  OVERHEAD("bookkeeping, checks and snapshots");
 
   private final String meaning;
 

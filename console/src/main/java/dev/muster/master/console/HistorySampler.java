@@ -62,6 +62,7 @@ final class HistorySampler {
         steppedEpochMillis,
         now.loss(),
         now.unitsPerSecond(),
-        fresh);
+        fresh,
+        now.overhead() == null ? 0 : now.overhead().total());
   }
 }

@@ -113,6 +113,20 @@ record Metric(
               "Time of all slots by class; a class decreases when steps are rolled back.",
               "class",
               RunView::slotSeconds),
+          gauge(
+              "muster_goodput_ratio",
+              "Productive share of slot time, not counting spares without a GPU.",
+              RunView::goodput),
+          new Metric(
+              "muster_overhead_ratio",
+              "gauge",
+              "Muster's share of training time: bookkeeping, checks, snapshots.",
+              "part",
+              Metric::overhead),
+          gauge(
+              "muster_overhead_budget_ratio",
+              "The budget for the sum of those shares.",
+              v -> v.job().overhead() == null ? Double.NaN : v.job().overhead().budget()),
           new Metric(
               "muster_master_up",
               "gauge",
@@ -236,6 +250,14 @@ record Metric(
     var values = doubles(view.job().anomalyCounts());
     ALERTING.forEach(kind -> values.putIfAbsent(kind, 0.0));
     return values;
+  }
+
+  private static Map<String, Double> overhead(RunView view) {
+    var own = view.job().overhead();
+    return own == null
+        ? Map.of()
+        : Map.of(
+            "bookkeeping", own.bookkeeping(), "checks", own.checks(), "snapshots", own.snapshots());
   }
 
   private static double known(long value) {

@@ -1,12 +1,12 @@
 package dev.muster.master.console;
 
-import dev.muster.master.account.TimeClass;
 import dev.muster.master.jmx.HostRow;
 import dev.muster.master.jmx.JobMXBean;
 import dev.muster.master.jmx.JobStatus;
 import dev.muster.master.page.AnomalyText;
 import dev.muster.master.page.EventText;
 import dev.muster.master.page.Html;
+import dev.muster.master.page.OverheadText;
 import dev.muster.master.page.PageTemplate;
 import dev.muster.master.page.Timeline;
 import dev.muster.master.page.TimelineData;
@@ -221,12 +221,16 @@ public final class RunPage {
     }
     var page = new Html();
     heading(
-        "Goodput: " + Words.percent(account.share(TimeClass.PRODUCTIVE)),
+        "Goodput: " + Words.percent(view.goodput()),
         "The share of the allocated time that went into committed steps, and where"
             + " the rest went. Times are summed over all slots; a slot runs one worker or"
-            + " spare.",
+            + " spare. Goodput leaves out spares that wait beside ranks, as they have no GPU.",
         page);
     page.raw("<div class=\"scroll\">").raw(Waterfall.svg(account)).raw("</div>");
+    if (view.job() != null && view.job().overhead() != null) {
+      page.add(
+          "<p>Overhead: {}.</p>", String.join(". ", OverheadText.lines(view.job().overhead())));
+    }
     return page.toString();
   }
 

@@ -177,7 +177,8 @@ public final class RunRecord {
         List.copyOf(events),
         rankTimes(),
         curve.points(),
-        master.masters());
+        master.masters(),
+        account.goodput());
   }
 
   /** By the names of the classes; without those that have none. */

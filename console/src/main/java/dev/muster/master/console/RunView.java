@@ -27,6 +27,7 @@ import java.util.Map;
  * @param rankTimes what a step of each rank goes on, of those that say so, in rank order
  * @param curve training loss by step, thinned out evenly
  * @param masters empty if the run has only one
+ * @param goodput the productive share of the slot time, not counting spares that have no GPU
  */
 public record RunView(
     String run,
@@ -47,7 +48,8 @@ public record RunView(
     List<Event> events,
     List<RankTime> rankTimes,
     List<Point> curve,
-    List<MasterRow> masters) {
+    List<MasterRow> masters,
+    double goodput) {
 
   /** Accepts the JSON of a master that lists no masters. */
   public RunView {
@@ -93,7 +95,8 @@ public record RunView(
         events,
         rankTimes,
         curve,
-        List.of());
+        List.of(),
+        Double.NaN);
   }
 
   /**

@@ -1,6 +1,7 @@
 package dev.muster.master.jmx;
 
 import dev.muster.protocol.run.Anomaly;
+import dev.muster.protocol.run.Overhead;
 import java.util.List;
 import java.util.Map;
 
@@ -92,6 +93,9 @@ public interface JobMXBean {
 
   @Description("Description of the straggler rank; empty if there is none")
   String getSlowRank();
+
+  @Description("Muster's own cost and its budget, as fractions of training time; null if unknown")
+  Overhead getOverhead();
 
   @Description("The first and the newest silent failures, with their evidence and remedy")
   List<Anomaly> getAnomalies();

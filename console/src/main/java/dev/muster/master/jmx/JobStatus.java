@@ -1,6 +1,7 @@
 package dev.muster.master.jmx;
 
 import dev.muster.protocol.run.Anomaly;
+import dev.muster.protocol.run.Overhead;
 import java.lang.reflect.UndeclaredThrowableException;
 import java.util.List;
 import java.util.Map;
@@ -35,7 +36,8 @@ public record JobStatus(
     List<JobMXBean.RankRow> ranks,
     List<Anomaly> anomalies,
     Map<String, Long> anomalyCounts,
-    List<String> inDoubt) {
+    List<String> inDoubt,
+    Overhead overhead) {
 
   /** The JSON of an older master has no anomalies. */
   public JobStatus {
@@ -93,7 +95,8 @@ public record JobStatus(
         ranks,
         List.of(),
         Map.of(),
-        List.of());
+        List.of(),
+        null);
   }
 
   /** Of a bean, which may be that of an older master. */
@@ -123,7 +126,8 @@ public record JobStatus(
         job.getRanks(),
         orElse(job::getAnomalies, List.of()),
         orElse(job::getAnomaliesByKind, Map.of()),
-        orElse(job::getInDoubtReasons, List.of()));
+        orElse(job::getInDoubtReasons, List.of()),
+        orElse(job::getOverhead, null));
   }
 
   /** The same without a bean. */

@@ -1,6 +1,7 @@
 package dev.muster.master.jmx;
 
 import dev.muster.protocol.run.Anomaly;
+import dev.muster.protocol.run.Overhead;
 import dev.muster.protocol.run.Progress;
 import dev.muster.protocol.run.Recovery;
 import java.util.List;
@@ -168,6 +169,11 @@ final class PublishedJob implements JobMXBean {
   @Override
   public String getSlowRank() {
     return snapshot.slowRank();
+  }
+
+  @Override
+  public Overhead getOverhead() {
+    return snapshot.progress().overhead();
   }
 
   @Override

@@ -144,7 +144,8 @@ public final class RunReport {
         p.places(),
         p.anomalies(),
         p.anomalyCounts(),
-        p.inDoubt());
+        p.inDoubt(),
+        p.overhead());
   }
 
   private interface ThrowingConsumer {

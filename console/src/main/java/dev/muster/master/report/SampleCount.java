@@ -92,7 +92,8 @@ public record SampleCount(RunFolder folder) implements UnaryOperator<Result> {
         r.drains(),
         r.anomalies(),
         r.anomalyCounts(),
-        r.inDoubt());
+        r.inDoubt(),
+        r.overhead());
   }
 
   /** Each recovery redoes what the generations since the former one began and did not commit. */

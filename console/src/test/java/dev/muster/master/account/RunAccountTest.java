@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.within;
 
 import dev.muster.protocol.run.Event;
 import dev.muster.protocol.run.EventTail;
+import dev.muster.protocol.run.RunState;
 import dev.muster.protocol.run.Sample;
 import dev.muster.protocol.run.SampleLog;
 import java.io.IOException;
@@ -220,5 +221,44 @@ class RunAccountTest {
             .account();
     assertThat(account.of(TimeClass.DOWN)).isEqualTo(BigInteger.valueOf(3 * 2000 * MS));
     assertThat(account.allocated()).isEqualTo(BigInteger.valueOf((2 * 9000 + 3 * 5000) * MS));
+  }
+
+  /** One rank on n0 trains for 100 steps and seconds, of which Muster takes a tenth. */
+  private static RunAccount withSpareOn(String node) {
+    var group = Map.<String, Object>of("generation", 1, "startStep", 0, "members", List.of("n0/0"));
+    return of(
+        List.of(
+            new Event(0, "worker.launched", "", Map.of("node", node, "worker", node + "/1")),
+            new Event(0, "generation.formed", "", group),
+            new Event(0, "job.detail", "", Map.of("doing", "training")),
+            new Sample(0, RunState.RUNNING, 1, 0, 0, 1, 1, List.of(node + "/1")),
+            new Sample(100_000, RunState.RUNNING, 1, 100, 100_000, 1, 1, List.of(), 0.1)));
+  }
+
+  @Test
+  void givenOverheadAndASpare_thenGoodputLosesTheOverheadAndOnlyASpareThatHoldsANode() {
+    assertThat(withSpareOn("n0").goodput()).isEqualTo(0.9);
+    assertThat(withSpareOn("n1").goodput()).isEqualTo(0.45);
+  }
+
+  @Test
+  void givenARollback_thenTheOverheadOfRedoneStepsIsLostOnce() {
+    var run = withSpareOn("n0");
+    var next = Map.<String, Object>of("generation", 2, "startStep", 60, "members", List.of("n0/0"));
+    run.event(new Event(100_000, "generation.formed", "", next));
+    run.event(new Event(100_000, "job.detail", "", Map.of("doing", "training")));
+
+    assertThat(run.account().of(TimeClass.REDONE)).isEqualTo(40_000 * MS);
+    assertThat(run.account().of(TimeClass.OVERHEAD)).isEqualTo(6_000 * MS);
+    assertThat(run.account().sum()).isEqualTo(run.account().allocated());
+  }
+
+  @Test
+  void givenANewMaster_thenItsOverheadAppliesOnlyToItsOwnTime() {
+    var run = withSpareOn("n0");
+    run.event(new Event(100_000, "master.resumed", "", Map.of()));
+    run.sample(new Sample(110_000, RunState.RUNNING, 1, 110, 110_000, 1, 1, List.of(), 0.5));
+
+    assertThat(run.account().of(TimeClass.OVERHEAD)).isEqualTo(15_000 * MS);
   }
 }

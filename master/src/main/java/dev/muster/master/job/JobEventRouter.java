@@ -523,6 +523,7 @@ final class JobEventRouter {
       case ToMaster.StepTimes times -> {
         heartbeats.lives(node.id, fx.nowNs());
         stragglers.told(times, state.group(), fx);
+        figures.timed(times);
       }
       case ToMaster.CheckpointCommitted committed -> {
         groupLife.checkpoints().committed(committed, fx);

@@ -4,6 +4,7 @@ import static java.lang.foreign.ValueLayout.JAVA_DOUBLE;
 import static java.lang.foreign.ValueLayout.JAVA_INT;
 import static java.lang.foreign.ValueLayout.JAVA_LONG;
 
+import dev.muster.protocol.OverheadTime;
 import java.io.IOException;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
@@ -42,6 +43,7 @@ import java.util.Set;
  *      192  i32   worker  life sign: offset of the 4-byte word that the step thread holds, 0 = none
  *      256  64 B  worker  room for that word and the lock around it
  *      320  7 i64 worker  time spent on steps since it started, ns, by {@link Activity#ordinal}; all 0 = not told
+ *      448  3 i64 worker  Muster's own time since it started, ns, as in {@link OverheadTime}
  * </pre>
  *
  * <p>The life sign is optional: a worker that leaves it 0 is missed a little later when it dies.
@@ -59,6 +61,7 @@ public final class ControlPage implements AutoCloseable {
   private static final long LIFE_SIGN_ROOM = 256;
   private static final long LIFE_SIGN_ROOM_BYTES = 64;
   private static final long SPENT = 320;
+  private static final long OVERHEAD = 448;
 
   private static final VarHandle LONG = JAVA_LONG.withOrder(ByteOrder.LITTLE_ENDIAN).varHandle();
   private static final VarHandle INT = JAVA_INT.withOrder(ByteOrder.LITTLE_ENDIAN).varHandle();
@@ -231,6 +234,20 @@ public final class ControlPage implements AutoCloseable {
 
   public void spentNs(Activity activity, long ns) {
     LONG.setRelease(page, SPENT + 8L * activity.ordinal(), ns);
+  }
+
+  /** Returns the training time that Muster has taken since the worker started. */
+  public OverheadTime overhead() {
+    return new OverheadTime(
+        (long) LONG.getAcquire(page, OVERHEAD),
+        (long) LONG.getAcquire(page, OVERHEAD + 8),
+        (long) LONG.getAcquire(page, OVERHEAD + 16));
+  }
+
+  /** Adds to {@link #overhead}; only the step thread may. */
+  public void addOverhead(long checksNs, long snapshotsNs) {
+    LONG.setRelease(page, OVERHEAD + 8, (long) LONG.get(page, OVERHEAD + 8) + checksNs);
+    LONG.setRelease(page, OVERHEAD + 16, (long) LONG.get(page, OVERHEAD + 16) + snapshotsNs);
   }
 
   /** Where a worker puts the lock of its life sign; 64 bytes, aligned to 64. */

@@ -5,6 +5,7 @@ import dev.muster.protocol.ExitEvidence;
 import dev.muster.protocol.Generation;
 import dev.muster.protocol.NodeId;
 import dev.muster.protocol.Nullable;
+import dev.muster.protocol.TrainingTime;
 import dev.muster.protocol.WorkerId;
 import java.util.Arrays;
 import java.util.List;
@@ -412,8 +413,15 @@ public sealed interface ToMaster extends Message {
    * nothing.
    *
    * @param ranks of this node that tell it
+   * @param training of the node's costliest rank, since the group began
    */
-  record StepTimes(NodeId node, Generation generation, List<RankTime> ranks) implements ToMaster {}
+  record StepTimes(NodeId node, Generation generation, List<RankTime> ranks, TrainingTime training)
+      implements ToMaster {
+    /** Creates the report of ranks that do not measure their overhead. */
+    public StepTimes(NodeId node, Generation generation, List<RankTime> ranks) {
+      this(node, generation, ranks, TrainingTime.NONE);
+    }
+  }
 
   /**
    * @param steps that the rank has made

@@ -23,6 +23,7 @@ import java.util.TreeMap;
  * @param anomalies the first and the newest silent failures, in order
  * @param anomalyCounts the number of all silent failures by kind
  * @param inDoubt the reasons why the trained state may be wrong; empty if there is none
+ * @param overhead Muster's own cost; null if no rank has reported any
  */
 public record Progress(
     RunState state,
@@ -43,7 +44,8 @@ public record Progress(
     int places,
     List<Anomaly> anomalies,
     Map<String, Long> anomalyCounts,
-    List<String> inDoubt) {
+    List<String> inDoubt,
+    Overhead overhead) {
 
   public static final Progress NONE =
       new Progress(
@@ -100,7 +102,8 @@ public record Progress(
         places,
         List.of(),
         Map.of(),
-        List.of());
+        List.of(),
+        null);
   }
 
   /** Of nodes whose places are unknown. */

@@ -23,6 +23,7 @@ import java.util.TreeMap;
  * @param anomalies the first and the newest silent failures, in order
  * @param anomalyCounts the number of all silent failures by kind
  * @param inDoubt the reasons why the trained state may be wrong; empty if there is none
+ * @param overhead Muster's own cost; null if no rank has reported any
  */
 public record Result(
     RunState state,
@@ -40,7 +41,8 @@ public record Result(
     List<Drained> drains,
     List<Anomaly> anomalies,
     Map<String, Long> anomalyCounts,
-    List<String> inDoubt) {
+    List<String> inDoubt,
+    Overhead overhead) {
 
   public Result {
     reason = reason == null ? "" : reason;
@@ -87,7 +89,8 @@ public record Result(
         drains,
         List.of(),
         Map.of(),
-        List.of());
+        List.of(),
+        null);
   }
 
   /** The result of a run that no node has left. */

@@ -11,6 +11,7 @@ import java.util.List;
  * @param loss last global training loss, NaN when unknown
  * @param unitsPerSecond throughput of the whole group, NaN when unknown
  * @param ready workers that have become ready since the last line, {@code node/number}
+ * @param overhead the newest {@link Overhead#total}; 0 when unknown
  */
 public record Sample(
     long atEpochMillis,
@@ -20,10 +21,26 @@ public record Sample(
     long steppedEpochMillis,
     double loss,
     double unitsPerSecond,
-    List<String> ready) {
+    List<String> ready,
+    double overhead) {
+  /** Creates a sample whose overhead is unknown. */
+  public Sample(
+      long atEpochMillis,
+      RunState state,
+      long generation,
+      long step,
+      long steppedEpochMillis,
+      double loss,
+      double unitsPerSecond,
+      List<String> ready) {
+    this(
+        atEpochMillis, state, generation, step, steppedEpochMillis, loss, unitsPerSecond, ready, 0);
+  }
+
   /** What an older version has not written is empty. */
   public Sample {
     state = state == null ? RunState.PENDING : state;
     ready = ready == null ? List.of() : List.copyOf(ready);
+    overhead = Double.isFinite(overhead) ? overhead : 0;
   }
 }

@@ -6,7 +6,9 @@ import dev.muster.protocol.Generation;
 import dev.muster.protocol.Group;
 import dev.muster.protocol.Member;
 import dev.muster.protocol.NodeId;
+import dev.muster.protocol.OverheadTime;
 import dev.muster.protocol.RunId;
+import dev.muster.protocol.TrainingTime;
 import dev.muster.protocol.WorkerId;
 import dev.muster.protocol.job.BulkCarrier;
 import dev.muster.protocol.job.JobSpec;
@@ -82,6 +84,8 @@ final class WireTypes {
           new Registration(ToMaster.RanksMissing.class, 78),
           new Registration(ToMaster.StepTimes.class, 79),
           new Registration(ToMaster.RankTime.class, 80),
+          new Registration(TrainingTime.class, 192),
+          new Registration(OverheadTime.class, 193),
           new Registration(ToMaster.StepsPlanned.class, 81),
           new Registration(ToMaster.Halted.class, 82),
           new Registration(ToMaster.LastSaved.class, 83),

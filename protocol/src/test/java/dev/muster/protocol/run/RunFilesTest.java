@@ -76,7 +76,7 @@ class RunFilesTest {
                 + " 2 (n0/2) lost: SIGKILL\",\"detectMs\":1.0,\"decideMs\":2.0,"
                 + "\"revokeMs\":3.0,\"regroupMs\":4.0,\"stateMs\":5.0,\"firstStepMs\":6.0,"
                 + "\"totalMs\":null,\"stepsRedone\":1,\"kind\":\"spare\"}],\"checkpointStep\":48,"
-                + "\"drains\":[],\"anomalies\":[],\"anomalyCounts\":{},\"inDoubt\":[]}");
+                + "\"drains\":[],\"anomalies\":[],\"anomalyCounts\":{},\"inDoubt\":[],\"overhead\":null}");
     assertThat(RunFiles.read(file, Result.class)).contains(result);
   }
 

@@ -118,15 +118,21 @@ final class StepLoop {
       replica.trainer().apply(step);
     }
     applied(step, loss);
+    long appliedNs = System.nanoTime();
     long comparedNs = checks.updated(number, number == last);
+    long checkedNs = System.nanoTime();
     agent.mailbox().saveEvery(communicator.generation()).ifPresent(saver::ordered);
     saver.begin(number, replica.trainer().state(), communicator, comparedNs);
+    long checksNs = Math.max(0, checkedNs - appliedNs - comparedNs);
+    page.addOverhead(checksNs, System.nanoTime() - appliedNs - checksNs);
   }
 
   private void fence() {
-    try (var _ = agent.moves().begin(System.nanoTime())) {
+    long beganNs = System.nanoTime();
+    try (var _ = agent.moves().begin(beganNs)) {
       saver.fence(throughput.stepDurationNs()).ifPresent(agent::send);
     }
+    page.addOverhead(0, System.nanoTime() - beganNs);
     saver.takeProblem().ifPresent(agent::send);
   }
 

@@ -275,6 +275,7 @@ public final class JobShutdown {
         recoveries.drains(),
         anomalies.anomalies(),
         anomalies.counts(),
-        anomalies.doubts());
+        anomalies.doubts(),
+        publication.overhead());
   }
 }

@@ -4,6 +4,7 @@ import dev.muster.master.job.fleet.Fleet;
 import dev.muster.master.job.fleet.Worker;
 import dev.muster.protocol.Member;
 import dev.muster.protocol.core.Effects;
+import dev.muster.protocol.run.Overhead;
 import dev.muster.protocol.run.Progress;
 import dev.muster.protocol.run.RunState;
 
@@ -45,6 +46,11 @@ public final class ProgressPublisher {
     fx.perform(new JobAction.Publish(outcome, () -> progress(outcome)));
   }
 
+  /** Returns Muster's own cost so far; null if no rank has reported any. */
+  public Overhead overhead() {
+    return Overhead.of(figures.trainingTime(), job.spec().checks().budget());
+  }
+
   private Progress progress(RunState runState) {
     var spec = job.spec();
     return new Progress(
@@ -66,7 +72,8 @@ public final class ProgressPublisher {
         fleet.places(),
         anomalies.anomalies(),
         anomalies.counts(),
-        anomalies.doubts());
+        anomalies.doubts(),
+        overhead());
   }
 
   private static Progress.Rank spare(Worker worker) {

@@ -1,13 +1,18 @@
 package dev.muster.master.job.state;
 
 import dev.muster.protocol.NodeId;
+import dev.muster.protocol.TrainingTime;
 import dev.muster.protocol.message.ToMaster;
 import java.util.HashMap;
 import java.util.Map;
+import java.util.TreeMap;
 
 /** What workers tell of their training for people alone: nothing is decided by it. */
 public final class TrainingFigures {
   private final Map<NodeId, Double> rates = new HashMap<>(); // only their maximum is read
+  private final Map<NodeId, TrainingTime> times = new TreeMap<>(); // in timedGeneration
+  private TrainingTime ofEarlierGroups = TrainingTime.NONE;
+  private long timedGeneration;
   private double loss = Double.NaN;
   private String unit = "units";
   private long plannedSteps;
@@ -26,6 +31,23 @@ public final class TrainingFigures {
   /** As a script says. */
   public void planned(long steps) {
     plannedSteps = steps;
+  }
+
+  /** Takes a node's training time. It is cumulative, so a lost or repeated report does no harm. */
+  public void timed(ToMaster.StepTimes report) {
+    long generation = report.generation().number();
+    if (generation > timedGeneration) {
+      ofEarlierGroups = trainingTime();
+      times.clear();
+      timedGeneration = generation;
+    }
+    if (generation == timedGeneration) {
+      times.put(report.node(), report.training());
+    }
+  }
+
+  TrainingTime trainingTime() {
+    return ofEarlierGroups.plus(TrainingTime.costliest(times.values()));
   }
 
   double loss() {
