@@ -77,7 +77,6 @@ class Run:
         self.generation = form["generation"]
         self.step = form["startStep"]
         self.tail_pending = False
-        self.loss = None
         self.state = State({})
         self.own = None  # the state of this rank alone
         self.script_state = None  # of the script's own objects, under an adapter
@@ -113,6 +112,15 @@ class Run:
         self._heap = heap
         if self._heap and self.step:
             self._heap.recovers()
+
+    @property
+    def loss(self):
+        """As last reported. Reading it may wait for the GPU."""
+        return self._reporter.loss.newest()
+
+    @loss.setter
+    def loss(self, value):
+        self._reporter.loss.set(value)
 
     def _continues(self, former):
         """Whether this group has a use for the state that the process holds."""
@@ -280,6 +288,7 @@ class Run:
         self.left = True
         if self.script_state:
             self.script_state.leaves()
+        self._reporter.loss.leaves()
         self.skipping.leaves()
         self._undo_ddp_sync()
         self.gradients.leaves()
@@ -451,10 +460,8 @@ class Run:
             `--on-loss-spike skip` needs the loss before `optimizer.step()`.
         """
         if loss is not None:
-            self.loss = float(loss.detach() if isinstance(loss, torch.Tensor) else loss)
-            if not completion.trusted():  # raising here, after the update, would cost this rank its state
-                self.loss = None
-            self.skipping.reported(self.loss, units)
+            self._reporter.loss.report(loss)
+            self.skipping.reported(units)
         self._units = units
 
     def batches(self, loader: Iterable[Any]) -> Iterator[Any]:
@@ -526,9 +533,7 @@ class Run:
     def _commit(self, tail=False):
         if not self.state.updated():
             self._replicas.before_wait()
-            completion.arrived()
-            self.gradients.judge(updates=False)
-            self._gate.agree()  # others may wait with their updates
+            self._gate.agree(updates=False)  # others may wait with their updates
         elif completion.unchecked():  # a collective during or after the update
             completion.arrived()
         self.skipping.before_commit()
@@ -554,8 +559,6 @@ class Run:
         self.state.begins(tail)
         if self._agent:
             self._reporter.committed(self._units)
-            self.gradients.reported(self.loss)
-            self.skipping.committed()
             self._restorer.committed(jumped)
             if self._replicas.committed():
                 self._saver.after(self, self._replicas.took_ns)
@@ -563,14 +566,14 @@ class Run:
             if tail:
                 self._reporter.phase(Phase.TAIL)
 
-    def _before_update(self):
-        if self._in_step and not self.state.updated():
+    def _before_update(self, is_skippable):
+        if not self._restored or self.state.updated():
+            completion.arrived()
+            return None
+        if self._in_step:
             self._replicas.before_wait()
-        completion.arrived()
-        if self._restored and not self.state.updated():
-            self.gradients.judge(updates=True)
-            self._replicas.before_update()
-            self._gate.agree()
+        self._replicas.before_update()
+        return self._gate.agree(updates=True, is_skippable=is_skippable)
 
     def arrived(self):
         """For the packages below `_groups`."""
@@ -591,6 +594,7 @@ class Run:
 
     def _through(self):
         """No steps are left; what follows, an evaluation say, may take as long as it likes."""
+        self._reporter.loss.deliver()
         self._replicas.last()
         self._reporter.milestone("stepped")
         if self._agent:

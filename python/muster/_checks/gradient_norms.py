@@ -112,15 +112,21 @@ class GradientNorms:
         for module in self._modules:
             module.computed, module.awaits_end, module.is_due, module.reduced = 0, False, False, None
 
-    def end(self) -> float | None:
-        """Returns the norm of the reduced gradients, infinity for NaN too, or None if there were none."""
+    def queued(self) -> list[torch.Tensor]:
+        """Ends the step's measurements. Returns the norms of the reduced gradients, which a GPU may have yet to compute."""
         self._is_open = False
         for module in self._modules:
             module.is_partial = module.is_partial or (module.computed > 0 and module.wrapper() is None)
             if module.computed or module.is_due:
                 self._measure_reduced(module)
+                module.is_due = False
+        return [module.reduced for module in self._modules if module.reduced is not None]
+
+    def end(self) -> float | None:
+        """Returns the norm of the reduced gradients, infinity for NaN too, or None if there were none."""
+        norms = [norm for each in self.queued() for norm in readback.read(each).tolist()]
+        for module in self._modules:
             self._adjust_hooks(module)
-        norms = [norm for module in self._modules if module.reduced is not None for norm in readback.read(module.reduced).tolist()]
         return total(norms) if norms else None
 
     def _adjust_hooks(self, module: _Module) -> None:

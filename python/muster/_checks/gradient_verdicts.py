@@ -48,7 +48,11 @@ class History:
 
     def is_suspect(self, norm: float, slices: int = 1) -> bool:
         """slices: the number of steps in which each element is measured once"""
-        return norm == math.inf or (self.steps >= WARMUP_STEPS + slices and 0 < self.level * SUSPECT_FACTOR < norm)
+        return norm == math.inf or norm > self.limit(slices)
+
+    def limit(self, slices: int) -> float:
+        """A norm below it is not suspect."""
+        return self.level * SUSPECT_FACTOR if self.steps >= WARMUP_STEPS + slices and self.level > 0 else math.inf
 
     def accept(self, norm: float, is_suspect: bool) -> None:
         """Training continues with these gradients."""

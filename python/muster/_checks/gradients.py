@@ -11,6 +11,8 @@ import dataclasses
 import math
 from typing import Any, NamedTuple
 
+import torch
+
 from .._agent.page import Phase
 from .._groups.spread import gather
 from .._private_names.torch import GRADIENT_CHECK, RECOVERY
@@ -21,6 +23,7 @@ from .recompute import Recomputation
 from .recompute_vote import Vote
 
 LOWEST_RANK_SECONDS = 1.0  # that the other ranks wait for rank 0's report before they send their own
+LIMIT_ON_GPU = 0.99  # of the host's, which rounds in another way
 ABORT_SECONDS = 1.0  # until an abort on another host has ended the group here
 
 
@@ -86,6 +89,19 @@ class GradientCheck:
         self._constructions, wrappers = ddp.constructions(), ddp.wrappers()
         self._norms = None if ddp.compiles_backward(wrappers) else GradientNorms(self._run.state.trained(), wrappers)
 
+    def communicates(self) -> bool:
+        """Whether `judge` calls collectives in this step."""
+        return self._history.replayed == self._open or bool(self._recomputation and self._recomputation.is_due)
+
+    def or_suspect(self, veto: torch.Tensor) -> torch.Tensor:
+        """Extends a boolean on the GPU. Unless it is true or the step `communicates`, `judge` may follow the update."""
+        norms = self._norms.queued() if self._norms else []
+        if not (self._norms and norms):
+            return veto
+        joined = norms[0] if len(norms) == 1 else torch.cat([each.to(veto.device) for each in norms])
+        norm: torch.Tensor = torch.linalg.vector_norm(joined.to(veto.device), dtype=torch.float64)
+        return veto | ~(norm < LIMIT_ON_GPU * self._history.limit(self._norms.slices))
+
     def judge(self, updates: bool) -> None:
         """Called by all ranks before the first update of a step, or at its commit if it has none."""
         step, self._open = self._open, 0
@@ -108,13 +124,13 @@ class GradientCheck:
         is_scaled = any(hasattr(each, "_per_optimizer_states") and each.is_enabled() for each in scalers)
         return is_scaled or any(flag is not None and bool(flag) for flag in flags)
 
-    def reported(self, loss: float | None) -> None:
-        """A step has committed. The master hears of rank 0's loss in another way."""
+    def reported(self, step: int, loss: float | None) -> None:
+        """The loss of a committed step. The master hears of rank 0's loss in another way."""
         if loss is None or not self._is_on or self._run.rank == 0:
             return
         was_finite, self._loss_was_finite = self._loss_was_finite, math.isfinite(loss)
         if was_finite and not self._loss_was_finite and self._history.last != math.inf and self._is_news("loss"):
-            rank, step = self._run.rank, self._run.step
+            rank = self._run.rank
             self._send("not-finite", step, [rank], step, f"rank {rank} reported a loss of {loss} in step {step}", loss=str(loss))
 
     def steps_end(self) -> None:

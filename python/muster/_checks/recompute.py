@@ -42,7 +42,7 @@ class Recomputation:
 
     def __init__(self, run: Any, every: int) -> None:
         self._run, self._every = run, every
-        self._is_due = self._has_stopped = False
+        self.is_due = self._has_stopped = False
         self._patched: list[Any] = []
         self._wrapper: Any = None  # that was called first in this step
         self._batch: RecordedBatch | None = None
@@ -50,8 +50,8 @@ class Recomputation:
 
     def begins(self, step: int, is_forced: bool) -> None:
         """A step begins. If it is due, its first call of a wrapper is recorded."""
-        self._is_due = not self._has_stopped and (is_forced or step % self._every == 0)
-        if self._is_due:
+        self.is_due = not self._has_stopped and (is_forced or step % self._every == 0)
+        if self.is_due:
             self._patched = ddp.wrappers() if RECOMPUTATION.works else []
             self._objection = None if self._patched else RECOMPUTATION.obstacle or "the model is not wrapped in DDP"
             for wrapper in self._patched:
@@ -60,7 +60,7 @@ class Recomputation:
     def close(self) -> None:
         """Lets go of the wrappers, which must not outlive their group."""
         self._unpatch()
-        self._wrapper, self._batch, self._is_due = None, None, False
+        self._wrapper, self._batch, self.is_due = None, None, False
 
     def _unpatch(self) -> None:
         while self._patched:
@@ -93,7 +93,7 @@ class Recomputation:
 
     def vote(self) -> Vote | None:
         """Called by all ranks before the update. None: nothing was compared."""
-        if not self._is_due:
+        if not self.is_due:
             return None
         try:
             self._unpatch()

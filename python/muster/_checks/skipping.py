@@ -9,6 +9,7 @@ Ranks agree by one small all-reduce before the update. A step has it only if the
 
 from __future__ import annotations
 
+import functools
 import os
 import pickle
 import traceback
@@ -76,7 +77,7 @@ class Skipping:
         self._loss: float | None = None
         self._units, self._share = 0.0, 1.0
         self._error: Exception | None = None
-        self._agreed = self._awaits_loss = self._is_skipped = False
+        self._has_loss = self._agreed = self._awaits_loss = self._is_skipped = False
 
     def objects(self) -> dict[str, Any]:
         """For `run.restore`. The history is part of the shared state, so a recovery decides as an undisturbed run does."""
@@ -91,8 +92,9 @@ class Skipping:
 
     # ---- what a step learns before its update
 
-    def reported(self, loss: float | None, units: float) -> None:
-        self._loss, self._units = loss, float(units)
+    def reported(self, units: float) -> None:
+        """The script has reported a loss, which is read only if a spike has a remedy."""
+        self._has_loss, self._loss, self._units = True, self._run.loss if self.acts else None, float(units)
 
     def is_short(self, share: float) -> None:
         """The step has a batch with only this share of the usual samples."""
@@ -118,12 +120,16 @@ class Skipping:
 
     # ---- the step
 
+    def communicates(self) -> bool:
+        """Whether `before_update` calls a collective in this step."""
+        return bool(self.acts or self.budget or any(self._run.step in steps for steps in self._left_out))
+
     def before_update(self) -> None:
         """Called by all ranks before the step's first update, or at its commit if it has none."""
         run = self._run
-        left_out = next((steps for steps in self._left_out if run.step in steps), None)
-        if self._agreed or not (self.acts or self.budget or left_out):
+        if self._agreed or not self.communicates():
             return
+        left_out = next((steps for steps in self._left_out if run.step in steps), None)
         self._agreed = True
         if self.acts and self._loss is None:
             loss = self.loss_ahead()
@@ -148,12 +154,14 @@ class Skipping:
         if self._is_skipped:
             self._run.loss = None  # one that is not finite would cause another rollback
 
-    def committed(self) -> None:
-        run = self._run
-        if run.rank == 0 and self._loss is not None and not (self.acts or self._is_skipped):
+    def committed(self) -> Callable[[float], None] | None:
+        """Returns what takes the step's loss, if this rank is to report its spike."""
+        run, watch = self._run, None
+        if run.rank == 0 and self._has_loss and not (self.acts or self._is_skipped):
             self._report = self._report or SpikeReport(self._agent, run.generation, os.path.join(self._agent.folder, "losses"))
-            self._report.after(run.step, self._loss, self._units, self._share_of(run.step - 1))
+            watch = functools.partial(self._report.after, run.step, units=self._units, share=self._share_of(run.step - 1))
         self._next_step()
+        return watch
 
     def leaves(self) -> None:
         if self._report:

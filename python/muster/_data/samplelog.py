@@ -26,6 +26,7 @@ class SampleLog:
         self._followed_at = 0
         self._committed_at: int | None = None
         self._losses = True
+        self._newest_at: int | None = None  # the line of the newest commit, if it has room for any loss
         self._unwritten: dict[int, bytes] = {}  # by place in the file
         self._told = False  # that there is no room
         self._skips: int | None = None  # generation that has told them
@@ -67,15 +68,23 @@ class SampleLog:
         first, last = self._steps
         return _padded(f"F {generation} {first} {last} {rank} {size}")
 
-    def committed(self, generation: int, step: int, loss: float | None) -> None:
-        line = f"C {generation} {step} {'NaN' if loss is None else loss}"
+    def committed(self, generation: int, step: int, loss: float | None, is_late: bool = False) -> None:
+        """is_late: `amend` brings the loss"""
+        line = f"C {generation} {step} {'NaN' if loss is None or is_late else loss}"
         if self._losses or (generation, step) != (self._group[0], self._steps[1]):
-            self._append(f"{line}\n")
+            self._newest_at = self._end if is_late else None
+            self._append(_padded(line) if is_late else f"{line}\n")
         elif self._committed_at is None:
-            self._committed_at = self._end
+            self._newest_at = self._committed_at = self._end
             self._append(_padded(line))
         else:
+            self._newest_at = self._committed_at
             self._write(self._committed_at, _padded(line))
+
+    def amend(self, generation: int, step: int, loss: float) -> None:
+        """The loss of the newest commit."""
+        if self._newest_at is not None:
+            self._write(self._newest_at, _padded(f"C {generation} {step} {loss}"))
 
     def _append(self, line: str) -> None:
         if len(self._unwritten) < UNWRITTEN_MAX or len(line) == LINE_BYTES:

@@ -8,6 +8,8 @@ PyTorch's watchdog. A check after the stream has finished therefore sees each ab
 
 An aborted kernel also releases the kernels of its neighbors, with garbage. The ranks of a host see each other's record
 through a file; between hosts, `confirm` checks a sum to which every rank has to contribute.
+
+A `Ballot` makes both checks on the GPU instead, where they cost no wait.
 """
 
 from __future__ import annotations
@@ -23,6 +25,7 @@ import torch.distributed as dist
 
 from .._agent import nccl, nccl2, script
 from .._tensors import readback
+from .abort_flag import AbortFlag
 
 MODULUS = 2**31 - 1
 MULTIPLIER = 48271
@@ -40,8 +43,8 @@ class Life:
 
     marker: path of the file by which the ranks of this host tell each other
 
-    checked: `_issued()` when results last arrived
-    confirmations: calls of `confirm`, the same number on all ranks
+    checked: `issued()` when results last arrived
+    confirmations: calls of `next_token`, the same number on all ranks
     had_nccl: there were NCCL groups when it ended; PyTorch forgets the groups that a script aborts
     """
 
@@ -49,6 +52,7 @@ class Life:
         self._marker = marker
         self._stale = _size(marker)  # an earlier start of the run may have left one
         self._reason: str | None = None
+        self.flag = AbortFlag(f"{marker}.{self._stale}") if marker else None
         self.checked: int | None = None
         self.confirmations = 0
         self.had_nccl = False
@@ -61,6 +65,8 @@ class Life:
             with contextlib.suppress(OSError):  # the folder was deleted
                 open(self._marker, "ab").close()
                 os.truncate(self._marker, self._stale + 1)  # needs no room
+        if self.flag and self.had_nccl:
+            self.flag.set()
 
     def ended(self) -> str | None:
         """Why the groups have ended, or None."""
@@ -83,6 +89,8 @@ _life: Life | None = None
 def follow(life: Life | None) -> None:
     """Makes it the record of the current group; None between groups."""
     global _life
+    if _life and _life.flag and _life is not life:
+        _life.flag.close()
     _life = life
     _record_aborts()
 
@@ -96,18 +104,41 @@ def arrived() -> None:
     """
     if not _applies():
         return
-    issued = _issued()
+    count = issued()
     torch.cuda.current_stream().synchronize()
-    reason = ended()
+    require_alive()
+    checked(count)
+
+
+def require_alive() -> None:
+    """Raises `AbortedError` unless all that has been read from the GPU so far is valid. It does not wait."""
+    reason = _applies() and ended()
     if reason:
         raise AbortedError(reason)
+
+
+def checked(count: int | None) -> None:
+    """The results of so many collectives have arrived."""
     if _life:
-        _life.checked = issued
+        _life.checked = count
+
+
+def aborted_on_gpu() -> torch.Tensor | None:
+    """Instead of `arrived`: a boolean on the GPU that is true unless all groups are alive when the current stream gets there.
+    None if only the host can tell, as when PyTorch's watchdog may abort, which sets no flag."""
+    flag = _life.flag if _life else None
+    if not (flag and _applies() and os.environ.get(nccl.ERROR_HANDLING) == nccl.WATCHDOG[nccl.ERROR_HANDLING]):
+        return None
+    if not flag.was_opened:
+        flag.open()
+        if ended():  # before the flag had a file
+            flag.set()
+    return flag.on_gpu()
 
 
 def unchecked() -> bool:
     """Whether a collective was called since `arrived` last returned. PyTorch does not count sends and receives."""
-    return _applies() and (_life is None or _life.checked is None or _life.checked != _issued())
+    return _applies() and (_life is None or _life.checked is None or _life.checked != issued())
 
 
 def trusted() -> bool:
@@ -117,15 +148,20 @@ def trusted() -> bool:
 
 def confirm() -> None:
     """Called by all ranks after `arrived`: returns only if all of them got that far. Needs the default group on NCCL."""
-    life = _life or Life()
-    life.confirmations += 1
-    token = pow(MULTIPLIER, life.confirmations, MODULUS)  # NCCL's buffers may still hold an earlier sum
+    token = next_token()
     total = torch.full((1,), token, dtype=torch.int64, device="cuda")
     dist.all_reduce(total)
     readback.begin(total)
     arrived()
     if readback.read(total).item() != token * dist.get_world_size():
         raise AbortedError("a rank on another host has left the group")
+
+
+def next_token() -> int:
+    """Called by all ranks, for a sum. NCCL's buffers may still hold an earlier one, so each has another token."""
+    life = _life or Life()
+    life.confirmations += 1
+    return pow(MULTIPLIER, life.confirmations, MODULUS)
 
 
 def ended() -> str | None:
@@ -139,7 +175,7 @@ def _applies() -> bool:
     return bool(nccl.backends()) or (_life is not None and _life.had_nccl)
 
 
-def _issued() -> int | None:
+def issued() -> int | None:
     """The number of collectives so far; None if this PyTorch does not tell."""
     try:
         return sum(backend._get_sequence_number_for_group() for backend in nccl.backends())

@@ -6,6 +6,7 @@ from __future__ import annotations
 import fcntl
 import os
 import struct
+import time
 
 import torch
 import torch.distributed as dist
@@ -15,6 +16,8 @@ from . import completion
 
 DECISION = struct.Struct("<q?")  # newest step, and whether it is updated
 DOUBT_SECONDS = 0.5
+RETRY_SECONDS = 0.001
+DECIDING, VOTING = 0, 1  # the bytes of the file that are locked for these
 
 
 class Agreement:
@@ -33,7 +36,8 @@ class Agreement:
         self._generation = generation
         self._path = os.path.join(agent.folder, f"updated-{generation}")
         self._file = os.open(self._path, os.O_CREAT | os.O_RDWR, 0o600)
-        self.asked = 0
+        self.asked = self._asked_before = 0
+        self._is_voting = False
 
     def reach(self, step: int) -> None:
         """Raises an error of the group when no rank of this host is to update in this step. This rank's gradients
@@ -45,17 +49,54 @@ class Agreement:
             else:
                 dist.all_reduce(torch.ones(1))
         except RuntimeError:
-            self._agent.wait_for_end(self._generation, DOUBT_SECONDS)  # others are quicker to go on
-            if not self._decided(step, False):
+            if not self.goes_on_anyway():
                 raise
         else:
-            if not self._decided(step, True):
-                raise RuntimeError(f"connection closed by peer: another rank has rolled back step {step}")
+            self.goes_on()
+
+    def votes(self, step: int) -> None:
+        """Instead of `reach`, ahead of a ballot. This rank's GPU may update from now on, before the host knows of it."""
+        self._asked_before, self.asked, self._is_voting = self.asked, step, True
+        fcntl.lockf(self._file, fcntl.LOCK_SH, 1, VOTING)
+
+    def withdraws(self) -> None:
+        """The ballot has a veto, so no rank holds the step."""
+        self.asked = self._asked_before
+        self._has_voted()
+
+    def goes_on(self) -> None:
+        """All ranks have their gradients. Raises an error of the group if another rank of this host has given up."""
+        updates = self._decided(self.asked, True)
+        self._has_voted()
+        if not updates:
+            raise RuntimeError(f"connection closed by peer: another rank has rolled back step {self.asked}")
+
+    def goes_on_anyway(self) -> bool:
+        """A peer was lost during the agreement. Returns whether another rank of this host has seen it succeed."""
+        self._has_voted()
+        self._agent.wait_for_end(self._generation, DOUBT_SECONDS)  # others are quicker to go on
+        deadline = time.monotonic() + DOUBT_SECONDS  # a blocking lock would wait for a rank that hangs
+        while self._others_vote() and time.monotonic() < deadline:
+            time.sleep(RETRY_SECONDS)
+        return self._decided(self.asked, False)
+
+    def _has_voted(self) -> None:
+        if self._is_voting:
+            self._is_voting = False
+            fcntl.lockf(self._file, fcntl.LOCK_UN, 1, VOTING)
+
+    def _others_vote(self) -> bool:
+        try:
+            fcntl.lockf(self._file, fcntl.LOCK_EX | fcntl.LOCK_NB, 1, VOTING)
+        except OSError:
+            return True
+        fcntl.lockf(self._file, fcntl.LOCK_UN, 1, VOTING)
+        return False
 
     def _decided(self, step: int, updates: bool) -> bool:
         """Whether this step is updated; who asks first decides. A lock of this kind ends with its process,
         also when loaders that it has forked live on."""
-        fcntl.lockf(self._file, fcntl.LOCK_EX)
+        fcntl.lockf(self._file, fcntl.LOCK_EX, 1, DECIDING)
         try:
             told = os.pread(self._file, DECISION.size, 0)
             newest, decision = DECISION.unpack(told) if told else (0, False)
@@ -64,7 +105,7 @@ class Agreement:
             os.pwrite(self._file, DECISION.pack(step, updates), 0)
             return updates
         finally:
-            fcntl.lockf(self._file, fcntl.LOCK_UN)
+            fcntl.lockf(self._file, fcntl.LOCK_UN, 1, DECIDING)
 
     def close(self) -> None:
         """With the group."""

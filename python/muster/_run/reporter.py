@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import Any
 
 from .._agent.page import Phase
 from .._data.nonfinite_loss import LossWatch
+from .reported_loss import ReportedLoss
 
 
 class Reporter:
@@ -19,6 +21,7 @@ class Reporter:
         self._losses = LossWatch()
         self._reached: set[str] = set()
         self.samples: Any = None
+        self.loss = ReportedLoss()
 
     def phase(self, phase: Phase) -> None:
         if self._agent:
@@ -38,10 +41,29 @@ class Reporter:
         agent.page.phase(Phase.COMPUTING)
 
     def committed(self, units: float) -> None:
-        run, agent = self._run, self._agent
-        agent.page.applied(run.step, run.step_ns, float("nan") if run.loss is None else run.loss, units * 1e9 / run.step_ns)
+        """Until a late loss arrives, the control page shows the one before."""
+        run, agent, is_late = self._run, self._agent, self.loss.is_late()
+        step, step_ns, loss, watch = run.step, run.step_ns, self.loss.known, run.skipping.committed()
+        agent.page.applied(step, step_ns, float("nan") if loss is None else loss, units * 1e9 / step_ns)
         if self.samples:
-            agent.samples.committed(run.generation, run.step, run.loss)
-        told = self._losses.after(run.step, run.loss) if run.rank == 0 else None
+            agent.samples.committed(run.generation, step, loss, is_late)
+
+        def amend(late: float) -> None:
+            agent.page.applied(step, step_ns, late, units * 1e9 / step_ns)
+            if self.samples:
+                agent.samples.amend(run.generation, step, late)
+            self._judge_loss(step, late, watch)
+
+        if is_late:
+            self.loss.when_known(amend)
+        else:
+            self._judge_loss(step, loss, watch)
+
+    def _judge_loss(self, step: int, loss: float | None, watch: Callable[[float], None] | None) -> None:
+        run = self._run
+        told = self._losses.after(step, loss) if run.rank == 0 else None
         if told:
-            agent.link.send("lossNotFinite", generation=run.generation, **told)
+            self._agent.link.send("lossNotFinite", generation=run.generation, **told)
+        run.gradients.reported(step, loss)
+        if watch and loss is not None:
+            watch(loss)

@@ -4,12 +4,15 @@ from __future__ import annotations
 
 from typing import Any
 
+import torch
 import torch.distributed as dist
 from torch.utils.hooks import unserializable_hook
 
 from .._groups import completion
+from .._groups.ballot import Ballot, Outcome
 from .._groups.spread import gather
 from .._groups.update_barrier import Agreement
+from .._state.fused_update import Condition
 from .._state.zero import is_zero
 
 
@@ -21,6 +24,7 @@ class UpdateGate:
         self._spans_hosts = bool(agent and len(run.form.get("hosts") or []) > 1)  # only an agreement tells what a silent host holds
         self._agreement = Agreement(agent, run.generation) if in_parts or self._spans_hosts else None
         self._communicates_late = False  # after a step's first update began: ZeRO's broadcast, another optimizer's gradients
+        self._has_agreed = False  # in this group, so NCCL has connected to all peers
         self._hooks: list[Any] = []
 
     def agree_on_updates(self) -> None:
@@ -49,18 +53,69 @@ class UpdateGate:
                 run.script_state.before_update()
             run.own.note(backward)
 
-    def agree(self) -> None:
-        """Returns when this rank may update."""
+    def agree(self, updates: bool, is_skippable: bool = False) -> Condition | None:
+        """Called by all ranks before the first update of a step, or at its commit if it has none. Returns when this rank may update,
+        or at once with the condition under which its GPU may.
+
+        is_skippable: the GPU can skip the update"""
         run = self._run
+        is_shared = self._agreement is not None and dist.get_backend() == "nccl"
+        veto = self._veto() if updates and (is_shared or (is_skippable and not self._agreement)) else None
+        if veto is None:
+            completion.arrived()
+            run.gradients.judge(updates)
+        self._has_agreed = True
         self._note_own()
         if self._saver:
             self._saver.before_update(run)
-        if run.own:
-            run.own.mirror()
         if run._in_step:
             run.skipping.before_update()
+        is_mirrored = not run.own or run.own.mirror()
+        if veto is None and not is_shared:
+            self._agree_on_host()
+            return None
+        if veto is None or not is_mirrored:
+            veto = torch.full((), not is_mirrored, device="cuda")
         if self._agreement:
-            self._agreement.reach(run.step + 1)
+            self._agreement.votes(run.step + 1)
+        ballot = Ballot(veto, is_shared)
+        if is_skippable and not ballot.error:
+            return Condition(ballot.has_failed(), lambda: ballot.outcome() is not Outcome.PASSED, lambda: self._conclude(ballot))
+        self._conclude(ballot)
+        return None
+
+    def _veto(self) -> torch.Tensor | None:
+        """A boolean on the GPU that is true if the host might refuse the update. None if the host has to look in any case."""
+        run = self._run
+        is_ordinary = self._has_agreed and run._in_step and not (run.gradients.communicates() or run.skipping.communicates())
+        aborted = completion.aborted_on_gpu() if is_ordinary else None
+        return None if aborted is None else run.gradients.or_suspect(aborted)
+
+    def _conclude(self, ballot: Ballot) -> None:
+        """Returns if this rank is to update."""
+        run, agreement, outcome = self._run, self._agreement, ballot.outcome()
+        is_refused = outcome is Outcome.VETOED or (outcome is Outcome.BROKEN and ballot.has_own_veto())
+        if agreement and is_refused:
+            agreement.withdraws()
+        if outcome is Outcome.VETOED:
+            completion.arrived()
+            run.gradients.judge(updates=True)
+            self._agree_on_host()
+            return
+        if run.own and not is_refused:
+            run.own.keep_mirrored(was_aborted=outcome is Outcome.BROKEN)
+        if agreement and outcome is Outcome.PASSED:
+            agreement.goes_on()
+        elif agreement and (is_refused or not agreement.goes_on_anyway()):
+            raise ballot.error or completion.AbortedError(completion.ended() or "a rank on another host has left the group")
+        completion.checked(ballot.issued)
+        run.gradients.judge(updates=True)
+
+    def _agree_on_host(self) -> None:
+        if self._run.own:
+            self._run.own.keep_mirrored()
+        if self._agreement:
+            self._agreement.reach(self._run.step + 1)
 
     def before_commit(self) -> None:
         if self._communicates_late:

@@ -12,6 +12,7 @@ from typing import Any, NamedTuple
 import torch
 from torch.utils.data import DataLoader, IterableDataset
 
+from .._groups import completion
 from .._groups.mirror import Mirror
 from .._groups.spread import gather, spread, spread_object
 from . import later, rankplan, records, rng, running_statistics, tail, validation, zero
@@ -233,16 +234,24 @@ class RankState:
             settled = {**{name: kept for name, kept in settled.items() if not self._own[name].early}, **self._early}
         record = Record(run.rank, run.world_size, run.step + 1, run.generation, False, self._values(names), settled)
         if self._open[-1:] != [record]:
+            if not backward:  # its values may have come through a collective
+                completion.require_alive()
             self._files.write(record)
         self._open.append(record)
         if backward:
             self._last_backward = record
 
-    def mirror(self) -> None:
+    def mirror(self) -> bool:
         """Called by all ranks after the last `note` of a step, and before they agree to update. A record that is final by then
-        makes up for a lost host; the snapshots of a sharded state are copied to other hosts anyway."""
-        if self._mirror and self._open:
-            for content in self._mirror.exchange(records.encode(self._open[-1])):
+        makes up for a lost host; the snapshots of a sharded state are copied to other hosts anyway.
+
+        Returns False if a part of the record travels only in `keep_mirrored`."""
+        return self._mirror.begin(records.encode(self._open[-1])) if self._mirror and self._open else True
+
+    def keep_mirrored(self, was_aborted: bool = False) -> None:
+        """Called by all ranks after `mirror`."""
+        if self._mirror:
+            for content in self._mirror.salvage() if was_aborted else self._mirror.finish():
                 self._files.write_mirrored(records.decode(content))
 
     def commit(self, step: int, with_tail: bool = False) -> None:

@@ -80,10 +80,13 @@ def _can(optimizer: torch.optim.Optimizer, params: list[Any]) -> bool:
 
 def is_elementwise(optimizer: torch.optim.Optimizer) -> bool:
     """Whether its step treats each element by itself, and runs no hook, which may look at tensors or call a collective."""
+    return type(optimizer) in BY_ELEMENT and not step_hooks(optimizer)
+
+
+def step_hooks(optimizer: torch.optim.Optimizer) -> list[Any]:
     every = import_module("torch.optim.optimizer")  # torch.optim has no such name
     hooks = ((optimizer, "_optimizer_step_%s_hooks"), (every, "_global_optimizer_%s_hooks"))
-    watched = any(getattr(owner, name % when, None) for owner, name in hooks for when in ("pre", "post"))
-    return type(optimizer) in BY_ELEMENT and not watched
+    return [hook for owner, name in hooks for when in ("pre", "post") for hook in getattr(owner, name % when, {}).values()]
 
 
 def _own(value: Any) -> Any:

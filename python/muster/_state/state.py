@@ -22,6 +22,7 @@ from .._tensors.skeleton import REST, join, leaves, pack, split, unpack
 from .._tensors.tensors import as_bytes
 from . import added_groups, hyperparameters, validation, zero
 from .collective_state_dict import Cached
+from .fused_update import Condition
 from .loading import adopt_from, loads_in_place, write
 from .plain import PlainCopy
 from .rollback import NoRollback, Rollback, checksum
@@ -48,7 +49,7 @@ class State:
     def __init__(
         self,
         objects: dict[str, Any],
-        before_update: Callable[[], None] = lambda: None,
+        before_update: Callable[[bool], Condition | None] = lambda _: None,
         rank: int | None = None,
         trained: Collection[Any] | None = None,
         apart: Collection[str] | None = (),
@@ -147,10 +148,11 @@ class State:
     def _note_parameters(self) -> None:
         self._left_with = [(parameter, parameter._version, checksum(parameter)) for parameter in self.trained() if RECOVERY.works]
 
-    def _update_begins(self) -> None:
-        self._before_update()
+    def _update_begins(self, is_skippable: bool) -> Condition | None:
+        condition = self._before_update(is_skippable)
         if not self._updates.begun:
             self._rollback.learn()
+        return condition
 
     def drop_update(self) -> None:
         """The optimizers change nothing in this step, and buffers are put back at its end."""

@@ -12,6 +12,7 @@ import torch
 
 from .._tensors.memory import size_of
 from .._tensors.parts import DTensor, Part, like, local, stored
+from .fused_update import Condition, FusedUpdate
 from .sharded_optimizer import as_whole, is_elementwise, zeros
 from .zero import is_zero
 
@@ -22,7 +23,7 @@ SHARE_BYTES_MIN = 16 << 20
 
 class Updates:
     """
-    before: called ahead of each update; what it raises prevents it
+    before: called ahead of each update; what it raises prevents it. Told that the GPU can skip the update, it may return a condition
     undone: called when an update that had begun was undone
 
     dropped: the optimizers see no gradients in this step. Their `step` still runs, with its hooks, its closure and its collectives
@@ -30,7 +31,7 @@ class Updates:
         between. They and the optimizers' state are then copied, so that the update can be undone
     """
 
-    def __init__(self, optimizers: list[Any], before: Callable[[], None], undone: Callable[[], None]) -> None:
+    def __init__(self, optimizers: list[Any], before: Callable[[bool], Condition | None], undone: Callable[[], None]) -> None:
         self._undone = undone
         self._before: Any = before  # None once closed
         self._optimizers = optimizers
@@ -54,22 +55,29 @@ class Updates:
 
     def _watch(self, optimizer: Any) -> None:
         plain = optimizer.step
+        fused = FusedUpdate(optimizer, plain)
 
         @functools.wraps(plain)
         def step(_: Any, *arguments: Any, **named: Any) -> Any:
             if self._before is None:
                 return plain(*arguments, **named)
             try:
-                return update(*arguments, **named)
+                try:
+                    result = update(*arguments, **named)
+                finally:
+                    condition = fused.lift()
+                if condition:
+                    self._conclude(condition, fused, plain)
+                return result
             finally:
                 self._show_gradients()
 
         def update(*arguments: Any, **named: Any) -> Any:
             if arguments and callable(arguments[0]):
-                return self._with_closure(lambda c: plain(c, *arguments[1:], **named), arguments[0])
+                return self._with_closure(lambda c: plain(c, *arguments[1:], **named), arguments[0], fused)
             if callable(named.get("closure")):
-                return self._with_closure(lambda c: plain(*arguments, **{**named, "closure": c}), named["closure"])
-            self._begin()
+                return self._with_closure(lambda c: plain(*arguments, **{**named, "closure": c}), named["closure"], fused)
+            self._begin(fused)
             if arguments or named:
                 return plain(*arguments, **named)
             with as_whole(optimizer):
@@ -79,10 +87,24 @@ class Updates:
         optimizer.step = types.MethodType(step, optimizer)  # schedulers look for a method there
         self._wrapped.append((optimizer, optimizer.step, replaced))
 
-    def _begin(self) -> None:
-        self._before()
+    def _begin(self, fused: FusedUpdate) -> None:
+        condition = self._before(fused.is_skippable())
         self.begun = True
+        if condition:
+            fused.impose(condition)
         self._hide_gradients()
+
+    def _conclude(self, condition: Condition, fused: FusedUpdate, step: Callable[[], Any]) -> None:
+        """The GPU skips an update on a mere doubt, which the host may then dismiss."""
+        has_skipped = condition.has_skipped()
+        if has_skipped:
+            fused.drop_new_states()
+            self._undone()
+            self.begun = False
+        condition.conclude()
+        if has_skipped:
+            self.begun = True
+            step()
 
     def _hide_gradients(self) -> None:
         for parameter in (p for optimizer in self._optimizers for p in parameters_of(optimizer)) if self.dropped else ():
@@ -95,7 +117,7 @@ class Updates:
             parameter, gradient = self._hidden.popitem()
             parameter.grad = gradient
 
-    def _with_closure(self, step: Callable[[Any], Any], closure: Callable[..., Any]) -> Any:
+    def _with_closure(self, step: Callable[[Any], Any], closure: Callable[..., Any], fused: FusedUpdate) -> Any:
         """The closure runs forward and backward: the update begins when it has returned."""
         calls, undo = 0, None
 
@@ -107,7 +129,7 @@ class Updates:
             loss = closure(*arguments, **named)
             if calls == 1:
                 undo = _backup(self._optimizers) if self.repeats and not self.begun else None
-                self._begin()
+                self._begin(fused)
             else:
                 self._hide_gradients()
             return loss
@@ -121,7 +143,7 @@ class Updates:
                 self.begun = False
             raise
         if not calls:
-            self._begin()
+            self._begin(fused)
         return result
 
 

@@ -15,13 +15,29 @@ from .memory import is_same, size_of
 BYTES_MAX = 1 << 20
 
 
+class Reading:
+    """Queues a copy of the present value of a tensor on a GPU."""
+
+    def __init__(self, tensor: torch.Tensor) -> None:
+        self._on_host = tensor.detach().to("cpu", non_blocking=True)
+        self._done = torch.cuda.current_stream(tensor.device).record_event()
+
+    def is_done(self) -> bool:
+        return bool(self._done.query())
+
+    def get(self) -> torch.Tensor:
+        """Waits only for that copy."""
+        if not self.is_done():
+            self._done.synchronize()
+        return self._on_host
+
+
 class _Copy(NamedTuple):
     """source: removes the copy when the tensor is freed"""
 
     source: Any
     version: int
-    on_host: torch.Tensor
-    done: Any
+    reading: Reading
 
 
 _copies: dict[int, _Copy] = {}  # by the address of the elements, so that a detached tensor finds its copy too
@@ -31,20 +47,14 @@ def begin(tensor: torch.Tensor) -> torch.Tensor:
     """Queues a copy of the tensor's present value, and returns the tensor."""
     if _can_copy(tensor) and _copy_of(tensor) is None:
         key = tensor.data_ptr()
-        on_host = tensor.detach().to("cpu", non_blocking=True)
-        done = torch.cuda.current_stream(tensor.device).record_event()
-        _copies[key] = _Copy(weakref.ref(tensor, lambda _: _copies.pop(key, None)), tensor._version, on_host, done)
+        _copies[key] = _Copy(weakref.ref(tensor, lambda _: _copies.pop(key, None)), tensor._version, Reading(tensor))
     return tensor
 
 
 def read(tensor: torch.Tensor) -> torch.Tensor:
     """As `tensor.cpu()`. After `begin`, it waits only for that copy, unless the tensor has changed since."""
     copy = _copy_of(tensor)
-    if copy is None:
-        return tensor.cpu()
-    if not copy.done.query():
-        copy.done.synchronize()
-    return copy.on_host
+    return tensor.cpu() if copy is None else copy.reading.get()
 
 
 def _can_copy(tensor: torch.Tensor) -> bool:

@@ -1,4 +1,5 @@
-"""Counts how often each step of Trainer or Lightning waits for the GPU. The state is large enough to be compared in slices."""
+"""Counts how often each step lets the GPU run out of work: by waiting for the stream, or for an event with neither a backward
+pass nor an update behind it. The state is large enough to be compared in slices."""
 
 import os
 import statistics
@@ -10,12 +11,47 @@ import probe
 import torch
 
 STEPS, WARM_STEPS, LAYERS, WIDTH = 30, 4, 40, 96
-waits = []
+waits = [0]
 
 
-def count(message, *_):
-    if "synchronizing" in str(message) and not threading.current_thread().name.startswith("muster-"):
-        waits[-1] += 1
+class SlowGpu:
+    """An event counts as finished only once the host has waited for it or for a later one, so timing changes no count."""
+
+    def __init__(self):
+        self.recorded = self.finished = self.before_work = 0  # numbers of events
+        self.wrap(torch.cuda.Event, "record", self.record)
+        self.wrap(torch.cuda.Event, "query", lambda plain, event: getattr(event, "number", 0) <= self.finished and plain(event))
+        self.wrap(torch.cuda.Event, "synchronize", self.synchronize)
+        self.wrap(torch, "_fused_adamw_", self.work)
+        self.wrap(torch.autograd, "backward", self.work)
+
+    @staticmethod
+    def wrap(owner, name, wrapper):
+        plain = getattr(owner, name)
+        setattr(owner, name, lambda *arguments, **named: wrapper(plain, *arguments, **named) if trains() else plain(*arguments, **named))
+
+    def record(self, plain, event, *stream):
+        event.number = self.recorded = self.recorded + 1
+        plain(event, *stream)
+
+    def work(self, plain, *arguments, **named):
+        self.before_work = self.recorded
+        return plain(*arguments, **named)
+
+    def synchronize(self, plain, event):
+        number = getattr(event, "number", 0)
+        waits[-1] += number > max(self.before_work, self.finished)
+        self.finished = max(self.finished, number)
+        plain(event)
+
+    def warned(self, message, *_):
+        if "synchronizing" in str(message) and trains():
+            waits[-1] += 1
+            self.finished = self.recorded
+
+
+def trains():
+    return not threading.current_thread().name.startswith("muster-")
 
 
 class Model(torch.nn.Module):
@@ -26,19 +62,20 @@ class Model(torch.nn.Module):
     def forward(self, x):
         waits.append(0)
         warnings.simplefilter("always")
-        warnings.showwarning = count
+        warnings.showwarning = warned
         torch.cuda.set_sync_debug_mode("warn")
         return {"loss": (self.layers(x) - x).square().mean()}
 
 
-def with_trainer():
+def with_trainer(**sharding):
     import transformers
 
     class Steps(transformers.TrainerCallback):
         def on_step_end(self, args, state, control, **_):
             probe.step(state.global_step)
 
-    arguments = transformers.TrainingArguments("out", max_steps=STEPS, save_strategy="no", logging_strategy="no", report_to="none")
+    quiet = {"save_strategy": "no", "logging_strategy": "no", "report_to": "none"}
+    arguments = transformers.TrainingArguments("out", max_steps=STEPS, **quiet, **sharding)
     transformers.Trainer(model, arguments, train_dataset=[{"x": row} for row in rows], callbacks=[Steps()]).train()
 
 
@@ -56,15 +93,38 @@ def with_lightning():
             return loss
 
         def configure_optimizers(self):
-            return torch.optim.AdamW(self.parameters())
+            return torch.optim.AdamW(self.parameters(), fused="unfused" not in sys.argv or None)
 
     quiet = dict.fromkeys(("logger", "enable_checkpointing", "enable_progress_bar"), False)
     lightning.Trainer(max_steps=STEPS, devices=2, strategy="ddp", **quiet).fit(Module(), torch.utils.data.DataLoader(rows, 8))
 
 
+def with_loop():
+    import muster
+
+    def train(run):
+        optimizer = torch.optim.AdamW(model.to(run.device).parameters(), fused="unfused" not in sys.argv or None)
+        run.restore(model=model, optimizer=optimizer)
+        parallel, batches = torch.nn.parallel.DistributedDataParallel(model), rows.to(run.device).split(8)
+        for step in run.steps(STEPS):
+            optimizer.zero_grad()
+            loss = parallel(batches[2 * step + run.rank])["loss"]
+            loss.backward()
+            optimizer.step()
+            run.report(loss)
+        assert run.loss == loss.item()
+
+    muster.elastic(train)
+
+
+def with_fsdp():
+    with_trainer(fsdp=True, fsdp_config={"version": 2, "auto_wrap_policy": "NO_WRAP"})
+
+
+warned = SlowGpu().warned
 torch.manual_seed(0)
 model, rows = Model(), torch.randn(1024, WIDTH)
-{"trainer": with_trainer, "lightning": with_lightning}[sys.argv[1]]()
+{"trainer": with_trainer, "fsdp": with_fsdp, "lightning": with_lightning, "loop": with_loop}[sys.argv[1]]()
 torch.cuda.set_sync_debug_mode("default")
 steps = waits[WARM_STEPS:-1]
 probe.append(os.environ["WAITS"], "muster" if "MUSTER_RUN_ID" in os.environ else "torchrun", statistics.median_high(steps), max(steps))

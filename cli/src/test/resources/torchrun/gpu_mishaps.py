@@ -24,6 +24,12 @@ parser.add_argument("--width", type=int, default=32)
 parser.add_argument("--layers", type=int, default=2)
 parser.add_argument("--pause", type=float, default=0.01, help="seconds in each step")
 parser.add_argument("--sharded", action="store_true")
+parser.add_argument("--fused", action="store_true", help="the optimizer, whose update is then queued before the gradients arrive")
+parser.add_argument("--mirrored", action="store_true", help="each rank has a growing state of its own, which another host keeps too")
+parser.add_argument("--spikes", type=int, nargs="*", default=[], help="steps whose data give large gradients")
+parser.add_argument("--wrong-gradient", type=int, help="step in which rank 1 computes NaN")
+parser.add_argument("--death-in-reduction", type=int, help="step in which rank 1 dies, while the others' all-reduce waits for it")
+parser.add_argument("--death-before-update", type=int, help="step in which rank 1 dies after the all-reduce")
 parser.add_argument("--death-in-set-up", action="store_true", help="rank 1 dies while the others connect")
 parser.add_argument("--deaths-in-groups", action="store_true", help="rank 1 dies before a mesh, a subgroup and a first send")
 parser.add_argument("--random-deaths", type=int, default=0, help="one in each generation, while restoring or training")
@@ -50,7 +56,7 @@ def made(device):
 
 def loss(model, step, rank, device):
     x = torch.randn(4, options.width, generator=torch.Generator().manual_seed(step * 100 + rank)).to(device)
-    return (model(x) - x).square().mean()
+    return (model(x) - x).square().mean() * (2**20 if step in options.spikes else 1)
 
 
 def first_time(mishap):
@@ -122,6 +128,8 @@ def mishap_of_rank_one(run, step):
         torch.empty(1 << 40, device=run.device)
     if step == options.hang and first_time("hang") or step == options.hang_at_item and first_time("hang-at-item"):
         time.sleep(1000)
+    if step == options.death_in_reduction and first_time("death-in-reduction"):
+        die(0.3)
     if step == options.mismatch and first_time("mismatch"):
         dist.broadcast(torch.ones(7, device=run.device), 0)
     if step == options.connection_ends and first_time("connection-ends"):
@@ -147,9 +155,11 @@ def train(run):
         mesh = dist.init_device_mesh("cuda", (run.world_size, 1), mesh_dim_names=("replicate", "shard"))
         for part in (*model, model):
             fully_shard(part, mesh=mesh)
-    optimizer = torch.optim.AdamW(model.parameters(), lr=1e-3)
+    optimizer = torch.optim.AdamW(model.parameters(), lr=1e-3, fused=options.fused or None)
+    seen = []
+    own_state = {"seen": muster.PerRank(muster.PlainState(seen.copy, seen.extend), early=True)} if options.mirrored else {}
     current.restores_step = run.step
-    run.restore(model=model, optimizer=optimizer)
+    run.restore(model=model, optimizer=optimizer, **own_state)
     current.restores_step = None
     if not options.sharded:
         parallel = DistributedDataParallel(model)
@@ -162,10 +172,18 @@ def train(run):
             time.sleep(1000)
         optimizer.zero_grad()
         own = loss(parallel, step, run.rank, run.device)
+        seen.append(bytes(10_000 if step % 7 == 0 else 1))
+        if run.rank == 1 and step == options.wrong_gradient and first_time("wrong-gradient"):
+            own = own * float("nan")
         own.backward()
+        if run.rank == 1 and step == options.death_before_update and first_time("death-before-update"):
+            torch.cuda.synchronize()
+            die(0.3)
         if step == options.hang_at_item:
             own.item()
         optimizer.step()
+        run.report(own)
+    assert len(seen) == options.steps or not options.mirrored
     report_memory(run, "training")
     current.ranks = run.world_size
     current.parameters = [(p.to_local() if options.sharded else p).detach().cpu() for p in model.parameters()]
@@ -173,7 +191,7 @@ def train(run):
 
 def expected(ranks):
     model = made("cpu")
-    optimizer = torch.optim.AdamW(model.parameters(), lr=1e-3)
+    optimizer = torch.optim.AdamW(model.parameters(), lr=1e-3, fused=options.fused or None)
     for step in range(options.steps):
         optimizer.zero_grad()
         for rank in range(ranks):

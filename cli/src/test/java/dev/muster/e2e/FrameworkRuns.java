@@ -27,6 +27,7 @@ final class FrameworkRuns {
   private final Map<String, String> environment = new HashMap<>();
   private final List<String> flags = new ArrayList<>();
   private int ranks = Torch.RANKS;
+  private int hosts = 1;
   private Map<String, String> expected; // null until torchrun has run
 
   /** With the Python that has the frameworks. */
@@ -68,6 +69,12 @@ final class FrameworkRuns {
     return this;
   }
 
+  /** Muster spreads the ranks over agents that share no memory. */
+  FrameworkRuns hosts(int count) {
+    hosts = count;
+    return flags("--nnodes", "" + count, "--apart");
+  }
+
   /** Further flags of {@code muster run}. */
   FrameworkRuns flags(String... more) {
     flags.addAll(List.of(more));
@@ -87,7 +94,7 @@ final class FrameworkRuns {
   MusterProcess elastic(String... kills) {
     environment.forEach(muster::environment);
     muster.environment("PROBE_KILLS", String.join(" ", kills));
-    var words = new ArrayList<>(List.of("--elastic", "--nproc-per-node", "" + ranks));
+    var words = new ArrayList<>(List.of("--elastic", "--nproc-per-node", "" + ranks / hosts));
     words.addAll(flags);
     words.addAll(command);
     return muster.run(words.toArray(String[]::new));

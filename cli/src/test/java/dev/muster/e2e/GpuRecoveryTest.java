@@ -147,9 +147,25 @@ class GpuRecoveryTest {
     gpus.assertDeaths(run, 3, "random-2");
   }
 
+  /**
+   * The GPU skips the update after an abort, a wrong gradient and both spikes. The first spike is
+   * replayed; at the second the host only repeats the update.
+   */
+  @ParameterizedTest
+  @ValueSource(strings = {"--nnodes 1", "--nnodes 2 --apart"})
+  void givenAQueuedUpdate_whenItsGradientsAreInvalid_thenTheSurvivorKeepsItsState(String flags) {
+    muster.environment("NCCL_MULTI_RANK_GPU_ENABLE", "1");
+    var options =
+        "--fused --mirrored --steps 32 --death-in-reduction 3 --death-before-update 6"
+            + " --spikes 17 18 --wrong-gradient 28";
+    var run = gpus.train(2, options, flags.split(" "));
+    gpus.assertDeaths(run, 2, "death-in-reduction", "death-before-update", "wrong-gradient");
+    assertThat(run.awaitResult().recoveries()).allMatch(each -> each.stepsRedone() <= 1);
+  }
+
   /** A mesh and its sends have communicators of their own. */
   @ParameterizedTest
-  @ValueSource(strings = {"--steps 100", "--steps 60 --sharded"})
+  @ValueSource(strings = {"--steps 100", "--steps 60 --sharded", "--steps 60 --sharded --fused"})
   void givenThreeRanks_whenOneDiesSixTimesAtAnyMoment_thenNoOtherDoes(String options) {
     var run =
         gpus.train(3, options + " --random-deaths 6", "-Dmuster.job.max-kills-without-progress=0");

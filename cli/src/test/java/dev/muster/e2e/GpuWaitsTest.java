@@ -2,14 +2,16 @@ package dev.muster.e2e;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import java.nio.file.Path;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** What a step on emulated GPUs costs while nothing fails, in waits that PyTorch reports. */
+/** What a step on emulated GPUs costs while nothing fails, in waits that let the GPU idle. */
 @Timeout(Await.TEST_SECONDS)
 @Tag("gpus")
 class GpuWaitsTest {
@@ -18,10 +20,11 @@ class GpuWaitsTest {
 
   @RegisterExtension final MusterRuns muster = new MusterRuns();
 
-  private FrameworkRuns counting(String framework) {
-    return new FrameworkRuns(muster, "gpu_waits.py", framework)
+  private FrameworkRuns counting(String... arguments) {
+    return new FrameworkRuns(muster, "gpu_waits.py", arguments)
         .onEmulatedGpus()
         .withoutSpares()
+        .environment("PYTHONPATH", Path.of("..", "python").toAbsolutePath().normalize().toString())
         .environment("WAITS", muster.directory().resolve("waits.log").toString());
   }
 
@@ -34,15 +37,46 @@ class GpuWaitsTest {
         .orElseThrow();
   }
 
-  @ParameterizedTest
-  @ValueSource(strings = {"trainer", "lightning"})
-  void givenNoFailure_whenAStepIsMade_thenMusterAddsOneWaitAndNeverOneForEachTensor(
-      String framework) {
-    var runs = counting(framework);
+  private FrameworkRuns onTwoHosts(String... arguments) {
+    return counting(arguments).hosts(2).environment("NCCL_MULTI_RANK_GPU_ENABLE", "1");
+  }
+
+  private static void assertAddedWaits(FrameworkRuns runs, int added) {
     runs.assertSameAsTorchrun(runs.elastic());
     int plain = most(runs, "torchrun", 1);
-    assertThat(most(runs, "muster", 1)).isPositive().isLessThanOrEqualTo(plain + 1);
-    assertThat(most(runs, "muster", 2)).isLessThanOrEqualTo(plain + ADDED_WAITS_MAX);
+    assertThat(most(runs, "muster", 1)).isEqualTo(plain + added);
+    assertThat(most(runs, "muster", 2)).isPositive().isLessThanOrEqualTo(plain + ADDED_WAITS_MAX);
+  }
+
+  @Test
+  @Tag("gate")
+  void givenAFusedLoopThatReportsItsLoss_whenAStepIsMade_thenNothingWaits() {
+    var runs = counting("loop");
+    assertAddedWaits(runs, 0);
+    assertThat(most(runs, "muster", 1)).isZero();
+  }
+
+  @ParameterizedTest
+  @ValueSource(strings = {"trainer", "fsdp"})
+  void givenTrainer_whenAStepIsMade_thenMusterAddsNoWait(String layout) {
+    assertAddedWaits(counting(layout), 0);
+  }
+
+  @Test
+  void givenTrainerOnTwoHosts_whenAStepIsMade_thenMusterAddsNoWait() {
+    assertAddedWaits(onTwoHosts("trainer"), 0);
+  }
+
+  @Test
+  void givenAnUnfusedOptimizerOnTwoHosts_whenAStepIsMade_thenAllChecksShareOneWait() {
+    assertAddedWaits(onTwoHosts("loop", "unfused"), 1);
+  }
+
+  /** Under torchrun, Lightning waits twice for a broadcast that says whether SIGTERM has come. */
+  @ParameterizedTest
+  @CsvSource({"fused, -2", "unfused, -1"})
+  void givenLightning_whenAStepIsMade_thenItWaitsLess(String optimizer, int added) {
+    assertAddedWaits(counting("lightning", optimizer), added);
   }
 
   @Test
