@@ -45,7 +45,7 @@ class ReplicasTest(unittest.TestCase):
             told = told.tensor if isinstance(told, Part) else told
             assert set(told.tolist()) == {7}, told
             assert found.keys() == {"model/w", "optimizer/step", rest}
-            assert parts in (None, replicas.numbers(found)), parts
+            assert parts in (None, replicas.Numbering().update(found)), parts
             assert (parts is None) == (size == 3), "other cuts have to be looked at"
 
         self.assertEqual([0] * size, ranks(size, work))
@@ -77,7 +77,7 @@ class ReplicasTest(unittest.TestCase):
     def test_equal_parts_have_one_number_unless_their_elements_differ(self) -> None:
         def work(rank: int) -> None:
             held = state(rank, *HALVES[rank % 2], 2.0 if rank == 4 else 1.0)
-            numbers = replicas.numbers(held)
+            numbers = replicas.Numbering().update(held)
             assert numbers == [0, 1, 0, 1, 2], numbers
 
         self.assertEqual([0] * 5, ranks(5, work))

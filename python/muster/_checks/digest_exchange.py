@@ -1,18 +1,18 @@
-"""The one collective by which replicas are compared: a maximum over a few numbers, whatever the number of replicas."""
+"""How replicas are compared: by a reduction of a few numbers, whatever the number of ranks."""
 
 from __future__ import annotations
 
-import hashlib
 from typing import NamedTuple
 
 import torch
 import torch.distributed as dist
 
+from .._groups.reductions import ABSENT, PRIME, checksum, hashed, weight
 from .._tensors import readback
 from .digests import Name, Piece
 from .peers import Peers
 
-ABSENT = -(1 << 62)
+SLOTS_MAX = 64  # more sets of peers share one sum, which takes a second collective
 
 
 class Pace(NamedTuple):
@@ -37,8 +37,10 @@ class Seat:
     def __init__(self, peers: Peers, rank: int) -> None:
         self.compared: dict[Name, int] = peers.of(rank)
         sets = [(at, label) for at, labels in enumerate(peers.groupings) for label in peers.sets(labels)]
-        self.slots = len(sets)
+        self.is_summed = len(sets) > SLOTS_MAX
+        self.slots = 0 if self.is_summed else len(sets)
         self.slot_of = {at: slot for slot, (at, label) in enumerate(sets) if peers.groupings[at][rank] == label}
+        self.weights = {slot: weight(peers.groupings[at], rank) for at, slot in self.slot_of.items()}
 
     def hashes(self, digests: dict[Piece, int]) -> dict[int, int]:
         """By slot."""
@@ -46,7 +48,7 @@ class Seat:
         for piece, digest in digests.items():
             if piece.name in self.compared:
                 parts[self.slot_of[self.compared[piece.name]]].append((*piece.name, piece.begin, digest))
-        return {slot: _hash(sorted(part)) for slot, part in parts.items()}
+        return {slot: hashed(sorted(part)) for slot, part in parts.items()}
 
 
 class Exchange:
@@ -57,8 +59,16 @@ class Exchange:
         is_new = any(piece.name not in seat.compared for piece in digests)
         head = [max(pace.intervals, default=ABSENT), -min(pace.intervals, default=-ABSENT), -pace.gap, pace.stride, is_new]
         own = head + [ABSENT] * (2 * seat.slots)
-        for slot, value in seat.hashes(digests).items():
-            own[len(head) + 2 * slot : len(head) + 2 * slot + 2] = value, -value
+        hashes = seat.hashes(digests).items()
+        self._sum = None
+        if seat.is_summed:
+            share = checksum((seat.weights[slot], (slot, value)) for slot, value in hashes)
+            self._sum = torch.tensor([share], dtype=torch.int64).to(device, non_blocking=True)
+            dist.all_reduce(self._sum)
+            readback.begin(self._sum)
+        else:
+            for slot, value in hashes:
+                own[len(head) + 2 * slot : len(head) + 2 * slot + 2] = value, -value
         self._highest = torch.tensor(own, dtype=torch.int64).to(device, non_blocking=True)
         dist.all_reduce(self._highest, dist.ReduceOp.MAX)
         readback.begin(self._highest)
@@ -67,8 +77,5 @@ class Exchange:
         """Once the collective has arrived. The flag says that all peers agree, and that no rank has a new tensor."""
         longest, shortest, gap, stride, is_new, *hashes = readback.read(self._highest).tolist()
         intervals = frozenset() if longest == ABSENT else frozenset((longest, -shortest))
-        return Pace(intervals, -gap, stride), not is_new and not any(map(sum, zip(hashes[::2], hashes[1::2])))
-
-
-def _hash(value: object) -> int:
-    return int.from_bytes(hashlib.blake2b(repr(value).encode(), digest_size=7).digest(), "big")
+        differ = any(map(sum, zip(hashes[::2], hashes[1::2]))) if self._sum is None else int(readback.read(self._sum)) % PRIME
+        return Pace(intervals, -gap, stride), not is_new and not differ

@@ -6,6 +6,7 @@ in it on purpose. This covers DDP, HSDP, tensor, pipeline and expert parallelism
 
 from __future__ import annotations
 
+import functools
 from collections.abc import Hashable, Sequence
 from typing import TYPE_CHECKING, NamedTuple
 
@@ -14,6 +15,17 @@ from .digests import Name, Piece
 if TYPE_CHECKING:  # Python 3.8 cannot evaluate these
     Labels = tuple[int, ...]  # by rank: the lowest of its peers
     Report = dict[Name, "Entry"]  # of one rank
+
+
+class _Labels(tuple):
+    """Hashed once, or each lookup for a tensor would read the labels of all ranks."""
+
+    @functools.cached_property
+    def _hashed(self) -> int:
+        return hash(tuple(self))
+
+    def __hash__(self) -> int:
+        return self._hashed
 
 
 class Entry(NamedTuple):
@@ -74,7 +86,8 @@ class Peers:
         if world_size == self.world_size:
             peers.labels, peers.comparisons = self.labels, self.comparisons
         elif self.world_size > 1:
-            peers.labels = {name: (0,) * world_size for name, labels in self.labels.items() if not any(labels)}
+            everywhere, alike = {labels for labels in self.groupings if not any(labels)}, _Labels([0] * world_size)
+            peers.labels = {name: alike for name, labels in self.labels.items() if labels in everywhere}
         peers.moved = self.moved & peers.labels.keys()
         peers._index(self.sizes)
         return peers
@@ -148,8 +161,13 @@ class Peers:
             }
             key = tuple(shared.items())
             if key not in expanded:
-                expanded[key] = tuple(shared.get(leader, rank) for rank, leader in enumerate(leader_of))
+                expanded[key] = _Labels(shared.get(leader, rank) for rank, leader in enumerate(leader_of))
             self.labels[name] = expanded[key]
+        self._index(sizes)
+
+    def assign(self, labels: Sequence[int], sizes: dict[Name, int]) -> None:
+        """All tensors have these labels."""
+        self.labels = dict.fromkeys(sizes, _Labels(labels))
         self._index(sizes)
 
     def _leaders(self, reports: Sequence[Report], seats: Sequence[int]) -> list[int]:

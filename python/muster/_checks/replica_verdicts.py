@@ -7,6 +7,7 @@ import os
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any, NamedTuple
 
+from .._groups.reductions import hashed, highest
 from .._groups.spread import gather, gather_alike, spread_object
 from .._tensors.memory import size_of
 from . import differences
@@ -17,6 +18,8 @@ from .peers import Entry, Peers, Split
 
 if TYPE_CHECKING:
     from .peers import Report
+
+SHARDS_MAX = 64  # whose reports each rank reads, to find single tensors that different shards share
 
 
 class Dispute(NamedTuple):
@@ -54,14 +57,12 @@ class Findings:
 
 
 class _Arrival(NamedTuple):
-    """What each rank tells before a restore.
+    """What each rank tells before a restore; new processes all tell the same.
 
     newest: orders the findings of processes
     seat: the rank and the world size with which it has trained the state that it holds
     """
 
-    process: str
-    token: bytes
     newest: tuple[int, int]
     seat: tuple[int, int] | None
     noted: tuple[str, dict[str, str]] | None
@@ -78,18 +79,16 @@ class Verdicts:
         self._run, self._agent = run, agent
         self.findings = findings or Findings(0, Peers(1), run.step)
         self._next = self.findings
-        self._processes: list[str] = []
         self._blame: tuple[list[int], str, dict[str, str]] | None = None  # waits for `report_blame`
 
     def before_restore(self, held: Tensors | None) -> None:
         """Compares the ranks that hold the state, before it is copied to others."""
         run, own = self._run, self.findings
         seat = (own.notes.rank, own.peers.world_size) if held and own.notes else None
-        process = f"{os.environ.get('MUSTER_WORKER')} {os.getpid()}"
+        (token,) = highest([hashed(os.urandom(8))])
         noted = own.noted_difference() if held else None
-        told = gather(_Arrival(process, os.urandom(8), (own.generation, own.sound_step), seat, noted, own.overwritten))
+        told = gather(_Arrival((own.generation, own.sound_step), seat, noted, own.overwritten))
         own.overwritten = False
-        self._processes = [each.process for each in told]
         source = max(range(len(told)), key=lambda rank: told[rank].newest)
         if told[source].newest[0]:
             shared = copy.copy(own)
@@ -102,7 +101,7 @@ class Verdicts:
         peers.moved |= own.peers.moved & peers.labels.keys()
         dispute = newest.dispute if newest.dispute and newest.dispute.step > run.step else None
         self._next = Findings(run.generation, peers, sound_step, dispute)
-        self._next.notes = DigestNotes(self._agent.folder, told[0].token, run.rank)
+        self._next.notes = DigestNotes(self._agent.folder, token.to_bytes(8, "big"), run.rank)
 
     def _compare_holders(self, held: Tensors | None, told: list[_Arrival], newest: Findings) -> int:
         """Returns the newest sound step. The state of a lone holder cannot be compared, so its step is not sound."""
@@ -130,6 +129,8 @@ class Verdicts:
         """Compares each tensor. Returns the digests, unless it finds a fault."""
         run, peers = self._run, self.findings.peers
         digests, report = _report(tensors, pieces, peers)
+        if run.sharded and learn_shards(peers, report):
+            return digests
         reports = gather_alike(report)
         splits = peers.splits(reports, range(run.world_size))
         self._judge(tensors, splits, reports, self.findings.sound_step, at_commit)
@@ -144,6 +145,7 @@ class Verdicts:
 
     def _judge(self, tensors: Tensors | None, splits: list[Split], reports: Sequence[Report], sound_step: int, at_commit: bool) -> None:
         run, searched = self._run, differences.candidates(splits)
+        processes = _processes() if searched else []
         located = differences.locate(tensors, searched, run.rank) if searched else []
         distinct = {id(report): report for report in reports}.values()
         trained = len({name for report in distinct for name, entry in report.items() if entry.moved and not name.key})
@@ -151,7 +153,7 @@ class Verdicts:
         if found:
             ranks = differences.minority(found)
             if not ranks:
-                self.findings.dispute = Dispute(run.step, differences.clearest(found), self._processes)
+                self.findings.dispute = Dispute(run.step, differences.clearest(found), processes)
             self._differ(*differences.describe(found, run.step), ranks=ranks, sound_step=sound_step)
 
     def _differ(self, text: str, evidence: dict[str, str], ranks: list[int], sound_step: int) -> None:
@@ -179,6 +181,7 @@ class Verdicts:
             return
         difference = dispute.difference
         flat = differences.flattened(tensors, difference.split)
+        processes = _processes()
         told = gather([] if flat is None else differences.values_at(flat, difference.indices))
         both = zip(*(told[side[0]] for side in difference.split.sides[:2]))
         recomputed = {at: one for at, (one, other) in enumerate(both) if one == other}
@@ -186,7 +189,7 @@ class Verdicts:
         if side is None or run.rank != 0:
             return
         wrong = {dispute.processes[rank] for rank in difference.split.sides[side]}
-        ranks = [rank for rank, process in enumerate(self._processes) if process in wrong]
+        ranks = [rank for rank, process in enumerate(processes) if process in wrong]
         at = min(recomputed)
         evidence = {
             "tensor": str(difference.split.name),
@@ -213,6 +216,25 @@ class Verdicts:
     def _send(self, kind: str, ranks: list[int], sound_step: int, text: str, evidence: dict[str, str]) -> None:
         where = {"generation": self._run.generation, "step": self._run.step}
         self._agent.link.send("anomaly", **where, kind=kind, ranks=ranks, soundStep=sound_step, text=text, evidence=evidence)
+
+
+def learn_shards(peers: Peers, report: Report) -> bool:
+    """Called by all ranks. Where there are many shards, and all their replicas agree, these become peers for every tensor."""
+    if peers.labels or peers.world_size <= SHARDS_MAX:
+        return False
+    names = sorted(report)
+    entries = [report[name] for name in names]
+    told = gather((hashed(names), hashed([each.layout for each in entries]), hashed([each.digest for each in entries])))
+    first: dict[int, int] = {}
+    labels = [first.setdefault(layouts, rank) for rank, (_, layouts, _) in enumerate(told)]
+    if len(first) <= SHARDS_MAX or len(set(told)) > len(first) or len({each[0] for each in told}) > 1:
+        return False
+    peers.assign(labels, dict(zip(names, highest([each.size_bytes for each in entries]))))
+    return True
+
+
+def _processes() -> list[str]:
+    return gather(f"{os.environ.get('MUSTER_WORKER')} {os.getpid()}")
 
 
 def _report(tensors: Tensors, pieces: list[Piece], peers: Peers) -> tuple[dict[Piece, int], Report]:

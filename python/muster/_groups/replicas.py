@@ -18,7 +18,8 @@ from .._tensors.coalescing import batches, elements, join_into
 from .._tensors.parts import Part
 from .._tensors.skeleton import REST
 from .._tensors.tensors import as_bytes
-from .spread import gather, signed, verified
+from .reductions import sets_agree
+from .spread import gather, gather_alike, signed, verified
 from .transfer import Route, move, received, routes_to, there
 
 if TYPE_CHECKING:  # Python 3.8 cannot evaluate these
@@ -48,9 +49,22 @@ class Told(NamedTuple):
     begins: str
 
 
-def numbers(found: Found) -> list[int]:
-    """Called by all ranks: for each, the number of the part that it holds."""
-    return _numbered(gather((_kind(found), _glance(found))))
+class Numbering:
+    """Of the parts that the ranks of one group hold."""
+
+    def __init__(self) -> None:
+        self._numbers: list[int] = []  # empty while parts of one kind differ: they could become equal unnoticed
+        self._kind = ""
+
+    def update(self, found: Found) -> list[int]:
+        """Called by all ranks: for each, the number of the part that it holds. Confirming the last answer takes one sum."""
+        kind, glance = _kind(found), _glance(found)
+        if self._numbers and sets_agree(self._numbers, dist.get_rank(), glance, objects=kind != self._kind):
+            return self._numbers
+        parts = gather((kind, glance))
+        numbers = _numbered(parts)
+        self._kind, self._numbers = kind, numbers if len(dict(parts)) == len(set(parts)) else []
+        return numbers
 
 
 def _numbered(parts: list[tuple[str, str]]) -> list[int]:
@@ -67,10 +81,11 @@ def lonely(found: Found) -> set[str]:
     plain = _plain(found)
     if len(set(gather(_digest(plain)))) == 1:
         return set()
-    told = gather(plain)
+    told = gather_alike(plain)
+    lowest = sorted({id(each): rank for rank, each in reversed(list(enumerate(told)))}.values())
     first: dict[str, int] = {}
-    for rank, others in enumerate(told):
-        for name, shape in others.items():
+    for rank in lowest:
+        for name, shape in told[rank].items():
             before = first.setdefault(name, rank)
             if told[before][name] != shape:
                 raise ValueError(
@@ -78,7 +93,7 @@ def lonely(found: Found) -> set[str]:
                     " the objects of each pipeline stage or expert under different names, such as"
                     ' run.restore(**{f"model{stage}": model, f"optimizer{stage}": optimizer})'
                 )
-    return set(plain) - set.intersection(*map(set, told))
+    return set(plain) - set.intersection(*(set(told[rank]) for rank in lowest))
 
 
 def _plain(found: Found) -> dict[str, tuple[tuple[int, ...], str]]:
@@ -106,7 +121,7 @@ UNSTRIPED = Striped()
 
 def complete(wanted: Found, held: Found, rest: str, striped: Striped = UNSTRIPED) -> tuple[Found, list[int] | None]:
     """Called by all ranks: each gets what it wants, from its own part or those of others. Also returns what
-    `numbers` would tell then, where that is known.
+    `Numbering` would tell then, where that is known.
 
     wanted: tells which tensors, of which places; they may be written
     held: of the state that is to go on; empty: nothing

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import ctypes
 import hashlib
+import itertools
 import pickle
 from typing import Any
 
@@ -11,10 +12,11 @@ import torch
 import torch.distributed as dist
 
 from .._tensors.skeleton import leaves
-from .signing import sign, verify
+from .reductions import ABSENT, highest
+from .signing import MAC_BYTES, sign, verify
 from .transfer import broadcast, received, there
 
-SHORT = 1024  # bytes
+PADDED_BYTES_MAX = 1 << 20  # of an all-gather; beyond it, a round for the sizes costs less than the padding
 
 
 def spread(rest: Any, found: Any, source: int) -> tuple[Any, dict[str, torch.Tensor]]:
@@ -69,23 +71,37 @@ def spread_object(told: Any, source: int) -> Any:
 
 
 def gather(told: Any) -> list[Any]:
-    """What each rank tells, by rank. Most of it is short, and goes in one message."""
+    """What each rank tells, by rank; ranks that tell the same may have one object in the result.
+
+    The traffic does not grow with the number of ranks if all tell the same, or all but one tell None."""
     if not dist.is_initialized():
         return [told]
-    own = _bytes(told)
-    length = torch.tensor([own.numel()]).view(torch.uint8)
-    heard = _gather_bytes(torch.cat([length, own[:SHORT]]), len(length) + SHORT)
-    sizes = [int(raw[: len(length)].view(torch.int64)) for raw in heard]
-    parts = [[raw[len(length) :]] for raw in heard]
-    if max(sizes) > SHORT:
-        for part, more in zip(parts, _gather_bytes(own[SHORT:], max(sizes) - SHORT)):
-            part.append(more)
-    return [_object(torch.cat(part)[:size]) for part, size in zip(parts, sizes)]
+    own, rank, size = sign(pickle.dumps(told)), dist.get_rank(), dist.get_world_size()
+    mark = int.from_bytes(own[:MAC_BYTES], "big") % -ABSENT
+    high, low, last, first, room = highest([mark, -mark, *([ABSENT] * 3 if told is None else [rank, -rank, len(own)])])
+    if high == -low:
+        return [pickle.loads(own[MAC_BYTES:])] * size
+    if last == -first:
+        raw = _tensor(own if rank == last else bytes(room)).to(there())
+        dist.broadcast(raw, last)
+        received()
+        return [None] * last + [_object(raw)] + [None] * (size - last - 1)
+    room = max(room, len(sign(pickle.dumps(None))))
+    heard = _gather_padded(own, room) if room * size <= PADDED_BYTES_MAX else _gather_packed(own)
+    values = {each: _object(_tensor(each)) for each in dict.fromkeys(heard)}
+    return [values[each] for each in heard]
+
+
+def distinct(gathered: list[Any]) -> list[Any]:
+    """Each object once, in the order of the ranks."""
+    return list({id(each): each for each in gathered}.values())
 
 
 def gather_alike(told: Any) -> list[Any]:
-    """As `gather`, for a large value that many ranks share. It travels once, and these ranks have one object in the result."""
+    """As `gather`, for a large plain value that many ranks share. It travels at most once."""
     prints = gather(fingerprint(told))
+    if len(set(prints)) == 1:
+        return [told] * len(prints)
     first: dict[bytes, int] = {}
     for rank, each in enumerate(prints):
         first.setdefault(each, rank)
@@ -100,10 +116,21 @@ def fingerprint(value: Any) -> bytes:
     return hashlib.blake2b(repr(value).encode(), digest_size=16).digest()
 
 
-def _gather_bytes(own: torch.Tensor, room: int) -> list[torch.Tensor]:
-    padded = own.new_zeros(room, device=there())
-    padded[: own.numel()] = own
-    heard = [torch.empty_like(padded) for _ in range(dist.get_world_size())]
-    dist.all_gather(heard, padded)
+def _gather_padded(own: bytes, room: int) -> list[bytes]:
+    padded = _tensor((own + b"\1").ljust(room + 1, b"\0")).to(there())
+    heard = padded.new_empty(dist.get_world_size(), room + 1)
+    dist.all_gather(list(heard), padded)
     received()
-    return list(torch.stack(heard).cpu())
+    content = _content(heard)
+    return [content[at : at + room + 1].rstrip(b"\0")[:-1] for at in range(0, len(content), room + 1)]
+
+
+def _gather_packed(own: bytes) -> list[bytes]:
+    """Each rank adds its bytes to zeros. With padding, one rank that lists all ranks would make the traffic quadratic."""
+    rank = dist.get_rank()
+    ends = [0, *itertools.accumulate(highest([len(own) * (each == rank) for each in range(dist.get_world_size())]))]
+    packed = _tensor(bytes(ends[rank]) + own + bytes(ends[-1] - ends[rank + 1])).to(there())
+    dist.all_reduce(packed)
+    received()
+    content = _content(packed)
+    return [content[begin:end] for begin, end in zip(ends, ends[1:])]

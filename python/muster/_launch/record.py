@@ -77,6 +77,7 @@ class Record(NamedTuple):
         if differing:
             ties.setdefault(Tie.RANK, f"the ranks differ in {differing}")
         generators = [outcome.generators for outcome in outcomes]
+        generators = generators[:1] if len(set(generators)) == 1 else generators
         return Record(generation, place.size, place.local_size, ties, inputs if differing else inputs[:1], generators, collectives)
 
     def suits_spares(self) -> bool:

@@ -128,6 +128,8 @@ def _own_newest(args: Any, training: Training, asked: Path | None) -> str | None
     if args.world_size <= 1:
         return chosen[0]
     dist.broadcast_object_list(chosen)
+    if chosen[0] is None:
+        return None
     seen: list[Any] = [None] * dist.get_world_size()
     dist.all_gather_object(seen, bool(chosen[0] and torn.is_whole(Path(chosen[0], STATE))))
     return chosen[0] if all(seen) else None

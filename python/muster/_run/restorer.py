@@ -25,6 +25,7 @@ class Restorer:
     def __init__(self, run: Any, agent: Any, saver: Any, in_parts: bool) -> None:
         self._run, self._agent, self._saver, self._in_parts = run, agent, saver, in_parts
         self._parts: list[int] | None = None  # numbers of those that the ranks hold, as they were told
+        self._numbering = replicas.Numbering()
 
     def prepare(self, former: Any, own: RankState | None) -> None:
         """Brings what this process holds to the point from which all ranks continue."""
@@ -64,7 +65,7 @@ class Restorer:
                 source = run.form["sourceRank"]
                 state.spread(source, holds or run.rank == source)
         if self._in_parts and run.step and self._parts is None:
-            self._note_parts(replicas.numbers(state.tensors()))
+            self._note_parts(self._numbering.update(state.tensors()))
         return saved
 
     def _spread_initial(self, former: Any, own: Collection[str]) -> None:
@@ -137,7 +138,7 @@ class Restorer:
         run = self._run
         if self._in_parts and (has_jumped or run.step <= LOOKS_UNTIL and run.step & (run.step - 1) == 0):
             run.state.compare()
-            self._note_parts(replicas.numbers(run.state.tensors()))
+            self._note_parts(self._numbering.update(run.state.tensors()))
 
     def _note_parts(self, parts: list[int]) -> None:
         if self._run.local_rank == 0 and parts != self._parts:  # every agent keeps them for a new master

@@ -14,7 +14,8 @@ from torch.utils.data import DataLoader, IterableDataset
 
 from .._groups import completion
 from .._groups.mirror import Mirror
-from .._groups.spread import gather, spread, spread_object
+from .._groups.reductions import differ, sets_agree
+from .._groups.spread import distinct, gather, spread, spread_object
 from . import later, rankplan, records, rng, running_statistics, tail, validation, zero
 from .perrank import Kind, Own, is_large, taken_as_shared
 from .plain import PlainState
@@ -29,7 +30,7 @@ STILL_STEPS = 3  # after which a dataset that has not moved is reported
 
 
 class _Offer(NamedTuple):
-    """What a rank reports at a recovery.
+    """What a rank reports at a recovery. At step 0 `node` and `built` stay empty, so that all ranks usually report the same.
 
     own: its objects of each rank, with their kind, whether they can be resized, and whether they are final early
     named: all other names that it has passed to `run.restore`
@@ -96,23 +97,31 @@ class RankState:
         if former:
             self._follow(former)
         mine = self._visible(former) + saved if run.step else []
+        node, built = os.environ.get("MUSTER_WORKER", "").rpartition("/")[0], _digests(self._built)
         offers = gather(
             _Offer(
-                os.environ.get("MUSTER_WORKER", "").rpartition("/")[0],
+                node if run.step else "",
                 {name: (own.kind, own.resize is not None, own.early) for name, own in self._own.items()},
                 [*run.state.objects, *dropped],
-                _digests(self._built),
+                built if run.step else {},
                 [record._replace(values=_digests(record.values)) for record in mine],
                 saved[0].generation if saved else None,
                 {name: records.dumps(state) for name, state in shared.items()},
                 {record.tail for record in saved if record.committed},
             )
         )
-        self.common = set(offers[0].named).intersection(*(offer.named for offer in offers))
-        self._neighbors = [rank for rank, offer in enumerate(offers) if offer.node == offers[run.rank].node]
-        for name, (kind, resizes, early) in {name: own for offer in offers for name, own in offer.own.items()}.items():
+        self.common = set(offers[0].named).intersection(*(offer.named for offer in distinct(offers)))
+        objects = {name: own for offer in offers for name, own in offer.own.items()}
+        if run.step:
+            nodes = [offer.node for offer in offers]
+            differing = [len({offer.built.get(name) for offer in offers if name in offer.own}) > 1 for name in objects]
+        else:
+            hosts = run.form.get("hostOf") or [0] * len(offers)
+            nodes = hosts if len(offers) == 1 or sets_agree(hosts, run.rank, node) else gather(node)  # a host may have several
+            differing = differ([built.get(name, b"") if name in self._own else None for name in objects])
+        self._neighbors = [rank for rank, each in enumerate(nodes) if each == nodes[run.rank]]
+        for (name, (kind, resizes, early)), differs in zip(objects.items(), differing):
             without = frozenset(rank for rank, offer in enumerate(offers) if name not in offer.own)
-            differs = len({offer.built.get(name) for offer in offers if name in offer.own}) > 1
             self._wanted[name] = Wanted(kind, differs, resizes, without, early)
             if differs and kind is Kind.GUESSED and not run.step:
                 run.say(f"`{name}` differs between ranks, so each rank keeps its own")

@@ -12,7 +12,7 @@ from torch.nn.parallel import DistributedDataParallel
 from torch.utils.data import IterableDataset
 
 from ... import adapters
-from ..._groups.spread import gather
+from ..._groups.spread import distinct, gather
 from ..._state.perrank import PerRank, _is_metric
 from ..._state.plain import PlainState
 from ..._state.validation import StateError
@@ -168,7 +168,7 @@ class LoopState:
 
     def _begin(self, run: Run) -> list[dict[str, Any]]:
         self._check_world_size(run, self._own)
-        ranks = gather(self._own.settings)
+        ranks = distinct(gather(self._own.settings))
         differing = [key for key, value in self._own.settings.items() if any(repr(each.get(key)) != repr(value) for each in ranks)]
         self._origin = pickle.dumps(tuple(self._own._replace(of_each_rank=differing)))
         return self.recorder.loads(self._initial, run.device)
