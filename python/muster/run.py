@@ -16,6 +16,7 @@ from ._checks.skipping import Skipping
 from ._data.layout import BATCH_VARIABLE, VARIABLE, Batch, evenly, share, sizes
 from ._data.micro_batch import MicroBatch
 from ._groups import completion
+from ._overhead.budget import BOOKKEEPING, charged
 from ._private_names.torch import RECOVERY
 from ._run.reporter import Reporter
 from ._run.restorer import Restorer, Unreadable
@@ -416,8 +417,11 @@ class Run:
 
     def end_tail(self) -> None:
         """End the tail, if one is open. `begin_step` and `end_steps` do so too."""
-        if not self._in_tail:
-            return
+        if self._in_tail:
+            self._end_tail()
+
+    @charged(BOOKKEEPING)
+    def _end_tail(self):
         self._refresh_cached()
         if completion.unchecked():
             completion.arrived()
@@ -530,6 +534,7 @@ class Run:
         if self.own:
             self.own.hand_over(leaving_ranks)
 
+    @charged(BOOKKEEPING)
     def _commit(self, tail=False):
         if not self.state.updated():
             self._replicas.before_wait()

@@ -167,6 +167,20 @@ def test_without_a_replay_only_the_rank_that_is_the_cause_reports(tmp_path: Path
     on_both_ranks(work)
 
 
+def test_a_wrong_gradient_between_two_measurements_is_replayed_and_blamed(tmp_path: Path) -> None:
+    def data(run: muster.Run) -> int:
+        if run.step == FAULTY - 2:
+            run.gradients.follow(4)
+        return 1
+
+    def work(rank: int) -> None:
+        expected = Job(tmp_path / "calm", rank, checked=False).run().result()
+        job = Job(tmp_path, rank, once(2.0**16), data=data).run()
+        assert (job.result(), job.anomalies()[1:]) == (expected, [] if rank else [("device-wrong", FAULTY, [1], FAULTY)])
+
+    on_both_ranks(work)
+
+
 def test_slices_cover_each_element_once(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(gradient_norms, "CPU_ELEMENTS_MAX", 1500)
     weight = torch.nn.Parameter(torch.zeros(100, 101))

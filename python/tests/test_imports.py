@@ -21,7 +21,7 @@ PYTHON = Path(__file__).resolve().parents[1]
 
 # A package imports only itself and those before it. The modules on top may import all.
 LAYERS = [
-    *("preload", "_private_names", "_patching", "_data", "_agent", "_tensors", "_groups", "_state", "_walk"),
+    *("preload", "_private_names", "_patching", "_overhead", "_data", "_agent", "_tensors", "_groups", "_state", "_walk"),
     *("_saving", "_checks", "_run", "_restart", "optim", "measure"),
 ]
 ON_TOP = ["_launch", "adapters"]  # packages that stand on the public API

@@ -81,7 +81,9 @@ def at(when: int, rank: int, act: Callable[[Job], Any]) -> Callable[[Job, int], 
 
 
 @pytest.mark.parametrize("dtype", [torch.float64, torch.float32, torch.bfloat16, torch.float16, torch.complex128, torch.int8])
-def test_each_flipped_bit_changes_the_digest_of_exactly_one_slice(dtype: torch.dtype) -> None:
+@pytest.mark.parametrize("crc_bytes", [0, 1 << 10])
+def test_each_flipped_bit_changes_the_digest_of_exactly_one_slice(dtype: torch.dtype, crc_bytes: int, monkeypatch: Any) -> None:
+    monkeypatch.setattr("muster._checks.digests.CRC_BYTES_MAX", crc_bytes)
     model = torch.nn.ParameterList(torch.nn.Parameter(torch.ones(shape, dtype=dtype), requires_grad=False) for shape in [(7, 1), (), (3,)])
     tensors = Tensors(State({"model": model}))
     pieces = [piece for each in slices({name: 1 + index for index, name in enumerate(tensors.names())}, 5) for piece in each]
@@ -158,6 +160,15 @@ def test_slices_that_take_too_long_are_spread_over_more_steps(tmp_path: Path) ->
         assert (told["step"], told["ranks"], job.saved) == (64, [1], [1, 2, 4])
 
     assert ranks(3, work) == [0, 0, 0]
+
+
+def test_all_ranks_measure_gradients_as_seldom_as_the_slowest_can_afford(tmp_path: Path) -> None:
+    def work(rank: int) -> None:
+        job = Job(tmp_path)
+        job.run.gradients.affordable_stride = lambda: 3 + rank
+        assert (job.train(3), job.run.gradients._history.stride) == ([], 4)
+
+    assert ranks(2, work) == [0, 0]
 
 
 def test_an_exchange_ahead_of_the_update_finds_a_flip_and_the_next_snapshot(tmp_path: Path) -> None:

@@ -33,7 +33,7 @@ class HeldTest(unittest.TestCase):
         self.assertTrue(self.state.updated())
 
     def test_an_update_that_is_prevented_has_not_begun(self):
-        def over():
+        def over(_):
             raise RuntimeError("the group is over")
 
         state = State({"model": self.model, "one": self.one}, over)

@@ -21,11 +21,13 @@ class Pace(NamedTuple):
     intervals: between the snapshots of a rank. Of more than two, only the shortest and the longest come through
     gap: until the next exchange
     stride: between two notes of a small state, or two slices of a large one
+    norm_stride: between two measurements of the gradients
     """
 
     intervals: frozenset[int]
     gap: int
     stride: int
+    norm_stride: int = 1
 
 
 class Seat:
@@ -52,12 +54,13 @@ class Seat:
 
 
 class Exchange:
-    """All ranks begin one together. It does not wait for a GPU."""
+    """All ranks begin one together. It waits neither for a GPU nor for the other ranks."""
 
     def __init__(self, seat: Seat, digests: dict[Piece, int], pace: Pace, device: torch.device) -> None:
         self.digests = digests
         is_new = any(piece.name not in seat.compared for piece in digests)
-        head = [max(pace.intervals, default=ABSENT), -min(pace.intervals, default=-ABSENT), -pace.gap, pace.stride, is_new]
+        longest, shortest = max(pace.intervals, default=ABSENT), min(pace.intervals, default=-ABSENT)
+        head = [longest, -shortest, -pace.gap, pace.stride, pace.norm_stride, is_new]
         own = head + [ABSENT] * (2 * seat.slots)
         hashes = seat.hashes(digests).items()
         self._sum = None
@@ -70,12 +73,19 @@ class Exchange:
             for slot, value in hashes:
                 own[len(head) + 2 * slot : len(head) + 2 * slot + 2] = value, -value
         self._highest = torch.tensor(own, dtype=torch.int64).to(device, non_blocking=True)
-        dist.all_reduce(self._highest, dist.ReduceOp.MAX)
+        self._work = dist.all_reduce(self._highest, dist.ReduceOp.MAX, async_op=device.type == "cpu")
         readback.begin(self._highest)
+
+    def wait(self) -> None:
+        """For a collective on the CPU."""
+        work, self._work = self._work, None
+        if work is not None:
+            work.wait()
 
     def result(self) -> tuple[Pace, bool]:
         """Once the collective has arrived. The flag says that all peers agree, and that no rank has a new tensor."""
-        longest, shortest, gap, stride, is_new, *hashes = readback.read(self._highest).tolist()
+        self.wait()
+        longest, shortest, gap, stride, norm_stride, is_new, *hashes = readback.read(self._highest).tolist()
         intervals = frozenset() if longest == ABSENT else frozenset((longest, -shortest))
         differ = any(map(sum, zip(hashes[::2], hashes[1::2]))) if self._sum is None else int(readback.read(self._sum)) % PRIME
-        return Pace(intervals, -gap, stride), not is_new and not differ
+        return Pace(intervals, -gap, stride, norm_stride), not is_new and not differ

@@ -1,25 +1,33 @@
 """Digests of parameters and optimizer state, computed on the device that holds them.
 
 A tensor's elements are read as integers and summed in columns, and the digest is a weighted sum of the columns. Any change of
-a single element changes it. A plain sum would miss a faulty bit lane, whose flips in both directions cancel.
+a single element changes it. A plain sum would miss a faulty bit lane, whose flips in both directions cancel. A small
+tensor on the CPU gets a CRC instead, because an operator costs more than reading it.
 """
 
 from __future__ import annotations
 
+import ctypes
 import functools
 import random
+import zlib
 from collections.abc import Iterable
-from typing import Any, List, NamedTuple, Tuple
+from typing import Any, List, NamedTuple, Tuple, Union
 
 import torch
 
+from .._overhead.budget import budget
 from .._state.rollback import as_integers
 from .._state.state import State
 from .._tensors import readback
+from .._tensors.memory import size_of
 from .._tensors.parts import Part, local, stored
 
 COLUMNS = 4093  # a prime, so that elements at a regular distance fall into different columns
 ROWS_AT_ONCE = 8  # A CPU prefetches this many rows; summing all rows at once takes half as long again.
+CRC_BYTES_MAX = 64 << 10
+
+Digest = Union[int, torch.Tensor]
 
 
 @functools.lru_cache(maxsize=None)
@@ -39,6 +47,16 @@ def checksum(tensor: torch.Tensor) -> torch.Tensor | None:
     if rows:
         digest += (_column_sums(flat[: rows * COLUMNS].view(rows, COLUMNS)) * weights).sum()
     return digest
+
+
+def _digest(tensor: torch.Tensor) -> Digest | None:
+    size = size_of(tensor)
+    if size <= CRC_BYTES_MAX and tensor.device.type == "cpu" and tensor.data_ptr() and not tensor.is_quantized:
+        dense = tensor if tensor.is_contiguous() else tensor.detach().contiguous()
+        return zlib.crc32(ctypes.string_at(dense.data_ptr(), size))
+    if tensor.is_cuda:
+        budget.read_on_device(size)
+    return checksum(tensor)
 
 
 def _column_sums(table: torch.Tensor) -> torch.Tensor:
@@ -119,14 +137,14 @@ class Tensors:
             own = local(self._whole(name))
         return f"{own.dtype} {own.offset} {tuple(own.tensor.shape)}" if isinstance(own, Part) else f"{own.dtype} {tuple(own.shape)}"
 
-    def digests(self, pieces: Iterable[Piece]) -> dict[Piece, torch.Tensor]:
+    def digests(self, pieces: Iterable[Piece]) -> dict[Piece, Digest]:
         """Does not wait for the device."""
         found = {}
         for piece in pieces:
             tensor = self.get(piece.name)
             if tensor is not None and tensor.dim() and piece.end - piece.begin < 1:
                 tensor = tensor.detach()[int(piece.begin * len(tensor)) : int(piece.end * len(tensor))]
-            digest = None if tensor is None else checksum(tensor)
+            digest = None if tensor is None else _digest(tensor)
             if digest is not None:
                 found[piece] = digest
         return found
@@ -135,19 +153,21 @@ class Tensors:
 Stacks = List[Tuple[List[Piece], torch.Tensor]]  # digests, by device and type
 
 
-def begin_reading(digests: dict[Piece, torch.Tensor]) -> Stacks:
+def begin_reading(digests: dict[Piece, Any]) -> Stacks:
     """Queues their copies to the host."""
     alike: dict[Any, list[Piece]] = {}
     for piece, digest in digests.items():
-        alike.setdefault((digest.device, digest.dtype), []).append(piece)
-    return [(pieces, readback.begin(torch.stack([digests[piece] for piece in pieces]))) for pieces in alike.values()]
+        alike.setdefault(None if isinstance(digest, int) else (digest.device, digest.dtype), []).append(piece)
+    known = alike.pop(None, [])
+    stacks = [(pieces, readback.begin(torch.stack([digests[piece] for piece in pieces]))) for pieces in alike.values()]
+    return [*stacks, (known, torch.tensor([digests[piece] for piece in known], device="cpu"))] if known else stacks
 
 
 def values_in(stacks: Stacks) -> dict[Piece, int]:
     return {piece: value for pieces, stack in stacks for piece, value in zip(pieces, readback.read(stack).tolist())}
 
 
-def read(digests: dict[Piece, torch.Tensor]) -> dict[Piece, int]:
+def read(digests: dict[Piece, Digest]) -> dict[Piece, int]:
     """It waits for the device."""
     return values_in(begin_reading(digests))
 

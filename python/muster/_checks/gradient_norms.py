@@ -1,11 +1,16 @@
 """Measures the gradients of a step twice: this rank's own before DDP reduces them, and the reduced ones before the script
-unscales or clips them. The norms stay on the device until they are asked for."""
+unscales or clips them. The norms stay on the device until they are asked for.
+
+If the budget does not pay for a large model's gradients in each step, the steps in between measure only the first parameter's.
+It depends on most others, so an error that spreads through the backward pass reaches it."""
 
 from __future__ import annotations
 
 import functools
+import itertools
 import math
 import weakref
+from collections.abc import Iterable
 from operator import attrgetter
 from typing import Any, NamedTuple
 
@@ -13,13 +18,17 @@ import torch
 from torch.autograd import Variable
 from torch.utils.hooks import unserializable_hook
 
+from .._overhead.budget import CHECKS, budget, charged
 from .._tensors import readback
+from .._tensors.memory import size_of
 from . import ddp
 
 # On a CPU, reading all gradients twice can take several percent of a step. A larger model is measured in slices, one per step.
 CPU_ELEMENTS_MAX = 1 << 22
 CPU_TENSORS_MAX = 32  # of one wrapper; a CPU has no kernel for many tensors at once
 WHOLE_ELEMENTS_MAX = 1 << 12  # Slicing a smaller tensor costs more than it saves.
+NORMS_SHARE = 0.2  # of the budget for checks
+PASS_STEPS_MAX = 1024  # The recent maximum of the norm must outlast a pass over all elements.
 
 # This hook runs after all hooks of the script that can change a gradient. PyTorch 1.13 lacks it.
 AFTER_ACCUMULATION = hasattr(torch.Tensor, "register_post_accumulate_grad_hook")
@@ -73,7 +82,7 @@ class GradientNorms:
     """The hooks of one group.
 
     is_averaged: DDP gives all ranks the same gradients
-    slices: the number of steps in which each element is measured once
+    slices: the number of measurements in which each element is read once
     local: of the current step, or else of the last one
     """
 
@@ -93,6 +102,10 @@ class GradientNorms:
         self.slices = self._shares * self._cuts
         self.local = LocalNorms([])
         self._share = self._cut = 0
+        self._parts, self._is_between = self._cuts, False  # of each tensor in this step, which lies between two measurements
+        measured = [p for module in self._modules for p in module.parameters]
+        self._is_small = len(measured) <= CPU_TENSORS_MAX and sum(p.numel() for p in measured) <= CPU_ELEMENTS_MAX
+        self._measurements = self._measured_ns = 0
         self._is_open = False
         self._before_reduction, self._after_reduction = ddp.uncompiled(self._measure_local), ddp.uncompiled(self._measure_reduced)
         self._on_gradient = ddp.uncompiled(self._gradient_is_computed)
@@ -105,9 +118,23 @@ class GradientNorms:
                 register = parameter.register_post_accumulate_grad_hook if AFTER_ACCUMULATION else parameter.register_hook
                 module.hooks[position] = register(unserializable_hook(functools.partial(self._on_gradient, module, position)))
 
-    def begin(self, step: int) -> None:
-        """Measures from now until `end`."""
-        self._cut, self._share = divmod(step % self.slices, self._shares)
+    def affordable_stride(self) -> int:
+        """For `begin`."""
+        if self._is_small or not self._measurements:
+            return 1
+        return max(1, min(budget.stride(self._measured_ns / self._measurements, NORMS_SHARE), PASS_STEPS_MAX // self.slices))
+
+    def begin(self, step: int, stride: int = 1) -> None:
+        """Measures from now until `end`.
+
+        stride: the steps from one measurement to the next; the same on all ranks"""
+        self._is_between = step % stride != 0
+        if self._is_between:
+            self._parts = self._cuts * stride if self._cuts > 1 else 1
+            self._cut = step % self._parts
+        else:
+            self._parts, self._measurements = self._cuts, self._measurements + 1
+            self._cut, self._share = divmod(step // stride % self.slices, self._shares)
         self.local, self._is_open = LocalNorms([]), True
         for module in self._modules:
             module.computed, module.awaits_end, module.is_due, module.reduced = 0, False, False, None
@@ -159,8 +186,9 @@ class GradientNorms:
         accumulates = wrapper is not None and ddp.accumulates(wrapper)
         if module.is_overwritten and not (accumulates and AFTER_ACCUMULATION):
             gradient = given.grad if AFTER_ACCUMULATION else given
-            if gradient is not None and (not position or (position - 1 - self._share) % len(module.shares) == 0):
-                self.local.norms.append((module.first + position, _norms([self._part(gradient)])[0]))
+            is_in_share = not self._is_between and (position - 1 - self._share) % len(module.shares) == 0
+            if gradient is not None and (not position or is_in_share):
+                self.local.norms.append((module.first + position, self._norms_of([gradient])[0]))
         if accumulates:
             return
         module.computed, module.last = module.computed + 1, position
@@ -184,17 +212,27 @@ class GradientNorms:
 
     def _measure(self, module: _Module) -> list[torch.Tensor]:
         share = module.shares[self._share % len(module.shares)]
-        return _norms([self._part(gradient) for gradient in [p.grad for p in share] if gradient is not None])
+        gradients = (gradient for gradient in map(attrgetter("grad"), share) if gradient is not None)
+        return self._norms_of(itertools.islice(gradients, 1) if self._is_between else gradients)
+
+    @charged(CHECKS)
+    def _norms_of(self, gradients: Iterable[torch.Tensor]) -> list[torch.Tensor]:
+        began_ns, parts = budget.checks_ns(), list(map(self._part, gradients))
+        if parts and parts[0].is_cuda:
+            budget.read_on_device(sum(map(size_of, parts)))
+        norms = _norms(parts)
+        self._measured_ns += 0 if self._is_between else budget.checks_ns() - began_ns
+        return norms
 
     def _part(self, gradient: torch.Tensor) -> torch.Tensor:
         if gradient.requires_grad:
             gradient = gradient.detach()
         if gradient.is_sparse:
             return gradient._values()
-        if self._cuts == 1 or gradient.is_cuda or gradient.numel() <= WHOLE_ELEMENTS_MAX:
+        if self._parts == 1 or gradient.is_cuda or gradient.numel() <= WHOLE_ELEMENTS_MAX:
             return gradient
         rows = gradient.view(-1) if gradient.is_contiguous() else gradient
-        return rows[len(rows) * self._cut // self._cuts : len(rows) * (self._cut + 1) // self._cuts]
+        return rows[len(rows) * self._cut // self._parts : len(rows) * (self._cut + 1) // self._parts]
 
 
 def total(norms: list[float]) -> float:

@@ -32,6 +32,7 @@ class History:
     sound_step: the newest step at which a recomputation has agreed; None before the first group
     confirmed_not_finite: a replay of gradients that are not finite has not blamed the hardware
     changes: the number of replays and recomputations, which shows whose history is the newest
+    stride: the steps from one measurement of the gradients to the next
     """
 
     level: float = 0.0
@@ -45,6 +46,7 @@ class History:
     sound_step: int | None = None
     changes: int = 0
     confirmed_not_finite: bool = False
+    stride: int = 1
 
     def is_suspect(self, norm: float, slices: int = 1) -> bool:
         """slices: the number of steps in which each element is measured once"""

@@ -78,10 +78,19 @@ class GradientCheck:
         if self._is_on and self._constructions != ddp.constructions():
             self._hook()
         if self._norms:
-            self._norms.begin(step)
+            self._norms.begin(step, self._history.stride)
             self._measured = step
         if self._recomputation:
             self._recomputation.begins(step, is_forced=self._history.replayed == step)
+
+    def affordable_stride(self) -> int:
+        """Between two measurements. Until the history knows the norms of all slices, each step has one."""
+        norms = self._norms
+        return norms.affordable_stride() if norms and self._history.limit(norms.slices) < math.inf else 1
+
+    def follow(self, stride: int) -> None:
+        """Called by all ranks after the same commit, with the same stride."""
+        self._history.stride = max(1, stride)
 
     def _hook(self) -> None:
         if self._norms:

@@ -7,7 +7,6 @@ exchange also carries that interval, and a step may be saved only if all ranks h
 
 from __future__ import annotations
 
-import math
 import time
 from typing import Any
 
@@ -17,6 +16,7 @@ import torch.distributed as dist
 from .._groups import completion
 from .._groups.spread import fingerprint, gather
 from .._groups.transfer import there
+from .._overhead.budget import CHECKS, budget, charged
 from .._private_names.torch import REPLICA_CHECK
 from .._state.state import State
 from . import ddp
@@ -25,11 +25,11 @@ from .digests import Piece, Stacks, Tensors, begin_reading, read, slices, values
 from .peers import Peers
 from .replica_verdicts import Verdicts
 
-SMALL_BYTES = 4 << 20
+SMALL_BYTES, SMALL_TENSORS = 4 << 20, 256
 EXCHANGE_NS = 500_000_000  # well within the notice that the master gives of an extra snapshot
 FIRST_GAPS = (1, 1, 2)  # steps before each of the first comparisons, which show what the script synchronizes
-NOTES_SHARE = 0.005  # of the time, for the digests of a small state between two exchanges
-SLICES_SHARE = 0.002  # of the time, for the slices of a large state
+NOTES_SHARE = 0.6  # of the budget for checks, for the digests of a small state between two exchanges
+SLICES_SHARE = 0.35  # likewise, for the slices of a large state
 PACED_PERIOD_MIN = 50  # the default; a user who asks for a shorter pass gets a slice in every step
 WIDE_RANKS_MIN = 65  # From here on, ranks that each hold another shard do not search for single tensors that they share.
 
@@ -49,7 +49,7 @@ class ReplicaWatch:
         self._slices: list[list[Piece]] = []  # empty for a small state
         self._rolled = 0  # slices since the last full comparison
         self._pending: Stacks = []  # since the last exchange
-        self._sent: Exchange | None = None  # in this step, ahead of its wait for the GPU
+        self._sent: Exchange | None = None  # in this step, ahead of its update
         self._at_commit: dict[Piece, int] = {}  # only while a dispute is open
         self._intervals: frozenset[int] = frozenset()  # between the snapshots of any rank
         self._due = 0  # the step of the next exchange
@@ -85,8 +85,10 @@ class ReplicaWatch:
     def _plan(self) -> None:
         peers = self._verdicts.findings.peers
         self._seat = Seat(peers, self._run.rank)
-        self._slices = slices(peers.sizes, self._period) if sum(peers.sizes.values()) > SMALL_BYTES else []
+        is_large = sum(peers.sizes.values()) > SMALL_BYTES or len(peers.sizes) > SMALL_TENSORS
+        self._slices = slices(peers.sizes, self._period) if is_large else []
 
+    @charged(CHECKS)
     def committed(self) -> bool:
         """Returns whether this step may be saved. It does not return if replicas differ."""
         self.took_ns = 0
@@ -126,10 +128,11 @@ class ReplicaWatch:
     def _is_saved(self, step: int) -> bool:
         return any(step % interval == 0 for interval in self._intervals)
 
+    @charged(CHECKS)
     def before_wait(self) -> None:
-        """Ahead of the step's wait for the GPU, so that an exchange needs none of its own. It has the slices of earlier commits."""
+        """Ahead of the update, so that an exchange needs no wait of its own. It has the slices of earlier commits."""
         step = self._run.step + 1
-        if self._on_nccl and self._tensors and self._slices and step >= self._due and not (self._sent or ddp.joins()):
+        if self._tensors and self._slices and step >= self._due and not (self._sent or ddp.joins()):
             self._sent = self._exchange(self._take_pending(), step)
 
     def _take_pending(self) -> dict[Piece, int]:
@@ -137,12 +140,12 @@ class ReplicaWatch:
         return values_in(pending)
 
     def _roll(self, tensors: Tensors) -> None:
-        step, began = self._run.step, time.thread_time_ns()
+        step, began = self._run.step, budget.checks_ns()
         if step % self._stride == 0:
             pieces = self._slices[self._rolled % len(self._slices)]
             self._rolled += 1
             self._pending += begin_reading(tensors.digests(piece for piece in pieces if piece.name in self._seat.compared))
-            self._slice_ns += (time.thread_time_ns() - began - self._slice_ns) // min(self._rolled, len(self._slices))
+            self._slice_ns += (budget.checks_ns() - began - self._slice_ns) // min(self._rolled, len(self._slices))
         if self._sent or step >= self._due:
             exchange, self._sent = self._sent or self._exchange(self._take_pending(), step, waits=True), None
             agree = self._agree(exchange)
@@ -188,13 +191,15 @@ class ReplicaWatch:
         began = time.monotonic_ns()
         if step > self._exchanged[0]:
             self._step_ns = max(1, (began - self._exchanged[1]) // (step - self._exchanged[0]))
-        step_ns = self._step_ns
-        stride = 1 << int(self._digest_ns / NOTES_SHARE / step_ns).bit_length()
+        stride = 1 << (budget.stride(self._digest_ns, NOTES_SHARE) - 1).bit_length()
         if self._slices:
-            stride = math.ceil(self._slice_ns / SLICES_SHARE / step_ns) if self._period >= PACED_PERIOD_MIN else 1
-        pace = Pace(frozenset({int(self._agent.save_every)} - {0}), EXCHANGE_NS // step_ns, stride)
+            stride = budget.stride(self._slice_ns, SLICES_SHARE) if self._period >= PACED_PERIOD_MIN else 1
+        intervals = frozenset({int(self._agent.save_every)} - {0})
+        pace = Pace(intervals, EXCHANGE_NS // self._step_ns, stride, self._run.gradients.affordable_stride())
         device = torch.device("cuda") if self._on_nccl else there()
         exchange = Exchange(self._seat, digests, pace, device)
+        if waits:
+            exchange.wait()
         if waits and device.type == "cuda":
             completion.arrived()
         self._exchanged = (step, time.monotonic_ns())
@@ -206,6 +211,7 @@ class ReplicaWatch:
         """Follows the pace of all ranks from now on. Returns whether all peers agree, and no rank has a new tensor."""
         pace, agree = exchange.result()
         self._intervals, self._stride = pace.intervals, max(1, pace.stride)
+        self._run.gradients.follow(pace.norm_stride)
         self._due = self._run.step + max(1, min(pace.gap, self._period))
         return agree
 

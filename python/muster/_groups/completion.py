@@ -24,6 +24,7 @@ import torch
 import torch.distributed as dist
 
 from .._agent import nccl, nccl2, script
+from .._overhead.budget import TRAINING, charged
 from .._tensors import readback
 from .abort_flag import AbortFlag
 
@@ -95,6 +96,7 @@ def follow(life: Life | None) -> None:
     _record_aborts()
 
 
+@charged(TRAINING)
 def arrived() -> None:
     """Waits for the work on the current stream, and raises `AbortedError` unless all groups were alive until then.
 

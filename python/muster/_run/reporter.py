@@ -7,6 +7,7 @@ from typing import Any
 
 from .._agent.page import Phase
 from .._data.nonfinite_loss import LossWatch
+from .._overhead.budget import DEFAULT, budget
 from .reported_loss import ReportedLoss
 
 
@@ -18,6 +19,7 @@ class Reporter:
 
     def __init__(self, run: Any, agent: Any) -> None:
         self._run, self._agent = run, agent
+        budget.restart(float(dict(agent.checks).get("budget", DEFAULT)) if agent else DEFAULT, run.sharded)
         self._losses = LossWatch()
         self._reached: set[str] = set()
         self.samples: Any = None
@@ -44,6 +46,8 @@ class Reporter:
         """Until a late loss arrives, the control page shows the one before."""
         run, agent, is_late = self._run, self._agent, self.loss.is_late()
         step, step_ns, loss, watch = run.step, run.step_ns, self.loss.known, run.skipping.committed()
+        budget.committed()
+        agent.page.overhead(*budget.spent_ns[1:])
         agent.page.applied(step, step_ns, float("nan") if loss is None else loss, units * 1e9 / step_ns)
         if self.samples:
             agent.samples.committed(run.generation, step, loss, is_late)

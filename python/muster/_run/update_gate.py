@@ -12,6 +12,7 @@ from .._groups import completion
 from .._groups.ballot import Ballot, Outcome
 from .._groups.spread import gather
 from .._groups.update_barrier import Agreement
+from .._overhead.budget import BOOKKEEPING, charged
 from .._state.fused_update import Condition
 from .._state.zero import is_zero
 
@@ -46,6 +47,7 @@ class UpdateGate:
                 hook = unserializable_hook(lambda _: self._note_own(backward=True))
                 self._hooks += [p.register_hook(hook) for p in trained[:1] if p.is_leaf]
 
+    @charged(BOOKKEEPING)
     def _note_own(self, backward: bool = False) -> None:
         run = self._run
         if run.own and run._in_step and not run.gradients.is_recomputing:

@@ -84,16 +84,16 @@ def refill(current: Any, value: Any) -> Any:
 
 def _copied(value: Any) -> Any:
     if isinstance(value, dict):
-        same = copy.copy(value)
+        same = value.copy() if type(value) is dict else copy.copy(value)
         for key, inner in value.items():
-            if isinstance(inner, _COPIED):
+            if type(inner) not in _SCALARS:
                 same[key] = _copied(inner)
         return same
-    if isinstance(value, torch.Tensor):
-        return value.detach().clone()
     if type(value) is tuple:
-        return tuple(map(_copied, value))
-    return copy.copy(value) if isinstance(value, (list, set)) else value
+        return value if _SCALARS.issuperset(map(type, value)) else tuple(map(_copied, value))
+    if isinstance(value, (list, set)):
+        return copy.copy(value)
+    return value.detach().clone() if isinstance(value, torch.Tensor) else value
 
 
-_COPIED = (dict, list, set, tuple, torch.Tensor)
+_SCALARS = frozenset((type(None), bool, int, float, str, bytes))

@@ -15,6 +15,7 @@ from typing import Any, NamedTuple
 import torch
 
 from .._tensors import readback
+from .._tensors.memory import size_of
 from .._tensors.parts import Part
 from .._tensors.tensors import as_bytes
 
@@ -55,8 +56,10 @@ class _Pickler(pickle.Pickler):
     def reducer_override(self, value: Any) -> Any:
         if type(value) not in (torch.Tensor, torch.nn.Parameter) or value.layout != torch.strided:
             return NotImplemented
-        raw = as_bytes(readback.read(value))
-        content = bytes((ctypes.c_char * raw.numel()).from_address(raw.data_ptr())) if raw.numel() else b""
+        raw = value if value.device.type == "cpu" else readback.read(value)
+        if not raw.is_contiguous() or raw.is_conj() or raw.is_neg() or raw.is_quantized:
+            raw = as_bytes(raw)
+        content = bytes((ctypes.c_char * size_of(raw)).from_address(raw.data_ptr())) if raw.numel() else b""
         return _tensor, (content, str(value.dtype)[len("torch.") :], tuple(value.shape), value.is_cuda)
 
 

@@ -19,6 +19,8 @@ class Defaults:
 
     def __init__(self, device: torch.device) -> None:
         self._device = device
+        self._states: Any = None
+        self._pickled = b""
 
     def state_dict(self) -> dict[str, Any]:
         state = {"python": random.getstate(), "torch": torch.get_rng_state()}
@@ -31,11 +33,14 @@ class Defaults:
 
     def pickled(self) -> bytes:
         """As `records.dumps(self.state_dict())` in a tenth of the time, since it is recorded several times in each step."""
-        state = {name: _Call(pickle.loads, pickled) for name, pickled in slow_defaults().items()}
-        state["torch"] = _as_tensor(torch.get_rng_state())
+        slow, own = slow_defaults(), {"torch": bytes_of(torch.get_rng_state())}
         if self._device.type == "cuda":
-            state["cuda"] = _as_tensor(torch.cuda.get_rng_state(self._device))
-        return pickle.dumps(state, protocol=4)
+            own["cuda"] = bytes_of(torch.cuda.get_rng_state(self._device))
+        if (slow, own) != self._states:
+            state = {name: _Call(pickle.loads, pickled) for name, pickled in slow.items()}
+            state.update({name: _Call(records._tensor, raw, "uint8", (len(raw),), False) for name, raw in own.items()})
+            self._states, self._pickled = (slow, own), pickle.dumps(state, protocol=4)
+        return self._pickled
 
     def load_state_dict(self, state: dict[str, Any]) -> None:
         random.setstate(state["python"])
@@ -59,10 +64,6 @@ class _Call:
 def bytes_of(state: torch.Tensor) -> bytes:
     """Of the state of one of PyTorch's generators."""
     return ctypes.string_at(state.data_ptr(), state.numel())
-
-
-def _as_tensor(state: torch.Tensor) -> _Call:
-    return _Call(records._tensor, bytes_of(state), "uint8", (state.numel(),), False)
 
 
 _known: dict[str, tuple[Any, bytes]] = {}

@@ -2,8 +2,9 @@
 `forward`, clamped parameters, a learning rate.
 
 Small buffers are copied in every step. Parameters and large buffers are copied only once they have been seen to change
-before an update. Version counters show that in every step. Writes through `.data` bypass those, so checksums are compared
-too: those of trained parameters in the first steps, and then as often as fits into a small share of the time.
+before an update. Version counters show that: each step notes all of them and compares a few, and an interruption compares all.
+Writes through `.data` bypass those, so checksums are compared too: those of trained parameters in the first steps, and then as
+often as the budget allows.
 """
 
 from __future__ import annotations
@@ -11,18 +12,21 @@ from __future__ import annotations
 import copy
 import itertools
 import time
-from operator import attrgetter, methodcaller
-from typing import Any
+from operator import attrgetter, ne
+from typing import Any, NamedTuple
 
 import torch
 
+from .._overhead.budget import CHECKS, budget, charged
 from .._tensors.memory import has_size
 from .._tensors.parts import DTensor, stored
 from .added_groups import truncate
+from .layers import LayerCache
 
 SMALL_BYTES = 1 << 20
 CHECKED_STEPS = 2
-CHECKSUM_SHARE = 0.002  # of the time
+CHECKSUM_SHARE = 0.3  # of the budget for checks
+SAMPLED = 16  # version counters that an ordinary step compares
 
 _INTEGERS = {1: torch.uint8, 2: torch.int16, 4: torch.int32, 8: torch.int64}
 
@@ -30,12 +34,12 @@ _INTEGERS = {1: torch.uint8, 2: torch.int16, 4: torch.int32, 8: torch.int64}
 class _Point:
     """Copies of what is cheap to copy. Parameter groups are found by position, since loading an optimizer replaces them."""
 
-    def __init__(self, layers: list[torch.nn.Module], optimizers: list[torch.optim.Optimizer]) -> None:
-        self._layers, self._optimizers = layers, optimizers
-        self._modes = list(map(attrgetter("training"), layers))
+    def __init__(self, layers: LayerCache, optimizers: list[torch.optim.Optimizer]) -> None:
+        self._layers, self._optimizers = layers.layers, optimizers
+        self._modes = layers.modes()
         self._settings = [
-            [{k: v.clone() if torch.is_tensor(v) else v for k, v in group.items() if k != "params"} for group in optimizer.param_groups]
-            for optimizer in optimizers
+            [{k: v.clone() if isinstance(v, torch.Tensor) else v for k, v in group.items() if k != "params"} for group in each.param_groups]
+            for each in optimizers
         ]
         self.buffers: list[tuple[dict[str, Any], dict[str, Any]]] = []
         self.copies: list[tuple[torch.Tensor, torch.Tensor]] = []
@@ -63,7 +67,7 @@ class _Point:
         """Training modes and hyperparameters."""
         for layer, mode in zip(self._layers, self._modes):
             if layer.training != mode:
-                layer.training = mode
+                layer.training = bool(mode)
         for optimizer, groups in zip(self._optimizers, self._settings):
             truncate(optimizer, len(groups))
             for group, settings in zip(optimizer.param_groups, groups):
@@ -79,6 +83,7 @@ class Rollback:
 
     def __init__(self, modules: list[torch.nn.Module], optimizers: list[torch.optim.Optimizer]) -> None:
         self._layers = list({layer: None for module in modules for layer in module.modules()})
+        self._cache = LayerCache(self._layers)
         self._extras = [layer for layer in self._layers if type(layer).get_extra_state is not torch.nn.Module.get_extra_state]
         self._optimizers = optimizers
         trained = {p: None for optimizer in optimizers for group in optimizer.param_groups for p in group["params"]}
@@ -89,51 +94,48 @@ class Rollback:
         self._untrained = {i for i, p in enumerate(self._parameters) if p not in trained}  # no optimizer has them
         self._constant = set(self._untrained)  # have never changed, so an old checksum is up to date
         self._watched: list[torch.Tensor] = []
-        self._versions: list[tuple[int, int]] = []
+        self._versions = _Versions([], [])
         self._sums: list[torch.Tensor | None] = []
-        self._point = _Point([], [])
+        self._point = _Point(LayerCache([]), [])
         self._before_tail: _Point | None = None
         self._forgotten = False  # `_point` is not put back when training is left
         self._checked = False  # `_sums` are of this step
-        self._steps = 0
-        self._due = 0.0
+        self._steps = self._turn = 0
+        self._due_ns = 0.0
 
     @torch.no_grad()
     def take(self) -> None:
         """A step begins."""
-        buffers = [b for of in self._buffers() for b in of.values() if b is not None]
+        self._before_tail = None
+        self.take_settings()  # frees the former copies first
+        buffers = [b for of in self._cache.buffers() for b in of.values() if b is not None]
         large = [b for b in buffers if b.numel() * b.element_size() > SMALL_BYTES]
-        parameters = list(map(stored, self._parameters)) if self._has_shards else self._parameters
-        self._watched = [*parameters, *map(stored, large)]
+        parameters = _stored(self._parameters) if self._has_shards else self._parameters
+        self._watched = [*parameters, *map(stored, large)] if large else parameters
         before, self._versions = self._versions, _versions(self._watched)
-        if len(before) != len(self._versions):
+        if len(before.counters) != len(self._watched):
             self._steps, self._sums = 0, []
             count = len(self._parameters)
             self._untrained = {i for i in self._untrained if i < count} | {*range(count, len(self._watched))}
             self._constant = set(self._untrained)
-        else:
-            self._constant = {i for i in self._constant if before[i] == self._versions[i]}
+        elif self._constant:
+            self._constant -= self._versions.differing(before)
         self._steps += 1
-        self._checked = self._steps <= CHECKED_STEPS or time.monotonic() >= self._due
+        self._checked = self._steps <= CHECKED_STEPS or budget.trained_ns >= self._due_ns
         if self._checked:
             self._take_sums()
         else:
             for i in self._untrained - self._constant - self.moving:  # such as an average, which may move at any time
                 self._sums[i] = checksum(self._watched[i])
-        self._before_tail = None
         self._take_copies()
-
-    def _buffers(self) -> list[dict[str, Any]]:
-        return list(filter(None, map(attrgetter("_buffers"), self._layers)))
 
     def take_settings(self) -> None:
         """Only training modes and hyperparameters are put back until the next `take`."""
-        self._point, self._forgotten = _Point(self._layers, self._optimizers), False
+        self._point, self._forgotten = _Point(self._cache, self._optimizers), False
 
     def _take_copies(self) -> None:
-        self.take_settings()  # frees the former copies first
         point = self._point
-        point.buffers = [(of, dict(of)) for of in self._buffers()]
+        point.buffers = [(of, dict(of)) for of in self._cache.buffers()]
         small = [b for _, of in point.buffers for b in of.values() if b is not None and b.numel() * b.element_size() <= SMALL_BYTES]
         point.copies = [(t, t.clone()) for t in small + [self._watched[i] for i in self.moving if i < len(self._watched)]]
         point.extra_states = [(layer, copy.deepcopy(layer.get_extra_state())) for layer in self._extras]
@@ -141,14 +143,17 @@ class Rollback:
     @torch.no_grad()
     def take_after_tail(self) -> bool:
         """The tail of a step has ended. Returns whether `undo_tail` can put back all that it has changed."""
-        versions = _versions(self._watched)
         summed = range(len(self._watched)) if self._checked else self._untrained - self._constant
-        if summed or versions != self._versions:
+        if summed or self._has_sample_changed():
             self.moving |= self._changed(summed)
+            versions = _versions(self._watched)
+        else:
+            versions = self._versions  # so that `put_back` finds what the sample has missed
         if not self._has_copies():
             self.take()
             return False
         self._versions, self._before_tail = versions, self._point
+        self.take_settings()
         self._take_copies()
         return True
 
@@ -183,24 +188,32 @@ class Rollback:
         copied = {id(tensor) for tensor, _ in self._point.copies} if self.moving else set()
         return all(id(self._watched[i]) in copied for i in self.moving if i < len(self._watched))
 
+    @charged(CHECKS)
     def _take_sums(self) -> None:
-        began = time.monotonic()
+        began = time.monotonic_ns()
         before, self._sums = self._sums, [checksum(tensor) for tensor in self._watched]
         if before:
             self._constant -= _differing({i: (before[i], self._sums[i]) for i in self._constant})
         if torch.cuda.is_initialized():
             torch.cuda.current_stream().synchronize()
-        self._due = began + 2 * (time.monotonic() - began) / CHECKSUM_SHARE
+        self._due_ns = budget.due_ns(3 * (time.monotonic_ns() - began), CHECKSUM_SHARE)  # the tail and the update compare them
 
-    def learn(self) -> None:
-        """The update is about to begin: tensors that have changed by now are copied in later steps."""
-        versions = _versions(self._watched)
+    def learn(self, may_undo: bool = False) -> None:
+        """The update is about to begin: tensors that have changed by now are copied in later steps.
+
+        may_undo: `update_undone` may follow"""
         if self._checked:
             self.moving |= self._changed(range(len(self._watched)))
             # Also those that were written with the same values, which later steps could not tell from a change.
-            self.moving |= {i for i, version in enumerate(versions) if version[0] != self._versions[i][0]}
-        elif versions != self._versions:
+            self.moving |= _positions(_versions(self._watched).counters, self._versions.counters)
+        elif may_undo or self._has_sample_changed():
             self.moving |= self._changed(())
+
+    def _has_sample_changed(self) -> bool:
+        """Each call compares other tensors, from all over the model. An odd stride gives every tensor to both of a step's calls."""
+        self._turn, stride = self._turn + 1, len(self._watched) // SAMPLED | 1
+        part = slice(self._turn % stride, None, stride)
+        return _versions(self._watched[part]) != (self._versions.counters[part], self._versions.addresses[part])
 
     def steady(self) -> list[torch.Tensor]:
         """The parameters that have not been seen to change before an update."""
@@ -214,15 +227,13 @@ class Rollback:
         """Among the tensors that have no copy.
 
         summed: positions whose checksums are up to date"""
-        changed, sums = set(), {}
-        for i, tensor in enumerate(self._watched):
-            if i in self.moving:
-                continue
-            if i in summed and self._sums[i] is not None:
-                sums[i] = self._sums[i], checksum(tensor)
-            elif _version(tensor) != self._versions[i]:
-                changed.add(i)
-        return changed | _differing(sums)
+        known = {i for i in summed if i < len(self._watched) and i not in self.moving and self._sums[i] is not None}
+        written = _versions(self._watched).differing(self._versions) - self.moving - known
+        return written | self._compare_sums(known) if known else written
+
+    @charged(CHECKS)
+    def _compare_sums(self, positions: set[int]) -> set[int]:
+        return _differing({i: (self._sums[i], checksum(self._watched[i])) for i in positions})
 
     @torch.no_grad()
     def put_back(self) -> bool:
@@ -266,7 +277,7 @@ class NoRollback(Rollback):
             setattr(layer, name, buffer)
         super().put_back_tensors()
 
-    def learn(self) -> None:
+    def learn(self, may_undo: bool = False) -> None:
         self._is_open = True
 
     def put_back(self) -> bool:
@@ -277,12 +288,34 @@ def _is_plain(tensor: torch.Tensor) -> bool:
     return type(tensor) in (torch.Tensor, torch.nn.Parameter) and tensor.layout == torch.strided and not tensor.is_quantized
 
 
-def _versions(tensors: list[torch.Tensor]) -> list[tuple[int, int]]:
-    """As `_version` of each, without a call for each."""
+def _stored(parameters: list[Any]) -> list[Any]:
+    """As `stored` of each, without a call for each."""
     try:
-        return list(zip(map(attrgetter("_version"), tensors), map(methodcaller("data_ptr"), tensors)))
+        return list(map(attrgetter("_local_tensor"), parameters))
+    except AttributeError:
+        return list(map(stored, parameters))
+
+
+class _Versions(NamedTuple):
+    """As `_version` of each tensor."""
+
+    counters: list[int]
+    addresses: list[int]
+
+    def differing(self, other: _Versions) -> set[int]:
+        return _positions(self.counters, other.counters) | _positions(self.addresses, other.addresses)
+
+
+def _positions(ones: list[int], others: list[int]) -> set[int]:
+    """At which they differ."""
+    return set() if ones == others else set(itertools.compress(itertools.count(), map(ne, ones, others)))
+
+
+def _versions(tensors: list[torch.Tensor]) -> _Versions:
+    try:
+        return _Versions(list(map(attrgetter("_version"), tensors)), list(map(torch.Tensor.data_ptr, tensors)))
     except (RuntimeError, ValueError):
-        return [_version(tensor) for tensor in tensors]
+        return _Versions(*map(list, zip(*map(_version, tensors))))
 
 
 def _version(tensor: torch.Tensor) -> tuple[int, int]:

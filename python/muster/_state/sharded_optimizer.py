@@ -5,6 +5,7 @@ first, for each shape anew, while a rank that is new holds up all others: 90 ms 
 from __future__ import annotations
 
 import contextlib
+import itertools
 from collections.abc import Iterator
 from importlib import import_module
 from typing import Any
@@ -32,7 +33,7 @@ BY_ELEMENT = (
 def as_whole(optimizer: torch.optim.Optimizer) -> Iterator[None]:
     """Within, the optimizer has this rank's parts in the place of its tensors. Nothing happens where somebody
     could tell."""
-    params = [param for group in optimizer.param_groups for param in group["params"]]
+    params = list(itertools.chain.from_iterable(group["params"] for group in optimizer.param_groups))
     if not _can(optimizer, params):
         yield
         return

@@ -14,6 +14,7 @@ import torch
 from .._groups import handover
 from .._groups.replicas import fits, lonely
 from .._groups.spread import gather
+from .._overhead.budget import BOOKKEEPING, charged
 from .._private_names.torch import RECOVERY
 from .._tensors.garbage_collection import without_collector
 from .._tensors.memory import size_of
@@ -148,10 +149,11 @@ class State:
     def _note_parameters(self) -> None:
         self._left_with = [(parameter, parameter._version, checksum(parameter)) for parameter in self.trained() if RECOVERY.works]
 
+    @charged(BOOKKEEPING)
     def _update_begins(self, is_skippable: bool) -> Condition | None:
         condition = self._before_update(is_skippable)
         if not self._updates.begun:
-            self._rollback.learn()
+            self._rollback.learn(may_undo=condition is not None or self._updates.repeats)
         return condition
 
     def drop_update(self) -> None:

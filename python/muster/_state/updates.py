@@ -10,6 +10,7 @@ from typing import Any
 
 import torch
 
+from .._overhead.budget import BOOKKEEPING, charged
 from .._tensors.memory import size_of
 from .._tensors.parts import DTensor, Part, like, local, stored
 from .fused_update import Condition, FusedUpdate
@@ -94,6 +95,7 @@ class Updates:
             fused.impose(condition)
         self._hide_gradients()
 
+    @charged(BOOKKEEPING)
     def _conclude(self, condition: Condition, fused: FusedUpdate, step: Callable[[], Any]) -> None:
         """The GPU skips an update on a mere doubt, which the host may then dismiss."""
         has_skipped = condition.has_skipped()

@@ -10,6 +10,7 @@ from typing import Any, NamedTuple
 
 import torch
 
+from .._overhead.budget import TRAINING, charged
 from .memory import is_same, size_of
 
 BYTES_MAX = 1 << 20
@@ -25,6 +26,7 @@ class Reading:
     def is_done(self) -> bool:
         return bool(self._done.query())
 
+    @charged(TRAINING)
     def get(self) -> torch.Tensor:
         """Waits only for that copy."""
         if not self.is_done():

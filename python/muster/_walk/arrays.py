@@ -65,6 +65,13 @@ def _memory(tensor: torch.Tensor) -> memoryview:
     return memoryview((ctypes.c_char * size_of(tensor)).from_address(tensor.data_ptr())).cast("B")
 
 
+def _small_content(array: Any) -> bytes | None:
+    """Of a small tensor on the CPU, with as few calls as possible."""
+    if type(array) is not torch.Tensor or array.numel() > WHOLE_ELEMENTS_MAX or not _is_quick(array) or not array.data_ptr():
+        return None
+    return ctypes.string_at(array.data_ptr(), size_of(array))
+
+
 def _whole_sum(array: Any) -> int | None:
     if not torch.is_tensor(array):
         return zlib.crc32(array.tobytes())
@@ -79,19 +86,22 @@ class Array(Node):
     """
 
     def __init__(self, array: Any, is_copied: bool, is_summed: bool, is_quiet: bool = False) -> None:
-        self._is_summed = is_summed
+        self._is_summed, self.is_quiet = is_summed, is_quiet
         self._take(array)
         self._base = clone(array) if is_copied else None
-        self.is_quiet, self.versioned = is_quiet, array if torch.is_tensor(array) and not array.is_inference() else None
+        self.versioned = array if torch.is_tensor(array) and not array.is_inference() else None
 
     def _take(self, array: Any) -> None:
         self._array, self._has_moved, self._is_rewritten = array, not is_array(array) and array is not None, False
+        self._content = _small_content(array) if is_array(array) and not self.is_quiet else None
         if is_array(array):
             self._version, self._print = version_of(array), fingerprint(array)
             self._sum = _whole_sum(array) if self._is_summed else None
 
     def _differs(self, deep: bool) -> bool:
         array = self._array
+        if self._content is not None and self._content == _small_content(array):
+            return False
         before, self._version = self._version, version_of(array)
         is_written = before != self._version
         looks = deep or (is_written and not self._is_rewritten)

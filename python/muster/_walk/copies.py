@@ -71,6 +71,8 @@ class Copier:
     def copy(self, changes: Mapping[Slot, Any], reused: Mapping[Slots, bytes] | None = None, deep: bool = False) -> Copy:
         """reused: entries whose large copies are not made anew; if given, no array is held
         deep: old entries of long lists are pickled again"""
+        if not (changes or self._held or self.used):
+            return Copy({}, {}, [])
         kept = {slots: entry for slots, entry in (reused or {}).items() if entry.startswith(LARGE) and slots[0] in changes}
         skipped = {slot for slots in kept for slot in slots}
         self.chunks, self.used = {} if deep else self.used, {}

@@ -14,6 +14,7 @@ from typing import Any, NamedTuple, TypeVar
 import torch
 
 from .._groups.spread import gather
+from .._overhead.budget import budget
 from .._state.perrank import PerRank
 from .._state.plain import PlainState
 from .._state.rankplan import LostError
@@ -25,7 +26,7 @@ from .graph import OBJECTS_MAX, Graph, Roots
 from .nodes import Attributes, RandomState
 from .sweep import Slot, Sweep
 
-DEEP_SHARE = 0.002  # of the time
+DEEP_SHARE = 0.15  # of the budget for checks
 FILES_MAX = 64
 NAMES_MAX = 5
 STATE_LOST = "state-lost"  # as in the Java class Anomaly
@@ -301,10 +302,10 @@ class ScriptState:
     @_guarded
     def commits(self) -> None:
         if self._graph:
-            before, began = self._record, time.monotonic()
-            deep = self._commits <= 2 or began >= self._deep_due
+            before, began = self._record, time.monotonic_ns()
+            deep = self._commits <= 2 or budget.trained_ns >= self._deep_due
             copy = self._copier.copy(self._changes(deep), deep=deep)
-            self._deep_due = began + (time.monotonic() - began) / DEEP_SHARE if deep else self._deep_due
+            self._deep_due = budget.due_ns(time.monotonic_ns() - began, DEEP_SHARE) if deep else self._deep_due
             changed = late_changes.between(before.entries, copy.entries) if before.is_open else {}
             self._large = copy.large
             self._note(copy, is_open=False, history={**before.history, **changed}, earlier=before.history, changed=changed)

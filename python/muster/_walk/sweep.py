@@ -1,7 +1,7 @@
 """Finds the slots that differ from the baseline, without a Python call for each node.
 
-Most nodes never change. One call in C lists the references of all *cold* nodes, which are compared with the former list. Of the
-*quiet* ones, each sweep compares versions and lengths, and asks a few.
+Most nodes never change. Of the *cold* ones, one call in C reads the versions of the dicts, and another lists the references of the
+rest, which are compared with the former list. Of the *quiet* ones, each sweep compares versions and lengths, and asks a few.
 """
 
 from __future__ import annotations
@@ -11,6 +11,7 @@ from collections.abc import Mapping
 from operator import attrgetter, is_
 from typing import Any, Tuple
 
+from .._overhead.dict_versions import DictVersions, has_version
 from .nodes import Node
 
 Slot = Tuple[str, Any]  # a node's path, and a key
@@ -64,20 +65,31 @@ class Sweep:
 class _Cold:
     def __init__(self, nodes: Mapping[str, Node]) -> None:
         self._nodes = {path: (node.watched, gc.get_referents(node.watched)) for path, node in nodes.items()}
+        self._versioned = [path for path, node in nodes.items() if has_version(node.watched)]
+        self._versions = DictVersions([nodes[path].watched for path in self._versioned])
+        self._listed = [path for path, node in nodes.items() if not has_version(node.watched)]
         self._note()
 
     def _note(self) -> None:
-        self._watched = [watched for watched, _ in self._nodes.values()]
-        self._references = gc.get_referents(*self._watched)
-        self._sizes = list(map(len, self._watched))  # an entry that moves to the next container leaves the references as they were
+        self._listed = [path for path in self._listed if path in self._nodes]
+        watched = [self._nodes[path][0] for path in self._listed]
+        self._empty, self._filled = [each for each in watched if not len(each)], list(filter(len, watched))
+        self._references = gc.get_referents(*self._filled)
+        self._sizes = list(map(len, self._filled))  # an entry that moves to the next container leaves the references as they were
 
     def take_moved(self) -> list[str]:
-        if _are_same(gc.get_referents(*self._watched), self._references) and list(map(len, self._watched)) == self._sizes:
-            return []
-        moved = [path for path, (watched, before) in self._nodes.items() if not _are_same(gc.get_referents(watched), before)]
+        moved = self._take([self._versioned[at] for at in self._versions.take_changed()])
+        is_resized = any(map(len, self._empty)) or list(map(len, self._filled)) != self._sizes
+        if is_resized or not _are_same(gc.get_referents(*self._filled), self._references):
+            moved += self._take(self._listed)
+            self._note()
+        return moved
+
+    def _take(self, paths: list[str]) -> list[str]:
+        nodes = self._nodes
+        moved = [path for path in paths if path in nodes and not _are_same(gc.get_referents(nodes[path][0]), nodes[path][1])]
         for path in moved:
-            del self._nodes[path]
-        self._note()
+            del nodes[path]
         return moved
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import collections
+import functools
 from typing import Any
 
 from ..._state.validation import StateError
@@ -16,6 +17,7 @@ class Counters:
         fit, checkpoints = trainer.fit_loop, trainer._checkpoint_connector
         epoch, validation = fit.epoch_loop, fit.epoch_loop.val_loop
         self._loops = fit, epoch, validation, epoch.automatic_optimization, epoch.manual_optimization
+        self._sources: dict[str, tuple[Any, str]] | None = None  # by key of `state_dict`; empty if that has to be called
         self._fields = {
             "should_stop": (trainer, "should_stop"),
             "ckpt_path": (checkpoints, "_ckpt_path"),
@@ -36,7 +38,9 @@ class Counters:
         fit = self._trainer.fit_loop
         loaders, fit._combined_loader = fit._combined_loader, None
         try:
-            return fit.state_dict()
+            if self._sources is None:
+                self._sources = _sources(fit)
+            return _read(self._sources) or fit.state_dict()
         finally:
             fit._combined_loader = loaders
 
@@ -56,6 +60,26 @@ class Counters:
         for name, (owner, field) in self._fields.items():
             vars(owner)[field] = state[name]
         self._loops[2]._seen_batches_per_dataloader = collections.defaultdict(int, state["validated"])
+
+
+def _sources(fit: Any) -> dict[str, tuple[Any, str]]:
+    """Lightning's `state_dict` makes a deep copy of each counter, which is slow for a call in each step. Its keys say where the
+    counters are. They are read from there if that gives the same state."""
+    expected = fit.state_dict()
+    try:
+        sources = {key: (functools.reduce(getattr, key.split(".")[:-1], fit), key.split(".")[-1]) for key in expected}
+        return sources if _read(sources) == expected else {}
+    except (AttributeError, TypeError):
+        return {}
+
+
+def _read(sources: dict[str, tuple[Any, str]]) -> dict[str, Any]:
+    items = sources.items()
+    return {key: loop.on_save_checkpoint() if name == "state_dict" else _as_dict(getattr(loop, name)) for key, (loop, name) in items}
+
+
+def _as_dict(progress: Any) -> dict[str, Any]:
+    return {name: _as_dict(value) if hasattr(value, "state_dict") else value for name, value in vars(progress).items()}
 
 
 def _from_lists(state: dict[str, Any]) -> dict[str, Any]:

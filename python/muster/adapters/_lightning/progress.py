@@ -9,6 +9,7 @@ from typing import Any
 import torch
 
 from ..._state.collective_state_dict import collectives
+from ..._state.layers import LayerCache, trainable
 from .package import Package
 
 
@@ -23,9 +24,10 @@ class Flags:
     def look(self) -> None:
         """Lightning replaces layers for `sync_batchnorm`."""
         self._layers, self._parameters = list(self._module.modules()), list(self._module.parameters())
+        self._cache = LayerCache(self._layers)
 
     def state(self) -> tuple[bytes, bytes]:
-        return bytes([layer.training for layer in self._layers]), bytes([parameter.requires_grad for parameter in self._parameters])
+        return self._cache.modes(), trainable(self._parameters)
 
     def load(self, state: tuple[bytes, bytes]) -> None:
         for layer, training in zip(self._layers, state[0]):

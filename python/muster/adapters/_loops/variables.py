@@ -13,6 +13,7 @@ from typing import Any, Callable, NoReturn
 
 import torch
 
+from ..._state.layers import LayerCache, trainable
 from ..._state.records import _Pickler
 from ..._walk.nodes import refill
 from . import passes
@@ -56,13 +57,14 @@ class Recorder:
 
     def __init__(self, inventory: Inventory, derive: Callable[[Any], Any]) -> None:
         self._inventory, self._derive = inventory, derive
+        self._layers = LayerCache(inventory.layers)
         self._fields: dict[str, Any] = {}
 
     def dumps(self, values: Any) -> bytes:
         inventory = self._inventory
         contents = {key: _contents(each) for key, each in inventory.containers.items()}
         fields = {key: getattr(owner, name, None) for key, (owner, name) in inventory.fields.items()}
-        modes = bytes([layer.training for layer in inventory.layers]), bytes([each.requires_grad for each in inventory.parameters])
+        modes = self._layers.modes(), trainable(inventory.parameters)
         try:
             return self._dumps((values, contents, fields, modes))
         except Exception as error:  # `__reduce__` may raise anything
@@ -94,7 +96,7 @@ class Recorder:
         created: dict[str, Any] = {}
         for _ in range(2):  # an iterator cannot take a position that its list has not reached yet
             reader, has_grown = _Reader(record, inventory, device, created), False
-            values, contents, self._fields, (training, trainable) = reader.load()
+            values, contents, self._fields, (training, flags) = reader.load()
             for key, content in contents.items():
                 container = created.get(key, inventory.containers.get(key))
                 if container is not None:
@@ -106,7 +108,7 @@ class Recorder:
         self.load_fields()
         for layer, mode in zip(inventory.layers, training):
             vars(layer)["training"] = bool(mode)
-        for parameter, flag in zip(inventory.parameters, trainable):
+        for parameter, flag in zip(inventory.parameters, flags):
             parameter.requires_grad_(bool(flag))
         return list(values)
 

@@ -7,6 +7,7 @@ from typing import Any, NamedTuple
 
 import torch
 
+from ..._state.layers import trainable
 from ..._tensors.parts import DTensor
 
 OF_THIS_RUN = ("is_local_process_zero", "is_world_process_zero", "max_steps", "num_train_epochs", "train_batch_size")
@@ -64,7 +65,7 @@ class Progress:
             "control": vars(trainer.control),
             "sums": {name: getattr(trainer, name) for name in SUMS if hasattr(trainer, name)},
             "training": trainer.model.training,
-            "requires_grad": [parameter.requires_grad for parameter in self._parameters],
+            "requires_grad": trainable(self._parameters),
         }
 
     def load(self, saved: dict[str, Any], steps_per_epoch: int) -> None:
@@ -81,7 +82,7 @@ class Progress:
         vars(trainer).update({name: saved["sums"][name] for name in SUMS})
         trainer.model.train(saved["training"])  # TRL logs the metrics of the mode that the model is in
         for parameter, requires_grad in zip(self._parameters, saved["requires_grad"]):
-            parameter.requires_grad_(requires_grad)
+            parameter.requires_grad_(bool(requires_grad))
         if state.global_step >= state.max_steps:
             control.should_training_stop = True
         elif state.global_step >= saved["state"]["max_steps"]:  # a finished run is resumed with more steps

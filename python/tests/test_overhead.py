@@ -1,0 +1,214 @@
+"""What an ordinary step costs, as counts and under a clock of the test's own."""
+
+import collections
+import copy
+import random
+import sys
+from unittest import mock
+
+import muster
+import pytest
+import torch
+from muster._checks import gradient_norms
+from muster._overhead import dict_versions
+from muster._overhead.budget import BOOKKEEPING, CHECKS, TRAINING, Budget, budget, charged
+from muster._state import rollback
+from muster._state.layers import LayerCache
+from muster._state.state import State
+from muster._walk import nodes
+from muster._walk.graph import Roots
+from muster._walk.ownership import PACKAGE
+from muster._walk.script_state import ScriptState
+from muster._walk.sweep import Sweep
+
+MS = 1_000_000
+
+
+@pytest.fixture(params=["as this Python can", "without versions"])
+def any_python(request, monkeypatch):
+    if request.param == "without versions":
+        monkeypatch.setattr(dict_versions, "_works", lambda: False)
+
+
+@pytest.fixture
+def rare_checks(monkeypatch):
+    monkeypatch.setattr(rollback, "CHECKSUM_SHARE", 1e-12)
+    monkeypatch.setattr("muster._walk.script_state.DEEP_SHARE", 1e-12)
+
+
+class Simulated:
+    """Steps of 100 ms, and a check of 30 ms whenever it is due."""
+
+    def __init__(self, fraction, bookkeeping_ms, is_sharded=False):
+        self.now = self.due = 0
+        self.budget, self.bookkeeping_ms = Budget(lambda: self.now), bookkeeping_ms
+        self.budget.restart(fraction, is_sharded)
+
+    def spend(self, account, ms):
+        former = self.budget.switch(account)
+        self.now += int(ms * MS)
+        self.budget.switch(former)
+
+    def train(self, steps):
+        for _ in range(steps):
+            self.spend(TRAINING, 100)
+            self.spend(BOOKKEEPING, self.bookkeeping_ms)
+            self.budget.committed()
+            if self.budget.trained_ns >= self.due:
+                self.spend(CHECKS, 30)
+                self.due = self.budget.due_ns(30 * MS, 1)
+        return [each / self.now for each in self.budget.spent_ns]
+
+
+@pytest.mark.parametrize(("fraction", "is_sharded", "both"), [(0.01, False, 0.005), (0.04, False, 0.02), (0.04, True, 0.008)])
+def test_the_checks_take_what_bookkeeping_and_snapshots_leave(fraction, is_sharded, both):
+    shares = Simulated(fraction, 0.1, is_sharded).train(10_000)
+    assert shares[BOOKKEEPING] + shares[CHECKS] == pytest.approx(both, rel=0.06)
+
+
+def test_the_checks_continue_if_bookkeeping_alone_exceeds_the_budget():
+    assert Simulated(0.01, 5).train(10_000)[CHECKS] == pytest.approx(0.002, rel=0.05)
+
+
+def test_a_pause_pays_for_no_check():
+    job = Simulated(0.01, 0)
+    job.train(10)
+    job.spend(TRAINING, 3_600_000)
+    job.train(10)
+    assert (job.budget.spent_ns[CHECKS], job.budget.stride(30 * MS, 1)) == (30 * MS, 61)
+
+
+def test_an_interrupted_check_is_charged_no_further():
+    with pytest.raises(muster.GroupEnded):
+        charged(CHECKS)(mock.Mock(side_effect=muster.GroupEnded))()
+    assert budget.switch(TRAINING) == TRAINING
+
+
+def stack(layers):
+    model = torch.nn.Sequential(*(torch.nn.Linear(2, 2) for _ in range(layers)))
+    return model, torch.optim.SGD(model.parameters(), 0.1)
+
+
+def lines_in_a_step(folder, layers):
+    """Of Muster's Python, with the walk and a tail."""
+    model, optimizer = stack(layers)
+    agent = mock.MagicMock(folder=str(folder), welcome={}, checks={}, **{"over.return_value": False})
+    form = {"rank": 0, "localRank": 0, "worldSize": 1, "generation": 1, "startStep": 0, "sourceRank": 0, "needState": []}
+    run, script, lines = muster.Run(form, agent, mock.MagicMock()), ScriptState(), []
+    script.attach(run, [optimizer])
+    run.restore(model=model, optimizer=optimizer)
+    script.watch(lambda: Roots({"model": model}, [model], [optimizer], loop=__name__))
+
+    def trace(frame, event, _):
+        if not frame.f_code.co_filename.startswith(PACKAGE):
+            return None
+        lines.append((frame.f_code.co_name, event))
+        return trace
+
+    for step in range(6):
+        sys.settrace(trace if step == 5 else None)
+        run.begin_step()
+        model.train()(torch.ones(2)).sum().backward()
+        optimizer.step()
+        run.commit_step(tail=True)
+    sys.settrace(None)
+    run.leaves()
+    assert agent.page.overhead.call_args.args[0] > agent.page.overhead.call_args_list[0].args[0] > 0
+    return collections.Counter(lines)
+
+
+def test_a_step_runs_no_more_python_for_a_hundred_times_the_tensors(tmp_path, any_python, rare_checks):
+    with mock.patch("muster._walk.graph.is_scripts", return_value=False):  # the other tests' modules are no part of the script
+        few, many = lines_in_a_step(tmp_path, 3), lines_in_a_step(tmp_path, 300)
+    assert sum(few.values()) > 100
+    assert sum((many - few).values()) < 30, (many - few).most_common(5)
+
+
+class Plain:
+    def __init__(self):
+        self.a = self.b = None
+
+    def assign(self, value):
+        self.a = value  # Python specializes this store once it has run often
+
+
+CHANGES = (
+    lambda each: each.__setitem__("a", object()),
+    lambda each: each.update(c=object()),
+    lambda each: each.setdefault("d", object()),
+    lambda each: each.pop("a", None),
+    lambda each: each.clear(),
+    lambda each: each and isinstance(each, collections.OrderedDict) and each.move_to_end(next(iter(each))),
+)
+
+
+@pytest.mark.parametrize("seed", range(5))
+def test_a_sweep_finds_what_asking_every_node_finds(seed, any_python):
+    draws, owners = random.Random(seed), [Plain() for _ in range(150)]
+    dicts = [kind(zip("ab"[:size], (1, 2))) for kind in (dict, collections.OrderedDict) for size in (0, 1, 2) * 15]
+    lists = [[0] * size for size in (0, 1) * 20]
+    found = {str(at): nodes.Container(each, False) for at, each in enumerate([*map(vars, owners), *dicts, *lists])}
+    sweep = Sweep(found)
+    for _ in range(100):
+        assert {path for path, _ in sweep.changes()} == {path for path, node in found.items() if node.changes(False)}
+        draws.choice(owners).assign(object())
+        draws.choice(CHANGES)(draws.choice(dicts))
+        draws.choice(lists).append(1)
+
+
+def test_the_cache_follows_modes_and_buffers(any_python):
+    draws, layers = random.Random(0), [*stack(20)[0].modules(), torch.nn.BatchNorm1d(2)]
+    changes = (
+        lambda layer: layer.eval(),
+        lambda layer: layer.train(),
+        lambda layer: layer.register_buffer("late", torch.ones(1)),
+        lambda layer: layer._buffers.clear(),
+        lambda layer: setattr(layer, "_buffers", copy.copy(layer._buffers)),
+    )
+    cache = LayerCache(layers)
+    for _ in range(300):
+        assert list(cache.modes()) == [layer.training for layer in layers]
+        assert list(map(id, cache.buffers())) == [id(layer._buffers) for layer in layers if layer._buffers]
+        draws.choice(changes)(draws.choice(layers))
+
+
+def step(state, optimizer, in_tail=lambda: None):
+    optimizer.step()
+    state.begins(tail=True)
+    in_tail()
+    state.tail_ends()
+
+
+def test_a_write_in_the_tail_that_the_sample_misses_is_never_taken_for_the_commit(rare_checks):
+    outcomes = set()
+    for written in range(8):
+        model, optimizer = stack(50)
+        state = State({"model": model, "optimizer": optimizer})
+        for _ in range(4):
+            step(state, optimizer)
+        step(state, optimizer, model[written].bias.detach().zero_)
+        outcomes.add(state.held(5) == 5 and state.stage.name)
+    assert outcomes == {False, "DONE"}
+
+
+def test_a_write_that_begins_late_is_learned_and_then_undone(rare_checks):
+    model, optimizer = stack(50)
+    state = State({"model": model, "optimizer": optimizer})
+    for number in range(20):
+        step(state, optimizer)
+        before = model[17].bias.tolist()
+        if number > 4:
+            model[17].bias.detach().add_(1)
+    assert (state.held(20), model[17].bias.tolist()) == (20, before)
+
+
+def test_between_two_measurements_only_the_first_gradient_is_read():
+    weights = [torch.nn.Parameter(torch.zeros(1)) for _ in range(2 * gradient_norms.CPU_TENSORS_MAX)]
+    norms, read = gradient_norms.GradientNorms(weights, []), []
+    for number in range(6):
+        for weight in weights:
+            weight.grad = None
+        norms.begin(number, stride=3)
+        sum(weights).backward()
+        read.append(round(norms.end() ** 2))
+    assert read == [33, 1, 1, 32, 1, 1]
