@@ -4,6 +4,7 @@ import dev.muster.benchmarks.corruption.CheckCost;
 import dev.muster.benchmarks.corruption.Fault.Kind;
 import dev.muster.benchmarks.corruption.Fault.Target;
 import dev.muster.benchmarks.corruption.FaultCampaign;
+import dev.muster.benchmarks.corruption.PacedFaults;
 import dev.muster.benchmarks.corruption.ScriptRuns;
 import dev.muster.benchmarks.corruption.Setup;
 import dev.muster.benchmarks.corruption.SoundRuns;
@@ -35,6 +36,7 @@ import picocli.CommandLine.Spec;
       "Parts:",
       "  faults     all kinds of faults, at default settings",
       "  recompute  a sixth as many, in gradients, with a recomputation every 4 steps",
+      "  paced      a fortieth as many, in 292 tensors, whose checks the budget paces",
       "  sound      false alarms, with dropout, BatchNorm, bf16 and uneven batches",
       "  cost       step times at 126 million parameters, with and without the checks",
       "",
@@ -48,6 +50,7 @@ import picocli.CommandLine.Spec;
 final class CorruptionCommand implements Callable<Integer> {
   private static final String RECOMPUTE = "-Dmuster.checks.recompute-every=4";
   private static final int LAYERS = 30; // of Linear(2048, 2048): 126 million parameters
+  private static final int PACED_WIDTH = 96; // 1.4 million parameters
 
   @Mixin private HelpOption help;
   @Spec private CommandSpec spec;
@@ -90,6 +93,7 @@ final class CorruptionCommand implements Callable<Integer> {
   private enum Part {
     FAULTS,
     RECOMPUTE,
+    PACED,
     SOUND,
     COST;
 
@@ -137,6 +141,11 @@ final class CorruptionCommand implements Callable<Integer> {
       case FAULTS -> inject(faults, setups, List.of(), runs, file, Target.values());
       case RECOMPUTE ->
           inject(Math.ceilDiv(faults, 6), cheap, List.of(RECOMPUTE), runs, file, Target.GRADIENT);
+      case PACED -> {
+        file.say("flips in one of 292 tensors with 1.4 million parameters, at the default budget");
+        yield PacedFaults.run(
+            runs, Math.ceilDiv(faults, 40), PACED_WIDTH, new Random(seed), file::say);
+      }
       case SOUND -> {
         file.say("sound steps with dropout, BatchNorm, bf16 and batches of 2 to 32 samples");
         yield SoundRuns.run(runs, soundSteps, file::say);

@@ -52,7 +52,7 @@ public final class ScriptRuns {
     this.python = python;
     this.emulator = emulator;
     this.scratch = scratch;
-    for (var script : List.of("faults.py", "sound.py", "cost.py")) {
+    for (var script : List.of("faults.py", "sound.py", "cost.py", "paced.py")) {
       try (var resource = ScriptRuns.class.getResourceAsStream(script)) {
         Files.copy(resource, scratch.resolve(script));
       }
