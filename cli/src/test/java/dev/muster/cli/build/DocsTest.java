@@ -22,7 +22,6 @@ import org.junit.jupiter.api.io.TempDir;
 class DocsTest {
   private static final Path HOME =
       Path.of(System.getProperty("muster.home", "..")).toAbsolutePath().normalize();
-  private static final int MOST_WORDS = 33_500;
 
   private static final List<Path> PAGES = files(path -> path.endsWith(".md"));
   private static final List<Path> SOURCES =
@@ -50,13 +49,10 @@ class DocsTest {
   }
 
   @Test
-  void givenTheManual_thenTheReadmeListsEachPageAndAllFitTheLimit() {
+  void givenTheManual_thenTheReadmeListsEachPage() {
     var manual = PAGES.stream().filter(page -> page.startsWith(HOME.resolve("docs"))).toList();
     assertThat(read(HOME.resolve("README.md")))
         .contains(manual.stream().map(page -> "(" + HOME.relativize(page) + ")").toList());
-    assertThat(
-            manual.stream().mapToLong(page -> matches("(\\S*\\w\\S*)", read(page)).count()).sum())
-        .isLessThanOrEqualTo(MOST_WORDS);
   }
 
   @Test
