@@ -30,6 +30,8 @@ public final class Measurements implements BenchModule {
         NcclCommand.class,
         GpuCommand.class,
         StartCommand.class,
+        OverheadCommand.class,
+        PeersCommand.class,
         TorchrunCommand.class,
         ScriptKillsCommand.class,
         FrameworksCommand.class,

@@ -46,17 +46,7 @@ final class StartCommand implements Callable<Integer> {
   @Option(names = "--rounds", paramLabel = "N", description = "Default: 3.")
   private int rounds = 3;
 
-  @Option(
-      names = "--python",
-      paramLabel = "PROGRAM",
-      description = "Default: $PYTHON_EXEC, or python3.")
-  private String python = System.getenv().getOrDefault("PYTHON_EXEC", "python3");
-
-  @Option(
-      names = "--muster",
-      paramLabel = "PROGRAM",
-      description = "The command to measure, such as that of a wheel. Default: this one.")
-  private String muster;
+  @Mixin private LauncherOptions launchers;
 
   @Option(
       names = "--results",
@@ -69,7 +59,7 @@ final class StartCommand implements Callable<Integer> {
     if (rounds < 1) {
       throw UserError.usage("bad --rounds: expected>=1 actual=" + rounds);
     }
-    final var version = PyTorch.version(python); // also fills the page cache for both launchers
+    final var version = PyTorch.version(launchers.python()); // also fills the page cache
     var file = new ResultFile(spec);
     file.sayCommand();
     Machine.lines().forEach(file::say);
@@ -95,26 +85,13 @@ final class StartCommand implements Callable<Integer> {
       throws IOException, InterruptedException {
     try (var scratch = ScratchFolder.in(Files.createDirectories(Path.of("runs")))) {
       var folder = scratch.path().toAbsolutePath();
-      var torchrun = Launcher.torchrun(anywhere(python), folder.resolve("torchrun"));
-      var ofTrue = Launcher.muster(program(), anywhere(python), folder.resolve("true"));
+      var torchrun = Launcher.torchrun(launchers.python(), folder.resolve("torchrun"));
+      var ofTrue = Launcher.muster(launchers.muster(), launchers.python(), folder.resolve("true"));
       trues.add(new Compared<>(torchrun.runTrue(), ofTrue.runTrue(), ofTrue.runTrue()));
-      var ofScript = Launcher.muster(program(), anywhere(python), folder.resolve("script"));
+      var ofScript =
+          Launcher.muster(launchers.muster(), launchers.python(), folder.resolve("script"));
       steps.add(new Compared<>(torchrun.runScript(), ofScript.runScript(), ofScript.runScript()));
     }
-  }
-
-  private String program() {
-    if (muster != null) {
-      return anywhere(muster);
-    }
-    var home = Path.of(System.getProperty("muster.home", ".")).toAbsolutePath();
-    var installed = home.resolve("bin/muster");
-    return (Files.exists(installed) ? installed : home.resolve("muster")).toString();
-  }
-
-  /** Launchers start in another folder. */
-  private static String anywhere(String program) {
-    return program.contains("/") ? Path.of(program).toAbsolutePath().toString() : program;
   }
 
   private static <T> String row(String name, List<Compared<T>> all, ToDoubleFunction<T> figure) {

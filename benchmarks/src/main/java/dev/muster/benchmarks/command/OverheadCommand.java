@@ -1,0 +1,96 @@
+package dev.muster.benchmarks.command;
+
+import dev.muster.benchmarks.overhead.Contender;
+import dev.muster.benchmarks.overhead.OverheadBench;
+import dev.muster.benchmarks.overhead.Workload;
+import dev.muster.cli.ExitCodes;
+import dev.muster.cli.HelpOption;
+import dev.muster.cli.UserError;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.util.List;
+import java.util.concurrent.Callable;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
+import picocli.CommandLine.Model.CommandSpec;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Spec;
+
+/** {@code muster bench overhead}. */
+@Command(
+    name = "overhead",
+    description =
+        "Compare undisturbed runs under `muster run --elastic` with torchrun: first step, step"
+            + " time, CPU time and host memory, with 95 %% intervals and a verdict on each limit.",
+    footer = {
+      "",
+      "Needs an idle machine, user namespaces, and",
+      "  pip install torch transformers accelerate lightning",
+      "Downloads distilgpt2 from Hugging Face.",
+      "",
+      "Examples:",
+      "  muster bench overhead",
+      "  muster bench overhead --workloads trainer --seconds 1200 --pairs 10"
+    })
+final class OverheadCommand implements Callable<Integer> {
+  @Mixin private HelpOption help;
+  @Mixin private LauncherOptions launchers;
+  @Spec private CommandSpec spec;
+
+  @Option(
+      names = "--workloads",
+      paramLabel = "NAME",
+      split = ",",
+      description = "Any of ${COMPLETION-CANDIDATES}. Default: the first five.")
+  private List<Workload> workloads =
+      List.of(
+          Workload.TRAINER,
+          Workload.LOOP,
+          Workload.SMALL_TRAINER,
+          Workload.SMALL_LIGHTNING,
+          Workload.SMALL_ACCELERATE);
+
+  @Option(
+      names = "--seconds",
+      paramLabel = "S",
+      description = "How long the two jobs of a workload take turns. Default: 180.")
+  private int seconds = 180;
+
+  @Option(
+      names = "--pairs",
+      paramLabel = "N",
+      description = "Pairs of starts, for the time to the first step. Default: 4.")
+  private int pairs = 4;
+
+  @Option(
+      names = "--control",
+      description = "Compare torchrun with itself, to see the error of the method.")
+  private boolean control;
+
+  @Option(
+      names = "--results",
+      paramLabel = "DIR",
+      description = "Also save the output in this folder.")
+  private Path results;
+
+  @Override
+  public Integer call() throws IOException, InterruptedException {
+    if (seconds < 1 || pairs < 1) {
+      throw UserError.usage("--seconds and --pairs must be at least 1");
+    }
+    var run = TestbedRun.begin(spec, launchers);
+    var candidate = control ? Contender.BASELINE : Contender.MUSTER;
+    var bench = new OverheadBench(run.testbed(), candidate, seconds, pairs, run.file()::say);
+    boolean good = true;
+    for (var workload : workloads) {
+      try {
+        good &= bench.measure(workload);
+      } catch (IOException failure) {
+        run.file().say("  FAILED: " + failure.getMessage());
+        good = false;
+      }
+    }
+    run.end(results, !good);
+    return good ? ExitCodes.SUCCESS : ExitCodes.FAILED;
+  }
+}

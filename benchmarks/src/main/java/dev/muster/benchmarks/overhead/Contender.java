@@ -1,0 +1,120 @@
+package dev.muster.benchmarks.overhead;
+
+import dev.muster.protocol.run.Progress;
+import dev.muster.protocol.run.RunFiles;
+import java.io.IOException;
+import java.util.Locale;
+import java.util.Optional;
+
+/** A system that runs a workload, with the settings under which it recovers fastest. */
+public enum Contender {
+  /** Torchrun without checkpoints, which all others are compared with. */
+  BASELINE("plain torchrun"),
+  TORCHRUN("torchrun"),
+  MUSTER("Muster"),
+  DLROVER("DLRover"),
+  TORCHFT("torchft"),
+  NVRX("NVRx");
+
+  /** Steps between the checkpoints of a script that has to write its own. */
+  static final int SAVE_EVERY = 10;
+
+  final String label;
+
+  Contender(String label) {
+    this.label = label;
+  }
+
+  boolean needsPackages() {
+    return this == DLROVER || this == TORCHFT || this == NVRX;
+  }
+
+  /** Returns why it has no way to run the workload. */
+  Optional<String> obstacle(Workload workload) {
+    return this == TORCHFT && !workload.isLoop()
+        ? Optional.of("it needs its own DDP and optimizer wrappers, which Trainer does not use")
+        : Optional.empty();
+  }
+
+  boolean needsCheckpoints(Workload workload) {
+    return this == TORCHRUN || this == NVRX || (this == DLROVER && !workload.isLoop());
+  }
+
+  String settings(Workload workload) {
+    var saves = "the script saves every " + SAVE_EVERY + " steps";
+    return switch (this) {
+      case BASELINE -> "no checkpoints";
+      case TORCHRUN -> saves;
+      case MUSTER -> "--elastic, default settings";
+      case DLROVER ->
+          workload.isLoop()
+              ? "flash checkpoint to memory in every step"
+              : saves + " (FlashCkptTrainer needs DeepSpeed and transformers 4)";
+      case TORCHFT -> "waits for both replicas, heartbeat timeout 1 s";
+      case NVRX -> "in-process restart, one spare, polls every 0.1 s; " + saves;
+    };
+  }
+
+  /** Returns the shell script of a job. The job has a network of its own, so ports are fixed. */
+  String script(Workload workload) {
+    boolean hasOwnLoop =
+        workload.isLoop() && (this == MUSTER || this == DLROVER || this == TORCHFT);
+    var script = "\"$BENCH_SCRIPTS\"/" + (hasOwnLoop ? "loop_" + this + ".py" : workload.script);
+    return switch (this) {
+      // The static rendezvous, on 127.0.0.1, starts fastest.
+      case BASELINE -> "\"$PYTHON_EXEC\" -m torch.distributed.run --nproc-per-node 2 " + script;
+      case TORCHRUN ->
+          """
+          TORCH_DISABLE_SHARE_RDZV_TCP_STORE=1 "$PYTHON_EXEC" -m torch.distributed.run \
+            --standalone --local-addr 127.0.0.1 --nproc-per-node 2 --max-restarts 3 %s
+          """
+              .formatted(script);
+      case MUSTER -> "\"$BENCH_MUSTER\" run --run-dir run --elastic --nproc-per-node 2 " + script;
+      // DLRover fails to start its master under current PyTorch; this is the command it would use.
+      case DLROVER ->
+          """
+          "$PYTHON_EXEC" -m dlrover.python.master.main \
+            --port 29520 --node_num 1 --job_name bench --platform local &
+          DLROVER_MASTER_ADDR=127.0.0.1:29520 ELASTIC_JOB_NAME=bench \
+            "$PYTHON_EXEC" -m dlrover.trainer.torch.main \
+            --standalone --local-addr 127.0.0.1 --nproc-per-node 2 --max-restarts 3 %s
+          """
+              .formatted(script);
+      case TORCHFT ->
+          """
+          export TORCHFT_LIGHTHOUSE=http://127.0.0.1:29510 TORCHFT_USE_OTEL=false
+          "$PYTHON_EXEC" "$BENCH_PACKAGES/bin/torchft_lighthouse" --bind 127.0.0.1:29510 \
+            --min_replicas 2 --quorum_tick_ms 100 --join_timeout_ms 10000 \
+            --heartbeat_timeout_ms 1000 &
+          for group in 1 0; do
+            REPLICA_GROUP_ID=$group "$PYTHON_EXEC" -m torch.distributed.run \
+              --local-addr 127.0.0.1 --master-port 2960$group --max-restarts 3 %s &
+          done
+          wait $!
+          """
+              .formatted(script);
+      case NVRX ->
+          """
+          for rank in 2 1 0; do
+            RANK=$rank WORLD_SIZE=3 MASTER_ADDR=127.0.0.1 MASTER_PORT=29500 \
+              "$PYTHON_EXEC" "$BENCH_SCRIPTS/nvrx_inprocess.py" %s &
+          done
+          wait $!
+          """
+              .formatted(workload.script);
+    };
+  }
+
+  /** Returns whether it has the spare that it starts in the background. */
+  boolean isReady(Job job) throws IOException {
+    return this != MUSTER
+        || RunFiles.read(job.runFolder().progress(), Progress.class)
+            .filter(progress -> progress.spares() > 0)
+            .isPresent();
+  }
+
+  @Override
+  public String toString() {
+    return name().toLowerCase(Locale.ROOT);
+  }
+}

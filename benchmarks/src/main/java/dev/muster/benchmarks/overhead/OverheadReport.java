@@ -1,0 +1,129 @@
+package dev.muster.benchmarks.overhead;
+
+import dev.muster.benchmarks.overhead.Round.Side;
+import dev.muster.protocol.Median;
+import java.util.List;
+import java.util.Locale;
+import java.util.function.Function;
+import java.util.function.ToDoubleFunction;
+
+/** The lines of {@code muster bench overhead} for one workload, with a verdict on each limit. */
+final class OverheadReport {
+  private static final String ROW = "  %-30s %9s %9s  %-22s %6s  %s";
+  private static final double NO_LIMIT = Double.NaN;
+  private static final double SERVICES_PERCENT = 1;
+
+  /** One figure of both jobs. */
+  record Pair(double baseline, double candidate) {}
+
+  private final double stepLimit;
+  private final double memoryLimit;
+  private final double startLimit;
+
+  OverheadReport(Workload workload) {
+    boolean isReal = workload.model == Workload.Model.PRETRAINED;
+    stepLimit = isReal ? 1.01 : workload.model == Workload.Model.NARROW ? 1.03 : NO_LIMIT;
+    memoryLimit = isReal ? 1.5 : NO_LIMIT;
+    startLimit = isReal ? 1.1 : NO_LIMIT;
+  }
+
+  static String heading(String candidate) {
+    return ROW.formatted("", "torchrun", candidate, "ratio [95 %]", "median", "limit");
+  }
+
+  List<String> steps(List<Round> rounds) {
+    var charged =
+        rounds.stream()
+            .map(round -> perStep(round, round.baselineSeconds(), round.candidateSeconds()))
+            .toList();
+    var medians = new Pair(medianMs(rounds, Round::baseline), medianMs(rounds, Round::candidate));
+    return List.of(
+        row("mean step, ms", charged, stepLimit),
+        row("  by the clock alone", perStep(rounds, Side::seconds), NO_LIMIT),
+        single("median step, ms", medians),
+        row("CPU time a step, ms", perStep(rounds, Side::cpuSeconds), NO_LIMIT));
+  }
+
+  static String services(List<Round> rounds) {
+    var training =
+        Ratio.of(
+            rounds,
+            round -> 100 * round.candidate().training().services(),
+            round -> round.candidate().seconds());
+    var waiting =
+        Ratio.of(
+            rounds,
+            round -> 100 * round.candidate().waiting().services(),
+            round -> round.baseline().seconds());
+    var larger = waiting.value() > training.value() ? waiting : training;
+    return "  master + agent + command, %% of a core: %s in its turns, %s between them; %s"
+        .formatted(training, waiting, verdict(larger, SERVICES_PERCENT));
+  }
+
+  /** A peak is one reading, so it is judged without an interval. */
+  List<String> memory(String name, Memory baseline, Memory candidate) {
+    return List.of(
+        bytes(name, baseline.resident(), candidate.resident()),
+        bytes("  without lazily freed pages", baseline.needed(), candidate.needed()));
+  }
+
+  private String bytes(String name, long baselineBytes, long candidateBytes) {
+    double ratio = (double) candidateBytes / baselineBytes;
+    return line(
+        name,
+        new Pair(baselineBytes / 1e9, candidateBytes / 1e9),
+        new Ratio(ratio, 0, ratio),
+        "",
+        memoryLimit);
+  }
+
+  String firstStep(String name, List<Pair> seconds) {
+    return row(name, seconds, startLimit);
+  }
+
+  static String single(String name, Pair pair) {
+    return row(name, List.of(pair), NO_LIMIT);
+  }
+
+  private static double medianMs(List<Round> rounds, Function<Round, Side> side) {
+    return 1e3
+        * Median.of(rounds.stream().flatMap(round -> side.apply(round).steps().stream()).toList());
+  }
+
+  private static List<Pair> perStep(List<Round> rounds, ToDoubleFunction<Side> seconds) {
+    return rounds.stream()
+        .map(round ->
+            perStep(
+                round,
+                seconds.applyAsDouble(round.baseline()),
+                seconds.applyAsDouble(round.candidate())))
+        .toList();
+  }
+
+  private static Pair perStep(Round round, double baselineSeconds, double candidateSeconds) {
+    double toMs = 1e3 / round.baseline().steps().size();
+    return new Pair(toMs * baselineSeconds, toMs * candidateSeconds);
+  }
+
+  private static String row(String name, List<Pair> pairs, double limit) {
+    var ratio = Ratio.of(pairs, Pair::candidate, Pair::baseline);
+    double baseline = pairs.stream().mapToDouble(Pair::baseline).average().orElseThrow();
+    var median = pairs.size() > 1 ? String.format(Locale.ROOT, "%.3f", ratio.median()) : "";
+    return line(name, new Pair(baseline, baseline * ratio.value()), ratio, median, limit);
+  }
+
+  private static String line(String name, Pair pair, Ratio ratio, String median, double limit) {
+    return ROW.formatted(
+            name,
+            String.format(Locale.ROOT, "%.2f", pair.baseline()),
+            String.format(Locale.ROOT, "%.2f", pair.candidate()),
+            ratio,
+            median,
+            verdict(ratio, limit))
+        .stripTrailing();
+  }
+
+  private static String verdict(Ratio ratio, double limit) {
+    return Double.isNaN(limit) ? "" : limit + ": " + ratio.verdict(limit);
+  }
+}

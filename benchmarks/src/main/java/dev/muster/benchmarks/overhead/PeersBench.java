@@ -1,0 +1,140 @@
+package dev.muster.benchmarks.overhead;
+
+import dev.muster.protocol.Median;
+import java.io.IOException;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.List;
+import java.util.Locale;
+import java.util.Optional;
+import java.util.function.Consumer;
+
+/** Runs each system in turns with plain torchrun, and then kills one of its ranks. */
+public final class PeersBench {
+  /** Each round has exactly one of a script's checkpoints. */
+  public static final int ROUND_STEPS = Contender.SAVE_EVERY;
+
+  /** This puts the kill halfway between two checkpoints. */
+  private static final int WARM_UP_STEPS = ROUND_STEPS / 2;
+
+  private static final int STEPS_AFTER_KILL = 3;
+
+  private final List<PeerResult> results = new ArrayList<>();
+  private final Testbed testbed;
+  private final int calmSteps;
+  private final Consumer<String> out;
+  private boolean isComplete = true;
+  private boolean hasMusterFailed;
+
+  /** The number of calm steps is a multiple of {@link #ROUND_STEPS}. */
+  public PeersBench(Testbed testbed, int calmSteps, Consumer<String> out) {
+    this.testbed = testbed;
+    this.calmSteps = calmSteps;
+    this.out = out;
+  }
+
+  /** Runs each system that often, and prints the rows as they come. */
+  public void measure(Workload workload, List<Contender> contenders, int repeats)
+      throws IOException, InterruptedException {
+    out.accept("\n" + workload + ": " + workload.model.description());
+    out.accept(PeerResult.HEADING);
+    try (var baseline = testbed.startBaseline(workload)) {
+      double first = baseline.firstStep();
+      var steps = new ArrayList<Double>();
+      while (baseline.step() < WARM_UP_STEPS + calmSteps + STEPS_AFTER_KILL) {
+        steps.addAll(baseline.train(1));
+      }
+      out.accept(PeerResult.baselineRow(first, Median.of(steps), baseline.peak().resident()));
+      var weights = baseline.weights();
+      for (var contender : contenders) {
+        var obstacle = contender.obstacle(workload);
+        if (obstacle.isPresent()) {
+          out.accept(PeerResult.absentRow(contender, obstacle.get()));
+        } else {
+          repeat(workload, contender, repeats, baseline, weights);
+        }
+      }
+    }
+  }
+
+  /** Returns whether every run that was tried came to its end. */
+  public boolean isComplete() {
+    return isComplete;
+  }
+
+  /** Returns whether a run under Muster broke off, or ended with other weights. */
+  public boolean hasMusterFailed() {
+    return hasMusterFailed;
+  }
+
+  /** Returns the SVG of all results so far, if there are any. */
+  public Optional<String> chart() {
+    return results.isEmpty() ? Optional.empty() : Optional.of(PeersChart.svg(results));
+  }
+
+  private void repeat(
+      Workload workload, Contender contender, int repeats, Job baseline, List<String> weights)
+      throws InterruptedException {
+    var runs = new ArrayList<PeerResult.Run>();
+    var notes = new ArrayList<String>();
+    try {
+      notes.add(
+          (contender.needsPackages() ? PeerPackages.release(contender) + "; " : "")
+              + contender.settings(workload));
+      while (runs.size() < repeats) {
+        try (var job = testbed.start(contender, workload, baseline)) {
+          runs.add(run(contender, job, baseline, weights, notes));
+        }
+      }
+      var result = new PeerResult(workload, contender, runs);
+      results.add(result);
+      hasMusterFailed |= contender == Contender.MUSTER && !result.hasEqualWeights();
+      out.accept(result.row());
+    } catch (IOException failure) {
+      isComplete = false;
+      hasMusterFailed |= contender == Contender.MUSTER;
+      out.accept(PeerResult.absentRow(contender, failure.getMessage()));
+    }
+    notes.forEach(note -> out.accept("      " + note));
+  }
+
+  private PeerResult.Run run(
+      Contender contender, Job job, Job baseline, List<String> weights, List<String> notes)
+      throws IOException, InterruptedException {
+    final double first = job.firstStep();
+    job.train(WARM_UP_STEPS - 3);
+    boolean isReady = false;
+    while (job.step() < WARM_UP_STEPS) {
+      isReady = isReady || Testbed.settle(contender, job);
+      job.train(1);
+    }
+    if (!isReady) {
+      throw new IOException("it has no spare, or never gets idle; see " + job.folder());
+    }
+    baseline.train(1); // it has been idle for long
+    var turns = new Turns(baseline, job);
+    var rounds = new ArrayList<Round>();
+    while (job.step() < WARM_UP_STEPS + calmSteps) {
+      rounds.add(turns.round(ROUND_STEPS, 1));
+    }
+    notes.add(
+        String.format(
+            Locale.ROOT,
+            "step by the clock alone %s; %s",
+            Ratio.of(
+                rounds, round -> round.candidate().seconds(), round -> round.baseline().seconds()),
+            turns.disturbance()));
+    if (contender == Contender.MUSTER) {
+      notes.add(SelfReport.snapshots(job));
+      notes.add(
+          String.format(
+              Locale.ROOT, "%.2f GB without lazily freed pages", job.peak().needed() / 1e9));
+    }
+    long peakBytes = job.peak().resident();
+    double stepSeconds = Collections.min(rounds.getLast().candidate().steps());
+    var recovery =
+        job.trainThroughKill(STEPS_AFTER_KILL, Duration.ofNanos((long) (1e9 * stepSeconds / 3)));
+    return new PeerResult.Run(first, rounds, peakBytes, recovery, job.weights().equals(weights));
+  }
+}

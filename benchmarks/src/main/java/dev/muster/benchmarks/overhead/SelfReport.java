@@ -1,0 +1,62 @@
+package dev.muster.benchmarks.overhead;
+
+import dev.muster.protocol.run.Result;
+import dev.muster.protocol.run.RunFiles;
+import dev.muster.worker.checkpoint.snapshot.SnapshotCensus;
+import dev.muster.worker.checkpoint.snapshot.SnapshotPlaces;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.List;
+import java.util.Locale;
+
+/** What the files of a run under Muster say about it. */
+final class SelfReport {
+  private SelfReport() {}
+
+  /**
+   * A short run may end before its first snapshot, and then shows neither its time nor its size.
+   */
+  static String snapshots(Job job) throws IOException {
+    var steps = new ArrayList<Long>();
+    for (var run : children(job.sharedMemory(), "muster-")) {
+      for (var node : children(run, "snapshots-")) {
+        SnapshotCensus.of(new SnapshotPlaces(node, node, _ -> {}))
+            .complete()
+            .forEach(found -> steps.add(found.point().step()));
+      }
+    }
+    return steps.isEmpty()
+        ? "no snapshot in /dev/shm by step " + job.step()
+        : "newest snapshot: step " + Collections.max(steps);
+  }
+
+  /** Muster's own share would count the other job's turns as training, so it is computed again. */
+  static String cost(Job job) throws IOException {
+    return RunFiles.read(job.runFolder().result(), Result.class)
+        .map(Result::overhead)
+        .map(own -> {
+          double percent = 100 * own.trainingSeconds() / job.trainedSeconds();
+          return String.format(
+              Locale.ROOT,
+              "self-reported, with the warm-up: %.2f %% of its turns (bookkeeping %.2f,"
+                  + " checks %.2f, snapshots %.2f)",
+              percent * own.total(),
+              percent * own.bookkeeping(),
+              percent * own.checks(),
+              percent * own.snapshots());
+        })
+        .orElse("self-reported: no cost in result.json");
+  }
+
+  private static List<Path> children(Path folder, String prefix) throws IOException {
+    try (var files = Files.list(folder)) {
+      return files
+          .filter(file -> file.getFileName().toString().startsWith(prefix))
+          .filter(Files::isDirectory)
+          .toList();
+    }
+  }
+}
