@@ -20,6 +20,8 @@ from muster._state.fused_update import Condition, FusedUpdate
 from muster._state.updates import Updates
 from processes import ranks
 
+FUSED = pytest.mark.skipif(torch.__version__ < "2.4", reason="needs fused optimizers on CPUs")
+
 
 def reading(tensor: torch.Tensor) -> Any:
     return mock.Mock(get=tensor.clone().clone, is_done=lambda: False)
@@ -35,6 +37,7 @@ def state_of(optimizer: Any) -> str:
     return repr((optimizer.param_groups[0]["params"][0].tolist(), optimizer.state_dict()))
 
 
+@FUSED
 @pytest.mark.parametrize("earlier_steps", [0, 1])
 @pytest.mark.parametrize(("skips", "refuses", "overflows"), [(0, 0, 0), (1, 0, 0), (1, 1, 0), (0, 0, 1), (1, 0, 1)])
 def test_a_queued_update_happens_once_or_leaves_no_trace(earlier_steps: int, skips: int, refuses: int, overflows: int) -> None:
@@ -57,6 +60,7 @@ def test_a_queued_update_happens_once_or_leaves_no_trace(earlier_steps: int, ski
     assert (updates.begun, closure.call_count, hasattr(optimizer, "found_inf")) == (not refuses, 1, bool(overflows))
 
 
+@FUSED
 def test_an_update_with_code_of_the_script_in_it_is_not_queued() -> None:
     optimizer = fused_adam()
     torch.optim.lr_scheduler.StepLR(optimizer, 1)

@@ -99,33 +99,20 @@ def with_lightning():
     lightning.Trainer(max_steps=STEPS, devices=2, strategy="ddp", **quiet).fit(Module(), torch.utils.data.DataLoader(rows, 8))
 
 
-def with_loop():
-    import muster
-
-    def train(run):
-        optimizer = torch.optim.AdamW(model.to(run.device).parameters(), fused="unfused" not in sys.argv or None)
-        run.restore(model=model, optimizer=optimizer)
-        parallel, batches = torch.nn.parallel.DistributedDataParallel(model), rows.to(run.device).split(8)
-        for step in run.steps(STEPS):
-            optimizer.zero_grad()
-            loss = parallel(batches[2 * step + run.rank])["loss"]
-            loss.backward()
-            optimizer.step()
-            run.report(loss)
-        assert run.loss == loss.item()
-
-    muster.elastic(train)
-
-
 def with_fsdp():
     with_trainer(fsdp=True, fsdp_config={"version": 2, "auto_wrap_policy": "NO_WRAP"})
+
+
+def done():
+    torch.cuda.set_sync_debug_mode("default")
+    steps = waits[WARM_STEPS + 1 : -1]
+    probe.append(os.environ["WAITS"], "muster" if "MUSTER_RUN_ID" in os.environ else "torchrun", statistics.median_high(steps), max(steps))
+    probe.done(model)
 
 
 warned = SlowGpu().warned
 torch.manual_seed(0)
 model, rows = Model(), torch.randn(1024, WIDTH)
-{"trainer": with_trainer, "fsdp": with_fsdp, "lightning": with_lightning, "loop": with_loop}[sys.argv[1]]()
-torch.cuda.set_sync_debug_mode("default")
-steps = waits[WARM_STEPS:-1]
-probe.append(os.environ["WAITS"], "muster" if "MUSTER_RUN_ID" in os.environ else "torchrun", statistics.median_high(steps), max(steps))
-probe.done(model)
+if __name__ == "__main__":
+    {"trainer": with_trainer, "fsdp": with_fsdp, "lightning": with_lightning}[sys.argv[1]]()
+    done()

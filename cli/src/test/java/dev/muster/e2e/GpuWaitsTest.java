@@ -21,7 +21,8 @@ class GpuWaitsTest {
   @RegisterExtension final MusterRuns muster = new MusterRuns();
 
   private FrameworkRuns counting(String... arguments) {
-    return new FrameworkRuns(muster, "gpu_waits.py", arguments)
+    var script = arguments[0].equals("loop") ? "gpu_waits_loop.py" : "gpu_waits.py";
+    return new FrameworkRuns(muster, script, arguments)
         .onEmulatedGpus()
         .withoutSpares()
         .environment("PYTHONPATH", Path.of("..", "python").toAbsolutePath().normalize().toString())

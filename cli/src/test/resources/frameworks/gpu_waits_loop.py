@@ -1,0 +1,24 @@
+"""The counts of gpu_waits.py for a loop that reports its loss."""
+
+import sys
+
+import muster
+import torch
+from gpu_waits import STEPS, done, model, rows
+
+
+def train(run):
+    optimizer = torch.optim.AdamW(model.to(run.device).parameters(), fused="unfused" not in sys.argv or None)
+    run.restore(model=model, optimizer=optimizer)
+    parallel, batches = torch.nn.parallel.DistributedDataParallel(model), rows.to(run.device).split(8)
+    for step in run.steps(STEPS):
+        optimizer.zero_grad()
+        loss = parallel(batches[2 * step + run.rank])["loss"]
+        loss.backward()
+        optimizer.step()
+        run.report(loss)
+    assert run.loss == loss.item()
+
+
+muster.elastic(train)
+done()
