@@ -32,6 +32,7 @@ class Prelude:
     def __init__(self, place: Place, adapted: Collection[str], on_backward: Callable[[], None]) -> None:
         self.place = place
         self.patches = Patches()
+        self.patches.enter_context(garbage_collection.while_loading())
         self._on_backward = on_backward
         self._frozen = False
         self._seed = _seed_generators(place.rank)

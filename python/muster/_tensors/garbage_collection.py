@@ -7,6 +7,8 @@ import contextlib
 import gc
 from collections.abc import Iterator
 
+RARER = 30
+
 
 @contextlib.contextmanager
 def without_collector() -> Iterator[None]:
@@ -19,6 +21,19 @@ def without_collector() -> Iterator[None]:
     finally:
         if runs:
             gc.enable()
+
+
+@contextlib.contextmanager
+def while_loading() -> Iterator[None]:
+    """Makes full collections rare: while frameworks are imported, each looks at all that has been loaded, and finds little."""
+    young, middle, old = gc.get_threshold()
+    gc.set_threshold(young, middle, old * RARER)
+    try:
+        yield
+    finally:
+        young, middle, now = gc.get_threshold()
+        if now == old * RARER:  # else the script has chosen its own
+            gc.set_threshold(young, middle, old)
 
 
 def keep() -> None:

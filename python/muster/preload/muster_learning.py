@@ -85,6 +85,8 @@ def begin(path: str) -> None:
     last = "-"  # the module that was imported last
 
     def note(event: str, arguments: tuple[Any, ...]) -> None:
+        if event not in {"import", "exec", "os.putenv", "os.unsetenv"}:  # each `id` is an event, for the life of the process
+            return
         if event == "import":
             note_import(arguments[0])
         elif event == "exec" and hasattr(arguments[0], "co_filename"):
