@@ -90,5 +90,24 @@ class MovesTest(unittest.TestCase):
         self.assertGreater(self.looks(evaluate), 5)
 
 
+class PaceTest(unittest.TestCase):
+    def looks_in_a_minute(self, file, hang_seconds):
+        page = types.SimpleNamespace(step=lambda: 7, in_tail=False, progressed=int, seen=lambda phase: True, spent=lambda *_: None)
+        watch = PhaseWatch(page, threading.get_ident(), threading.get_native_id(), hang_seconds)
+        look, pauses = compile("watch.look()", file, "eval"), []
+        while sum(pauses) < 60:
+            pauses.append(eval(look, {"watch": watch}))
+        return len(pauses)
+
+    def test_a_rank_that_computes_is_looked_at_seldom(self):
+        self.assertLess(self.looks_in_a_minute("train.py", 60), 260)
+
+    def test_a_rank_that_waits_for_a_straggler_is_looked_at_often(self):
+        self.assertGreater(self.looks_in_a_minute("/torch/distributed/c10d.py", 60), 880)
+
+    def test_so_is_one_with_a_short_hang_timeout(self):
+        self.assertGreater(self.looks_in_a_minute("train.py", 2), 880)
+
+
 if __name__ == "__main__":
     unittest.main()

@@ -10,7 +10,7 @@ from .._data.samplelog import SampleLog
 from ..preload import muster_ending, muster_stack
 from .link import Link
 from .page import ControlPage, Phase
-from .watch import LOOK_SECONDS, PhaseWatch
+from .watch import PhaseWatch
 
 FENCED = 75  # "requeue me", as every fenced process of a run
 
@@ -42,7 +42,7 @@ class Agent:
         self.file_is_free = True  # the agent has done with the state file
         self._signalled = False  # somebody asked this process to end
         self._unkept = None  # why it made no snapshot of it
-        self._phases = PhaseWatch(self.page, threading.get_ident(), threading.get_native_id())
+        self._phases = PhaseWatch(self.page, threading.get_ident(), threading.get_native_id(), float(self.checks.get("hang-floor", 0)))
         muster_ending.begin()
         muster_stack.begin()
         for work in (self._read, self._watch):
@@ -219,11 +219,11 @@ class Agent:
 
     def _watch(self):
         while True:
-            self._phases.look()
+            pause = self._phases.look()
             deadline = self.page.lease_deadline_ns()
             if deadline and time.monotonic_ns() > deadline:
                 fence("the lease ran out")
-            time.sleep(LOOK_SECONDS)
+            time.sleep(min(pause, max(0, deadline - time.monotonic_ns()) / 1e9) if deadline else pause)
 
 
 def _names_last_step(halt):

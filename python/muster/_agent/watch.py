@@ -2,6 +2,7 @@
 it is, the interpreter knows."""
 
 import enum
+import functools
 import os
 import sys
 import time
@@ -9,8 +10,13 @@ import time
 from .page import Phase
 from .pending import collective_pending
 
-# How often; 15 looks a second cost no measurable CPU.
+# Each look takes the interpreter from the training thread. The master compares the time that ranks do not wait, and few
+# samples give that well enough unless a rank waits much. Odd numbers, so that looks do not fall in step with training.
 LOOK_SECONDS = 0.065
+CALM_LOOK_SECONDS = 0.237
+WAITING_SHARE_MAX = 0.2
+LOOKS_AVERAGED = 30
+LOOKS_PER_HANG = 60
 
 # Where Python code ends that waits for peers: DDP reduces within the backward pass.
 WAITS = ("/torch/autograd/", "/torch/distributed/", "/torch/nn/parallel/", "/muster/_groups/connecting.py")
@@ -59,7 +65,9 @@ class PhaseWatch:
     """Called again and again by one thread. A rank that is stuck in code of its own says COMPUTING
     and is found at once; those that wait for it say WAITING and are spared."""
 
-    def __init__(self, page, thread_id, native_id):
+    def __init__(self, page, thread_id, native_id, hang_seconds=0.0):
+        self._calm_seconds = min(CALM_LOOK_SECONDS, max(LOOK_SECONDS, hang_seconds / LOOKS_PER_HANG))
+        self._waiting_share = 0.0
         self._page = page
         self._thread_id = thread_id
         self._state = f"/proc/self/task/{native_id}/stat"
@@ -71,6 +79,7 @@ class PhaseWatch:
         self._ticks = None  # of the processor, that the thread has used
 
     def look(self):
+        """Returns the seconds until the next look."""
         frame = sys._current_frames().get(self._thread_id)
         file = frame.f_code.co_filename if frame else ""
         activity = activity_in(frame)
@@ -81,8 +90,11 @@ class PhaseWatch:
         if self._page.in_tail and not waits and self._works():
             self._page.progressed()
         if self._page.seen(Phase.WAITING if waits else Phase.COMPUTING):
-            self._page.spent(self._refined(activity), now_ns - self._looked_ns)
+            activity = self._refined(activity)
+            self._page.spent(activity, now_ns - self._looked_ns)
+            self._waiting_share += ((activity == Activity.WAIT) - self._waiting_share) / LOOKS_AVERAGED
         self._looked_ns = now_ns
+        return LOOK_SECONDS if self._waiting_share > WAITING_SHARE_MAX else self._calm_seconds
 
     def _note_moves(self, frame, activity):
         place = frame and (frame.f_code, frame.f_lasti)
@@ -110,8 +122,8 @@ class PhaseWatch:
 
     def _sleeps(self):
         """Within the backward pass that is waiting for the gradients of others."""
-        with open(self._state) as file:
-            return file.read().rsplit(")", 1)[1].split()[0] == "S"
+        with open(self._state, "rb", buffering=0) as file:
+            return file.read(64).rpartition(b") ")[2].startswith(b"S")
 
 
 def _in_child_call(frame):
@@ -129,10 +141,15 @@ def waits_for_child(task):
         return False
 
 
+@functools.lru_cache(maxsize=1024)
+def _activity_of(file):
+    return next((activity for part, activity in PLACES if part in file), None)
+
+
 def activity_in(frame):
     while frame:
-        for part, activity in PLACES:
-            if part in frame.f_code.co_filename:
-                return activity
+        activity = _activity_of(frame.f_code.co_filename)
+        if activity is not None:
+            return activity
         frame = frame.f_back
     return Activity.FORWARD

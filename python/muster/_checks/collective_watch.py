@@ -93,7 +93,7 @@ class CollectiveWatch:
         place: object = None
         moved = asked = time.monotonic()
         with _tolerated():
-            while not self._member.is_over(min(LOOK_SECONDS, self._patience / 8)) and self.active:
+            while not self._member.is_over(min(LOOK_SECONDS if self._posted else ASK_SECONDS, self._patience / 8)) and self.active:
                 before, place, now = place, self._place(), time.monotonic()
                 if place != before:
                     moved = asked = now

@@ -32,7 +32,7 @@ from .spare import GpuGuard, OutsideGuard, Silence
 from .worker import DOUBT_SECONDS, ScriptWorker
 
 START_VARIABLE = "MUSTER_START_SECONDS"  # after which the master kills a process that is not ready
-LOOK_SECONDS = 0.05
+LOOK_SECONDS = 0.25
 SHARED_BYTES_MAX = 700_000  # of a record for other nodes; in Base64 it has to fit into a message to the agent
 
 

@@ -57,7 +57,7 @@ class ScriptWorker(Worker):
         self.stage = Stage.WAITING
         self._stop: Callable[[bool], None] | None = None
         self._stages = threading.RLock()
-        self._patient = True
+        self._patient = threading.Event()
         self._announced = False
         self._options: dict[str, Any] = {}
         self._calling = False
@@ -73,9 +73,8 @@ class ScriptWorker(Worker):
 
     def _show_progress(self) -> None:
         """Loading may take any time. The agent still finds a process that is stopped."""
-        while True:
-            if self._patient:
-                self.agent.page.progressed()
+        while self._patient.wait():
+            self.agent.page.progressed()
             time.sleep(PROGRESS_SECONDS)
 
     def announce(self) -> None:
@@ -130,7 +129,7 @@ class ScriptWorker(Worker):
 
     def watch_for_hangs(self) -> None:
         """From now on only the script's own progress counts."""
-        self._patient = False
+        self._patient.clear()
 
     # ---- groups
 
@@ -152,7 +151,7 @@ class ScriptWorker(Worker):
         if form is None:
             self._exit_stopped()
         self._group = ProcessGroup(form, self._backend, self.agent.folder)
-        self._patient = True
+        self._patient.set()
         self.agent.page.entered(form["generation"], form["startStep"])
         self.agent.page.phase(Phase.RESTORING)
 
@@ -253,7 +252,8 @@ class ScriptWorker(Worker):
         with self._stages:
             self._run = run = self._new_run(self.form)
             run.device = CPU if cpu else run.device
-            self.stage, self._patient = Stage.TRAINING, False
+            self.stage = Stage.TRAINING
+            self._patient.clear()
         return run
 
     def _complete_form(self, roll: RollCall) -> None:
@@ -307,7 +307,7 @@ class ScriptWorker(Worker):
 
     def finish(self, result: dict[str, Any] | None) -> None:
         """The script has ended. The master takes the word of rank 0 for the whole job, so all ranks meet first."""
-        self._patient = True
+        self._patient.set()
         watched = bool(result and self._calls and self._calls.active)  # a rank that still trains would take an error for a lost peer
         result = result or {"generation": self.form["generation"], "step": self.agent.page.step(), "parametersDigest": "", "report": []}
         threading._shutdown()  # type: ignore[attr-defined]  # an asynchronous save may still need the group

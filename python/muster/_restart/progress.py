@@ -9,7 +9,7 @@ import time
 
 from .._agent import script
 from .._agent.page import ControlPage, Phase
-from .._agent.watch import LOOK_SECONDS, MOVES_SECONDS, PhaseWatch
+from .._agent.watch import MOVES_SECONDS, PhaseWatch
 from .._checks.collective_watch import CollectiveWatch, Membership
 from .._checks.spike_report import SpikeReport
 from .._data.nonfinite_loss import LossWatch
@@ -39,7 +39,7 @@ class Progress:
         self._page.phase(Phase.COMPUTING)
         agent.link.send("ready", unit="samples")
         self._since_ns = time.monotonic_ns()
-        self._phases = PhaseWatch(self._page, threading.get_ident(), threading.get_native_id())
+        self._phases = PhaseWatch(self._page, threading.get_ident(), threading.get_native_id(), float(agent.checks.get("hang-floor", 0)))
         threading.Thread(target=self._watch, daemon=True, name="muster-watch").start()
         if os.environ.get("TORCHELASTIC_USE_AGENT_STORE") == "True":
             atexit.register(CollectiveWatch(agent, self._page, _membership(agent.generation)).exits)
@@ -48,10 +48,10 @@ class Progress:
 
     def _watch(self) -> None:
         while True:
-            self._phases.look()
+            pause = self._phases.look()
             if self.phase == Phase.TAIL and time.monotonic() - self._entered < MOVES_SECONDS:
                 self._page.progressed()  # an evaluation may wait for another program, as it can under torchrun
-            time.sleep(LOOK_SECONDS)
+            time.sleep(pause)
 
     def step(self, number: int, loss: float | None, units: float, of: int | None, shown: float = float("nan")) -> None:
         """Reports a finished step. `shown` is displayed if the loss of this step is not known."""
