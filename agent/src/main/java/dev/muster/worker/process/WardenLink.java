@@ -62,6 +62,10 @@ public final class WardenLink implements AutoCloseable {
             "-XX:-UsePerfData",
             "-XX:+UnlockDiagnosticVMOptions",
             "-XX:ArchiveRelocationMode=0", // the JDK's classes stay shared with other processes
+            "-XX:CompileThresholdScaling=25", // these four keep the JVM's own threads asleep
+            "-XX:+IgnoreUnrecognizedVMOptions",
+            "-XX:AsyncDeflationInterval=60000",
+            "-XX:ServiceThreadCleanupInterval=60000",
             "--enable-native-access=ALL-UNNAMED"));
     command.addAll(
         List.of(

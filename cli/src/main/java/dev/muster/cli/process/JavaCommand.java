@@ -49,6 +49,23 @@ public final class JavaCommand {
           "-XX:-BytecodeVerificationRemote",
           "-Djdk.reflect.useNativeAccessorOnly=true");
 
+  /**
+   * By default a method is compiled after 200 calls, so heartbeats alone keep the compiler busy for
+   * minutes, at the expense of the ranks.
+   */
+  private static final List<String> LATE_JIT =
+      List.of(
+          "-XX:Tier3InvocationThreshold=5000",
+          "-XX:Tier3MinInvocationThreshold=1000",
+          "-XX:Tier3CompileThreshold=15000");
+
+  /** Two threads of the JVM would wake five times a second. */
+  private static final List<String> QUIET =
+      List.of(
+          "-XX:+IgnoreUnrecognizedVMOptions", // a later JDK may drop a diagnostic flag
+          "-XX:AsyncDeflationInterval=60000",
+          "-XX:ServiceThreadCleanupInterval=60000");
+
   private static final int WORKERS_PER_MIB = 32;
 
   private static final String ARCHIVE = "muster.archive";
@@ -69,7 +86,9 @@ public final class JavaCommand {
 
   /** A master or an agent: lives long, is small, starts fast. */
   public static List<String> service(String... arguments) {
-    return service(java("-XX:TieredStopAtLevel=1", SPEAKS), arguments);
+    var command = java("-XX:TieredStopAtLevel=1", SPEAKS);
+    command.addAll(LATE_JIT);
+    return service(command, arguments);
   }
 
   /**
@@ -81,6 +100,7 @@ public final class JavaCommand {
 
   private static List<String> service(List<String> command, String... arguments) {
     command.addAll(SMALL);
+    command.addAll(QUIET);
     return start(command, arguments);
   }
 
