@@ -16,7 +16,7 @@ import java.util.concurrent.TimeUnit;
 /** What the agents of a run have to say to whoever looks at it. Single-threaded. */
 final class AgentNotes {
   private static final int PIECE_BYTES = 16 * 1024;
-  private static final long LOOK_NS = TimeUnit.MILLISECONDS.toNanos(500);
+  private static final long LOOK_NS = TimeUnit.SECONDS.toNanos(2);
 
   private final Path agents;
   private final Map<Path, ByteTail> tails = new TreeMap<>();
@@ -40,6 +40,11 @@ final class AgentNotes {
       new String(piece, 0, read, StandardCharsets.UTF_8).lines().forEach(lines::add);
     }
     return lines;
+  }
+
+  /** Makes the next poll read. */
+  void last() {
+    dueNs = System.nanoTime();
   }
 
   /** What is there is no news. */

@@ -35,7 +35,12 @@ public final class Interrupts {
     signals.add(signal);
   }
 
-  /** The next signal's number, or 0 when none comes in time. */
+  /** Makes {@link #await} return without a signal, because something else has happened. */
+  void wake() {
+    signals.add(0);
+  }
+
+  /** The next signal's number, or 0 when none comes in time or before {@link #wake}. */
   public int await(long timeoutNs) throws InterruptedException {
     var signal = signals.poll(timeoutNs, TimeUnit.NANOSECONDS);
     return signal == null ? 0 : signal;

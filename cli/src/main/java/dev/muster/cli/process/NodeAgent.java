@@ -19,15 +19,18 @@ final class NodeAgent {
   private final NodeFolder files;
   private final List<String> command;
   private final RestartLimit limit;
+  private final Runnable onExit;
   private Service service;
   private boolean asked;
   private boolean gone;
   private Optional<NodeOutcome> outcome = Optional.empty();
 
   /** Starts the agent, which finds the masters through the folder's master addresses. */
-  NodeAgent(NodeFolder files, String address, RestartLimit limit) throws IOException {
+  NodeAgent(NodeFolder files, String address, RestartLimit limit, Runnable onExit)
+      throws IOException {
     this.files = files;
     this.limit = limit;
+    this.onExit = onExit;
     var job = files.job();
     int ranks = job.ranksPerAgent() > 0 ? job.ranksPerAgent() : job.job().workers();
     this.command =
@@ -54,7 +57,7 @@ final class NodeAgent {
   private void start() throws IOException {
     RunFolder.complete(files.folder().root());
     RunFiles.write(files.line(), NodeLine.of(files.job(), Set.of()));
-    service = Service.start(command, files.folder().agentLog(files.node()), false);
+    service = Service.start(command, files.folder().agentLog(files.node()), false).onExit(onExit);
   }
 
   /** Restarts an agent that has died, and notices one that has ended for good. */

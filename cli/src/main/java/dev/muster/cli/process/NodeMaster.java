@@ -4,7 +4,6 @@ import dev.muster.cli.ExitCodes;
 import dev.muster.cli.UserError;
 import dev.muster.cli.rendezvous.NodeAddress;
 import dev.muster.protocol.run.Result;
-import dev.muster.protocol.run.RunFiles;
 import dev.muster.protocol.run.RunFolder;
 import dev.muster.protocol.run.SeatStatus;
 import java.io.IOException;
@@ -33,18 +32,26 @@ final class NodeMaster {
   private final String seat;
   private final List<String> command;
   private final RestartLimit limit;
+  private final Runnable onExit;
   private Service service;
   private State state = State.SERVING;
   private boolean hadLeader;
   private String stop; // null: the run is to continue
 
   /** Starts the master. */
-  NodeMaster(RunFolder folder, NodeAddress own, long epoch, String seat, RestartLimit limit)
+  NodeMaster(
+      RunFolder folder,
+      NodeAddress own,
+      long epoch,
+      String seat,
+      RestartLimit limit,
+      Runnable onExit)
       throws IOException {
     this.folder = folder;
     this.epoch = epoch;
     this.seat = seat;
     this.limit = limit;
+    this.onExit = onExit;
     this.command =
         JavaCommand.master(
             folder,
@@ -58,7 +65,7 @@ final class NodeMaster {
             "--listen",
             own.master(),
             "--attached");
-    this.service = Service.start(command, folder.masterLog(), true);
+    this.service = Service.start(command, folder.masterLog(), true).onExit(onExit);
   }
 
   boolean serves(long wantedEpoch, String wantedSeat) {
@@ -94,7 +101,7 @@ final class NodeMaster {
    */
   Optional<Result> supervise(Consumer<String> say) throws IOException {
     boolean alive = service.alive(); // A master that is gone has written its result before.
-    var result = RunFiles.read(folder.result(), Result.class);
+    var result = new RunReader(folder).result();
     if (alive || result.isPresent() || state != State.SERVING) {
       return result;
     }
@@ -108,7 +115,7 @@ final class NodeMaster {
     } else if (limit.takes(System.nanoTime())) {
       say.accept(
           "the master " + service.death() + ": restarting it while the workers keep training");
-      service = Service.start(command, folder.masterLog(), true);
+      service = Service.start(command, folder.masterLog(), true).onExit(onExit);
       if (stop != null) {
         service.tell(stop);
       }

@@ -24,6 +24,7 @@ final class NodeProcesses {
   private final RunFolder folder;
   private final NodeAddress own;
   private final Consumer<String> say;
+  private final Runnable onExit;
   private final RestartLimit masterLimit;
   private final NodeAgent agent;
   private NodeMaster master; // null: this node holds no seat
@@ -39,17 +40,24 @@ final class NodeProcesses {
    * Starts the processes in a prepared folder.
    *
    * @param restarts of the master, and of the agent, within {@link RestartLimit#WINDOW_NS}
+   * @param onExit runs on any thread when one of them has ended
    */
   NodeProcesses(
-      NodeFolder files, NodeAddress own, Membership first, int restarts, Consumer<String> say)
+      NodeFolder files,
+      NodeAddress own,
+      Membership first,
+      int restarts,
+      Consumer<String> say,
+      Runnable onExit)
       throws IOException, InterruptedException {
     this.files = files;
     this.folder = files.folder();
     this.own = own;
     this.say = say;
+    this.onExit = onExit;
     this.masterLimit = new RestartLimit(restarts);
     follow(first);
-    this.agent = new NodeAgent(files, own.host(), new RestartLimit(restarts));
+    this.agent = new NodeAgent(files, own.host(), new RestartLimit(restarts), onExit);
   }
 
   /**
@@ -97,7 +105,7 @@ final class NodeProcesses {
     }
     if (master == null && !place.seat().isEmpty()) {
       files.takeSeat(place.record());
-      master = new NodeMaster(folder, own, epoch, place.seat(), masterLimit);
+      master = new NodeMaster(folder, own, epoch, place.seat(), masterLimit, onExit);
     }
   }
 

@@ -28,6 +28,7 @@ import java.util.function.Consumer;
  */
 public final class NodeSupervisor {
   private static final long POLL_NS = TimeUnit.MILLISECONDS.toNanos(40);
+  private static final long CALM_NS = TimeUnit.SECONDS.toNanos(1);
 
   /** A scheduler's signal reaches all nodes within this time. */
   private static final long TOGETHER_NS = TimeUnit.MILLISECONDS.toNanos(400);
@@ -53,6 +54,7 @@ public final class NodeSupervisor {
   private final Set<Integer> passedOn;
   private final int restarts;
 
+  private final LookPace pace = new LookPace(POLL_NS, CALM_NS, System.nanoTime());
   private NodeProcesses processes; // null before the node has joined
   private Phase phase = Phase.PRESENT;
   private int signal;
@@ -88,11 +90,12 @@ public final class NodeSupervisor {
    * @param joined gets the node's run folder once the node has its place in the run
    */
   public int run(Consumer<RunFolder> joined) throws IOException, InterruptedException {
+    rendezvous.onChange(this::wake);
     rendezvous.start(console::say);
     Ending ending = null;
     try {
       while (ending == null) {
-        int next = interrupts.await(POLL_NS);
+        int next = interrupts.await(pace.pauseNs(System.nanoTime()));
         boolean outside = processes == null;
         ending = next == 0 ? step() : signalled(next);
         if (outside && processes != null) {
@@ -111,7 +114,14 @@ public final class NodeSupervisor {
     return ending.exitCode();
   }
 
+  /** A process has ended, or the rendezvous has news. Any thread. */
+  private void wake() {
+    pace.news(System.nanoTime());
+    interrupts.wake();
+  }
+
   private Ending signalled(int next) {
+    pace.news(System.nanoTime());
     if (signal != 0) {
       return left("node %s was killed; the same command resumes the run");
     }
@@ -149,7 +159,8 @@ public final class NodeSupervisor {
     if (processes == null) {
       files.prepare(place.record());
       console.open(place, rendezvous.own());
-      processes = new NodeProcesses(files, rendezvous.own(), place, restarts, console::say);
+      processes =
+          new NodeProcesses(files, rendezvous.own(), place, restarts, console::say, this::wake);
     }
     console.follow(place);
     processes.supervise(place, phase == Phase.PRESENT);
@@ -169,7 +180,12 @@ public final class NodeSupervisor {
       leave();
     }
     var ending = over ? unrecorded(told) : phase == Phase.PRESENT ? null : depart(place);
-    rendezvous.report(processes.status(phase, outcome));
+    var status = processes.status(phase, outcome);
+    boolean leaderless = processes.master().isPresent() && !status.hasLeader();
+    if (phase != Phase.PRESENT || status.ending() || leaderless) {
+      pace.news(System.nanoTime());
+    }
+    rendezvous.report(status);
     return ending;
   }
 

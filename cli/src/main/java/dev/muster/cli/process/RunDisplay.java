@@ -7,6 +7,7 @@ import dev.muster.cli.torchrun.RankOutput;
 import dev.muster.master.budget.PeerLoss;
 import dev.muster.protocol.NodeId;
 import dev.muster.protocol.job.JobSpec;
+import dev.muster.protocol.run.Event;
 import dev.muster.protocol.run.Progress;
 import dev.muster.protocol.run.RunFolder;
 import java.io.IOException;
@@ -22,7 +23,8 @@ import java.util.concurrent.TimeUnit;
  * console that takes no more (a pager, Ctrl-S, a slow link) must not hold up the end of a run.
  */
 final class RunDisplay {
-  private static final long POLL_MS = 100;
+  private static final long POLL_NS = TimeUnit.MILLISECONDS.toNanos(100);
+  private static final long CALM_NS = TimeUnit.MILLISECONDS.toNanos(500);
   private static final long PLAIN_LINE_NS = TimeUnit.SECONDS.toNanos(5);
 
   /** Longer than it takes to notice that the node which showed the run is lost. */
@@ -42,6 +44,7 @@ final class RunDisplay {
   private final TakenPortHint takenPort;
 
   private final long startedNs = System.nanoTime();
+  private final LookPace pace;
   private long plainLineDueNs = startedNs + PLAIN_LINE_NS;
   private long firstStep = -1;
   private long firstStepNs;
@@ -83,6 +86,7 @@ final class RunDisplay {
       boolean showsOutput) {
     this.folder = folder;
     this.screen = screen;
+    this.pace = new LookPace(POLL_NS, screen.terminal() ? CALM_NS : 2 * CALM_NS, startedNs);
     this.reportsSteps = worker.managed();
     this.showsOutput = showsOutput;
     this.reader = new RunReader(folder);
@@ -192,7 +196,7 @@ final class RunDisplay {
   private synchronized void pause() {
     try {
       if (lastWords == null && said.isEmpty()) {
-        wait(POLL_MS);
+        TimeUnit.NANOSECONDS.timedWait(this, pace.pauseNs(System.nanoTime()));
       }
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
@@ -201,6 +205,7 @@ final class RunDisplay {
 
   private void showRest() throws IOException {
     output.last();
+    notes.last();
     while (!skips() && show()) {
       // to the end
     }
@@ -231,6 +236,9 @@ final class RunDisplay {
         output.members(event);
       }
       attempts.formed(event);
+      if (isAboutRanks(event)) {
+        pace.news(System.nanoTime());
+      }
       events.of(event).forEach(line -> withheld.add(new Withheld(System.nanoTime(), line)));
       showWithheld();
       takenPort.after(event).ifPresent(screen::line);
@@ -244,7 +252,10 @@ final class RunDisplay {
       screen.line(line);
     }
     boolean more = showsOutput && !closed && !skips() && output.poll();
-    showProgress(reader.progress());
+    if (showsRun
+        && (screen.terminal() || awaitsStep() || System.nanoTime() - plainLineDueNs >= 0)) {
+      showProgress(reader.progress());
+    }
     noticeClosed();
     return more && !closed;
   }
@@ -274,8 +285,17 @@ final class RunDisplay {
     }
   }
 
+  private static boolean isAboutRanks(Event event) {
+    return event.topic().startsWith("worker.") || event.topic().startsWith("generation.");
+  }
+
+  /** The remaining time is estimated from when the first step was seen. */
+  private boolean awaitsStep() {
+    return reportsSteps && firstStep < 0;
+  }
+
   private void showProgress(Progress progress) {
-    if (progress == Progress.NONE || !showsRun) {
+    if (progress == Progress.NONE) {
       return;
     }
     var line = line(progress);

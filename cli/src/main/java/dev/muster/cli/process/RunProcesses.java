@@ -65,6 +65,7 @@ public final class RunProcesses {
   private Service master;
   private MasterFile listening; // of the newest master that did
   private boolean killed; // somebody wants nothing more of it
+  private volatile Runnable onExit = () -> {};
 
   /**
    * Nothing is started yet.
@@ -85,7 +86,7 @@ public final class RunProcesses {
    */
   public MasterFile startMaster(String host, int port, long timeoutNs)
       throws IOException, InterruptedException {
-    master = Service.start(commands.master(folder, host, port), folder.masterLog(), true);
+    master = watched(commands.master(folder, host, port), folder.masterLog(), true);
     return awaitMaster(timeoutNs);
   }
 
@@ -102,7 +103,7 @@ public final class RunProcesses {
       startAgents(nodes, slots, startMaster(host, port, timeoutNs));
       return listening;
     }
-    master = Service.start(commands.master(folder, host, port), folder.masterLog(), true);
+    master = watched(commands.master(folder, host, port), folder.masterLog(), true);
     startAgents(nodes, slots, new MasterFile(master.pid(), host, 0, 0, 0));
     try {
       awaitMaster(timeoutNs);
@@ -113,6 +114,15 @@ public final class RunProcesses {
       awaitEnd(ORPHANS_NS);
       throw notStarted;
     }
+  }
+
+  /** Sets what runs, on any thread, whenever the master or an agent has ended. */
+  void onExit(Runnable action) {
+    onExit = action;
+  }
+
+  private Service watched(List<String> command, Path log, boolean commandable) throws IOException {
+    return Service.start(command, log, commandable).onExit(() -> onExit.run());
   }
 
   private void startAgents(List<NodeId> nodes, int slots, MasterFile to) throws IOException {
@@ -157,7 +167,7 @@ public final class RunProcesses {
    */
   public void restartMaster() throws IOException {
     var command = commands.master(folder, listening.host(), listening.port());
-    master = Service.start(command, folder.masterLog(), true);
+    master = watched(command, folder.masterLog(), true);
   }
 
   private UserError notStarted(String what) {
@@ -185,7 +195,7 @@ public final class RunProcesses {
 
   private void start(Agent agent) throws IOException {
     agent.service =
-        Service.start(
+        watched(
             commands.agent(folder, agent.node, agent.slots, agent.to.host(), agent.to.port()),
             folder.agentLog(agent.node),
             false);

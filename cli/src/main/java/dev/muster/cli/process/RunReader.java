@@ -7,6 +7,7 @@ import dev.muster.protocol.run.Result;
 import dev.muster.protocol.run.RunFiles;
 import dev.muster.protocol.run.RunFolder;
 import java.io.IOException;
+import java.nio.file.Files;
 import java.util.List;
 import java.util.Optional;
 
@@ -29,6 +30,7 @@ final class RunReader {
   }
 
   Optional<Result> result() throws IOException {
-    return RunFiles.read(folder.result(), Result.class);
+    var file = folder.result();
+    return Files.exists(file) ? RunFiles.read(file, Result.class) : Optional.empty();
   }
 }

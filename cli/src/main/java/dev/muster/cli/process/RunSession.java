@@ -26,7 +26,7 @@ public final class RunSession {
   private static final long POLL_NS = TimeUnit.MILLISECONDS.toNanos(100);
   private static final long FULL_BYTES = 1L << 20;
   private static final long STUCK_NS = TimeUnit.SECONDS.toNanos(5);
-  private static final long COPY_NS = TimeUnit.SECONDS.toNanos(1);
+  private static final long COPY_NS = TimeUnit.SECONDS.toNanos(2);
   private static final long END_NS = TimeUnit.SECONDS.toNanos(20);
 
   private final RunFolder folder;
@@ -42,6 +42,7 @@ public final class RunSession {
   private long signalledNs;
   private boolean offered; // to be killed
   private boolean deserted;
+  private Long agentsGoneNs; // null: some are there
   private Set<Integer> passedOn = Set.of();
 
   /**
@@ -102,6 +103,8 @@ public final class RunSession {
    */
   public int follow() throws IOException, InterruptedException {
     display.start();
+    processes.onExit(interrupts::wake);
+    interrupts.wake(); // one may have ended already
     while (true) {
       boolean alive =
           processes.masterAlive(); // before the result: a master that is gone wrote it earlier
@@ -115,7 +118,7 @@ public final class RunSession {
       if (!alive && !anotherMaster()) {
         return masterLost();
       }
-      int next = interrupts.await(POLL_NS);
+      int next = interrupts.await(signal == 0 && !processes.lacksAgent() ? COPY_NS : POLL_NS);
       if (next != 0 && signal != 0) {
         return killed();
       }
@@ -198,12 +201,15 @@ public final class RunSession {
     return folder.root().toFile().getUsableSpace() < FULL_BYTES;
   }
 
-  /** Nobody is left who trains, though the job does not end. */
+  /** Nobody is left who trains, though the job does not end. Agents also exit before a result. */
   private void stopWhenDeserted() throws IOException {
-    if (signal == 0
-        && !deserted
-        && processes.deserted()
-        && reader.progress().state() != RunState.DRAINING) {
+    if (signal != 0 || deserted || !processes.deserted()) {
+      return;
+    }
+    agentsGoneNs = agentsGoneNs == null ? System.nanoTime() : agentsGoneNs;
+    var state = reader.progress().state();
+    boolean ends = state == RunState.DRAINING || state.terminal();
+    if (!ends && System.nanoTime() - agentsGoneNs >= COPY_NS / 2) {
       deserted = true;
       display.say("all agents of this run have left; stopping");
       processes.stop(0);

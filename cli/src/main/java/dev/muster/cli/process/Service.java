@@ -49,6 +49,12 @@ final class Service {
     return wrapped;
   }
 
+  /** Runs the action, on any thread, once the process has ended. */
+  Service onExit(Runnable action) {
+    process.onExit().thenRun(action);
+    return this;
+  }
+
   long pid() {
     return process.pid();
   }

@@ -24,7 +24,7 @@ public final class WorkerOutput {
   private static final String ERR = "stderr.log";
   private static final int PIECE_BYTES = 256 * 1024;
   private static final int LINE_PIECES_MAX = 256; // then others have their turn
-  private static final long OTHERS_NS = TimeUnit.SECONDS.toNanos(1);
+  private static final long OTHERS_NS = TimeUnit.SECONDS.toNanos(5);
 
   private final RunFolder folder;
   private final RankOutput choice;
@@ -62,6 +62,7 @@ public final class WorkerOutput {
   public void members(Event event) {
     var group = LocalRanks.of(event);
     if (!group.isEmpty()) {
+      othersDueNs = System.nanoTime(); // for the last words of former members
       members = new HashSet<>();
       group.forEach((worker, place) -> {
         var name = worker.replace('/', '-');
@@ -74,6 +75,7 @@ public final class WorkerOutput {
   /** Learns the rank of one worker of this node, which replaces the one with its local rank. */
   void member(String worker, LocalRanks.Place place) {
     var name = worker.replace('/', '-');
+    othersDueNs = System.nanoTime();
     members = new HashSet<>(members);
     members.removeIf(other -> places.get(other).localRank() == place.localRank());
     places.put(name, place);
@@ -170,17 +172,17 @@ public final class WorkerOutput {
       stream.tail.skip();
       return false;
     }
-    boolean any = false;
+    boolean full = false;
     int pieces = 0;
     do { // a long line stays in one piece
       int read = stream.tail.read(piece);
       if (read == 0) {
         break;
       }
-      any = true;
+      full = read == piece.length;
       screen.say(stream.voice, prefix, piece, read, System.nanoTime());
     } while (screen.midLine(stream.voice) && ++pieces < LINE_PIECES_MAX);
     screen.look(stream.voice, prefix, System.nanoTime());
-    return any;
+    return full;
   }
 }

@@ -3,6 +3,7 @@ package dev.muster.cli.rendezvous;
 import dev.muster.cli.rendezvous.Announcement.Phase;
 import dev.muster.worker.checkpoint.storage.Storages;
 import java.io.IOException;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.LockSupport;
@@ -35,6 +36,7 @@ public final class Rendezvous {
   private final Thread beats = Thread.ofPlatform().daemon().name("heartbeat").unstarted(this::beat);
 
   private Consumer<String> say;
+  private Runnable onChange = () -> {};
   private volatile NodeStatus status = NodeStatus.ARRIVING;
   private volatile Membership membership;
   private volatile Decision last;
@@ -58,6 +60,11 @@ public final class Rendezvous {
             nodes -> Concurrently.map(nodes, NodeProbe::ask),
             heartbeatNs,
             System.nanoTime());
+  }
+
+  /** Before the start: sets what runs when {@link #membership} or {@link #end} has changed. */
+  public void onChange(Runnable action) {
+    onChange = action;
   }
 
   /** Starts to take part. The consumer gets a line about any wait that lasts. */
@@ -118,17 +125,24 @@ public final class Rendezvous {
         if (step()) {
           LockSupport.parkNanos(PROPOSED_NS);
         } else {
-          boolean urgent =
-              membership == null
-                  || membership.record().epoch().size() == 1
-                  || !membership.seat().isEmpty()
-                  || status.phase() != Phase.PRESENT;
-          LockSupport.parkNanos(urgent ? heartbeatNs * 2 / 5 : heartbeatNs * 2);
+          LockSupport.parkNanos(isUrgent() ? heartbeatNs * 2 / 5 : heartbeatNs * 2);
         }
       }
     } catch (RuntimeException e) {
       broken = e;
     }
+    onChange.run();
+  }
+
+  /**
+   * Returns whether this node may have to replace a master soon. A lone master watches no other.
+   */
+  private boolean isUrgent() {
+    if (membership == null || status.phase() != Phase.PRESENT) {
+      return true;
+    }
+    boolean seated = !membership.seat().isEmpty();
+    return membership.record().epoch().size() == 1 ? !seated || !membership.led() : seated;
   }
 
   /** Returns whether the next look is due at once. */
@@ -139,6 +153,9 @@ public final class Rendezvous {
       membership = participant.membership().orElse(null);
       if (membership != null && (former == null || hasMoved(former, membership))) {
         LockSupport.unpark(beats);
+      }
+      if (!Objects.equals(former, membership)) {
+        onChange.run();
       }
       switch (decision) {
         case Decision.Propose(var next) -> {

@@ -9,15 +9,19 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Reads the {@link MasterAddresses} of a run folder at every call. If the file is missing, damaged
- * or of an earlier epoch, the last good content stays in force. Thread-safe.
+ * Reads the {@link MasterAddresses} of a run folder when it has changed. If the file is missing,
+ * damaged or of an earlier epoch, the last good content stays in force. Thread-safe.
  */
 public final class MasterAddressFile implements Supplier<Optional<MasterAddresses>> {
   private static final Logger LOG = LoggerFactory.getLogger(MasterAddressFile.class);
 
+  /** A younger file may be replaced without a change of its time. */
+  private static final long SETTLED_MS = 3_000;
+
   private final RunFolder folder;
   private MasterAddresses latest; // null until the file has been read once
   private boolean unreadable;
+  private long settledAtMs = -1; // the time of the file that was read, if it had settled
 
   /** Reads nothing yet. */
   public MasterAddressFile(RunFolder folder) {
@@ -26,6 +30,12 @@ public final class MasterAddressFile implements Supplier<Optional<MasterAddresse
 
   @Override
   public synchronized Optional<MasterAddresses> get() {
+    long modifiedMs = folder.masterAddresses().toFile().lastModified();
+    if (modifiedMs == settledAtMs && !unreadable) {
+      return Optional.ofNullable(latest);
+    }
+    settledAtMs =
+        modifiedMs > 0 && System.currentTimeMillis() - modifiedMs > SETTLED_MS ? modifiedMs : -1;
     try {
       MasterAddresses.read(folder)
           .filter(read -> latest == null || read.epoch() >= latest.epoch())

@@ -38,7 +38,9 @@ public final class FileCopies {
   public void refresh() {
     for (Path file : files) {
       try {
-        contents.put(file, Files.readString(file));
+        if (Files.exists(file)) { // an exception costs more than the read
+          contents.put(file, Files.readString(file));
+        }
       } catch (IOException missing) {
         // the earlier copy stays, if there is one
       }

@@ -36,7 +36,7 @@ public final class LineTail {
    * poll size comes in pieces.
    */
   public List<String> poll() throws IOException {
-    if (!Files.exists(file)) {
+    if (file.toFile().length() <= offset) {
       return List.of();
     }
     try (var in = new RandomAccessFile(file.toFile(), "r")) {
