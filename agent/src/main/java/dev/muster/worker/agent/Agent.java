@@ -47,6 +47,7 @@ public final class Agent implements Core<AgentEvent> {
   private final MasterLink link;
   private final Crew crew;
   private final HangWatch hangs;
+  private final HeartbeatPace pace;
   private final CheckpointDuty checkpoints;
   private final CurrentGroup current;
   private final FaultDuty faults;
@@ -74,6 +75,7 @@ public final class Agent implements Core<AgentEvent> {
     var devices = new Devices();
     this.crew = new Crew(settings, link, devices);
     this.hangs = new HangWatch(link);
+    this.pace = new HeartbeatPace(settings);
     this.checkpoints = new CheckpointDuty(settings.node(), link);
     this.current = new CurrentGroup(crew);
     this.faults = new FaultDuty(link, crew);
@@ -103,6 +105,7 @@ public final class Agent implements Core<AgentEvent> {
       }
       case AgentEvent.EpochKnown e -> {
         history.epochKnown(e.epoch());
+        pace.ofNamedRun();
         link.awaitEpoch(fx);
       }
       case AgentEvent.LinkUp _ -> linkUp(fx);
@@ -506,7 +509,7 @@ public final class Agent implements Core<AgentEvent> {
       link.beat(Digest.of(settings, link.nextSequence(), group(), readings), fx);
       group().ifPresent(group -> times.looked(group, readings, fx));
       var due = new AgentEvent.Due(Timer.BEAT);
-      fx.timer(due.key(), link.terms().beatNs(), due);
+      fx.timer(due.key(), pace.nextNs(link.terms(), group().orElse(LocalGroup.NONE)), due);
     }
   }
 

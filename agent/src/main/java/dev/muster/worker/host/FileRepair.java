@@ -21,7 +21,8 @@ import org.slf4j.LoggerFactory;
  */
 final class FileRepair implements AutoCloseable {
   private static final Logger LOG = LoggerFactory.getLogger(FileRepair.class);
-  private static final long EVERY_MS = 500;
+  private static final long EVERY_MS = 1_000;
+  private static final int CHECKS_PER_COPY = 10;
 
   /** A master that uses the same run folder goes first: it also recognizes a rename. */
   private static final int CHECKS_LEFT_TO_MASTER = 6;
@@ -34,6 +35,7 @@ final class FileRepair implements AutoCloseable {
   private final ScheduledExecutorService thread =
       Executors.newSingleThreadScheduledExecutor(
           Thread.ofPlatform().daemon().name("agent-files").factory());
+  private long checks;
   private int checksWithoutFolder;
   private boolean hadLogs;
   private volatile boolean closed;
@@ -101,7 +103,9 @@ final class FileRepair implements AutoCloseable {
       create(logs);
     }
     hadLogs = Files.exists(folder.logs());
-    copies.refresh();
+    if (++checks < CHECKS_PER_COPY || checks % CHECKS_PER_COPY == 0) {
+      copies.refresh();
+    }
     copies.restore();
     if (gone) {
       report(

@@ -1,6 +1,7 @@
 package dev.muster.master.report;
 
 import dev.muster.protocol.core.Observation;
+import dev.muster.protocol.job.JobSpec;
 import dev.muster.protocol.run.Event;
 import dev.muster.protocol.run.EventLog;
 import dev.muster.protocol.run.Progress;
@@ -30,6 +31,7 @@ public final class RunFolderOutlet implements RunReport.Outlet {
 
   private final RunFolder folder;
   private final RunFolderRepair repair;
+  private final CalmProgress calm; // null: every snapshot is written
   private EventLog events;
   private Long missingSinceNs; // null: nothing is missing
   private long rememberedNs = System.nanoTime() - REMEMBER_NS;
@@ -39,9 +41,19 @@ public final class RunFolderOutlet implements RunReport.Outlet {
 
   /** Opens the event log of the run folder. */
   public RunFolderOutlet(RunFolder folder) throws IOException {
+    this(folder, null);
+  }
+
+  private RunFolderOutlet(RunFolder folder, CalmProgress calm) throws IOException {
+    this.calm = calm;
     this.folder = folder;
     this.events = EventLog.open(folder.events());
     this.repair = new RunFolderRepair(folder);
+  }
+
+  /** Writes less often for a script. Drills calibrate themselves on a Java trainer's progress. */
+  public static RunFolderOutlet of(RunFolder folder, JobSpec job) throws IOException {
+    return new RunFolderOutlet(folder, job.worker().script() ? new CalmProgress() : null);
   }
 
   @Override
@@ -52,7 +64,8 @@ public final class RunFolderOutlet implements RunReport.Outlet {
   @Override
   public void progress(Progress progress) throws IOException {
     unwritten = progress;
-    if (intact(SETTLE_NS) && (!large || System.nanoTime() - writtenNs >= PAUSE_NS)) {
+    boolean due = calm == null || calm.isDue(progress, System.nanoTime()) || missingSinceNs != null;
+    if (due && intact(SETTLE_NS) && (!large || System.nanoTime() - writtenNs >= PAUSE_NS)) {
       writeNewest();
     }
   }

@@ -84,7 +84,7 @@ final class HostProbes {
   }
 
   void due(Effects<JobEvent> fx) {
-    if (job.phase() == Phase.OVER) {
+    if (job.phase() == Phase.OVER || fleet.nodes().size() < 2) { // until a witness registers
       return;
     }
     var linked = fleet.nodes().stream().filter(Node::usable).map(this::seen).toList();

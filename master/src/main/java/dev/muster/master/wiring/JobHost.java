@@ -89,7 +89,7 @@ record JobHost(
 
   /** The core at the point where the journal ends, and the first events for it. */
   private Hosted<JobEvent> start(Clock clock, Journal journal, Job job, int entries) {
-    var progress = new ProgressPacer(report::publish);
+    var progress = new ProgressPacer(report::publish, config.job().worker().script());
     var ports =
         new Ports(
             clock,

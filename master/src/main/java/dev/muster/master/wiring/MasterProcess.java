@@ -233,7 +233,8 @@ public final class MasterProcess implements RunningMaster {
             master,
             operator,
             () -> new MusterBeans(ManagementFactory.getPlatformMBeanServer(), operator));
-    return new RunReport(List.of(new RunFolderOutlet(folder), console), new SampleCount(folder));
+    return new RunReport(
+        List.of(RunFolderOutlet.of(folder, config.job()), console), new SampleCount(folder));
   }
 
   private static MasterSnapshot snapshot(

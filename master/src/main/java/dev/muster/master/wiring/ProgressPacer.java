@@ -13,14 +13,24 @@ final class ProgressPacer {
   private static final int FEW_RANKS = 2000;
   private static final long PER_RANK_NS = 250_000;
   private static final long PAUSE_NS_MAX = 4_000_000_000L;
+  private static final long REPEAT_NS = 1_900_000_000L;
 
   private final Consumer<Progress> report;
+  private final boolean skipsRepeats;
+  private Progress last;
+  private long lastNs;
   private Supplier<Progress> skipped; // null if the newest was reported
   private RunState reported; // null at first; a change is never left out
   private long pauseNs;
   private long reportedNs;
 
   ProgressPacer(Consumer<Progress> report) {
+    this(report, false);
+  }
+
+  /** With {@code skipsRepeats}, a snapshot that has not changed is repeated only now and then. */
+  ProgressPacer(Consumer<Progress> report, boolean skipsRepeats) {
+    this.skipsRepeats = skipsRepeats;
     this.report = report;
   }
 
@@ -40,7 +50,11 @@ final class ProgressPacer {
       skipped = null;
       int ranks = progress.ranks().size() + progress.spareWorkers().size();
       pauseNs = ranks <= FEW_RANKS ? 0 : Math.min(PAUSE_NS_MAX, ranks * PER_RANK_NS);
-      report.accept(progress);
+      if (!skipsRepeats || reportedNs - lastNs >= REPEAT_NS || !progress.equals(last)) {
+        last = progress;
+        lastNs = reportedNs;
+        report.accept(progress);
+      }
     }
   }
 }

@@ -166,7 +166,8 @@ public final class SharedMaster implements RunningMaster {
             folder, wanted.job(), this::snapshot, others, () -> new MusterBeans(beans, others));
     report =
         new RunReport(
-            List.of(new RunFolderOutlet(folder), console, others), new SampleCount(folder));
+            List.of(RunFolderOutlet.of(folder, wanted.job()), console, others),
+            new SampleCount(folder));
     var clusterHost = new ClusterHost(who, links, report, console);
     report.add(clusterHost);
     cluster = new MasterCluster(group.own(), group.all(), identity.tls(), clusterHost);

@@ -452,6 +452,11 @@ public record JobSpec(
     public boolean ownGroups() {
       return managed && groups == Groups.TRAINER;
     }
+
+    /** Whether it is a script or a command of the user, and no Java trainer. */
+    public boolean script() {
+      return !managed || ownGroups();
+    }
   }
 
   /** Who moves tensors between GPUs. */

@@ -1,0 +1,39 @@
+package dev.muster.worker.agent;
+
+import dev.muster.protocol.message.ToAgent;
+
+/**
+ * Sends every third heartbeat while a script trains undisturbed on its master's own host. No host
+ * can be lost there, and exits and hangs are reported without heartbeats. Pure.
+ */
+final class HeartbeatPace {
+  private static final int CALM_AFTER_BEATS = 30;
+
+  /** The master orders a checkpoint four heartbeats ahead of the step that it knows. */
+  private static final int STRETCH = 3;
+
+  private static final int PER_LEASE_MIN = 10;
+
+  private final boolean loopback;
+  private boolean named; // its link takes a late answer for the loss of a master
+  private long generation;
+  private long beats; // in that generation
+
+  HeartbeatPace(AgentSettings settings) {
+    this.loopback = settings.door().startsWith("127.");
+  }
+
+  void ofNamedRun() {
+    named = true;
+  }
+
+  /** Counts a heartbeat, and returns the time until the next. */
+  long nextNs(ToAgent.Welcome terms, LocalGroup group) {
+    beats = group.active() && group.generation().number() == generation ? beats + 1 : 0;
+    generation = group.generation().number();
+    boolean alone = loopback && !named && group.members().size() == group.worldSize();
+    boolean calm = alone && terms.job().worker().script() && beats >= CALM_AFTER_BEATS;
+    long stretchedNs = STRETCH * terms.beatNs();
+    return calm && stretchedNs <= terms.leaseNs() / PER_LEASE_MIN ? stretchedNs : terms.beatNs();
+  }
+}

@@ -1,0 +1,32 @@
+package dev.muster.master.report;
+
+import dev.muster.protocol.run.Progress;
+import dev.muster.protocol.run.RunState;
+
+/** Leaves out most writes of the progress file while only its figures change. Pure. */
+final class CalmProgress {
+  private static final long CALM_AFTER_NS = 10_000_000_000L;
+  private static final long PAUSE_NS = 1_400_000_000L;
+
+  private Progress last = Progress.NONE;
+  private long changedNs;
+  private long writtenNs;
+
+  /** Returns whether this snapshot is to be written. */
+  boolean isDue(Progress next, long nowNs) {
+    if (next.state() != RunState.RUNNING || hasNews(next)) {
+      changedNs = nowNs;
+    }
+    last = next;
+    boolean due = nowNs - changedNs < CALM_AFTER_NS || nowNs - writtenNs >= PAUSE_NS;
+    writtenNs = due ? nowNs : writtenNs;
+    return due;
+  }
+
+  private boolean hasNews(Progress next) {
+    return next.state() != last.state()
+        || next.generation() != last.generation()
+        || next.spares() != last.spares()
+        || !next.detail().equals(last.detail());
+  }
+}
