@@ -16,7 +16,7 @@ from pathlib import Path
 FOLDER = Path(__file__).parents[1] / "muster" / "preload"
 SUBREAPER = 36
 MARK = "{:019d}"
-PATIENCE = 400  # seconds; a parent imports at the lowest priority, beside other tests
+PATIENCE = 400  # seconds; a parent imports beside other tests
 
 LOOK = """
 import json, os, sys, traceback

@@ -11,8 +11,6 @@ from muster_frames import Link
 from muster_loading import Loading
 
 PRINTED_BYTES_MAX = 1 << 20
-LOWEST = 19
-CALM = "calm"  # no rank waits for the imports
 
 
 def serve(place: str, folder: str) -> None:
@@ -31,14 +29,13 @@ def serve(place: str, folder: str) -> None:
 
 
 def _serve(link: Link, place: str, folder: str) -> BaseException | None:
-    own, pace, watched, excluded, names, program, changes = link.receive()
+    own, doubts, watched, excluded, names, program, changes = link.receive()
     loading = Loading(folder, own, excluded.split(), watched.split(), changes.splitlines())
-    if pace:
+    if doubts:
         loading.on_unsafe = lambda: link.send("doubt")
     before = dict(os.environ)
-    priority = _lower_priority(link, pace)
     problem = loading.load(program, names.split())
-    printed, changed = _report(link, loading, priority, before)
+    printed, changed = _report(link, loading, before)
     while True:
         order = link.receive()
         if not order:
@@ -47,10 +44,9 @@ def _serve(link: Link, place: str, folder: str) -> BaseException | None:
         if outdated:
             link.send("outdated", outdated)
         elif order[0] == "more":
-            priority = _lower_priority(link, CALM)
             if not loading.load_more(order[2].split()):
                 _end(link, "outdated", program)
-            printed, changed = _report(link, loading, priority, before)
+            printed, changed = _report(link, loading, before)
         elif _fork():
             link.close()
             loading.undo_script()
@@ -63,7 +59,7 @@ def _serve(link: Link, place: str, folder: str) -> BaseException | None:
             return problem
 
 
-def _report(link: Link, loading: Loading, priority: int | None, before: dict[str, str]) -> tuple[list[bytes], dict[str, str | None]]:
+def _report(link: Link, loading: Loading, before: dict[str, str]) -> tuple[list[bytes], dict[str, str | None]]:
     """Tells the agent how the imports have ended. Returns what they have printed, and the variables that they have changed."""
     if loading.unsafe:
         _end(link, "unsafe", *(f"{name} {why}" for name, why in loading.unsafe.items()))
@@ -75,8 +71,6 @@ def _report(link: Link, loading: Loading, priority: int | None, before: dict[str
             stream.flush()
     printed = [_printed(number) for number in (1, 2)]
     gc.freeze()  # a collection in a rank would write to all that it shares
-    if priority is not None:
-        os.setpriority(os.PRIO_PROCESS, 0, priority)
     link.send("ready", *(f"{name} {why}" for name, why in loading.skipped.items()))
     return printed, changed
 
@@ -87,26 +81,6 @@ def _end(link: Link, *words: str) -> None:
     while link.receive():
         pass
     os._exit(0)
-
-
-def _lower_priority(link: Link, pace: str) -> int | None:
-    """Ranks train meanwhile. Only where it can be raised again, which the system may not allow; the agent does so when a rank waits."""
-    if pace != CALM:
-        return None
-    priority = os.getpriority(os.PRIO_PROCESS, 0)
-    child = os.fork()
-    if child == 0:
-        try:
-            os.setpriority(os.PRIO_PROCESS, 0, LOWEST)
-            os.setpriority(os.PRIO_PROCESS, 0, priority)
-        except OSError:
-            os._exit(1)
-        os._exit(0)
-    if os.waitpid(child, 0)[1]:
-        return None
-    os.setpriority(os.PRIO_PROCESS, 0, LOWEST)
-    link.send("lowered", str(priority))
-    return priority
 
 
 def _printed(stream: int) -> bytes:

@@ -38,12 +38,17 @@ def _has_spare() -> bool:
     return not ahead or any(str(spare["pid"]) in Path("starts.log").read_text().split() for spare in progress["spareWorkers"])
 
 
+def _trains() -> bool:
+    """Spares start only after the first step."""
+    return Path("steps.log").exists() and Path("steps.log").read_text().count(f" {os.getpid()} ") > 1
+
+
 def mark(point: str) -> None:
     """The script is at this point."""
     for kill in {f"{_rank()}@{point}", f"*@{point}"} & set(os.environ.get("PROBE_KILLS", "").split()):
         done = Path(f"killed.{_rank()}@{point}")
         if not done.exists():
-            while os.environ.get("PROBE_AWAITS_SPARE") and not _has_spare():
+            while os.environ.get("PROBE_AWAITS_SPARE") and _trains() and not _has_spare():
                 time.sleep(0.02)
             done.touch()
             while kill.startswith("*") and len(list(Path().glob(f"killed.*@{point}"))) < int(os.environ.copy()["WORLD_SIZE"]):

@@ -142,7 +142,7 @@ public final class AgentMain {
             options.node(),
             options.folder(),
             options.folder().shared(options.host()),
-            options.showsOutput() ? System.out::println : line -> {},
+            options.showsOutput() ? System.out::println : HostSettings.NO_CONSOLE,
             new SharedMemoryGroups(),
             RankNetwork.of(options.reachedAt().getAddress(), secret.derive("ranks"), shown),
             options.shipped());

@@ -24,6 +24,9 @@ public record HostSettings(
     Groups groups,
     RankNetwork ranks,
     InstalledDefaults shipped) {
+  /** With this console, what worker processes print is not even read. */
+  static final Consumer<String> NO_CONSOLE = line -> {};
+
   /** Whose workers meet nobody outside. */
   public HostSettings(
       NodeId node, RunFolder folder, Path shared, Consumer<String> console, Groups groups) {

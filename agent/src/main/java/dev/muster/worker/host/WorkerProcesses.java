@@ -21,6 +21,7 @@ import dev.muster.worker.os.ProcessStat;
 import dev.muster.worker.preload.PreloadingLauncher;
 import dev.muster.worker.process.DeathWatch;
 import dev.muster.worker.process.LaunchSpec;
+import dev.muster.worker.process.LowPriority;
 import dev.muster.worker.process.MemoryCgroup;
 import dev.muster.worker.process.OutputFollower;
 import dev.muster.worker.process.ProcessLauncher;
@@ -74,6 +75,7 @@ final class WorkerProcesses implements AutoCloseable {
   private final WorkerEnvironment environment;
   private final OutputFollower output;
   private final WorkerLauncher launcher;
+  private final SparePriority priority;
   private final ConsumersDoor consumers;
   private final ScriptAccess access;
   private final StateDesk states;
@@ -94,6 +96,7 @@ final class WorkerProcesses implements AutoCloseable {
     boolean connected;
     boolean ending; // one end is enough, the early one or the exit notice
     Watch watch;
+    StallProbe stalls;
     Runnable end; // what to tell once its connection is read to the end
     Path logs; // where its last words are
     long oomKillsAtLaunch;
@@ -149,6 +152,7 @@ final class WorkerProcesses implements AutoCloseable {
     this.output =
         new OutputFollower((name, line) -> settings.console().accept(prefix(name) + line));
     this.launcher = around.apply(embedded == null ? processes() : threads(embedded));
+    this.priority = new SparePriority(pid -> new LowPriority(pid)::end, launcher::training);
   }
 
   private WorkerLauncher processes() throws IOException {
@@ -244,6 +248,7 @@ final class WorkerProcesses implements AutoCloseable {
     String token = HexFormat.of().formatHex(randomBytes());
     Running worker = new Running(welcome(a), token);
     worker.watch = new Watch(id, worker);
+    worker.stalls = new StallProbe(job.hang().floorNs());
     LaunchSpec spec;
     try {
       spec = spec(a, token);
@@ -269,6 +274,7 @@ final class WorkerProcesses implements AutoCloseable {
     worker.plain = !job.worker().managed();
     worker.unchanged = ElasticCommand.isLaunched(spec.command());
     if (job.worker().ownGroups()) {
+      priority.runsScript();
       bytecode.removeBefore(spec, () -> launcher.start(spec, worker.watch));
     } else {
       launcher.start(spec, worker.watch);
@@ -320,7 +326,8 @@ final class WorkerProcesses implements AutoCloseable {
     }
     boolean script = !job.worker().managed() || job.worker().ownGroups();
     boolean preload = script && ScriptStart.of(job.worker()).preloads();
-    return new LaunchSpec(id.toString(), command, variables, logs, script, job.graceNs(), preload);
+    var shownAs = settings.console() == HostSettings.NO_CONSOLE ? "" : id.toString();
+    return new LaunchSpec(shownAs, command, variables, logs, script, job.graceNs(), preload);
   }
 
   private byte[] randomBytes() {
@@ -378,6 +385,7 @@ final class WorkerProcesses implements AutoCloseable {
 
   /** A worker that is told of its group is known by its rank from then on. */
   void tell(WorkerId id, ToWorker message) {
+    priority.sent(id, message);
     if (message instanceof ToWorker.Form form) {
       ranked(id, form.rank(), form.localRank());
     }
@@ -396,7 +404,11 @@ final class WorkerProcesses implements AutoCloseable {
   /** With what the operating system knows of it. */
   Reading withProcess(Reading page) {
     Running worker = running.get(page.worker());
-    long pid = worker == null ? 0 : pidOf(worker);
+    return worker == null ? page : worker.stalls.examine(page, System.nanoTime(), this::askKernel);
+  }
+
+  private Reading askKernel(Reading page) {
+    long pid = pid(page.worker());
     boolean stopped = pid != 0 && ProcessStat.of(pid).map(ProcessStat::stopped).orElse(false);
     return page.withProcess(pid == 0 ? 0 : ProcessStat.starvedNs(pid), stopped);
   }
@@ -491,6 +503,7 @@ final class WorkerProcesses implements AutoCloseable {
       } catch (IOException e) {
         LOG.warn("cannot note the process of a worker: worker={} pid={}", id, pid, e);
       }
+      priority.started(id, pid);
       sink.accept(new AgentEvent.WorkerStarted(id, pid));
       if (pending != null) {
         signal(pending);
@@ -581,6 +594,7 @@ final class WorkerProcesses implements AutoCloseable {
         return 0;
       } finally {
         states.ended(id);
+        priority.ended(id);
         running.remove(id); // last: whoever closes takes the folder along, and looks here before
       }
     }
@@ -632,6 +646,7 @@ final class WorkerProcesses implements AutoCloseable {
       if (message instanceof FromWorker.Ready) {
         watchForDeath(worker);
       }
+      priority.received(worker, message);
       sink.accept(new AgentEvent.Said(worker, message));
     }
 

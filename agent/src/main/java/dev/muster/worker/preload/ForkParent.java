@@ -1,9 +1,9 @@
 package dev.muster.worker.preload;
 
 import dev.muster.protocol.Exit;
-import dev.muster.worker.os.Posix;
 import dev.muster.worker.process.AdoptedProcess;
 import dev.muster.worker.process.LaunchSpec;
+import dev.muster.worker.process.LowPriority;
 import dev.muster.worker.process.ProcessLauncher;
 import dev.muster.worker.process.WorkerLauncher;
 import java.io.IOException;
@@ -18,7 +18,6 @@ import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.OptionalInt;
 import java.util.function.Consumer;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -75,8 +74,8 @@ final class ForkParent implements AutoCloseable {
   private Frames link; // once it has called, guarded by this
   private long pid;
   private boolean closed;
-  private boolean awaited; // whether a rank waits for the imports that are under way
-  private OptionalInt priority = OptionalInt.empty(); // the usual one, while it has a lower one
+  private boolean awaited; // whether a rank waits for its first imports
+  private LowPriority priority; // null while it has the usual one
   private int modules; // how many it was told to import; belongs to the caller's thread
 
   /**
@@ -99,6 +98,7 @@ final class ForkParent implements AutoCloseable {
       throws IOException {
     this.processes = processes;
     this.task = task;
+    this.awaited = !task.calm();
     this.modules = task.learnt().modules().size();
     this.variables = RankVariables.of(like.environment());
     this.command = command;
@@ -138,7 +138,7 @@ final class ForkParent implements AutoCloseable {
     try {
       var first = caller.receive();
       switch (first.isEmpty() ? "" : first.getFirst()) {
-        case "parent" -> serve(caller);
+        case "parent" -> serve(caller, Long.parseLong(first.get(1)));
         case "born" -> born(caller, first.get(1), Long.parseLong(first.get(2)));
         case "failed" -> news.accept(new News.Failed(first.get(1), first.get(2)));
         default -> caller.close();
@@ -167,18 +167,19 @@ final class ForkParent implements AutoCloseable {
     news.accept(new News.Born(mark, rank, caller));
   }
 
-  private void serve(Frames caller) throws IOException {
+  private void serve(Frames caller, long process) throws IOException {
     synchronized (this) {
       if (closed || link != null) {
         caller.close();
         return;
       }
       link = caller;
+      priority = awaited ? null : new LowPriority(process);
     }
     caller.send(
         List.of(
             task.own(),
-            task.calm() ? "calm" : "awaited",
+            "doubts",
             String.join(" ", variables.watched(command)),
             String.join(" ", Exclusions.forParent(task.learnt().unsafe())),
             String.join(" ", task.learnt().modules()),
@@ -187,10 +188,9 @@ final class ForkParent implements AutoCloseable {
     for (var said = caller.receive(); !said.isEmpty(); said = caller.receive()) {
       switch (said.getFirst()) {
         case "ready" -> {
-          lowered(OptionalInt.empty());
+          hurry(); // ranks inherit its priority
           news.accept(new News.Ready(reasons(said)));
         }
-        case "lowered" -> lowered(OptionalInt.of(Integer.parseInt(said.get(1))));
         case "doubt" -> news.accept(new News.Doubt());
         case "outdated" -> news.accept(new News.Outdated(said.get(1)));
         case "unsafe" -> news.accept(new News.Unsafe(reasons(said)));
@@ -199,18 +199,12 @@ final class ForkParent implements AutoCloseable {
     }
   }
 
-  private synchronized void lowered(OptionalInt usual) {
-    priority = usual;
-    if (awaited) {
-      hurry();
-    }
-  }
-
   /** Gives it the usual priority for the rest of its imports, because a rank waits for them. */
   synchronized void hurry() {
     awaited = true;
-    if (pid != 0 && !closed) {
-      priority.ifPresent(usual -> Posix.setPriority(pid, usual));
+    if (priority != null) {
+      priority.end();
+      priority = null;
     }
   }
 
@@ -274,7 +268,7 @@ final class ForkParent implements AutoCloseable {
    */
   void extend(ImportProfile learnt) throws IOException {
     synchronized (this) {
-      awaited = false;
+      priority = new LowPriority(pid);
     }
     modules = learnt.modules().size();
     send(List.of("more", "look", String.join(" ", learnt.modules())));

@@ -8,6 +8,7 @@ import java.nio.file.Path;
 /** The ranks that write what they import into one file, and how far that was read. One thread. */
 final class ImportRecordingRank {
   private static final int CALM_LOOKS = 3; // a large library loads for a while without a word
+  private static final int DORMANT_LOOKS = 20;
 
   private final Path file;
   private long size;
@@ -55,6 +56,11 @@ final class ImportRecordingRank {
     size = file.toFile().length();
     calmLooks = size == before ? calmLooks + 1 : 0;
     return calmLooks >= CALM_LOOKS && size > read;
+  }
+
+  /** Whether nothing was added for so long that the script has probably imported all. */
+  boolean dormant() {
+    return calmLooks >= DORMANT_LOOKS;
   }
 
   /** Whether there is something that was not read. */

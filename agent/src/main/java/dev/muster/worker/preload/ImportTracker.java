@@ -164,6 +164,9 @@ final class ImportTracker {
   /** Takes over what the learner has written; returns whether there was anything new. */
   boolean digest() {
     var from = learner;
+    if (from == null) {
+      return false;
+    }
     if (from.ended()) {
       learner = null;
     }

@@ -41,7 +41,9 @@ import org.slf4j.LoggerFactory;
 public final class PreloadingLauncher implements WorkerLauncher {
   private static final Logger LOG = LoggerFactory.getLogger(PreloadingLauncher.class);
   private static final long LOOK_MS = 500;
+  private static final long RARE_LOOK_MS = 5_000;
   private static final long SETTLE_MS = 2_000; // the ranks of a restart have been forked by then
+  private static final long YIELD_MS = 20_000; // of the two minutes that a spare has to start
   private static final double LOADING_SECONDS_MIN = 30;
   private static final double LOADING_SECONDS_MAX = 90;
   private static final double LOADING_TIMES = 5;
@@ -84,6 +86,8 @@ public final class PreloadingLauncher implements WorkerLauncher {
   private int failures;
   private int attempts;
   private boolean closing;
+  private boolean starting; // ranks are on their way to a first step, and need the cores
+  private boolean training; // whoever is started is a spare
 
   /**
    * Forks nothing yet.
@@ -124,6 +128,20 @@ public final class PreloadingLauncher implements WorkerLauncher {
     }
   }
 
+  @Override
+  public void training(boolean steps) {
+    post(() -> {
+      training = steps;
+      starting = !steps;
+      if (steps) {
+        known.digest();
+        catchUp();
+      } else if (parent != null) {
+        waiting.forEach(this::urge);
+      }
+    });
+  }
+
   private void prepare(Start like) {
     if (closing || newest != null || !unable(like).isEmpty()) {
       return;
@@ -159,22 +177,32 @@ public final class PreloadingLauncher implements WorkerLauncher {
     }
     waiting.add(start);
     if (parent == null || !parent.fits(start.spec) || parent.missesChangesOf(known.learnt())) {
-      make(false);
+      make(training);
     }
     if (ready) {
       serve();
     } else if (doomed || parent == null) {
       startAll();
+    } else if (training) {
+      later(YIELD_MS, () -> urge(start));
     } else {
-      parent.hurry();
-      later(
-          patienceMs(),
-          () -> {
-            if (waiting.contains(start)) {
-              failed("it has not imported all within " + patienceMs() / 1000 + " s");
-            }
-          });
+      urge(start);
     }
+  }
+
+  /** The parent imports at the usual priority for this rank, and within a limited time. */
+  private void urge(Start start) {
+    if (parent == null || !waiting.contains(start)) {
+      return;
+    }
+    parent.hurry();
+    later(
+        patienceMs(),
+        () -> {
+          if (waiting.contains(start)) {
+            failed("it has not imported all within " + patienceMs() / 1000 + " s");
+          }
+        });
   }
 
   /** For which a rank waits at most until a parent has imported all. */
@@ -231,14 +259,24 @@ public final class PreloadingLauncher implements WorkerLauncher {
     }
     boolean idle = waiting.isEmpty() && ordered.isEmpty();
     if (idle && learner.calm() && off.isEmpty()) {
-      boolean anything = known.digest() && begun();
-      if (parent == null ? anything : parent.missesChangesOf(known.learnt())) {
-        make(true);
-      } else {
-        extend();
+      if (known.digest() || parent != null) {
+        catchUp();
       }
     }
-    later(LOOK_MS, () -> look(learner));
+    later(learner.dormant() ? RARE_LOOK_MS : LOOK_MS, () -> look(learner));
+  }
+
+  /** Has a parent import what ranks are known to import, unless that would delay a first step. */
+  private void catchUp() {
+    boolean idle = waiting.isEmpty() && ordered.isEmpty();
+    if (starting || closing || !idle || !off.isEmpty() || known.learnt().nothing()) {
+      return;
+    }
+    if (parent == null ? begun() : parent.missesChangesOf(known.learnt())) {
+      make(true);
+    } else {
+      extend();
+    }
   }
 
   /** Whether the script has run. Muster's launcher imports PyTorch, and then waits for a group. */
@@ -249,7 +287,7 @@ public final class PreloadingLauncher implements WorkerLauncher {
 
   /** Has an idle parent import what ranks have imported since it was made. */
   private void extend() {
-    if (ready && ordered.isEmpty() && parent.missesModulesOf(known.learnt())) {
+    if (ready && !starting && ordered.isEmpty() && parent.missesModulesOf(known.learnt())) {
       ready = false;
       extended = true;
       try {
@@ -358,6 +396,8 @@ public final class PreloadingLauncher implements WorkerLauncher {
       turnOff("sitecustomize " + reasons.get("sitecustomize"));
     } else if (++attempts > ATTEMPTS_MAX) {
       turnOff("too many modules cannot be shared");
+    } else if (starting) {
+      dismiss();
     } else {
       make(true);
     }

@@ -27,8 +27,9 @@
  * libraries, while PyTorch, NumPy and the inspected frameworks stay preloaded through the usual
  * setup. The observed start adds variables that libraries set and changes to {@code sys.path}.
  *
- * <p>A parent is made as soon as the first start pauses in its imports, and takes in later ones
- * while it is idle. It imports at low priority until a rank waits for it.
+ * <p>A parent is made after the first step of a managed script, and as soon as any other pauses in
+ * its imports. It takes in later ones while it is idle, and imports at low priority until a rank
+ * waits for it.
  *
  * <p>Rejected: checking in the forked rank and restarting on a mismatch (side effects would happen
  * twice), and hiding modules until the script imports them (their patches would still apply).

@@ -13,6 +13,7 @@ import java.util.concurrent.Executors;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.BiConsumer;
 
 /**
@@ -27,6 +28,7 @@ public final class OutputFollower implements AutoCloseable {
 
   private final BiConsumer<String, String> console;
   private final List<Following> followed = new CopyOnWriteArrayList<>();
+  private final AtomicBoolean reading = new AtomicBoolean();
   private final ScheduledExecutorService reader =
       Executors.newSingleThreadScheduledExecutor(
           Thread.ofPlatform().daemon().name("output-follower").factory());
@@ -37,7 +39,6 @@ public final class OutputFollower implements AutoCloseable {
    */
   public OutputFollower(BiConsumer<String, String> console) {
     this.console = console;
-    reader.scheduleWithFixedDelay(this::readAll, INTERVAL_MS, INTERVAL_MS, TimeUnit.MILLISECONDS);
   }
 
   static Path stdout(Path logs) {
@@ -51,6 +52,9 @@ public final class OutputFollower implements AutoCloseable {
   Following follow(String name, Path logs) {
     var following = new Following(new Tail(name, stdout(logs)), new Tail(name, stderr(logs)));
     followed.add(following);
+    if (!reading.getAndSet(true)) {
+      reader.scheduleWithFixedDelay(this::readAll, INTERVAL_MS, INTERVAL_MS, TimeUnit.MILLISECONDS);
+    }
     return following;
   }
 

@@ -28,6 +28,12 @@ public interface WorkerLauncher extends AutoCloseable {
   /** A process like this one is likely to be started soon: prepares what makes that quicker. */
   default void expect(LaunchSpec spec) {}
 
+  /**
+   * Reports whether the ranks are past their group's first step. Until then nothing is prepared for
+   * later starts, and from then on no start is urgent.
+   */
+  default void training(boolean steps) {}
+
   /** Whoever waits for something that would make its start quicker is started without it, now. */
   default void hurry() {}
 

@@ -8,6 +8,7 @@ import dev.muster.protocol.run.RunFiles;
 import dev.muster.worker.os.ProcessStat;
 import dev.muster.worker.process.LaunchSpec;
 import dev.muster.worker.process.OutputFollower;
+import dev.muster.worker.process.Priorities;
 import dev.muster.worker.process.ProcessLauncher;
 import dev.muster.worker.process.WorkerLauncher;
 import java.io.IOException;
@@ -326,6 +327,41 @@ class PreloadingLauncherTest {
     Files.createFile(done);
     spare.exit.get();
     assertThat(start(launcher).printed()).startsWith("False");
+  }
+
+  @Test
+  void givenAFirstStep_whenASpareStarts_thenItIsForked_andItsParentYieldsUntilARecovery()
+      throws Exception {
+    var parentPid = folder.resolve("parent-pid");
+    var go = folder.resolve("go");
+    Files.writeString(
+        libraries.resolve("library.py"),
+        """
+        import os, time
+        loaded_by = os.readlink('/proc/self')
+        if os.path.exists('%s'):
+            os.symlink(loaded_by, '%s')
+            while not os.path.exists('%s'): time.sleep(0.01)
+        """
+            .formatted(folder.resolve("stepped"), parentPid, go));
+    Files.writeString(
+        script,
+        SCRIPT
+            + "open('%s', 'w').close()\n".formatted(folder.resolve("stepped"))
+            + "if os.environ['RANK'] == '0': library.time.sleep(999)\n");
+    var launcher = launcher();
+    launcher.training(false);
+    start(launcher);
+    Priorities.await(() -> Files.exists(folder.resolve("stepped")));
+    launcher.training(true);
+    final var spare = start(launcher);
+    Priorities.await(() -> Files.isSymbolicLink(parentPid));
+    long parent = Long.parseLong(Files.readSymbolicLink(parentPid).toString());
+    Priorities.await(() -> Priorities.isLow(parent));
+    launcher.training(false);
+    Priorities.await(() -> !Priorities.isLow(parent));
+    Files.createFile(go);
+    assertThat(spare.printed()).isEqualTo("False [] 1");
   }
 
   @Test

@@ -19,8 +19,11 @@ public final class Posix {
   private static final int LAST = 19; // the lowest priority, setpriority(2)
   private static final int ONE = 0; // PRIO_PROCESS; Linux takes the number of a thread, too
 
+  private static final int GROUP = 1; // PRIO_PGRP
   private static final MethodHandle KILL =
       function("kill", FunctionDescriptor.of(JAVA_INT, JAVA_INT, JAVA_INT));
+  private static final MethodHandle GET_PRIORITY =
+      function("getpriority", FunctionDescriptor.of(JAVA_INT, JAVA_INT, JAVA_INT));
   private static final MethodHandle SET_PRIORITY =
       function("setpriority", FunctionDescriptor.of(JAVA_INT, JAVA_INT, JAVA_INT, JAVA_INT));
 
@@ -95,6 +98,24 @@ public final class Posix {
       int ignored = (int) SET_PRIORITY.invokeExact(ONE, (int) thread, nice);
     } catch (Throwable e) {
       throw new IllegalStateException("setpriority failed: thread=" + thread, e);
+    }
+  }
+
+  /** Sets the nice value of all threads of a process group, as far as the system allows it. */
+  public static void setGroupPriority(long group, int nice) {
+    try {
+      int ignored = (int) SET_PRIORITY.invokeExact(GROUP, (int) group, nice);
+    } catch (Throwable e) {
+      throw new IllegalStateException("setpriority failed: group=" + group, e);
+    }
+  }
+
+  /** Returns the nice value of a living thread; 0 names the calling one. */
+  public static int priority(long thread) {
+    try {
+      return (int) GET_PRIORITY.invokeExact(ONE, (int) thread);
+    } catch (Throwable e) {
+      throw new IllegalStateException("getpriority failed: thread=" + thread, e);
     }
   }
 

@@ -101,8 +101,7 @@ final class MissingWorkerLauncher {
             0,
             job.phase() == Phase.TRAINING,
             job.firstGroup() || resumesWithoutWorkers());
-    var policy =
-        new Staffing.Policy(shares.mostRanks(node), job.spec().spares(), job.spec().replace());
+    var policy = new Staffing.Policy(shares.mostRanks(node), spares(), job.spec().replace());
     return Math.min(Staffing.launches(view, policy), node.freeSlots());
   }
 
@@ -115,7 +114,21 @@ final class MissingWorkerLauncher {
             count.starting(),
             job.phase() == Phase.TRAINING,
             job.firstGroup() || resumesWithoutWorkers());
-    return Staffing.launches(view, job.config().staffing());
+    var all = job.config().staffing();
+    return Staffing.launches(view, new Staffing.Policy(all.workers(), spares(), all.replace()));
+  }
+
+  /**
+   * A script's spare loads for as long as a rank, so it starts after the first step. It starts with
+   * the ranks if no worker may start later, if a fault is planned, or if it could stand in for the
+   * ranks of a node that fails its health check.
+   */
+  private int spares() {
+    var spec = job.spec();
+    boolean ownNodeOnly = shares.followsNodes() || job.config().agents() == 1;
+    boolean later =
+        spec.worker().ownGroups() && spec.replace() && spec.faults().isEmpty() && ownNodeOnly;
+    return later && job.firstGroup() ? 0 : spec.spares();
   }
 
   /** The workers of a resumed run replace no lost ones, so they start under --no-replace too. */
