@@ -34,6 +34,9 @@ def test_a_spare_builds_a_model_in_pages_that_it_has_faulted_in(tmp_path: Path) 
         trained(tmp_path, ELEMENTS)
         with mock.patch.object(heap, "available_bytes", return_value=1 << 40):
             heap.Heap(str(tmp_path)).prepare(lambda _: False)
+        with open("/proc/self/smaps_rollup", encoding="ascii") as file:
+            reclaimable = next(int(line.split()[1]) << 10 for line in file if line.startswith("LazyFree:"))
+        assert reclaimable > (heap.PREPARED_MODELS - 1) * heap.MODEL_BYTES_MIN
         torch.ones(1024).sum()
         before = faults()
         model = torch.ones(3 * ELEMENTS)

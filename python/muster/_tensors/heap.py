@@ -2,7 +2,8 @@
 
 glibc returns freed gradients and buckets to the kernel, and faults them in again 4 KiB at a time. So the heap is not trimmed, and
 in a recovery it grows into address space that is marked for huge pages. A GPU's caching allocator needs no such help.
-A spare faults its heap in while it waits, if that takes under a third of the available memory.
+A spare faults its heap in while it waits, if that takes under a third of the available memory. It marks these pages as free: like a
+file's cache they count as available, and the kernel takes them back when anything else needs them.
 """
 
 from __future__ import annotations
@@ -16,7 +17,7 @@ from typing import Any
 import torch
 
 from .host_memory import available_bytes
-from .memory import advise_huge_pages, size_of
+from .memory import HUGE_PAGE_BYTES, advise_huge_pages, size_of
 from .parts import stored
 
 MODEL_BYTES_MIN = 32 << 20
@@ -27,11 +28,12 @@ CALM_FILE = "model-trains"  # absent during a recovery, which a spare's page fau
 LOOK_SECONDS = 0.5
 PIECE_BYTES = 16 << 20  # that a spare faults in before it looks for a command again
 PREPARED_MODELS = 5  # the reserve without temporaries
-AVAILABLE_SHARE_MAX = 1 / 3  # that a spare takes; snapshots may need the rest
+AVAILABLE_SHARE_MAX = 1 / 3  # that a spare takes; it displaces cached files
 
 # As in malloc.h, with glibc's default number of mappings and the highest threshold that it would choose.
 M_TRIM_THRESHOLD, M_MMAP_THRESHOLD, M_MMAP_MAX = -1, -3, -4
 MAPPINGS, MAPPED_BYTES_MIN = 65536, 32 << 20
+MADV_FREE = 8
 
 
 class Heap:
@@ -69,10 +71,11 @@ class Heap:
         if not size or is_wanted(LOOK_SECONDS) or size > AVAILABLE_SHARE_MAX * (available_bytes() or 0):
             return
         with self._reserved(RESERVED_MODELS * model_bytes) as room:
-            for piece in range(room, room + size, PIECE_BYTES) if room else ():
+            for piece in range(room + -room % HUGE_PAGE_BYTES, room + size, PIECE_BYTES) if room else ():
                 if is_wanted(0):
                     return
-                ctypes.memset(piece, 0, min(PIECE_BYTES, room + size - piece))
+                ctypes.memset(piece, 0, PIECE_BYTES)
+                self._libc.madvise(ctypes.c_void_p(piece), ctypes.c_size_t(PIECE_BYTES), MADV_FREE)
 
     def recovers(self) -> None:
         """Before the former gradients are freed, or a model is built."""
