@@ -58,6 +58,13 @@ public record Cadence(long intervalNs, long steps, String reason) {
         costs.lastNs() * 1e-9);
   }
 
+  /** Returns the same, stretched to what the overhead budget allows. */
+  public Cadence atLeast(long leastNs) {
+    return leastNs <= intervalNs
+        ? this
+        : new Cadence(leastNs, steps, "as the overhead budget allows; " + reason);
+  }
+
   /** Whether it is longer or shorter by more than a fifth. */
   public boolean differs(Cadence other) {
     return Math.abs(intervalNs - other.intervalNs) > other.intervalNs / 5;

@@ -6,6 +6,7 @@ import dev.muster.master.checkpoint.RoundCosts;
 import dev.muster.master.job.state.FailureRisk;
 import dev.muster.master.job.state.JobEvent;
 import dev.muster.master.job.state.JobView;
+import dev.muster.master.job.state.SavePacing;
 import dev.muster.protocol.core.Effects;
 
 /**
@@ -14,6 +15,7 @@ import dev.muster.protocol.core.Effects;
  */
 final class Pacing {
   private final JobView job;
+  private final SavePacing saves;
   private final FailureRisk risk;
   private final String name;
   private final Tier tier;
@@ -24,8 +26,9 @@ final class Pacing {
   private long sinceNs;
   private long sinceStep;
 
-  Pacing(JobView job, FailureRisk risk, String name, Tier tier) {
+  Pacing(JobView job, SavePacing saves, FailureRisk risk, String name, Tier tier) {
     this.job = job;
+    this.saves = saves;
     this.risk = risk;
     this.name = name;
     this.tier = tier;
@@ -66,7 +69,10 @@ final class Pacing {
 
   /** Until the next round, from the beginning of the former; noted when it is another one. */
   long chosenNs(Effects<JobEvent> fx) {
-    cadence = Cadence.decide(tier, costs, risk.restartNs(), risk.rate(tier, fx.nowNs()), cadence);
+    var failures = risk.rate(tier, fx.nowNs());
+    cadence =
+        Cadence.decide(tier, costs, risk.restartNs(), failures, cadence)
+            .atLeast(saves.betweenRoundsNs(costs, failures));
     if (cadence.differs(noted)) {
       noted = cadence;
       fx.note(

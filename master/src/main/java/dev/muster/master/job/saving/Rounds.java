@@ -85,7 +85,7 @@ public final class Rounds {
     this.job = job;
     this.saves = saves;
     this.port = port;
-    this.pacing = new Pacing(job, risk, port.name(), port.tier());
+    this.pacing = new Pacing(job, saves, risk, port.name(), port.tier());
   }
 
   /**
@@ -147,12 +147,31 @@ public final class Rounds {
     if (job.phase() != Phase.TRAINING) {
       return;
     }
+    if (round != null && !extra && round.step < job.spec().steps() && saves.dropped(round.step)) {
+      round = null;
+    }
+    long earlyNs = round == null && paced() && saves.hasBudget() ? earlyNs(fx) : 0;
+    if (earlyNs > SOON_NS) {
+      fx.timer(port.name(), earlyNs, port.due());
+      return;
+    }
     arm(0, fx);
     if (round == null) {
       order(marginSteps(fx.nowNs()), fx);
     } else {
       waits(fx);
     }
+  }
+
+  /**
+   * The cost of saving may have become known since the timer was set. A round also begins only
+   * shortly before its snapshot, because the steps until then would blur its measured cost.
+   */
+  private long earlyNs(Effects<JobEvent> fx) {
+    long nowNs = fx.nowNs();
+    long steps = nextSave(marginSteps(nowNs)) - job.committedStep() - marginSteps(nowNs);
+    long untilSaveNs = stepsPerNs(nowNs) > 0 ? (long) (steps / stepsPerNs(nowNs)) : 0;
+    return Math.max(pacing.chosenNs(fx) - (nowNs - arrivedNs), untilSaveNs / 2);
   }
 
   /** Says why none begins although one is due: once for a round, and once for steps to come. */

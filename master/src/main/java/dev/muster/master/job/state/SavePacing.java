@@ -1,7 +1,11 @@
 package dev.muster.master.job.state;
 
+import dev.muster.master.checkpoint.Cadence;
+import dev.muster.master.checkpoint.FailureRate;
 import dev.muster.master.checkpoint.Interval.Cost;
 import dev.muster.master.checkpoint.Interval.Tier;
+import dev.muster.master.checkpoint.RoundCosts;
+import dev.muster.master.checkpoint.SaveBudget;
 import dev.muster.master.checkpoint.SaveInterval;
 import dev.muster.master.job.fleet.AgentCommands;
 import dev.muster.master.job.fleet.RollCall;
@@ -10,6 +14,7 @@ import dev.muster.protocol.core.Effects;
 import dev.muster.protocol.job.JobSpec;
 import dev.muster.protocol.message.ToAgent;
 import dev.muster.protocol.message.ToMaster;
+import java.util.stream.LongStream;
 
 /**
  * Every how many steps the members save: as configured, or chosen whenever all nodes of the group
@@ -26,6 +31,8 @@ public final class SavePacing {
   private RollCall told; // since the last choice; null: nobody has
   private long blockedNs;
   private long stepNs;
+  private long snapshotNs; // the cost behind the newest choice
+  private long chosenAtStep;
 
   /** Creates the pacing of one job. */
   public SavePacing(JobView job, AgentCommands orders, FailureRisk risk, HeldShards parts) {
@@ -120,16 +127,60 @@ public final class SavePacing {
     orders.send(job.group(), new ToAgent.SaveEvery(job.group().generation(), steps), fx);
   }
 
+  /** Returns whether saving follows the overhead budget, as it does for scripts. */
+  public boolean hasBudget() {
+    return job.spec().worker().ownGroups();
+  }
+
+  private SaveBudget budget() {
+    return SaveBudget.of(job.spec().checks().budget(), job.sharded(), copies());
+  }
+
+  private boolean copies() {
+    return job.sharded() && job.spec().checkpoint().copied() && job.group().nodes().size() > 1;
+  }
+
+  /** Returns the shortest time between two rounds that the budget allows. */
+  public long betweenRoundsNs(RoundCosts costs, FailureRate failures) {
+    return hasBudget() ? budget().betweenRoundsNs(costs, snapshotNs, failures) : 0;
+  }
+
+  /** Returns whether a longer interval has dropped the snapshot of this step. */
+  public boolean dropped(long step) {
+    return hasBudget() && step > chosenAtStep && step % every != 0;
+  }
+
+  private SaveInterval decide(Cost cost, FailureRate rate) {
+    boolean lacksReplicas = job.sharded() && !parts.replicated();
+    if (hasBudget()) {
+      int fewest = lacksReplicas ? 1 : SaveInterval.decide(cost, rate, every).steps();
+      return budget().interval(cost, rate, fewest, longestNs());
+    }
+    return lacksReplicas
+        ? SaveInterval.withoutReplicas(cost, rate, every)
+        : SaveInterval.decide(cost, rate, every);
+  }
+
+  /** Rounds whose interval the user has set need a snapshot each. */
+  private long longestNs() {
+    var settings = job.spec().checkpoint();
+    return LongStream.of(settings.persistNs(), copies() ? settings.copyNs() : 0)
+        .filter(ns -> ns > 0)
+        .reduce(Cadence.MAX_NS, Math::min);
+  }
+
   private void choose(Effects<JobEvent> fx) {
     var cost = new Cost(blockedNs, risk.restartNs(), stepNs);
     var rate = risk.rate(Tier.MEMORY, fx.nowNs());
-    var choice =
-        job.sharded() && !parts.replicated()
-            ? SaveInterval.withoutReplicas(cost, rate, every)
-            : SaveInterval.decide(cost, rate, every);
+    var choice = decide(cost, rate);
+    snapshotNs = blockedNs;
+    if (hasBudget()) {
+      longest = every; // all nodes have saved since it was ordered
+    }
     forget();
     if (choice.steps() != every) {
       every = choice.steps();
+      chosenAtStep = job.committedStep();
       longest = Math.max(longest, every);
       fx.note(
           "snapshots.interval", "snapshots every %d steps: %s".formatted(every, choice.reason()));
