@@ -96,6 +96,7 @@ class Run:
         self._restored = self._in_step = False
         self._stepping = self._in_tail = False
         self._jumped = False  # by `start_at`, and no step was committed since
+        self.extra_snapshot = 0  # a step that is saved whatever the interval; the same on all ranks
         self.step_ns = 0  # what the newest step took
         self._units = 0
         self.begun = False  # a step, in this group

@@ -57,6 +57,14 @@ def test_without_pinned_memory_the_step_waits_for_the_copy(saving: Any) -> None:
     assert saving.agent.link.send.call_args[0] == ("keep",)
 
 
+def test_the_step_of_the_scripts_checkpoint_is_saved_outside_the_interval(saving: Any) -> None:
+    saving.agent.save_every, saving.run.extra_snapshot = 64, 5
+    for saving.run.step in (4, 5):
+        saving.saver.after(saving.run)
+    saving.saver.finish()
+    assert [call[1]["step"] for call in saving.agent.link.send.call_args_list] == [5]
+
+
 def test_the_places_of_a_file_hold_what_a_write_would(saving: Any, tmp_path: Path) -> None:
     found = {"a": torch.randn(3, 2).T, "b": torch.tensor(7), "c": torch.zeros(0, 4, dtype=torch.float16), "d": torch.tensor([True])}
     TensorFile(str(tmp_path / "written")).write(found)

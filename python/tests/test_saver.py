@@ -21,7 +21,8 @@ class SaverTest(unittest.TestCase):
             over=lambda _: False,
         )
         run = types.SimpleNamespace(
-            generation=1, step=10, sharded=False, tensors=lambda _: State({"model": torch.nn.Linear(2, 2)}).tensors(), step_ns=1
+            generation=1, step=10, sharded=False, tensors=lambda _: State({"model": torch.nn.Linear(2, 2)}).tensors(), step_ns=1,
+            form={"shard": 0, "shards": 1},
         )
         saver = Saver(agent)
         saver.after(run)

@@ -13,6 +13,7 @@ from .page import ControlPage, Phase
 from .watch import PhaseWatch
 
 FENCED = 75  # "requeue me", as every fenced process of a run
+RESERVE_SECONDS = 0.5  # for which a buffer is still awaited after its group has ended
 
 
 class Agent:
@@ -35,6 +36,7 @@ class Agent:
         self._revoked = 0  # newest generation that is over
         self._stopped = None
         self._recalled = None  # newest answer
+        self._reserved, self._unanswered = None, 0  # newest answer, and the requests that have none yet
         self._halt = {"generation": 0}  # the newest order to begin no further step
         self._begun = (0, 0)  # newest generation and step
         self._last = None  # the order to save what is held, as the job ends
@@ -165,6 +167,16 @@ class Agent:
             self._news.wait_for(lambda: self.file_is_free or self._stopped is not None)
             return self._unkept if self.file_is_free else "the worker is stopping"
 
+    def reserve(self, **request):
+        """Asks for a snapshot buffer, and waits for the answer. None: a recovery or the end of this worker came first."""
+        with self._news:
+            self._unanswered += 1
+        self.link.send("reserve", **request)
+        ended = self.is_stopped if request["last"] else lambda: self.over(request["generation"])
+        with self._news:
+            self._news.wait_for(lambda: not self._unanswered or ended())
+            return self._reserved if self._news.wait_for(lambda: not self._unanswered, RESERVE_SECONDS) else None
+
     def recall(self, form, whole):
         """Asks for the state that a group starts from, and waits for it; the problem, or nothing."""
         generation, self._recalled = form["generation"], None
@@ -200,6 +212,9 @@ class Agent:
             elif kind == "kept":
                 self.file_is_free = True
                 self._unkept = message.get("problem")
+            elif kind == "reserved":
+                self._reserved = message
+                self._unanswered -= 1
             elif kind == "halt":
                 self._halt = message
             elif kind == "saveLast":

@@ -126,7 +126,7 @@ class ReplicaWatch:
         return read(self._tensors.digests(map(Piece, self._seat.compared))) if self._tensors else {}
 
     def _is_saved(self, step: int) -> bool:
-        return any(step % interval == 0 for interval in self._intervals)
+        return step == self._run.extra_snapshot or any(step % interval == 0 for interval in self._intervals)
 
     @charged(CHECKS)
     def before_wait(self) -> None:

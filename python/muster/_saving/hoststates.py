@@ -159,7 +159,7 @@ class HostStates:
     def _read(self, state, wanted, whole):
         generation, step, place = state
         if wanted:
-            self._file.write(wanted)
+            self._file.describe(wanted)
         self._script.link.send(
             "recall",
             generation=self._script.generation,

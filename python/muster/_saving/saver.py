@@ -1,4 +1,5 @@
-"""Snapshots of the state in the memory of the host, made by the agent of what this process hands it."""
+"""Snapshots of the state in the memory of the host. A large state is written straight into the agent's buffer, and a small one into
+a file that the agent copies."""
 
 from __future__ import annotations
 
@@ -10,9 +11,12 @@ from collections.abc import Callable
 from typing import Any
 
 from .._groups import completion
+from .._overhead.budget import SNAPSHOTS, budget, charged
 from .._state import records
 from .._state.hyperparameters import revision
-from .._tensors.tensors import TensorFile, read
+from .._tensors.tensors import TensorFile, read, remove, tensors_of
+from .buffers import LARGE_BYTES_MIN, Buffer, Buffers
+from .estimate import Estimate
 from .staging import Staging, on_gpu
 
 LAST_TRIES = 10
@@ -47,12 +51,18 @@ def read_parts(state: Any, recall: Callable[[Any, list[str]], dict[str, Any]]) -
 
 class Saver:
     """The step thread waits for one copy of a state in host memory, and the agent does the rest. A state on a GPU is
-    copied during the next step, whose update waits for that."""
+    copied during the next step, whose update waits for that.
+
+    make_room: frees what a snapshot of a large state makes needless"""
 
     def __init__(self, agent: Any) -> None:
         self._agent = agent
         self._path = agent.welcome["controlPage"] + ".state"
         self._file = self._tensors()
+        self._buffers = Buffers(disk_of(agent.welcome))
+        self._estimate = Estimate(agent.link)
+        self._setup_ns = 0  # that this snapshot has spent on a new buffer, which says nothing about the next
+        self.make_room: Callable[[], None] = lambda: None
         self._saved: tuple[int, int] | None = None  # generation and step of the newest
         self._staging: Staging | None = Staging()  # None: CUDA cannot copy to the file
         self._copied = threading.Event()  # the state may change
@@ -63,21 +73,26 @@ class Saver:
     def _tensors(self) -> TensorFile:
         return TensorFile(self._path, disk_of(self._agent.welcome))
 
+    @charged(SNAPSHOTS)
     def after(self, run: Any, checked_ns: int = 0) -> None:
         """A step is committed: saves it when it is its turn and the agent has done with the last.
 
         checked_ns: what it took to compare the replicas, which is part of a snapshot's cost"""
         every = self._agent.save_every
-        if not every or run.step % every:
+        if not every or (run.step % every and run.step != run.extra_snapshot):
             return
+        started = time.monotonic_ns()
         if run.sharded:
             self._agent.wait_for_file(run.generation)  # a step that one rank leaves out is nobody's
         if self._agent.file_is_free:
-            self._waited_ns += checked_ns
+            self._waited_ns += checked_ns + time.monotonic_ns() - started
             self._save(run, concurrently=True)
 
+    @charged(SNAPSHOTS)
     def before_update(self, run: Any) -> None:
         """Waits until the state may change."""
+        if self._agent.save_every:
+            self._estimate.note(run)
         started = time.monotonic_ns()
         # The agent keeps two snapshots of a rank. If a rank could get two ahead of another, no step would be complete.
         awaited = run.sharded and self._agent.save_every == 1 and not self._agent.file_is_free
@@ -149,49 +164,91 @@ class Saver:
     def _hand_over(self, order: dict[str, Any], run: Any, step: int) -> str | None:
         self._agent.taken()
         form = run.form if run.sharded else order
+        point = {"generation": form["generation"], "step": step, "shard": form["shard"], "shards": form["shards"]}
         try:
-            self._file.write(run.tensors(step))
+            found = run.tensors(step)
+            target = self._target(found, run, point, last=True)
+            if not target:
+                return "the worker is stopping"
+            target.write(found)
         except (OSError, RuntimeError) as problem:
             return str(problem)
-        self._keep(form["generation"], step, form["shard"], form["shards"], 0, run.step_ns)
+        self._keep(target, {**point, "blockedNs": 0, "stepNs": run.step_ns, "onGpu": on_gpu(found)})
         return self._agent.taken()
+
+    def _target(self, found: dict[str, Any], run: Any, point: dict[str, int], last: bool) -> TensorFile | Buffer | None:
+        """Where the state is to be written. None: this snapshot is left out. Raises OSError if there is no room."""
+        if sum(each.numel() * each.element_size() for each in tensors_of(found).values()) < LARGE_BYTES_MIN:
+            return self._file
+        layout, started = self._file.describe(found), time.monotonic_ns()
+        self.make_room()
+        hosts = run.form.get("hostOf") or [0] * run.world_size
+        request = {
+            "savers": hosts.count(hosts[run.rank]) if run.sharded else 1,
+            "hasReplicas": run.world_size > 1 and not run.sharded and not run.left,
+            "onGpu": on_gpu(found),
+            "last": last,
+        }
+        answer = self._agent.reserve(**point, **request)
+        while last and answer and not (answer["file"] or answer["problem"] or self._agent.is_stopped()):
+            time.sleep(BETWEEN_TRIES_SECONDS)  # a checkpoint is being written from the only buffer
+            answer = self._agent.reserve(**point, **request)
+        if answer and answer["problem"]:
+            raise OSError(answer["problem"])
+        if not answer or not answer["file"]:
+            return None
+        buffer, is_new = self._buffers.open(answer, layout)
+        if request["onGpu"] and self._staging and not last:
+            try:
+                buffer.register()
+            except RuntimeError as problem:
+                self._stop_staging(problem)
+        self._setup_ns = time.monotonic_ns() - started if is_new else 0
+        return buffer
 
     def _save(self, run: Any, concurrently: bool = False) -> None:
         started = time.monotonic_ns() - self._waited_ns
-        self._waited_ns = 0
+        self._waited_ns = self._setup_ns = 0
+        point = {"generation": run.generation, "step": run.step, "shard": run.form["shard"], "shards": run.form["shards"]}
         try:
             found = run.tensors(run.step)
             if completion.unchecked():  # a `state_dict` has communicated
                 completion.arrived()
-            staging = self._begin_copy(found, run) if concurrently and on_gpu(found) else None
+            target, is_on_gpu = self._target(found, run, point, last=not concurrently), on_gpu(found)
+            if not target:
+                return
+            staging = self._begin_copy(target, found, run) if concurrently and is_on_gpu else None
             if not staging:
-                self._file.write(found)
+                target.write(found)
         except OSError as problem:
             self._failed(run.generation, run.step, problem)
             return
-        form = run.form
-        snapshot = (run.generation, run.step, form["shard"], form["shards"], time.monotonic_ns() - started, run.step_ns)
+        blocked_ns = time.monotonic_ns() - started - self._setup_ns
+        snapshot = {**point, "blockedNs": blocked_ns, "stepNs": budget.step_ns or run.step_ns, "onGpu": is_on_gpu}
         if staging:
             self._agent.file_is_free = False
             self._copied.clear()
-            self._handing = threading.Thread(target=self._finish_copy, args=(staging, snapshot), daemon=True, name="muster-snapshot")
+            self._handing = threading.Thread(target=self._finish_copy, args=(staging, target, snapshot), daemon=True, name="muster-snapshot")
             self._handing.start()
         else:
-            self._saved = snapshot[:2]
-            self._keep(*snapshot)
+            self._saved = run.generation, run.step
+            self._keep(target, snapshot)
 
-    def _begin_copy(self, found: dict[str, Any], run: Any) -> Staging | None:
+    def _begin_copy(self, target: TensorFile | Buffer, found: dict[str, Any], run: Any) -> Staging | None:
         try:
-            rooms = self._file.places(found) if self._staging else None
+            rooms = target.places(found) if self._staging else None
             if self._staging and rooms:
                 self._staging.begin(found, run.state.steady(), rooms)
                 return self._staging
         except RuntimeError as problem:
-            self._staging = None
-            print(f"the GPU cannot copy snapshots while it computes, so steps wait for them: {problem}", file=sys.stderr, flush=True)
+            self._stop_staging(problem)
         return None
 
-    def _finish_copy(self, staging: Staging, snapshot: tuple[int, int, int, int, int, int]) -> None:
+    def _stop_staging(self, problem: Exception) -> None:
+        self._staging = None
+        print(f"the GPU cannot copy snapshots while it computes, so steps wait for them: {problem}", file=sys.stderr, flush=True)
+
+    def _finish_copy(self, staging: Staging, target: TensorFile | Buffer, snapshot: dict[str, int]) -> None:
         """On a thread of its own."""
         try:
             try:
@@ -199,11 +256,11 @@ class Saver:
             finally:
                 self._copied.set()
             if is_whole:
-                self._saved = snapshot[:2]
-                self._keep(*snapshot)
+                self._saved = snapshot["generation"], snapshot["step"]
+                self._keep(target, snapshot)
                 return
         except Exception as problem:  # noqa: BLE001 - the step thread may wait for the file
-            self._failed(*snapshot[:2], problem)
+            self._failed(snapshot["generation"], snapshot["step"], problem)
         self._agent.release_file()
 
     def _failed(self, generation: int, step: int, problem: Exception) -> None:
@@ -211,17 +268,9 @@ class Saver:
         if not self._agent.over(generation):
             self._agent.link.send("saveFailed", generation=generation, step=step, problem=str(problem))
 
-    def _keep(self, generation: int, step: int, shard: int, shards: int, blocked_ns: int, step_ns: int) -> None:
+    def _keep(self, target: TensorFile | Buffer, snapshot: dict[str, int]) -> None:
         self._agent.file_is_free = False
-        self._agent.link.send(
-            "keep",
-            generation=generation,
-            step=step,
-            shard=shard,
-            shards=shards,
-            blockedNs=blocked_ns,
-            stepNs=step_ns,
-        )
+        self._agent.link.send("filled" if isinstance(target, Buffer) else "keep", **snapshot)
 
     def recall(self, form: dict[str, Any], state: Any) -> dict[str, Any]:
         """The tensors that `state` needs of what the group starts from, with the records of ranks; OSError: they
@@ -235,7 +284,7 @@ class Saver:
     def _recall(self, form: dict[str, Any], wanted: Any, whole: list[str] | None) -> dict[str, Any]:
         self._agent.taken()  # a snapshot of the former group may still be read from the file
         if wanted:
-            self._file.write(wanted)  # which parts, that is; the agent reads no more of it
+            self._file.describe(wanted)
         self._agent.file_is_free = False
         try:
             problem = self._agent.recall(form, whole)
@@ -244,4 +293,6 @@ class Saver:
             self._agent.file_is_free = True
         if problem:
             raise OSError(problem)
-        return read(self._path)
+        found = read(self._path)
+        remove(self._path)  # its memory is free once the tensors are
+        return found

@@ -63,6 +63,11 @@ def as_bytes(tensor: torch.Tensor) -> torch.Tensor:
     return tensor.detach().contiguous().reshape(-1).view(torch.uint8)
 
 
+def tensors_of(found: dict[str, Any]) -> dict[str, torch.Tensor]:
+    """With the elements of each `Part` in its place."""
+    return {name: own.tensor if isinstance(own, Part) else own for name, own in found.items()}
+
+
 class TensorFile:
     """Written again and again by one process; its pages are taken once. Where shared memory has no room
     it lies on disk, with a link in its place."""
@@ -71,46 +76,45 @@ class TensorFile:
         self._path = path
         self._disk = disk  # folder; None: shared memory only
         self._map: mmap.mmap | None = None
-        self._layout: _Layout | None = None  # most states have the same one each time
+        self._layout: Layout | None = None  # most states have the same one each time
         self._registration: Registration | None = None  # of the map
 
-    def _lay_out(self, found: dict[str, Any]) -> tuple[mmap.mmap, _Layout, dict[str, torch.Tensor]]:
+    @without_collector()
+    def layout(self, found: dict[str, Any]) -> Layout:
+        """found: by name, each as `split` gives it."""
         parts = {name: _text(part) for name, part in found.items() if isinstance(part, Part)}
-        tensors = {name: own.tensor if name in parts else own for name, own in found.items()}
+        tensors = tensors_of(found)
         kinds = [(name, tensor.dtype, tensor.shape) for name, tensor in tensors.items()]
         if self._layout is None or (self._layout.kinds, self._layout.parts) != (kinds, parts):
-            self._layout = _Layout(kinds, parts, tensors)
-        head = self._layout.head
-        memory = self._room(len(head) + self._layout.size)
-        memory[: len(head)] = head
-        return memory, self._layout, tensors
+            self._layout = Layout(kinds, parts, tensors)
+        return self._layout
 
-    @without_collector()
+    def _lay_out(self, found: dict[str, Any]) -> tuple[mmap.mmap, Layout]:
+        layout = self.layout(found)
+        memory = self._room(len(layout.head) + layout.size)
+        memory[: len(layout.head)] = layout.head
+        return memory, layout
+
     def places(self, found: dict[str, Any]) -> dict[str, torch.Tensor] | None:
         """Instead of `write`: the place of each tensor, to which a GPU can copy directly. None while the file lies on disk.
         Raises RuntimeError if CUDA cannot use the memory."""
-        memory, layout, tensors = self._lay_out(found)
+        memory, layout = self._lay_out(found)
         if os.path.islink(self._path):
             return None
         self._registration = self._registration or Registration(memory)
-        places, at = {}, len(layout.head)
-        for names, dtype, count, size in layout.batches:
-            flat = torch.frombuffer(memory, dtype=dtype, count=count, offset=at) if count else torch.empty(0, dtype=dtype)
-            pieces = flat.split([tensors[name].numel() for name in names])
-            places.update({name: piece.view(tensors[name].shape) for name, piece in zip(names, pieces)})
-            at += size
-        return places
+        return layout.places(memory, len(layout.head), tensors_of(found))
 
-    @without_collector()
     def write(self, found: dict[str, Any]) -> None:
-        """found: by name, each as `split` gives it."""
-        memory, layout, tensors = self._lay_out(found)
-        at = len(layout.head)
-        for names, dtype, count, size in layout.batches:
-            if count:
-                flat = torch.frombuffer(memory, dtype=dtype, count=count, offset=at)
-                join_into(flat, [tensors[name] for name in names])
-            at += size
+        memory, layout = self._lay_out(found)
+        layout.write(memory, len(layout.head), tensors_of(found))
+
+    def describe(self, found: dict[str, Any]) -> Layout:
+        """Writes only the header. The rest of the file is a hole, which takes no memory."""
+        layout = self.layout(found)
+        self._room(len(layout.head))[:] = layout.head
+        os.truncate(self._path, len(layout.head) + layout.size)
+        self._map = None
+        return layout
 
     def _room(self, size: int) -> mmap.mmap:
         if self._map is None or len(self._map) != size or not os.path.exists(self._path):
@@ -151,7 +155,7 @@ def remove(path: str) -> None:
             os.unlink(place)
 
 
-class _Layout:
+class Layout:
     """Where each tensor lies.
 
     kinds: name, type and shape of each
@@ -179,6 +183,24 @@ class _Layout:
             count = elements(batch)
             own = list(itertools.islice(names, len(batch)))
             self.batches.append((own, batch[0].dtype, count, count * batch[0].element_size()))
+
+    @without_collector()
+    def places(self, memory: mmap.mmap, at: int, tensors: dict[str, torch.Tensor]) -> dict[str, torch.Tensor]:
+        """at: where the first tensor begins"""
+        places = {}
+        for names, dtype, count, size in self.batches:
+            flat = torch.frombuffer(memory, dtype=dtype, count=count, offset=at) if count else torch.empty(0, dtype=dtype)
+            pieces = flat.split([tensors[name].numel() for name in names])
+            places.update({name: piece.view(tensors[name].shape) for name, piece in zip(names, pieces)})
+            at += size
+        return places
+
+    @without_collector()
+    def write(self, memory: mmap.mmap, at: int, tensors: dict[str, torch.Tensor]) -> None:
+        for names, dtype, count, size in self.batches:
+            if count:
+                join_into(torch.frombuffer(memory, dtype=dtype, count=count, offset=at), [tensors[name] for name in names])
+            at += size
 
 
 def _text(part: Part) -> str:

@@ -39,8 +39,9 @@ final class MusterProcess {
   private int read;
 
   /** Where the tests run in the background, Ctrl-C would be ignored, by their processes too. */
-  private static List<String> inForeground(List<String> command) {
+  private static List<String> inForeground(List<String> wrapper, List<String> command) {
     var words = new ArrayList<>(List.of("env", "--default-signal=INT"));
+    words.addAll(wrapper);
     words.addAll(command);
     return words;
   }
@@ -58,13 +59,15 @@ final class MusterProcess {
       Path log,
       String input,
       Map<String, String> environment,
+      List<String> wrapper,
       List<String> arguments)
       throws IOException {
     this.folder = folder;
     this.log = log;
     this.tail = new EventTail(folder.events());
     var builder =
-        new ProcessBuilder(inForeground(JavaCommand.service(arguments.toArray(String[]::new))))
+        new ProcessBuilder(
+                inForeground(wrapper, JavaCommand.service(arguments.toArray(String[]::new))))
             .directory(directory.toFile())
             .redirectErrorStream(true)
             .redirectOutput(log.toFile());

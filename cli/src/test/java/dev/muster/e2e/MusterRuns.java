@@ -24,6 +24,7 @@ final class MusterRuns implements AfterEachCallback {
   private final List<MusterProcess> runs = new ArrayList<>();
   private final Map<String, String> environment = new HashMap<>();
   private String input = "";
+  private List<String> wrapper = List.of();
   private Path directory;
   private Path elsewhere;
 
@@ -35,6 +36,11 @@ final class MusterRuns implements AfterEachCallback {
   /** Of the commands that are started from now on. */
   void input(String text) {
     input = text;
+  }
+
+  /** Commands that are started from now on are appended to these words, which must exec them. */
+  void startThrough(String... words) {
+    wrapper = List.of(words);
   }
 
   /** Commands that are started from now on work there instead of in {@link #directory}. */
@@ -72,6 +78,7 @@ final class MusterRuns implements AfterEachCallback {
               directory().resolve("command-" + runs.size() + ".log"),
               input,
               environment,
+              wrapper,
               arguments);
       runs.add(run);
       return run;

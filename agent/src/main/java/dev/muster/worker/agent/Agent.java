@@ -134,6 +134,8 @@ public final class Agent implements Core<AgentEvent> {
       case AgentEvent.NodeTried(var told) -> link.tell(told, fx);
       case AgentEvent.Knocked e ->
           link.tell(new ToMaster.Knocked(settings.node(), e.number(), e.answered()), fx);
+      case AgentEvent.MemoryShort e ->
+          link.tell(new ToMaster.MemoryShort(settings.node(), e.text()), fx);
       case AgentEvent.FilesLost e ->
           link.tell(new ToMaster.FilesLost(settings.node(), e.text(), e.checkpoints()), fx);
       case AgentEvent.GpusChecked e -> gpus.checked(e, fx);
@@ -369,7 +371,10 @@ public final class Agent implements Core<AgentEvent> {
         lost(worker, "trainer failed", fx);
       }
       case FromWorker.Finished m -> finished(worker, m, fx);
+      case FromWorker.Estimate m -> checkpoints.estimated(worker, m, fx);
       case FromWorker.Keep _,
+          FromWorker.Reserve _,
+          FromWorker.Filled _,
           FromWorker.Persist _,
           FromWorker.ListStates _,
           FromWorker.Recall _ -> {} // the host does that, and says Saved

@@ -54,6 +54,9 @@ public sealed interface AgentEvent {
     }
   }
 
+  /** See {@link ToMaster.MemoryShort}. */
+  record MemoryShort(String text) implements AgentEvent {}
+
   /** See {@link ToMaster.FilesLost}. */
   record FilesLost(String text, boolean checkpoints) implements AgentEvent {}
 

@@ -124,13 +124,22 @@ final class CheckpointDuty {
     sweepWhenDue(worker, fx);
     costs
         .saved(worker, worker.equals(savers().getFirst()), message)
-        .map(c -> new ToMaster.SaveCost(node, group.generation(), c.blockedNs(), c.stepNs()))
-        .ifPresent(told -> link.tell(told, fx));
+        .ifPresent(cost -> report(cost, fx));
     if (message.step() == link.terms().job().steps() && settings().persists()) {
       storage.aim(message.step(), savers(), saved, fx); // the last one needs no order
     }
     storage.saved(worker, message.step(), fx);
     peers.saved(worker, message.step(), fx);
+  }
+
+  void estimated(WorkerId worker, FromWorker.Estimate message, Effects<AgentEvent> fx) {
+    if (current(message.generation()) && savers().contains(worker)) {
+      costs.estimated(message).ifPresent(cost -> report(cost, fx));
+    }
+  }
+
+  private void report(SaveCosts.Cost cost, Effects<AgentEvent> fx) {
+    link.tell(new ToMaster.SaveCost(node, group.generation(), cost.blockedNs(), cost.stepNs()), fx);
   }
 
   /** What was ordered fails at once; the next save may have room again. */

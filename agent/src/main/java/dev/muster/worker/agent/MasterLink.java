@@ -163,6 +163,7 @@ final class MasterLink {
       }
     } else if (message instanceof ToMaster.WorkerReady
         || message instanceof ToMaster.WorkerExited
+        || message instanceof ToMaster.MemoryShort
         || message instanceof ToMaster.WorkerFinished) {
       kept.add(message);
       if (kept.size() > MAX_KEPT) {

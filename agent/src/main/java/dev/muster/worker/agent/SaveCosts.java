@@ -32,12 +32,27 @@ final class SaveCosts {
   private final Map<WorkerId, Sum> sums = new TreeMap<>(); // since it was last told
   private long saves; // of the first saver, in this generation
   private long due = FIRST;
+  private boolean known; // a cost was told, in any generation
 
   /** Another generation begins. */
   void forget() {
     sums.clear();
     saves = 0;
     due = FIRST;
+  }
+
+  /**
+   * A member's state is large, so its snapshots are rare and already the next one is told.
+   *
+   * @return what is to be told now
+   */
+  Optional<Cost> estimated(FromWorker.Estimate message) {
+    due = Math.min(due, saves + 1);
+    if (known) {
+      return Optional.empty();
+    }
+    known = true;
+    return Optional.of(new Cost(Math.max(0, message.blockedNs()), Math.max(1, message.stepNs())));
   }
 
   /**
@@ -63,6 +78,7 @@ final class SaveCosts {
             .max(Comparator.comparingLong(Cost::blockedNs))
             .orElseThrow();
     due *= 2;
+    known = true;
     sums.clear();
     return slowest;
   }

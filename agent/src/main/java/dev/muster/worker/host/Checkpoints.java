@@ -16,6 +16,7 @@ import dev.muster.worker.agent.AgentAction;
 import dev.muster.worker.agent.AgentEvent;
 import dev.muster.worker.checkpoint.snapshot.SnapshotCensus;
 import dev.muster.worker.checkpoint.snapshot.SnapshotPlaces;
+import dev.muster.worker.checkpoint.snapshot.SnapshotPoint;
 import dev.muster.worker.checkpoint.storage.Catalog;
 import dev.muster.worker.checkpoint.storage.CheckpointStorage;
 import dev.muster.worker.checkpoint.storage.PosixStorage;
@@ -28,11 +29,14 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Queue;
 import java.util.Set;
+import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.function.Consumer;
+import java.util.function.Supplier;
 import java.util.stream.Collectors;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -59,12 +63,15 @@ final class Checkpoints implements AutoCloseable {
   private final GenerationStarts starts = new GenerationStarts(this::storage);
   private final ExecutorService writer = thread("agent-checkpoints");
   private final ExecutorService fetcher = thread("agent-fetches");
+  private final Queue<Awaited> awaited = new ConcurrentLinkedQueue<>();
   private volatile Peers peers = Peers.NONE;
   private volatile boolean keeps;
   private volatile boolean recordsStarts;
   private volatile boolean committed; // by this agent, since the storage was last found empty
   private volatile String ownerMark; // null: not known
   private volatile JobSpec job; // null before the first launch
+
+  private record Awaited(long generation, long step) {}
 
   /**
    * @param memory folder of the run in shared memory
@@ -135,6 +142,10 @@ final class Checkpoints implements AutoCloseable {
     job = spec;
   }
 
+  JobSpec job() {
+    return job;
+  }
+
   /** For a welcome: where workers keep their snapshots. */
   List<String> snapshots() {
     return job.checkpoint().saves() ? List.of(shared.toString(), disk.toString()) : List.of();
@@ -183,7 +194,10 @@ final class Checkpoints implements AutoCloseable {
 
   /** Posts a {@link AgentEvent.ShardWritten}. */
   void persist(AgentAction.Persist a, Consumer<AgentEvent> sink) {
-    execute(() -> sink.accept(Shards.write(places, stores.of(storage()), owner(), job, a)));
+    send(
+        new Awaited(a.generation(), a.step()),
+        () -> Shards.write(places, stores.of(storage()), owner(), job, a),
+        sink);
   }
 
   /**
@@ -221,7 +235,23 @@ final class Checkpoints implements AutoCloseable {
 
   /** Posts a {@link AgentEvent.ShardWritten}. */
   void push(AgentAction.Push a, Consumer<AgentEvent> sink) {
-    execute(() -> sink.accept(peers.push(a)));
+    send(new Awaited(a.generation(), a.step()), () -> peers.push(a), sink);
+  }
+
+  private void send(Awaited step, Supplier<AgentEvent> work, Consumer<AgentEvent> sink) {
+    awaited.add(step);
+    execute(() -> {
+      try {
+        sink.accept(work.get());
+      } finally {
+        awaited.remove(step);
+      }
+    });
+  }
+
+  /** Whether some snapshot of that step is still to go to storage or to a peer; any thread. */
+  boolean awaits(SnapshotPoint point) {
+    return awaited.contains(new Awaited(point.generation(), point.step()));
   }
 
   /** Posts a {@link AgentEvent.SnapshotsFetched}, and at times that some of it has come. */

@@ -16,6 +16,7 @@ import dev.muster.worker.checkpoint.storage.MappedState.Wanted;
 import dev.muster.worker.runtime.SavedStates;
 import java.io.IOException;
 import java.lang.foreign.Arena;
+import java.lang.management.ManagementFactory;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.Collection;
@@ -23,6 +24,8 @@ import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.RejectedExecutionException;
@@ -34,8 +37,9 @@ import org.slf4j.LoggerFactory;
 
 /**
  * Makes snapshots for workers that have no writer of their own, such as those in Python, and reads
- * saved states for them: the state goes through a file in shared memory. To the agent's core it is
- * as if the worker had saved by itself. On a thread of its own.
+ * saved states for them: a small state goes through a file in shared memory, and a worker writes a
+ * large one into the snapshot's buffer. To the agent's core it is as if the worker had saved by
+ * itself. On a thread of its own, and one for each large snapshot.
  *
  * <p>Ranks of a plain command agree among themselves what they save and go on from (decision 30).
  */
@@ -44,21 +48,28 @@ final class StateDesk implements AutoCloseable {
 
   private final Pages pages;
   private final Checkpoints checkpoints;
+  private final BufferAllocator allocator;
   private final BiConsumer<WorkerId, ToWorker> answers;
   private final Consumer<AgentEvent> sink;
   private final ExecutorService thread =
       Executors.newSingleThreadExecutor(
           Thread.ofPlatform().daemon().name("agent-states").factory());
-  private final Map<WorkerId, SnapshotWriter> writers = new HashMap<>(); // its thread only
-  private final Map<WorkerId, String> names = new HashMap<>(); // likewise, of plain commands
+  private final Map<WorkerId, SnapshotWriter> writers = new ConcurrentHashMap<>();
+  private final Map<WorkerId, String> names = new ConcurrentHashMap<>(); // of plain commands
+  private final Map<WorkerId, CompletableFuture<Void>> underWay =
+      new HashMap<>(); // its thread only
+  private final ExecutorService helpers =
+      Executors.newCachedThreadPool(Thread.ofPlatform().daemon().name("agent-snapshot").factory());
 
   StateDesk(
       Pages pages,
       Checkpoints checkpoints,
+      NodeMemory memory,
       BiConsumer<WorkerId, ToWorker> answers,
       Consumer<AgentEvent> sink) {
     this.pages = pages;
     this.checkpoints = checkpoints;
+    this.allocator = new BufferAllocator(checkpoints, memory, sink);
     this.answers = answers;
     this.sink = sink;
   }
@@ -67,6 +78,8 @@ final class StateDesk implements AutoCloseable {
   boolean takes(WorkerId worker, FromWorker message) {
     return switch (message) {
       case FromWorker.Keep keep -> execute(() -> keep(worker, keep));
+      case FromWorker.Reserve m -> inParallel(worker, () -> reserve(worker, m));
+      case FromWorker.Filled m -> inParallel(worker, () -> filled(worker, m));
       case FromWorker.Recall recall -> execute(() -> recall(worker, recall));
       case FromWorker.Persist persist -> execute(() -> persist(worker, persist));
       case FromWorker.ListStates list -> execute(() -> list(worker, list));
@@ -74,7 +87,25 @@ final class StateDesk implements AutoCloseable {
     };
   }
 
+  /** After this worker's earlier requests, and concurrently with those of others. */
+  private boolean inParallel(WorkerId worker, Runnable work) {
+    return submit(() -> {
+      var earlier = underWay.getOrDefault(worker, CompletableFuture.completedFuture(null));
+      underWay.put(worker, earlier.thenRunAsync(work, helpers));
+    });
+  }
+
+  /** After all earlier requests. */
   private boolean execute(Runnable work) {
+    return submit(() -> {
+      var earlier = List.copyOf(underWay.values());
+      underWay.clear();
+      earlier.forEach(CompletableFuture::join);
+      work.run();
+    });
+  }
+
+  private boolean submit(Runnable work) {
     try {
       thread.execute(work);
     } catch (RejectedExecutionException closing) {
@@ -113,27 +144,77 @@ final class StateDesk implements AutoCloseable {
 
   /** Always answers: the worker may wait for it. */
   private void keep(WorkerId worker, FromWorker.Keep m) {
+    boolean first = !writers.containsKey(worker); // it also loads classes and takes pages
+    long beganNs = first ? 0 : cpuNs();
     FromWorker told = null;
     String problem = null;
     try (var arena = Arena.ofShared()) { // the writer copies with a thread of its own
       var state = MappedState.read(file(worker), arena);
       var point = new SnapshotPoint(m.step(), m.generation(), m.shard(), m.shards());
       switch (writer(worker).save(point, state)) {
-        case Outcome.Saved saved -> {
-          long blockedNs = FromWorker.Saved.blockedNs(m.blockedNs(), saved.copyNs());
+        case Outcome.Saved _ -> {
+          long blockedNs = m.blockedNs() + (first ? 0 : cpuNs() - beganNs);
           told = new FromWorker.Saved(m.generation(), m.step(), blockedNs, m.stepNs());
         }
         case Outcome.Skipped skipped -> problem = skipped.toString();
       }
     } catch (IOException | RuntimeException e) {
-      LOG.warn("no snapshot: worker={} step={} reason={}", worker, m.step(), e.getMessage());
-      problem = String.valueOf(e.getMessage());
+      problem = problem(worker, m.step(), e);
       told = new FromWorker.SaveFailed(m.generation(), m.step(), problem);
     }
     if (told != null) {
       sink.accept(new AgentEvent.Said(worker, told));
     }
     answers.accept(worker, new ToWorker.Kept(m.generation(), m.step(), problem));
+    if (first) {
+      cpuNs(); // its first call is slow, and must not hold up a snapshot
+    }
+  }
+
+  private void reserve(WorkerId worker, FromWorker.Reserve m) {
+    ToWorker answer;
+    try (var arena = Arena.ofConfined()) {
+      var buffers = writer(worker).shared();
+      var point = new SnapshotPoint(m.step(), m.generation(), m.shard(), m.shards());
+      long bytes = buffers.describe(point, MappedState.read(file(worker), arena));
+      answer =
+          allocator
+              .reserve(worker, m, buffers, bytes, places())
+              .map(r ->
+                  new ToWorker.Reserved(
+                      r.file().toString(), r.offset(), r.bytes(), r.dataOffset(), null))
+              .orElse(new ToWorker.Reserved(null, 0, 0, 0, null));
+    } catch (IOException | RuntimeException e) {
+      answer = new ToWorker.Reserved(null, 0, 0, 0, problem(worker, m.step(), e));
+    }
+    answers.accept(worker, answer);
+  }
+
+  /** Ranks that compute on CPUs lose all the time that the checksums take. */
+  private void filled(WorkerId worker, FromWorker.Filled m) {
+    FromWorker told;
+    String problem = null;
+    try {
+      long beganNs = cpuNs();
+      writer(worker).shared().complete(m.generation(), m.step());
+      long ownNs = cpuNs() - beganNs;
+      long blockedNs = m.blockedNs() + (m.onGpu() ? FromWorker.Saved.blockedNs(0, ownNs) : ownNs);
+      told = new FromWorker.Saved(m.generation(), m.step(), blockedNs, m.stepNs());
+    } catch (RuntimeException e) {
+      problem = problem(worker, m.step(), e);
+      told = new FromWorker.SaveFailed(m.generation(), m.step(), problem);
+    }
+    sink.accept(new AgentEvent.Said(worker, told));
+    answers.accept(worker, new ToWorker.Kept(m.generation(), m.step(), problem));
+  }
+
+  private static String problem(WorkerId worker, long step, Exception e) {
+    LOG.warn("no snapshot: worker={} step={} reason={}", worker, step, e.getMessage());
+    return String.valueOf(e.getMessage());
+  }
+
+  private static long cpuNs() {
+    return ManagementFactory.getThreadMXBean().getCurrentThreadCpuTime();
   }
 
   private SnapshotWriter writer(WorkerId worker) {
@@ -224,6 +305,7 @@ final class StateDesk implements AutoCloseable {
   void ended(WorkerId worker) {
     execute(() -> {
       names.remove(worker);
+      allocator.ended(worker);
       var writer = writers.remove(worker);
       if (writer != null) {
         writer.close();
@@ -241,5 +323,6 @@ final class StateDesk implements AutoCloseable {
   public void close() {
     execute(() -> writers.values().forEach(SnapshotWriter::close));
     thread.close();
+    helpers.close();
   }
 }

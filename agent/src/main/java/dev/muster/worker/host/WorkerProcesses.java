@@ -16,6 +16,7 @@ import dev.muster.worker.TrainerFactory;
 import dev.muster.worker.agent.AgentAction;
 import dev.muster.worker.agent.AgentEvent;
 import dev.muster.worker.agent.Reading;
+import dev.muster.worker.checkpoint.snapshot.HostMemory;
 import dev.muster.worker.local.LocalServer;
 import dev.muster.worker.os.ProcessStat;
 import dev.muster.worker.preload.PreloadingLauncher;
@@ -78,6 +79,7 @@ final class WorkerProcesses implements AutoCloseable {
   private final SparePriority priority;
   private final ConsumersDoor consumers;
   private final ScriptAccess access;
+  private final NodeMemory memory;
   private final StateDesk states;
   private final LocalServer server;
   private final Path socket;
@@ -147,7 +149,10 @@ final class WorkerProcesses implements AutoCloseable {
             settings.folder().consumerPass(settings.node()));
     this.access =
         new ScriptAccess(settings.ranks(), settings.shared().resolve(settings.node() + ".key"));
-    this.states = new StateDesk(pages, checkpoints, this::tell, sink);
+    this.memory =
+        new NodeMemory(
+            HostMemory.HERE::availableBytes, () -> pidsOf(true), () -> pidsOf(false), sink);
+    this.states = new StateDesk(pages, checkpoints, memory, this::tell, sink);
     this.server = new LocalServer(socket, new WorkersDoor());
     this.output =
         new OutputFollower((name, line) -> settings.console().accept(prefix(name) + line));
@@ -273,6 +278,9 @@ final class WorkerProcesses implements AutoCloseable {
     worker.oomKillsAtLaunch = inspector.oomKills(System.nanoTime());
     worker.plain = !job.worker().managed();
     worker.unchanged = ElasticCommand.isLaunched(spec.command());
+    if (job.worker().ownGroups() && job.spares() > 0) {
+      memory.watch(looks);
+    }
     if (job.worker().ownGroups()) {
       priority.runsScript();
       bytecode.removeBefore(spec, () -> launcher.start(spec, worker.watch));
@@ -425,6 +433,12 @@ final class WorkerProcesses implements AutoCloseable {
     running.keySet().forEach(id -> pids.put(id, pid(id)));
     pids.values().removeIf(pid -> pid == 0);
     return pids;
+  }
+
+  private List<Long> pidsOf(boolean ranked) {
+    var pids = pids();
+    pids.keySet().removeIf(id -> ranks.containsKey(id) != ranked);
+    return List.copyOf(pids.values());
   }
 
   private static long pidOf(Running worker) {

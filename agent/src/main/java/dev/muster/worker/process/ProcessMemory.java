@@ -16,6 +16,24 @@ import java.util.Optional;
 public record ProcessMemory(long sharedBytes, long ownBytes, long proportionalBytes) {
   private static final long KIB = 1024;
 
+  /** Bytes by which a process's resident memory is below its peak; 0 when it is gone. */
+  public static long belowPeak(long pid) {
+    try {
+      long bytes = 0;
+      for (var line : Files.readAllLines(Path.of("/proc", Long.toString(pid), "status"))) {
+        var words = line.split("\\s+");
+        switch (words[0]) {
+          case "VmHWM:" -> bytes += Long.parseLong(words[1]) * KIB;
+          case "VmRSS:" -> bytes -= Long.parseLong(words[1]) * KIB;
+          default -> {}
+        }
+      }
+      return bytes;
+    } catch (IOException gone) {
+      return 0;
+    }
+  }
+
   /** Empty when there is no such process, or it is somebody else's. */
   public static Optional<ProcessMemory> of(long pid) {
     try {

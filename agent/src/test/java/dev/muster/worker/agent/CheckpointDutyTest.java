@@ -73,6 +73,15 @@ class CheckpointDutyTest {
   }
 
   @Test
+  void givenALargeState_whenEstimated_thenThatIsToldOnce_andAlreadyTheFirstSave() {
+    sharded(2);
+    agent.on(new AgentEvent.Said(worker(1), new FromWorker.Estimate(1, 900, 1_000)));
+    agent.on(new AgentEvent.Said(worker(0), new FromWorker.Estimate(1, 901, 1_000)));
+    agent.on(new AgentEvent.Said(worker(0), new FromWorker.Saved(1, 10, 300L, 1_000L)));
+    assertThat(costs()).extracting(ToMaster.SaveCost::blockedNs).containsExactly(900L, 300L);
+  }
+
+  @Test
   void givenSavesThatWereMeasured_whenTheirNumberHasDoubled_thenTheSlowestMembersMeanIsTold() {
     sharded(2);
     for (long save = 1; save <= 8; save++) {

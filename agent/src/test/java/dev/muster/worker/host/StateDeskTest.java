@@ -10,6 +10,8 @@ import dev.muster.protocol.local.LocalMessage;
 import dev.muster.protocol.local.ToWorker;
 import dev.muster.protocol.run.RunFolder;
 import dev.muster.worker.agent.AgentEvent;
+import dev.muster.worker.checkpoint.snapshot.SnapshotPlaces;
+import dev.muster.worker.checkpoint.snapshot.SnapshotReader;
 import dev.muster.worker.checkpoint.storage.Box;
 import dev.muster.worker.checkpoint.storage.Box.Side;
 import dev.muster.worker.checkpoint.storage.ElementType;
@@ -18,8 +20,12 @@ import dev.muster.worker.checkpoint.storage.MappedState.Wanted;
 import java.io.IOException;
 import java.lang.foreign.Arena;
 import java.lang.foreign.ValueLayout;
+import java.nio.ByteBuffer;
+import java.nio.ByteOrder;
+import java.nio.channels.FileChannel;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.StandardOpenOption;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.BlockingQueue;
@@ -46,6 +52,7 @@ class StateDeskTest {
   @TempDir Path folder;
   private final BlockingQueue<ToWorker> answers = new LinkedBlockingQueue<>();
   private final BlockingQueue<AgentEvent> events = new LinkedBlockingQueue<>();
+  private volatile long availableBytes = 1L << 40;
   private Pages pages;
   private Checkpoints checkpoints;
   private StateDesk desk;
@@ -56,7 +63,10 @@ class StateDeskTest {
     pages = new Pages(shared);
     checkpoints = new Checkpoints(NODE, shared, RunFolder.create(folder.resolve("run")));
     checkpoints.of(job(new JobSpec.Checkpoint(1, 1, 5, 0, "")));
-    desk = new StateDesk(pages, checkpoints, (worker, answer) -> answers.add(answer), events::add);
+    var memory = new NodeMemory(() -> availableBytes, List::of, List::of, events::add);
+    desk =
+        new StateDesk(
+            pages, checkpoints, memory, (worker, answer) -> answers.add(answer), events::add);
   }
 
   @AfterEach
@@ -99,6 +109,33 @@ class StateDeskTest {
     return answer(ToWorker.Kept.class);
   }
 
+  private ToWorker.Reserved reserve(long step, boolean last) throws Exception {
+    try (var arena = Arena.ofShared()) {
+      MappedState.create(file(ONE), List.of(part(0, 7)), arena);
+    }
+    desk.takes(ONE, new FromWorker.Reserve(1, step, 0, 1, 1, true, false, last));
+    return answer(ToWorker.Reserved.class);
+  }
+
+  /** Writes what {@link #keep} would, straight into the buffer. */
+  private ToWorker.Reserved fill(long step, boolean last) throws Exception {
+    var reserved = reserve(step, last);
+    var data = ByteBuffer.allocate(7 * Long.BYTES).order(ByteOrder.nativeOrder());
+    IntStream.range(0, 7).forEach(i -> data.putLong(100 * step + i));
+    try (var file = FileChannel.open(Path.of(reserved.file()), StandardOpenOption.WRITE)) {
+      file.write(data.flip(), reserved.offset() + reserved.dataOffset());
+    }
+    desk.takes(ONE, new FromWorker.Filled(1, step, 0, 1, false));
+    assertThat(answer(ToWorker.Kept.class).problem()).isNull();
+    return reserved;
+  }
+
+  private SnapshotReader reader() {
+    var folders = checkpoints.snapshots().stream().map(Path::of).toList();
+    var places = new SnapshotPlaces(folders.getFirst(), folders.getLast(), _ -> {});
+    return SnapshotReader.open(places, Checkpoints.name(ONE)).orElseThrow();
+  }
+
   private void persist(WorkerId worker, long step) throws InterruptedException {
     desk.takes(worker, new FromWorker.Persist(1, step));
     assertThat(answer(ToWorker.Persisted.class)).isEqualTo(new ToWorker.Persisted(1, step, ""));
@@ -123,6 +160,61 @@ class StateDeskTest {
           .mapToObj(i -> memory.getAtIndex(ValueLayout.JAVA_LONG, i))
           .toList();
     }
+  }
+
+  @Test
+  void givenTwoBuffers_whenTheRankDiesWhileWriting_thenTheSnapshotBeforeIsWhole() throws Exception {
+    fill(5, false);
+    persist(ONE, 5);
+    fill(6, false);
+    reserve(7, false);
+    desk.ended(ONE);
+    assertThat(states()).containsExactly("1 6 memory", "1 5 storage");
+    assertThat(recall(OTHER, "memory", 6, 5, 7)).containsExactly(605L, 606L);
+    assertThat(recall(OTHER, "storage", 5, 0, 1)).containsExactly(500L);
+  }
+
+  @Test
+  void givenOneOfTwoBuffersIsRead_whenSaving_thenNoThirdIsTaken() throws Exception {
+    fill(5, false);
+    try (var reader = reader();
+        var _ = reader.of(1, 5).orElseThrow()) {
+      assertThat(fill(6, false)).isEqualTo(fill(7, false));
+    }
+    assertThat(states()).containsExactly("1 5 memory", "1 7 memory");
+  }
+
+  @Test
+  void givenReplicas_whenTheOnlyBufferIsRead_thenOnlyTheLastSnapshotTakesAnother()
+      throws Exception {
+    int auto = JobSpec.Checkpoint.AUTO;
+    checkpoints.of(job(new JobSpec.Checkpoint(auto, auto, 5, 0, "")));
+    fill(4, false);
+    fill(5, false);
+    assertThat(states()).containsExactly("1 5 memory");
+    try (var reader = reader();
+        var _ = reader.of(1, 5).orElseThrow()) {
+      assertThat(reserve(6, false)).isEqualTo(new ToWorker.Reserved(null, 0, 0, 0, null));
+      fill(7, true);
+    }
+    assertThat(states()).containsExactly("1 5 memory", "1 7 memory");
+  }
+
+  @Test
+  void givenNoMemory_whenSaving_thenTheSpareIsGivenUpAndSnapshotsGoToDisk() throws Exception {
+    availableBytes = 0;
+    assertThat(fill(5, false).file()).startsWith(checkpoints.snapshots().getLast());
+    assertThat(events.take()).isInstanceOf(AgentEvent.MemoryShort.class);
+    assertThat(events.take().toString()).contains("snapshots go to disk");
+    assertThat(recall(OTHER, "memory", 5, 1, 2)).containsExactly(501L);
+  }
+
+  @Test
+  void givenNoReservation_whenFilled_thenNoSnapshotAppears() throws Exception {
+    fill(5, false);
+    desk.takes(ONE, new FromWorker.Filled(1, 6, 0, 1, false));
+    assertThat(answer(ToWorker.Kept.class).problem()).contains("no snapshot buffer is reserved");
+    assertThat(states()).containsExactly("1 5 memory");
   }
 
   @Test

@@ -121,6 +121,7 @@ final class JobEventRouter {
   private final HostProbes knocking;
   private final LeavingNodes departures;
   private final FailedGpus failedGpus;
+  private final SpareRelease spareRelease;
   private final Registration registration;
   private final OperatorChanges adjustments;
   private final EpochStart epoch;
@@ -179,6 +180,7 @@ final class JobEventRouter {
     preludes = new PreludeOffers(state, orders);
     departures = new LeavingNodes(state, fleet, orders, drain, nodes, groupLife, recoveries);
     failedGpus = new FailedGpus(state, fleet, orders, workers, groupLife);
+    spareRelease = new SpareRelease(state, fleet, orders, shares);
     adjustments = new OperatorChanges(state, fleet, orders, shares, groupLife, ending);
     var adoption = new WorkerReconciler(state, fleet, orders, hung, workers, blame);
     registration =
@@ -506,6 +508,7 @@ final class JobEventRouter {
       case ToMaster.Fetching fetching -> groupLife.fetching(fetching, fx);
       case ToMaster.RestoreFailed failed -> groupLife.restoreFailed(failed, fx);
       case ToMaster.ShardsWritten written -> groupLife.checkpoints().shardsWritten(written, fx);
+      case ToMaster.MemoryShort report -> spareRelease.memoryShort(report, fx);
       case ToMaster.SaveCost cost -> saves.told(cost, fx);
       case ToMaster.WorkerTuned(var worker, var text) -> {
         heartbeats.lives(node.id, fx.nowNs());

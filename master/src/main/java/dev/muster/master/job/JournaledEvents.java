@@ -74,6 +74,7 @@ final class JournaledEvents {
           ToMaster.WorkerReady _,
           ToMaster.WorkerExited _,
           ToMaster.FilesLost _,
+          ToMaster.MemoryShort _,
           ToMaster.GpusFailed _,
           ToMaster.GpusAssigned _,
           ToMaster.WorkerHung _,

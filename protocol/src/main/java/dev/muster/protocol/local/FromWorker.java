@@ -167,6 +167,36 @@ public sealed interface FromWorker extends LocalMessage {
       implements FromWorker {}
 
   /**
+   * What the first snapshot of a large state is expected to cost, sent before it is due.
+   *
+   * @param stepNs of a step
+   */
+  record Estimate(long generation, long blockedNs, long stepNs) implements FromWorker {}
+
+  /**
+   * Asks for a snapshot buffer for the tensors that the header of the {@link
+   * LocalMessage#stateFile} lists. Answered by {@link ToWorker.Reserved}.
+   *
+   * @param savers ranks of this host that save about as much
+   * @param hasReplicas whether other ranks of a group that trains hold the same state
+   * @param last whether no step follows in this group
+   */
+  record Reserve(
+      long generation,
+      long step,
+      int shard,
+      int shards,
+      int savers,
+      boolean hasReplicas,
+      boolean onGpu,
+      boolean last)
+      implements FromWorker {}
+
+  /** The reserved buffer holds the state. Otherwise like {@link Keep}. */
+  record Filled(long generation, long step, long blockedNs, long stepNs, boolean onGpu)
+      implements FromWorker {}
+
+  /**
    * A rank of a plain command: the snapshot that was made last of its {@link Keep} is to go to
    * storage. Answered by {@link ToWorker.Persisted}.
    */

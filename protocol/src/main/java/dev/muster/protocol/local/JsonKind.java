@@ -62,7 +62,7 @@ enum JsonKind {
       }
     }
   },
-  BOOLEAN("java.lang.Boolean") {
+  BOOLEAN("boolean", "java.lang.Boolean") {
     @Override
     Object read(JsonParser in) throws IOException {
       return in.currentToken().isBoolean() ? in.getBooleanValue() : null;

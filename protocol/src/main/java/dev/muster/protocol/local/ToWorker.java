@@ -295,6 +295,17 @@ public sealed interface ToWorker extends LocalMessage {
   record Kept(long generation, long step, @Nullable String problem) implements ToWorker {}
 
   /**
+   * Answer to {@link FromWorker.Reserve}.
+   *
+   * @param file null: there is no buffer; without a problem, only while all are being read
+   * @param offset of the buffer in the file
+   * @param dataOffset within the buffer, of what would follow the header in the state file
+   */
+  record Reserved(
+      @Nullable String file, long offset, long bytes, long dataOffset, @Nullable String problem)
+      implements ToWorker {}
+
+  /**
    * Answer to {@link FromWorker.Persist}.
    *
    * @param problem empty: this worker's share is on storage, and once that is true of all the step

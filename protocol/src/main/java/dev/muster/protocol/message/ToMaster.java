@@ -226,6 +226,13 @@ public sealed interface ToMaster extends Message {
   record FilesLost(NodeId node, String text, boolean checkpoints) implements ToMaster {}
 
   /**
+   * The node has no memory for a warm spare.
+   *
+   * @param text the figures, for people
+   */
+  record MemoryShort(NodeId node, String text) implements ToMaster {}
+
+  /**
    * A member stopped making progress; the agent has already been told nothing: the master decides.
    *
    * @param stalledNs how long without progress, CPU starvation taken off
@@ -384,7 +391,8 @@ public sealed interface ToMaster extends Message {
 
   /**
    * What snapshots took from this node's members, told after the 4th, 8th, 16th and so on of a
-   * generation: means since it was last told, of the slowest member.
+   * generation: means since it was last told, of the slowest member. For a large state of a script,
+   * an estimate comes first, and the count begins with the first snapshot.
    *
    * @param blockedNs by which one delayed the step after it
    * @param stepNs of a step

@@ -102,6 +102,7 @@ final class WireTypes {
           new Registration(ToMaster.WorkerTuned.class, 94),
           new Registration(ExitEvidence.class, 150),
           new Registration(ToMaster.FilesLost.class, 151),
+          new Registration(ToMaster.MemoryShort.class, 194),
           new Registration(ToMaster.GpusFailed.class, 152),
           new Registration(ToMaster.Anomaly.class, 153),
           new Registration(ToMaster.GpusAssigned.class, 154),

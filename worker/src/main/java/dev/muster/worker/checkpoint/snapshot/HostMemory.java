@@ -11,10 +11,13 @@ import java.util.OptionalLong;
  *
  * @param root of the file system; another one in tests
  */
-record HostMemory(Path root) {
-  static final HostMemory HERE = new HostMemory(Path.of("/"));
+public record HostMemory(Path root) {
+  public static final HostMemory HERE = new HostMemory(Path.of("/"));
 
-  long availableBytes() {
+  /** What snapshots and spares leave to the ranks. */
+  public static final long RESERVE_BYTES = 256 << 20;
+
+  public long availableBytes() {
     long available = field(root.resolve("proc/meminfo"), "MemAvailable:").orElse(Long.MAX_VALUE);
     long host = available == Long.MAX_VALUE ? available : available * 1024;
     return Math.min(host, Math.min(version2(), version1()));
@@ -25,7 +28,7 @@ record HostMemory(Path root) {
     Path top = root.resolve("sys/fs/cgroup");
     long room = Long.MAX_VALUE;
     for (Path group = top.resolve(own("0::")); group.startsWith(top); group = group.getParent()) {
-      room = Math.min(room, left(group, "memory.max", "memory.current", "inactive_file"));
+      room = Math.min(room, left(group, "memory.max", "memory.current", ""));
     }
     return room;
   }
@@ -37,22 +40,23 @@ record HostMemory(Path root) {
         group.startsWith(top);
         group = group.getParent()) {
       room =
-          Math.min(
-              room,
-              left(group, "memory.limit_in_bytes", "memory.usage_in_bytes", "total_inactive_file"));
+          Math.min(room, left(group, "memory.limit_in_bytes", "memory.usage_in_bytes", "total_"));
     }
     return room;
   }
 
-  /** Cached pages of files that nobody uses are given back before the limit bites. */
-  private static long left(Path group, String limit, String usage, String idleCache) {
+  /** Cached pages of files are given back before the limit bites. */
+  private static long left(Path group, String limit, String usage, String prefix) {
     OptionalLong max = number(group.resolve(limit));
     OptionalLong used = number(group.resolve(usage));
-    if (max.isEmpty() || used.isEmpty()) {
+    if (max.isEmpty() || used.isEmpty() || max.getAsLong() > Long.MAX_VALUE / 2) {
       return Long.MAX_VALUE;
     }
-    long idle = field(group.resolve("memory.stat"), idleCache).orElse(0);
-    return Math.max(0, max.getAsLong() - Math.max(0, used.getAsLong() - idle));
+    Path stat = group.resolve("memory.stat");
+    long cache =
+        field(stat, prefix + "inactive_file").orElse(0)
+            + field(stat, prefix + "active_file").orElse(0);
+    return Math.max(0, max.getAsLong() - Math.max(0, used.getAsLong() - cache));
   }
 
   /** The group's path below the mount; empty where this process sees its own group as the top. */

@@ -7,6 +7,7 @@ import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
 import java.util.Optional;
 import java.util.function.LongSupplier;
+import java.util.stream.Stream;
 
 /**
  * Which file the next save goes to, where {@link Turn} finds a buffer: the one that readers see. A
@@ -70,21 +71,31 @@ final class Rotation implements AutoCloseable {
 
   /** A file with room for snapshots of {@code bytes}; not visible yet if it is a fresh one. */
   SnapshotFile target(long bytes) {
-    if (visible != null && visible.room() >= bytes && Files.exists(published(visible))) {
-      return visible;
-    }
-    if (fresh == null || fresh.room() < bytes || Files.notExists(fresh.path())) {
-      replaceFresh(bytes);
-    }
-    return fresh;
+    return existing(bytes)
+        .orElseGet(() -> {
+          discardFresh();
+          return create(places.choose(SnapshotFile.HEADER_BYTES + 2 * bytes), bytes);
+        });
   }
 
-  private void replaceFresh(long bytes) {
+  /** The same, unless it would have to be created. */
+  Optional<SnapshotFile> existing(long bytes) {
+    return Stream.of(visible, fresh)
+        .filter(file -> file != null && file.room() >= bytes && Files.exists(path(file)))
+        .findFirst();
+  }
+
+  /** The name that a file has now. */
+  Path path(SnapshotFile file) {
+    return file == visible ? published(file) : file.path();
+  }
+
+  SnapshotFile create(Path directory, long bytes) {
     discardFresh();
-    Path directory = places.choose(SnapshotFile.HEADER_BYTES + 2 * bytes);
     Path path = SnapshotPlaces.fresh(SnapshotPlaces.file(directory, name));
     fresh = SnapshotFile.create(path, ROOM_FACTOR * bytes, nowMs);
     fresh.claim();
+    return fresh;
   }
 
   /** {@code target} holds a complete snapshot: readers may see it. */

@@ -16,7 +16,7 @@ import java.util.function.LongSupplier;
  *   header                                     region
  *     0  i64  state                              0       table: {@link LayoutTable}
  *     8  i64  step                               sums    i32 CRC32C per block, at a multiple of 64
- *    16  i64  generation                         data    tensors, each at a multiple of 64, the first of 4096
+ *    16  i64  generation                         data    tensors where the table says, the first at a multiple of 4096
  *    24  i64  sequence: number of the save
  *    32  i64  bytes of the table
  *    40  i64  blocks

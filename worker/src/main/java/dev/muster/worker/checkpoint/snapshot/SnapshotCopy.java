@@ -1,6 +1,7 @@
 package dev.muster.worker.checkpoint.snapshot;
 
 import dev.muster.worker.checkpoint.snapshot.CopyRefusedException.Reason;
+import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.lang.foreign.MemorySegment;
 import java.util.Optional;
@@ -18,6 +19,7 @@ public final class SnapshotCopy implements AutoCloseable {
   private final SnapshotBuffer.Header header;
   private final ArrivingBlocks blocks;
   private long arrived;
+  private long measuredAt; // what had arrived when the space was last measured
 
   private SnapshotCopy(
       Rotation rotation, SnapshotFile file, SnapshotBuffer buffer, SnapshotBuffer.Header header) {
@@ -128,9 +130,21 @@ public final class SnapshotCopy implements AutoCloseable {
               + " sizeBytes="
               + header.bytes());
     }
+    requireSpace();
     file.write(buffer, offset, piece);
     blocks.take(offset, piece);
     arrived += piece.byteSize();
+  }
+
+  private void requireSpace() {
+    if (arrived - Math.max(measuredAt, buffer.takenBytes()) >= SnapshotSpace.PIECE_BYTES) {
+      measuredAt = arrived;
+      try {
+        SnapshotSpace.require(file.path(), header.bytes() - arrived);
+      } catch (IllegalStateException full) {
+        throw new UncheckedIOException(full.getMessage(), new IOException(full));
+      }
+    }
   }
 
   /**

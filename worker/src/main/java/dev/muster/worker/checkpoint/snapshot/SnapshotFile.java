@@ -186,6 +186,10 @@ final class SnapshotFile implements AutoCloseable {
     return header.get(ValueLayout.JAVA_LONG, ROOM);
   }
 
+  long offset(SnapshotBuffer buffer) {
+    return HEADER_BYTES + buffers.indexOf(buffer) * room();
+  }
+
   // ---- writing
 
   /**
@@ -229,10 +233,11 @@ final class SnapshotFile implements AutoCloseable {
     if (bytes <= taken) {
       return;
     }
-    SnapshotSpace.require(path, bytes - taken);
     try {
-      long start = HEADER_BYTES + buffers.indexOf(buffer) * room();
-      zeros(channel, start + taken, bytes - taken);
+      for (long at = taken; at < bytes; at += SnapshotSpace.PIECE_BYTES) {
+        SnapshotSpace.require(path, bytes - at);
+        zeros(channel, offset(buffer) + at, Math.min(SnapshotSpace.PIECE_BYTES, bytes - at));
+      }
       buffer.takenBytes(bytes);
     } catch (IOException e) { // others took the space since we looked
       throw (RuntimeException) SnapshotSpace.full(path, bytes - taken).initCause(e);
@@ -244,7 +249,7 @@ final class SnapshotFile implements AutoCloseable {
    */
   void write(SnapshotBuffer buffer, long offset, MemorySegment bytes) {
     ByteBuffer left = bytes.asByteBuffer();
-    long at = HEADER_BYTES + buffers.indexOf(buffer) * room() + offset;
+    long at = offset(buffer) + offset;
     try {
       while (left.hasRemaining()) {
         at += channel.write(left, at);

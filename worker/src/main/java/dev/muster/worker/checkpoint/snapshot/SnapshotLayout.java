@@ -87,7 +87,16 @@ public final class SnapshotLayout {
     }
   }
 
+  /** Without gaps, as in a safetensors file. */
+  static SnapshotLayout packed(List<NamedTensor> tensors) {
+    return of(tensors, 1);
+  }
+
   static SnapshotLayout of(List<NamedTensor> tensors) {
+    return of(tensors, ALIGNMENT);
+  }
+
+  private static SnapshotLayout of(List<NamedTensor> tensors, int alignment) {
     var entries = new ArrayList<Entry>();
     var names = new HashSet<String>();
     long offset = 0;
@@ -95,7 +104,7 @@ public final class SnapshotLayout {
       check(tensor, names.add(tensor.name()));
       var entry = entry(tensor, offset);
       entries.add(entry);
-      offset = align(entry.end(), ALIGNMENT);
+      offset = align(entry.end(), alignment);
     }
     return new SnapshotLayout(entries);
   }

@@ -11,6 +11,9 @@ import java.nio.file.Path;
  * too. Beyond the first is an error; beyond the last, the kernel kills the process.
  */
 final class SnapshotSpace {
+  /** That are taken before the space is measured again, since others take theirs concurrently. */
+  static final long PIECE_BYTES = 32 << 20;
+
   private SnapshotSpace() {}
 
   static long usableBytes(Path directory) {
@@ -21,10 +24,16 @@ final class SnapshotSpace {
     try {
       var store = Files.getFileStore(directory);
       long usable = store.getUsableSpace();
-      return store.type().equals("tmpfs") ? Math.min(usable, memory.availableBytes()) : usable;
+      return store.type().equals("tmpfs") ? Math.min(usable, withoutReserve(memory)) : usable;
     } catch (IOException e) {
       throw new UncheckedIOException("cannot measure the space of directory=" + directory, e);
     }
+  }
+
+  /** A small state still fits where less than the reserve is left. */
+  private static long withoutReserve(HostMemory memory) {
+    long available = memory.availableBytes();
+    return Math.max(available - HostMemory.RESERVE_BYTES, available / 4);
   }
 
   static void require(Path file, long neededBytes) {

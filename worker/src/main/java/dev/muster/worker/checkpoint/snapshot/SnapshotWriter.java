@@ -31,6 +31,7 @@ public final class SnapshotWriter implements AutoCloseable {
 
   private final Rotation rotation;
   private final ExecutorService helper;
+  private final SharedBuffers shared;
   private Save reserved; // not started yet
   private Save inFlight;
   private Skipped skipped;
@@ -45,6 +46,7 @@ public final class SnapshotWriter implements AutoCloseable {
 
   SnapshotWriter(SnapshotPlaces places, String name, LongSupplier nowMs) {
     this.rotation = new Rotation(places, name, nowMs);
+    this.shared = new SharedBuffers(rotation);
     this.helper =
         Executors.newSingleThreadExecutor(
             Thread.ofPlatform().daemon().name("snapshot-" + name).factory());
@@ -63,6 +65,11 @@ public final class SnapshotWriter implements AutoCloseable {
       file.take(buffer, bytes);
       buffer.region().asSlice(0, bytes).load();
     }
+  }
+
+  /** Returns the buffers for snapshots whose tensors another process writes. */
+  public SharedBuffers shared() {
+    return shared;
   }
 
   /** Blocks until the snapshot is complete, or is known to be skipped. */
@@ -92,6 +99,7 @@ public final class SnapshotWriter implements AutoCloseable {
   public boolean reserve(SnapshotPoint point, List<NamedTensor> tensors) {
     point.require();
     requireIdle();
+    shared.abandon();
     var layout = SnapshotLayout.of(tensors);
     SnapshotBuffer.Header header = Save.header(point, rotation.nextSequence(), layout);
     SnapshotFile file = rotation.target(header.bytes());
@@ -163,6 +171,7 @@ public final class SnapshotWriter implements AutoCloseable {
    */
   public void rollBack(long generation, long step) {
     requireIdle();
+    shared.abandon();
     rotation.rollBack(generation, step);
   }
 

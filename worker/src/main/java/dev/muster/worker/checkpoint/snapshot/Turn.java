@@ -18,7 +18,7 @@ final class Turn {
   private final List<SnapshotBuffer> order;
   private final List<String> inTheWay = new ArrayList<>();
 
-  private Turn(List<SnapshotBuffer> order) {
+  Turn(List<SnapshotBuffer> order) {
     this.order = order;
   }
 

@@ -1,0 +1,65 @@
+"""The agent's snapshot buffers, as the rank that writes a large state into them sees them."""
+
+from __future__ import annotations
+
+import mmap
+import os
+from typing import Any
+
+import torch
+
+from .._tensors.registration import Registration
+from .._tensors.tensors import Layout, tensors_of
+
+LARGE_BYTES_MIN = 32 << 20  # a smaller state is copied twice, which spares the step a round trip to the agent
+MAP_POPULATE = 0x8000  # `mmap` has it from Python 3.10 on
+
+
+class Buffer:
+    """Stays mapped and registered from one snapshot to the next. It is written like a `TensorFile`."""
+
+    layout: Layout
+    start: int
+
+    def __init__(self, descriptor: int, offset: int, size: int, in_memory: bool) -> None:
+        self.lead = offset % mmap.ALLOCATIONGRANULARITY  # pages may be larger than the agent's alignment
+        self.size = size
+        self._in_memory = in_memory
+        flags = mmap.MAP_SHARED | (MAP_POPULATE if in_memory else 0)
+        self._memory = mmap.mmap(descriptor, self.lead + size, flags, offset=offset - self.lead)
+        self._registration: Registration | None = None
+
+    def register(self) -> None:
+        """Raises RuntimeError if CUDA cannot use the memory."""
+        if self._in_memory and not self._registration:
+            self._registration = Registration(self._memory)
+
+    def places(self, found: dict[str, Any]) -> dict[str, torch.Tensor] | None:
+        """None unless it is registered."""
+        return self.layout.places(self._memory, self.start, tensors_of(found)) if self._registration else None
+
+    def write(self, found: dict[str, Any]) -> None:
+        self.layout.write(self._memory, self.start, tensors_of(found))
+
+
+class Buffers:
+    """disk: the folder of the snapshots for which memory has no room"""
+
+    def __init__(self, disk: str | None) -> None:
+        self._disk = disk
+        self._file = (0, 0)  # device and inode
+        self._mapped: dict[int, Buffer] = {}  # by offset
+
+    def open(self, reserved: dict[str, Any], layout: Layout) -> tuple[Buffer, bool]:
+        """The buffer that the agent's answer names, and whether it is newly mapped."""
+        path, offset, size = reserved["file"], reserved["offset"], reserved["bytes"]
+        with open(path, "r+b") as file:
+            status = os.fstat(file.fileno())
+            if self._file != (status.st_dev, status.st_ino):
+                self._file, self._mapped = (status.st_dev, status.st_ino), {}
+            is_new = offset not in self._mapped or self._mapped[offset].size != size
+            if is_new:
+                self._mapped[offset] = Buffer(file.fileno(), offset, size, os.path.dirname(path) != self._disk)
+        buffer = self._mapped[offset]
+        buffer.layout, buffer.start = layout, buffer.lead + reserved["dataOffset"]
+        return buffer, is_new

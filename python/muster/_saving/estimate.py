@@ -1,0 +1,40 @@
+"""What the first snapshot of a large state will cost, so that the master can fit it into the overhead budget."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from .._overhead.budget import budget
+from .._tensors.memory import size_of
+from .._tensors.parts import stored
+from .buffers import LARGE_BYTES_MIN
+
+STEPS = 3  # the first two warm up; without an estimate, the eighth is saved
+FIRST_NS_PER_BYTE = 2.0  # mostly page faults
+FIRST_NS_MAX = 1_500_000_000  # they are paid once in any case, so they must not leave a run unsaved for long
+
+
+class Estimate:
+    """Sent once in each group."""
+
+    def __init__(self, link: Any) -> None:
+        self._link = link
+        self._generation = 0
+        self._due: int | None = None  # step
+
+    def note(self, run: Any) -> None:
+        """At least once in each step."""
+        if run.generation != self._generation:
+            self._generation, self._due = run.generation, run.step + STEPS
+        if self._due is None or run.step < self._due:
+            return
+        self._due, size = None, _size(run.state)
+        if size >= LARGE_BYTES_MIN:
+            cost_ns = min(int(size * FIRST_NS_PER_BYTE), FIRST_NS_MAX)
+            self._link.send("estimate", generation=run.generation, blockedNs=cost_ns, stepNs=budget.step_ns or run.step_ns)
+
+
+def _size(state: Any) -> int:
+    """Without `state_dict`, which may communicate."""
+    parameters = [parameter for layer in state.layers() for parameter in layer.parameters(recurse=False)]
+    return sum({id(tensor): size_of(stored(tensor)) for tensor in (*parameters, *state.steady())}.values())
