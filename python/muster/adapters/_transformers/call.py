@@ -11,6 +11,7 @@ import transformers
 from ... import adapters
 from ..._groups.spread import gather
 from ..._patching import Patches
+from ..._restart.fallback import retire
 from ..._walk.script_state import ScriptState
 from ...run import Run
 from .. import _accelerate_state as accelerate_state
@@ -63,6 +64,8 @@ class TrainCall:
         )
 
     def _enter(self, run: Run) -> Any:
+        if self._unsharded and self._unsharded.is_freed and not run.step:
+            retire("training starts again at step 0, and it has freed the initial weights")
         self._leave()
         self._rebind(run)
         first = self._agree(run)
@@ -71,6 +74,7 @@ class TrainCall:
             with Patches() as patches:
                 if self._trainer.is_fsdp_enabled:
                     patches.wrap(self._trainer, "_prepare_for_training", self._shard)
+                    run._saver.make_room = self._free_initial_weights
                 loop = TrainingLoop(run, self._trainer, self._kept, patches, first)
                 return self._train_from(loop.install() if run.step else loop.install_fresh(self._checkpoint))
         except BaseException:
@@ -82,6 +86,10 @@ class TrainCall:
         prepared = prepare(*arguments, **named)
         self._unsharded.release()
         return prepared
+
+    def _free_initial_weights(self) -> None:
+        if self._unsharded:
+            self._unsharded.free()
 
     def _rebind(self, run: Run) -> None:
         trainer, args = self._trainer, self._trainer.args

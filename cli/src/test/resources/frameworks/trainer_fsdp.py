@@ -19,6 +19,8 @@ set_seed(1)
 data = [{"input_ids": row, "labels": row} for row in torch.randint(32, (64, 8))]
 sizes = {"vocab_size": 32, "hidden_size": 16, "intermediate_size": 16, "num_hidden_layers": 2, "num_attention_heads": 2}
 model = LlamaForCausalLM(LlamaConfig(attn_implementation="eager", **sizes))
+# Large enough for ranks to write their snapshots directly, and to free the initial weights.
+model.table = torch.nn.Parameter(torch.rand(17, 1 << 20), requires_grad=False)
 args = TrainingArguments(
     "out",
     max_steps=10,
