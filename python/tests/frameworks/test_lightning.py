@@ -137,12 +137,12 @@ def test_a_resumed_run_overwrites_only_its_own_checkpoints(tmp_path: Path, monke
     package = mock.Mock(root=lightning.pytorch)
     own, foreign = (str(tmp_path / "saved" / name) for name in ("own.ckpt", "foreign.ckpt"))
     with Patches() as patches:
-        before = CheckpointFiles(package, trainer, mock.Mock(rank=0, form={}), patches).state()
+        before = CheckpointFiles(package, trainer, mock.Mock(rank=0, step=1, form={}), patches).state()
         trainer.strategy.save_checkpoint({}, own)
     Path(foreign).write_text("of another run")
 
     with Patches() as patches:
-        CheckpointFiles(package, trainer, mock.Mock(rank=0, form={"restoreFrom": "storage"}), patches).load(before)
+        CheckpointFiles(package, trainer, mock.Mock(rank=0, step=1, form={"restoreFrom": "storage"}), patches).load(before)
         assert [callback.file_exists(path, trainer) for path in (own, foreign)] == [False, True]
 
 

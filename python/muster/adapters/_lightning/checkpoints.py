@@ -21,7 +21,7 @@ class CheckpointFiles:
     """
 
     def __init__(self, package: Package, trainer: Any, run: Run, patches: Patches) -> None:
-        self._trainer, self._lists = trainer, run.rank == 0
+        self._trainer, self._run, self._lists = trainer, run, run.rank == 0
         self._callbacks = [each for each in trainer.callbacks if isinstance(each, package.root.callbacks.ModelCheckpoint)]
         self._notes = Path(os.environ["MUSTER_SOCKET"]).with_name("lightning-saved")
         self._from_saved_state = bool(run.form.get("restoreFrom"))
@@ -43,6 +43,8 @@ class CheckpointFiles:
         self._note(str(filepath))
         plain(checkpoint, filepath, **named)
         self._written(str(filepath))
+        if self._run.sharded:  # a lost shard must not cost more steps than a restart from this file would
+            self._run.extra_snapshot = self._run.step + 1
 
     def _link(self, plain: Callable[..., None], trainer: Any, filepath: str, linkpath: str) -> None:
         self._note(linkpath)
