@@ -228,7 +228,8 @@ class Saver:
         if staging:
             self._agent.file_is_free = False
             self._copied.clear()
-            self._handing = threading.Thread(target=self._finish_copy, args=(staging, target, snapshot), daemon=True, name="muster-snapshot")
+            arguments = staging, target, snapshot
+            self._handing = threading.Thread(target=self._finish_copy, args=arguments, daemon=True, name="muster-snapshot")
             self._handing.start()
         else:
             self._saved = run.generation, run.step
