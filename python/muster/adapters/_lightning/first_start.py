@@ -9,6 +9,8 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
+import torch.distributed as dist
+
 from ..._groups.spread import gather
 
 
@@ -25,7 +27,8 @@ class FirstStart:
     def recall(self, name: str, look: Callable[[], Any]) -> Any:
         """Returns what `look` returned on rank 0 the first time."""
         if name not in self._notes:
-            self._notes[name] = gather(look())[0]
+            seen = look()
+            self._notes[name] = gather(None if dist.is_initialized() and dist.get_rank() else seen)[0]
             draft = self._path.with_suffix(f".{os.getpid()}")
             with contextlib.suppress(OSError):  # only a start at step 0 would miss it
                 draft.write_text(json.dumps(self._notes), encoding="utf-8")
