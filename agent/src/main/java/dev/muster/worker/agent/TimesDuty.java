@@ -56,9 +56,9 @@ final class TimesDuty {
     overhead.read(readings, fx.nowNs());
     if (fx.nowNs() - toldNs >= EVERY_NS) {
       var times = times(group, readings);
-      if (!times.isEmpty()) {
-        link.tell(
-            new ToMaster.StepTimes(node, group.generation(), times, overhead.costliest()), fx);
+      var training = overhead.costliest();
+      if (!times.isEmpty() || training.elapsedNs() > 0) {
+        link.tell(new ToMaster.StepTimes(node, group.generation(), times, training), fx);
       }
       begin(readings, fx);
     }

@@ -98,4 +98,14 @@ class TimesDutyTest {
     assertThat(training.overhead()).isEqualTo(new OverheadTime(4, 2, 30));
     assertThat(training.elapsedNs()).isBetween(5_500 * MS, 6_500 * MS);
   }
+
+  @Test
+  void givenNoStepTimes_whenSecondsHavePassed_thenTheOverheadIsStillReported() {
+    overhead(0, 10, Phase.TAIL, OverheadTime.NONE);
+    agent.advanceMs(600);
+    overhead(0, 10, Phase.TAIL, new OverheadTime(0, 0, 30));
+    agent.advanceMs(10_500);
+
+    assertThat(told().getFirst().training().overhead().snapshotsNs()).isEqualTo(30);
+  }
 }

@@ -37,7 +37,7 @@ public final class Stragglers {
 
   /** What the steps of a node's ranks went on; of another group than the newest it says nothing. */
   public void told(ToMaster.StepTimes times, Group group, Effects<JobEvent> fx) {
-    if (!times.generation().equals(group.generation())) {
+    if (times.ranks().isEmpty() || !times.generation().equals(group.generation())) {
       return;
     }
     if (!times.generation().equals(generation)) {
