@@ -4,7 +4,6 @@ import gc
 from collections.abc import Iterator
 
 import pytest
-
 from muster._tensors.garbage_collection import RARER, while_loading
 
 
