@@ -231,6 +231,12 @@ class Run:
             self._undo_ddp_sync()
             self._undo_ddp_sync = ddp_sync.skip_equal_parameters(list(self.state.models().values()))
 
+    def script_saves(self):
+        """Called by all ranks. The loss of a state without a replica must not cost more steps than a restart from the script's own
+        checkpoint would, so the next commit gets a snapshot."""
+        if self.sharded or self.world_size == 1:
+            self.extra_snapshot = self.step + 1
+
     def can_roll_back(self):
         """To a snapshot, if the state of this step turns out to be incomplete."""
         return not self.form.get("restoreFrom") and bool(self._agent.welcome.get("snapshots"))

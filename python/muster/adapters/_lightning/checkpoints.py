@@ -43,8 +43,7 @@ class CheckpointFiles:
         self._note(str(filepath))
         plain(checkpoint, filepath, **named)
         self._written(str(filepath))
-        if self._run.sharded:  # a lost shard must not cost more steps than a restart from this file would
-            self._run.extra_snapshot = self._run.step + 1
+        self._run.script_saves()
 
     def _link(self, plain: Callable[..., None], trainer: Any, filepath: str, linkpath: str) -> None:
         self._note(linkpath)

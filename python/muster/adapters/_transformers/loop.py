@@ -315,13 +315,8 @@ class TrainingLoop:
         self._in_tail = bool(works or self._ends_epoch())
         self._run.report(loss, self._batch.samples)
         if control.should_save:
-            self._snapshot_next_commit()
+            self._run.script_saves()
         self._run.commit_step(tail=self._in_tail)
-
-    def _snapshot_next_commit(self) -> None:
-        """A lost shard must not cost more steps than a restart from the script's own checkpoint would."""
-        if self._run.sharded:
-            self._run.extra_snapshot = self._run.step + 1
 
     def _end_step(self) -> None:
         trainer = self._trainer
@@ -363,7 +358,7 @@ class TrainingLoop:
 
     def _save_checkpoint(self, plain: Method, *arguments: Any, **named: Any) -> Any:
         if self._run.extra_snapshot != self._run.step:  # decided after the commit, as at the end of an epoch
-            self._snapshot_next_commit()
+            self._run.script_saves()
         self._kept.base.refresh()
         return plain(*arguments, **named)
 
