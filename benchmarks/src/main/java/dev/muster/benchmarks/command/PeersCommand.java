@@ -62,8 +62,8 @@ final class PeersCommand implements Callable<Integer> {
   @Option(
       names = "--steps",
       paramLabel = "N",
-      description = "Timed steps before the kill, a multiple of 10. Default: 40.")
-  private int steps = 40;
+      description = "Timed steps before the kill, a multiple of 10. Default: 30.")
+  private int steps = 30;
 
   @Option(names = "--runs", paramLabel = "N", description = "Runs of each system. Default: 1.")
   private int runs = 1;

@@ -98,7 +98,9 @@ public record OverheadBench(
     report.steps(rounds).forEach(out);
     report.memory("peak host memory, GB", baseline.peak(), job.peak()).forEach(out);
     if (candidate == Contender.MUSTER) {
-      out.accept(OverheadReport.services(rounds));
+      out.accept(OverheadReport.services("master + agent + command, % of a core", rounds));
+      out.accept(
+          OverheadReport.services("  in the second half", OverheadReport.secondHalf(rounds)));
     }
     out.accept(
         String.format(

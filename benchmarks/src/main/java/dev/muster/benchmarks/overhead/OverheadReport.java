@@ -39,12 +39,13 @@ final class OverheadReport {
     var medians = new Pair(medianMs(rounds, Round::baseline), medianMs(rounds, Round::candidate));
     return List.of(
         row("mean step, ms", charged, stepLimit),
+        row("  in the second half", secondHalf(charged), NO_LIMIT),
         row("  by the clock alone", perStep(rounds, Side::seconds), NO_LIMIT),
         single("median step, ms", medians),
         row("CPU time a step, ms", perStep(rounds, Side::cpuSeconds), NO_LIMIT));
   }
 
-  static String services(List<Round> rounds) {
+  static String services(String name, List<Round> rounds) {
     var training =
         Ratio.of(
             rounds,
@@ -56,8 +57,8 @@ final class OverheadReport {
             round -> 100 * round.candidate().waiting().services(),
             round -> round.baseline().seconds());
     var larger = waiting.value() > training.value() ? waiting : training;
-    return "  master + agent + command, %% of a core: %s in its turns, %s between them; %s"
-        .formatted(training, waiting, verdict(larger, SERVICES_PERCENT));
+    return "  %s: %s in its turns, %s between them; %s"
+        .formatted(name, training, waiting, verdict(larger, SERVICES_PERCENT));
   }
 
   /** A peak is one reading, so it is judged without an interval. */
@@ -79,6 +80,11 @@ final class OverheadReport {
 
   String firstStep(String name, List<Pair> seconds) {
     return row(name, seconds, startLimit);
+  }
+
+  /** Shows whether a cost belongs to the start of a run, such as compiling in a JVM. */
+  static <T> List<T> secondHalf(List<T> rounds) {
+    return rounds.subList(rounds.size() / 2, rounds.size());
   }
 
   static String single(String name, Pair pair) {

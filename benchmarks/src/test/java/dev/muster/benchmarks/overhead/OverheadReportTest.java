@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import dev.muster.benchmarks.overhead.OverheadReport.Pair;
 import dev.muster.benchmarks.overhead.Round.Side;
 import java.util.List;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 
 class OverheadReportTest {
@@ -23,10 +24,11 @@ class OverheadReportTest {
     assertThat(squeezed(new OverheadReport(Workload.TRAINER).steps(rounds)))
         .containsExactly(
             "mean step, ms 1000.00 1125.00 1.125 1.125 1.01: missed",
+            "in the second half 1000.00 1125.00 1.125",
             "by the clock alone 1125.00 1000.00 0.889 0.889",
             "median step, ms 1125.00 1000.00 0.889",
             "CPU time a step, ms 2000.00 2250.00 1.125 1.125");
-    assertThat(OverheadReport.services(rounds))
+    assertThat(OverheadReport.services("JVMs", rounds))
         .endsWith("0.000 in its turns, 20.000 between them; 1.0: missed");
   }
 
@@ -36,6 +38,15 @@ class OverheadReportTest {
     var round = new Round(side(1, Cpu.NONE), side(1.02, Cpu.NONE), 2);
     assertThat(report.steps(List.of(round, round)).getFirst()).endsWith("1.03: met");
     assertThat(report.firstStep("s", List.of(new Pair(10, 20)))).endsWith("2.000");
+  }
+
+  @Test
+  void earlyCostCountsInTheMeanButNotInTheSecondHalf() {
+    var rounds =
+        Stream.of(2, 1).map(seconds -> new Round(side(1, Cpu.NONE), side(seconds, Cpu.NONE), 2));
+    var lines = squeezed(new OverheadReport(Workload.LOOP).steps(rounds.toList()));
+    assertThat(lines.get(0)).startsWith("mean step, ms 1000.00 1500.00");
+    assertThat(lines.get(1)).isEqualTo("in the second half 1000.00 1000.00 1.000");
   }
 
   @Test
