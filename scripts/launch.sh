@@ -60,10 +60,10 @@ prepare_drills() {
     echo "muster: preparation failed, so the simulator starts more slowly, see $kept/prepare.log" >&2
 }
 
-# As JavaCommand.SMALL, LATE_JIT and QUIET, which say why.
+# As JavaCommand.SMALL, EARLY_JIT and QUIET, which say why.
 small="-XX:+UseSerialGC -Xms64m -XX:NewSize=8m -XX:+UnlockDiagnosticVMOptions -XX:ArchiveRelocationMode=0"
 small="$small -XX:-BytecodeVerificationRemote -Djdk.reflect.useNativeAccessorOnly=true"
-late_jit="-XX:TieredStopAtLevel=1 -XX:Tier3InvocationThreshold=5000 -XX:Tier3MinInvocationThreshold=1000 -XX:Tier3CompileThreshold=15000"
+early_jit="-XX:TieredStopAtLevel=1 -XX:Tier3InvocationThreshold=32 -XX:Tier0InvokeNotifyFreqLog=5"
 small="$small -XX:+IgnoreUnrecognizedVMOptions -XX:AsyncDeflationInterval=60000 -XX:ServiceThreadCleanupInterval=60000"
 
 # Replaces this shell by the command.
@@ -93,7 +93,7 @@ launch() {
     exit 0 ;;
   master | agent) # lives long, small
     tiers=
-    [ "$1" = agent ] || tiers=$late_jit # agents encrypt: only the full compiler does that fast
+    [ "$1" = agent ] || tiers=$early_jit # agents encrypt: only the full compiler does that fast
     # shellcheck disable=SC2086
     set -- $small $tiers -Xmx256m -Dmuster.log.level=INFO @"$home/scripts/service.options" -cp "$classpath" dev.muster.cli.MusterCommand "$@" ;;
   drill) # weeks of a large cluster; the JVM's warnings stay out of stdout, which may be JSON
@@ -113,7 +113,7 @@ launch() {
     set -- $options @"$home/scripts/service.options" -cp "$classpath" dev.muster.cli.MusterCommand "$@" ;;
   *) # starts fast
     # shellcheck disable=SC2086
-    set -- $small $late_jit -Xmx128m @"$home/scripts/service.options" -cp "$classpath" dev.muster.cli.MusterCommand "$@" ;;
+    set -- $small $early_jit -Xmx128m @"$home/scripts/service.options" -cp "$classpath" dev.muster.cli.MusterCommand "$@" ;;
   esac
   if [ -f "$cache" ]; then
     set -- "-XX:AOTCache=$cache" -XX:AOTMode=auto "$@"

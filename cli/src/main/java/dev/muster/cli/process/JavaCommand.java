@@ -50,14 +50,11 @@ public final class JavaCommand {
           "-Djdk.reflect.useNativeAccessorOnly=true");
 
   /**
-   * By default a method is compiled after 200 calls, so heartbeats alone keep the compiler busy for
-   * minutes, at the expense of the ranks.
+   * By default a method is compiled after 256 calls, which takes heartbeats minutes. Until then
+   * they cost the ranks over twice as much.
    */
-  private static final List<String> LATE_JIT =
-      List.of(
-          "-XX:Tier3InvocationThreshold=5000",
-          "-XX:Tier3MinInvocationThreshold=1000",
-          "-XX:Tier3CompileThreshold=15000");
+  private static final List<String> EARLY_JIT =
+      List.of("-XX:Tier3InvocationThreshold=32", "-XX:Tier0InvokeNotifyFreqLog=5");
 
   /** Two threads of the JVM would wake five times a second. */
   private static final List<String> QUIET =
@@ -87,7 +84,7 @@ public final class JavaCommand {
   /** A master or an agent: lives long, is small, starts fast. */
   public static List<String> service(String... arguments) {
     var command = java("-XX:TieredStopAtLevel=1", SPEAKS);
-    command.addAll(LATE_JIT);
+    command.addAll(EARLY_JIT);
     return service(command, arguments);
   }
 
