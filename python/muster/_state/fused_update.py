@@ -12,7 +12,7 @@ from .sharded_optimizer import step_hooks
 
 # Fused SGD would be left with a momentum that is not initialized.
 SKIPPING = (torch.optim.Adam, torch.optim.AdamW)
-KNOWN_CODE = tuple(os.path.dirname(path) + os.sep for path in (torch.optim.__file__, os.path.dirname(__file__)))
+PACKAGE = os.path.dirname(os.path.dirname(__file__)) + os.sep
 
 
 class Condition(NamedTuple):
@@ -75,8 +75,9 @@ class FusedUpdate:
 
 def _is_known(step: Any) -> bool:
     """Whether the function and all that it wraps are PyTorch's or Muster's."""
+    folders = PACKAGE, os.path.dirname(torch.optim.__file__) + os.sep
     while step is not None:
-        if not (hasattr(step, "__code__") and step.__code__.co_filename.startswith(KNOWN_CODE)):
+        if not (hasattr(step, "__code__") and step.__code__.co_filename.startswith(folders)):
             return False
         step = getattr(step, "__wrapped__", None)
     return True
