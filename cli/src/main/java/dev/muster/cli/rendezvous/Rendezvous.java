@@ -148,7 +148,7 @@ public final class Rendezvous {
   /** Returns whether the next look is due at once. */
   private boolean step() {
     try {
-      var decision = participant.look(System.nanoTime(), status);
+      final var decision = participant.look(System.nanoTime(), status);
       var former = membership;
       membership = participant.membership().orElse(null);
       if (membership != null && (former == null || hasMoved(former, membership))) {

@@ -172,7 +172,7 @@ public final class SavePacing {
   private void choose(Effects<JobEvent> fx) {
     var cost = new Cost(blockedNs, risk.restartNs(), stepNs);
     var rate = risk.rate(Tier.MEMORY, fx.nowNs());
-    var choice = decide(cost, rate);
+    final var choice = decide(cost, rate);
     snapshotNs = blockedNs;
     if (hasBudget()) {
       longest = every; // all nodes have saved since it was ordered
