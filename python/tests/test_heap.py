@@ -59,6 +59,19 @@ def test_a_spare_does_nothing_for_a_small_model_or_during_a_recovery(tmp_path: P
     assert ranks(1, work) == [0]
 
 
+def test_the_gradients_of_a_small_model_are_faulted_in_once(tmp_path: Path) -> None:
+    def step() -> int:
+        before = faults()
+        gradients = [b"1" * (64 << 10) for _ in range(2000)]
+        return (faults() - before) // len(gradients)
+
+    def work(_: int) -> None:
+        trained(tmp_path, 1024)
+        assert [step() for _ in range(3)][1:] == [0, 0]
+
+    assert ranks(1, work) == [0]
+
+
 def test_a_spare_takes_no_memory_that_is_scarce(tmp_path: Path) -> None:
     trained(tmp_path, ELEMENTS)
     spare = heap.Heap(str(tmp_path))

@@ -1,4 +1,4 @@
-"""Keeps page faults out of the steps and the recovery of a large model on CPUs.
+"""Keeps page faults out of the steps of a model on CPUs, and out of the recovery of a large one.
 
 glibc returns freed gradients and buckets to the kernel, and faults them in again 4 KiB at a time. So the heap is not trimmed, and
 in a recovery it grows into address space that is marked for huge pages. A GPU's caching allocator needs no such help.
@@ -54,9 +54,11 @@ class Heap:
         self._model_bytes = sum(size_of(p) for p in map(stored, parameters) if p.device.type == "cpu")
         if self._model_bytes >= MODEL_BYTES_MIN and self._libc:
             self._stop_trimming()
+        elif self._model_bytes and self._libc:
+            self._stop_trimming(RESERVED_MODELS * MODEL_BYTES_MIN)
 
-    def _stop_trimming(self) -> None:
-        self._libc.mallopt(M_TRIM_THRESHOLD, -1)
+    def _stop_trimming(self, below_bytes: int = -1) -> None:
+        self._libc.mallopt(M_TRIM_THRESHOLD, below_bytes)
         self._libc.mallopt(M_MMAP_THRESHOLD, MAPPED_BYTES_MIN)
 
     def prepare(self, is_wanted: Callable[[float], bool]) -> None:

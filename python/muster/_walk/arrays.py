@@ -100,8 +100,6 @@ class Array(Node):
 
     def _differs(self, deep: bool) -> bool:
         array = self._array
-        if self._content is not None and self._content == _small_content(array):
-            return False
         before, self._version = self._version, version_of(array)
         is_written = before != self._version
         looks = deep or (is_written and not self._is_rewritten)
@@ -112,7 +110,13 @@ class Array(Node):
         self._is_rewritten |= is_written and not _is_quick(array)  # as DDP does with buffers, in each step
         return False
 
+    def _is_untouched(self) -> bool:
+        """The quick answer for most small tensors."""
+        return not self._has_moved and self._content is not None and self._content == _small_content(self._array)
+
     def changes(self, deep: bool) -> dict[Any, Any]:
+        if self._is_untouched():
+            return {}
         self._has_moved = self._has_moved or self._differs(deep)
         return {"": _alias(self._array)} if self._has_moved else {}
 
@@ -145,6 +149,8 @@ class Buffer(Array):
         now = self._buffers.get(self._name)
         if now is not self._array:
             self._array, self._has_moved = now, True
+        if self._is_untouched():
+            return {}
         if not is_array(now):
             return {"": None} if self._has_moved and now is None else {}
         return super().changes(deep)
