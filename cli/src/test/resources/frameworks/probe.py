@@ -10,6 +10,7 @@ import hashlib
 import json
 import os
 import signal
+import sys
 import time
 from pathlib import Path
 from typing import Any
@@ -39,7 +40,10 @@ def _has_spare() -> bool:
 
 
 def _trains() -> bool:
-    """Spares start only after the first step."""
+    """Spares start only after the first commit, which a gradient scaler can delay by several steps."""
+    overhead = sys.modules.get("muster._overhead.budget")
+    if overhead and overhead.budget._at_commit is None:
+        return False
     return Path("steps.log").exists() and Path("steps.log").read_text().count(f" {os.getpid()} ") > 1
 
 
