@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gc
 import json
 import multiprocessing
 import os
@@ -48,6 +49,7 @@ def test_ranks_get_what_accelerate_launch_gives_them(config: dict[str, Any], fla
     answer = taken(config, *flags)
     args = launch.launch_command_parser().parse_args(["--config_file", "a.yaml", "--main_process_port", "0", *flags, "train.py"])
     real = multiprocessing.get_context("fork").Process(target=launch.launch_command, args=(args,))
+    gc.collect()  # a fork lacks the threads of an earlier test's process group, and must not be the one to free it
     real.start()
     real.join()
     given = [compared(json.loads(file.read_text())) for file in Path().glob("*.json")]
