@@ -42,7 +42,7 @@ def _has_spare() -> bool:
 def _trains() -> bool:
     """Spares start only after the first commit, which a gradient scaler can delay by several steps."""
     overhead = sys.modules.get("muster._overhead.budget")
-    if overhead and overhead.budget._at_commit is None:
+    if overhead and overhead.budget._at_commit is None and os.environ["TORCHELASTIC_RESTART_COUNT"] == "0":
         return False
     return Path("steps.log").exists() and Path("steps.log").read_text().count(f" {os.getpid()} ") > 1
 
