@@ -18,6 +18,16 @@ SUBREAPER = 36
 MARK = "{:019d}"
 PATIENCE = 400  # seconds; a parent imports beside other tests
 
+# `sys.audit` checks its arguments only if there is a hook, up to Python 3.13.
+AUDITED = """
+import sys
+try:
+    sys.audit(0)
+    print(False)
+except TypeError:
+    print(sys.version_info < (3, 14))
+"""
+
 LOOK = """
 import json, os, sys, traceback
 import colorsys
@@ -232,6 +242,13 @@ class ParentTest(unittest.TestCase):
         self.assertLess(lines.index("import colorsys"), lines.index("import csv"))
         own = [line.split(" ", 2)[2] for line in lines if line.startswith("own ")]
         self.assertEqual(own, [str(script), str(self.own / "helper.py")])
+
+    def test_learning_runs_no_code_in_a_step(self) -> None:
+        learnt = self.write(self.folder / "learnt", "")
+        script = self.write(self.own / "step.py", AUDITED)
+        environment = self.agent.environment(f"learn:{learnt}", RANK="0")
+        self.assertEqual(subprocess.check_output([sys.executable, str(script)], env=environment, text=True), "False\n")
+        self.assertIn(str(script), learnt.read_text())
 
 
 if __name__ == "__main__":

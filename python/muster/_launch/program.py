@@ -78,8 +78,10 @@ class Program:
             else:
                 runpy.run_path(path, run_name="__main__")
             return
-        main: Any = types.ModuleType("__main__")
         loader = spec.loader if spec else importlib.machinery.SourceFileLoader("__main__", path)
+        located = ModuleSpec("__main__", loader, origin=path)
+        located.has_location = True  # so that preload learns of the file
+        main: Any = importlib.util.module_from_spec(located)
         vars(main).update(__file__=path, __spec__=spec, __loader__=loader, __builtins__=builtins, __annotations__={})
         vars(main).update(__package__=spec and spec.parent, __cached__=spec and spec.cached)
         _launcher.append(sys.modules["__main__"])

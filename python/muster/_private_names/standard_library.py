@@ -15,7 +15,7 @@ NAMES = (
     "_signal",
     "_socket",
     "_collections_abc",
-    "_frozen_importlib:_call_with_frames_removed",
+    "_frozen_importlib:_load_unlocked",
     *("_abc", "_csv"),  # their objects belong to a process
     "logging:_startTime",
     "random:_urandom",

@@ -1,4 +1,7 @@
-"""Writes down what a rank imports, for the parent of later ranks."""
+"""Writes down what a rank imports, for the parent of later ranks.
+
+It uses no audit hook. Python cannot remove one, and calls it for each `id()`, and so for each hash of a tensor.
+"""
 
 from __future__ import annotations
 
@@ -9,6 +12,7 @@ from muster_libraries import CORE, FRAMEWORKS, framework, package
 
 TYPE_CHECKING = False  # a script is to find no module loaded for our sake
 if TYPE_CHECKING:
+    from collections.abc import Callable
     from typing import Any
 
 LIBRARIES = ("/site-packages/", "/dist-packages/")
@@ -28,9 +32,8 @@ def place_of(file: str) -> str:
         return ""
 
 
-def writer(homes: tuple[str, ...]) -> str:
-    """Whose code changes the environment at this moment: `own`, `library`, or empty for the known libraries."""
-    frame: Any = sys._getframe(1).f_back
+def writer(frame: Any, homes: tuple[str, ...]) -> str:
+    """Whose code changes the environment in this frame: `own`, `library`, or empty for the known libraries."""
     while frame and not place_of(frame.f_code.co_filename):
         frame = frame.f_back
     if not frame or package(str(frame.f_globals.get("__name__"))) in CORE:
@@ -40,13 +43,18 @@ def writer(homes: tuple[str, ...]) -> str:
     return "own" if own and not any(mark in file for mark in LIBRARIES) else "library"
 
 
-def executed(frame: Any) -> str:
-    """The module whose code this frame of the import system runs. Lazy modules use `importlib`, which raises no `import` event."""
-    if not frame or frame.f_code.co_name != "_call_with_frames_removed":  # no frame runs the script itself
-        return ""
-    names = frame.f_locals["args"][-1]
-    name = names.get("__name__", "") if isinstance(names, dict) else ""
-    return name if name in sys.modules else ""
+def on_module(action: Callable[[Any, Any], None]) -> None:
+    """Calls the action with the spec and the current frame before the code of a module's file runs.
+
+    Python reads `ModuleSpec.cached` then, whatever the finder and the loader. A wrapped loader would show in tracebacks."""
+    kind: Any = type(sys.__spec__)
+    plain = kind.cached
+
+    def cached(spec: Any) -> object:
+        action(spec, sys._getframe().f_back)
+        return plain.fget(spec)
+
+    kind.cached = property(cached, plain.fset)
 
 
 def importers() -> list[str]:
@@ -70,10 +78,11 @@ def clearing(frame: Any) -> bool:
 
 
 def begin(path: str) -> None:
-    """From now on a line is added for each module that is looked for, in that order, for each environment variable that is
+    """From now on a line is added for each module that is imported, in that order, for each environment variable that is
     changed, for each folder that is inserted into `sys.path`, and for each library that is the first to import a framework."""
     main = os.getpid()
     told: set[str] = set()
+    files = {os.path.join(os.path.dirname(__file__), "sitecustomize.py")}  # it imports the user's
     getpid, open_file, write, close = os.getpid, os.open, os.write, os.close  # also while Python ends
     flags = os.O_WRONLY | os.O_APPEND | os.O_CLOEXEC
 
@@ -84,22 +93,33 @@ def begin(path: str) -> None:
     cleared: dict[bytes, bytes | None] = {}  # what `os.environ.clear` has removed
     last = "-"  # the module that was imported last
 
-    def note(event: str, arguments: tuple[Any, ...]) -> None:
-        if event not in {"import", "exec", "os.putenv", "os.unsetenv"}:  # each `id` is an event, for the life of the process
-            return
-        if event == "import":
-            note_import(arguments[0])
-        elif event == "exec" and hasattr(arguments[0], "co_filename"):
-            place = place_of(arguments[0].co_filename)
-            if place:
-                note_import(executed(sys._getframe().f_back))
-            tell(place)
-        elif event == "os.unsetenv" and clearing(sys._getframe(1)):
-            cleared[arguments[0]] = os.environb.get(arguments[0])
-        elif event == "os.putenv" and cleared.pop(arguments[0], None) == arguments[1]:
-            pass  # Accelerate and `mock.patch.dict` empty the environment and restore it
-        elif event in ("os.putenv", "os.unsetenv"):
-            note_variable(os.fsdecode(arguments[0]), writer(homes))
+    plain_putenv, plain_unsetenv = os.putenv, os.unsetenv
+
+    def note_module(spec: Any, frame: Any) -> None:
+        is_imported = False  # else it runs as `__main__`, or was loaded by its path
+        while frame and frame.f_code.co_filename.startswith("<frozen importlib"):
+            is_imported = is_imported or frame.f_code.co_name == "_load_unlocked"
+            frame = frame.f_back
+        note_file(frame.f_code.co_filename if frame else "")  # `runpy.run_path` runs a file without a spec
+        note_import(spec.name if is_imported else "")
+        note_file(str(spec.origin))
+
+    def note_file(file: str) -> None:
+        if file not in files:
+            files.add(file)
+            tell(place_of(file))
+
+    def putenv(name: Any, value: Any) -> None:
+        plain_putenv(name, value)
+        if cleared.pop(os.fsencode(name), None) != value:  # Accelerate and `mock.patch.dict` empty the environment and restore it
+            note_variable(os.fsdecode(name), writer(sys._getframe().f_back, homes))
+
+    def unsetenv(name: Any) -> None:
+        plain_unsetenv(name)
+        if clearing(sys._getframe().f_back):
+            cleared[os.fsencode(name)] = os.environb.get(os.fsencode(name))
+        else:
+            note_variable(os.fsdecode(name), writer(sys._getframe().f_back, homes))
 
     def note_import(name: str) -> None:
         nonlocal last
@@ -138,4 +158,7 @@ def begin(path: str) -> None:
         finally:
             close(file)
 
-    sys.addaudithook(note)
+    note_file(sys.argv[0])
+    on_module(note_module)
+    for holder in (os, os.environ) if sys.version_info < (3, 9) else (os,):
+        vars(holder).update(putenv=putenv, unsetenv=unsetenv)
