@@ -227,15 +227,14 @@ class Run:
         self._replicas.restored(self.state)
         self._gate.watch_backward()
         self._tell_restored()
-        if self._agent and self.step and self.world_size > 1 and not self.sharded:
+        if self._agent and self.world_size > 1 and not self.sharded:
             self._undo_ddp_sync()
             self._undo_ddp_sync = ddp_sync.skip_equal_parameters(list(self.state.models().values()))
 
     def script_saves(self):
-        """Called by all ranks. The loss of a state without a replica must not cost more steps than a restart from the script's own
+        """Called by all ranks. The loss of a shard, or of all replicas, must not cost more steps than a restart from the script's own
         checkpoint would, so the next commit gets a snapshot."""
-        if self.sharded or self.world_size == 1:
-            self.extra_snapshot = self.step + 1
+        self.extra_snapshot = self.step + 1
 
     def can_roll_back(self):
         """To a snapshot, if the state of this step turns out to be incomplete."""
