@@ -112,9 +112,7 @@ final class PeersChart {
 
   private void points(List<PeerResult> results) {
     var taken = new ArrayList<Box>();
-    results.forEach(result ->
-        taken.add(
-            new Box(across(result.step().value()) - 5, time.at(result.recoverySeconds()), 10)));
+    results.forEach(result -> taken.add(mark(result)));
     for (var result : results) {
       var step = result.step();
       double x = across(step.value());
@@ -133,7 +131,7 @@ final class PeersChart {
               result.contender().label,
               result.recoverySeconds(),
               result.hasEqualWeights() ? "" : ", other weights");
-      var box = place(x, y, LETTER * label.length(), taken);
+      var box = place(x, mark(result), LETTER * label.length(), taken);
       taken.add(box);
       add(
           "<text x='%.1f' y='%.1f' font-weight='bold' fill='%s'>%s</text>",
@@ -141,8 +139,22 @@ final class PeersChart {
     }
   }
 
-  /** Finds the nearest free room above or below a point. */
-  private static Box place(double x, double y, double width, List<Box> taken) {
+  /** Returns the room of a point with its interval. */
+  private Box mark(PeerResult result) {
+    var step = result.step();
+    double margin = Double.isFinite(step.margin()) ? step.margin() : 0;
+    double left = across(step.value() - margin) - 5;
+    return new Box(
+        left, time.at(result.recoverySeconds()), across(step.value() + margin) + 5 - left);
+  }
+
+  /** Finds free room after a point's interval, or else the nearest above or below the point. */
+  private static Box place(double x, Box mark, double width, List<Box> taken) {
+    double y = mark.middle();
+    var after = new Box(mark.left() + mark.width(), y, width);
+    if (after.left() + width <= PANEL && taken.stream().noneMatch(after::overlaps)) {
+      return after;
+    }
     for (int distance = LINE; ; distance += LINE) {
       for (double left : new double[] {x - width / 2, x, x - width}) {
         for (double middle : new double[] {y - distance, y + distance}) {
