@@ -24,8 +24,8 @@ import java.util.Optional;
  * torchrun for plain commands. What the job sets itself wins. One thread.
  */
 final class WorkerEnvironment {
-  private static final int FIRST_PORT = 20_000;
-  private static final int PORTS = 10_000;
+  static final int FIRST_PORT = 20_000;
+  static final int PORTS = 10_000;
 
   private static final String PYTHON_PATH = "PYTHONPATH";
   private static final String HASH_SEED = "PYTHONHASHSEED";

@@ -99,6 +99,7 @@ final class WorkerProcesses implements AutoCloseable {
     boolean ending; // one end is enough, the early one or the exit notice
     Watch watch;
     StallProbe stalls;
+    DeepSpeedBuffers buffers;
     Runnable end; // what to tell once its connection is read to the end
     Path logs; // where its last words are
     long oomKillsAtLaunch;
@@ -269,8 +270,10 @@ final class WorkerProcesses implements AutoCloseable {
               id, "cannot make control page: file=" + pages.file(id) + " cause=" + e));
       return;
     }
+    worker.buffers = new DeepSpeedBuffers(spec.environment());
     running.put(id, worker);
     if (a.place() != null) {
+      worker.buffers.expect(a.place().rank());
       ranked(id, a.place().rank(), a.place().localRank());
       states.plain(id, a.place().localRank());
     }
@@ -398,6 +401,9 @@ final class WorkerProcesses implements AutoCloseable {
       ranked(id, form.rank(), form.localRank());
     }
     Running process = running.get(id);
+    if (message instanceof ToWorker.Form form && process != null) {
+      process.buffers.expect(form);
+    }
     if (message instanceof ToWorker.Stop && process != null) {
       synchronized (process) {
         process.speaks = false;
@@ -470,6 +476,7 @@ final class WorkerProcesses implements AutoCloseable {
   public void close() throws IOException {
     server.close();
     access.close();
+    running.values().forEach(worker -> worker.buffers.remove());
     for (WorkerId id : List.copyOf(running.keySet())) {
       pages.remove(id);
     }
@@ -607,6 +614,7 @@ final class WorkerProcesses implements AutoCloseable {
         LOG.warn("cannot remove control page: worker={}", id, e);
         return 0;
       } finally {
+        worker.buffers.remove();
         states.ended(id);
         priority.ended(id);
         running.remove(id); // last: whoever closes takes the folder along, and looks here before
