@@ -5,7 +5,9 @@ from __future__ import annotations
 import gc
 import importlib
 import importlib.util
+import os
 import random
+import sys
 from collections.abc import Callable, Collection, Iterable, Mapping
 from typing import Any
 
@@ -20,6 +22,7 @@ from .rank_reads import RankReads
 from .record import Outcome, Place, Tie
 
 SEED = "the random seed"
+LOCAL_RANK = "${local_rank}"
 
 
 class Prelude:
@@ -36,6 +39,7 @@ class Prelude:
         self._on_backward = on_backward
         self._frozen = False
         self._seed = _seed_generators(place.rank)
+        self._argument_ties = _fill_in_local_rank()
         self._reads = RankReads(self.patches, adapted)
         self.patches.wrap(torch.autograd, "backward", self._backward)
         self.patches.wrap(torch.nn.parallel.DistributedDataParallel, "__init__", self._wrap_in_ddp)
@@ -55,7 +59,8 @@ class Prelude:
         self.patches.close()
         seed = torch.initial_seed()
         digests = {SEED: digest(None if seed == self._seed else seed), **{name: digest(value) for name, value in inputs.items()}}
-        outcome = Outcome({**self._reads.ties(), **ties}, digests, digest(Defaults(torch.device("cpu")).state_dict()))
+        ties = {**self._argument_ties, **self._reads.ties(), **ties}
+        outcome = Outcome(ties, digests, digest(Defaults(torch.device("cpu")).state_dict()))
         self._freeze()
         return outcome
 
@@ -74,6 +79,14 @@ class Prelude:
             self._frozen = True
             gc.collect()
             garbage_collection.keep()
+
+
+def _fill_in_local_rank() -> dict[Tie, str]:
+    """Expands torchrun's macro in the script's arguments. What the script does with the number cannot be watched."""
+    if not any(LOCAL_RANK in word for word in sys.argv[1:]):
+        return {}
+    sys.argv[1:] = [word.replace(LOCAL_RANK, os.environ["LOCAL_RANK"]) for word in sys.argv[1:]]
+    return {Tie.RANK: "the script gets its local rank as an argument"}
 
 
 def _seed_generators(rank: int) -> int:

@@ -26,7 +26,7 @@ import picocli.CommandLine.Spec;
       "",
       "Examples:",
       "  PATH=$(muster shims):$PATH ./run_train.sh",
-      "  PATH=$(muster shims --elastic):$PATH llamafactory-cli train sft.yaml"
+      "  PATH=$(muster shims --elastic):$PATH make train"
     })
 final class ShimsCommand implements Callable<Integer> {
   private static final String USE = "PATH=$(muster shims):$PATH PROGRAM";

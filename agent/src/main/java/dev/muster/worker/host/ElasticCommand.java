@@ -16,7 +16,7 @@ import java.util.regex.Pattern;
  * Puts the Python module {@code muster._launch} in front of a script that runs under {@code
  * --elastic} without calling {@code muster.elastic}. That module makes it a managed worker.
  */
-final class ElasticCommand {
+public final class ElasticCommand {
   private static final List<String> LAUNCHER = List.of("-m", "muster._launch");
   private static final int SOURCE_BYTES_MAX = 4 << 20;
   private static final Pattern INTERPRETER = Pattern.compile("(.*/)?python[0-9.]*[a-z]*");
@@ -32,7 +32,7 @@ final class ElasticCommand {
   private ElasticCommand() {}
 
   /** Returns the command with the launcher; empty if it is to be started as it stands. */
-  static Optional<List<String>> launched(List<String> command) {
+  public static Optional<List<String>> launched(List<String> command) {
     var words = new ArrayList<>(command);
     if (!INTERPRETER.matcher(words.getFirst()).matches() && !addInterpreter(words)) {
       return Optional.empty();

@@ -1,14 +1,5 @@
 package dev.muster.cli.launchers;
 
-import com.fasterxml.jackson.databind.JsonNode;
-import com.fasterxml.jackson.databind.ObjectMapper;
-import dev.muster.cli.UserError;
-import dev.muster.cli.torchrun.PythonClient;
-import java.io.File;
-import java.io.IOException;
-import java.lang.ProcessBuilder.Redirect;
-import java.nio.charset.StandardCharsets;
-import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
@@ -19,8 +10,6 @@ import java.util.regex.Pattern;
  * each release, so the installed Accelerate reads the line, in {@code read_accelerate.py}.
  */
 final class AccelerateLine implements Launcher {
-  private static final String READER = "muster/_launchers/read_accelerate.py";
-
   private static final Pattern MARKS =
       Pattern.compile(
           "--(config-file|cpu|tpu|multi-gpu|gpu-ids|mixed-precision|machine-rank|same-network"
@@ -60,10 +49,9 @@ final class AccelerateLine implements Launcher {
 
   @Override
   public Launch read(Request request) {
-    var answer = ask(request);
-    if (answer.has("refusal")) {
-      throw UserError.usage(answer.get("refusal").asText());
-    }
+    var answer =
+        new PythonReader("Accelerate", "read_accelerate.py", environment)
+            .ask(request, "" + request.ranks());
     var launch = new Launch();
     answer.get("flags").forEachEntry((name, value) -> launch.flags.put(name, value.textValue()));
     answer
@@ -76,37 +64,5 @@ final class AccelerateLine implements Launcher {
     launch.command.addAll(
         words.subList(words.size() - answer.get("arguments").asInt(), words.size()));
     return launch;
-  }
-
-  /** Runs the reader. Its answer is the last line of its output, after what imports print. */
-  private JsonNode ask(Request request) {
-    var reader =
-        PythonClient.folder(System.getProperty("muster.home"))
-            .orElseThrow(() ->
-                UserError.failed("this installation lacks Muster's Python package; reinstall it"))
-            .resolve(READER);
-    var command =
-        new ArrayList<>(List.of(request.python(), reader.toString(), "" + request.ranks()));
-    command.addAll(request.words());
-    var builder =
-        new ProcessBuilder(command)
-            .redirectInput(new File("/dev/null"))
-            .redirectError(Redirect.INHERIT);
-    builder.environment().putAll(environment);
-    try {
-      var process = builder.start();
-      var output = new String(process.getInputStream().readAllBytes(), StandardCharsets.UTF_8);
-      int code = process.onExit().join().exitValue();
-      if (code != 0 || output.isBlank()) {
-        throw UserError.failed(
-            "Accelerate could not read its line: python=%s exitCode=%d; its error is above"
-                .formatted(request.python(), code));
-      }
-      return new ObjectMapper().readTree(output.strip().lines().toList().getLast());
-    } catch (IOException e) {
-      throw UserError.usage(
-          "cannot ask Accelerate: python=%s cause=%s; set PYTHON_EXEC to a Python that has it"
-              .formatted(request.python(), e.getMessage()));
-    }
   }
 }

@@ -6,6 +6,7 @@ import dev.muster.cli.UserError;
 import dev.muster.cli.ssh.SshFlags;
 import dev.muster.cli.torchrun.PythonClient;
 import dev.muster.protocol.job.UserPath;
+import dev.muster.worker.host.ElasticCommand;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
@@ -118,11 +119,10 @@ final class DeepSpeedLine implements Launcher {
     }
     launch.command.add(flags.command().getFirst());
     if (!flags.given("--no-local-rank")) {
-      if (managed) {
+      if (managed && !startsWithRank(flags)) {
         throw UserError.usage(
-            "deepspeed passes --local_rank to the script, but with --elastic a process starts"
-                + " before it has a rank; leave out --elastic, or add --no_local_rank if the"
-                + " script reads LOCAL_RANK");
+            "deepspeed passes --local_rank, but a program that calls muster.elastic or is no Python"
+                + " script starts before it has a rank; add --no_local_rank");
       }
       launch.command.add("--local_rank=${local_rank}");
     }
@@ -135,6 +135,13 @@ final class DeepSpeedLine implements Launcher {
         launch.flags.put(name, null);
       }
     }
+  }
+
+  /** Muster's launcher starts an unchanged script once it has a rank, and fills in the macro. */
+  private static boolean startsWithRank(DeepSpeedFlags flags) {
+    var program = flags.command().getFirst();
+    var command = flags.given(Launch.NO_PYTHON) ? List.of(program) : List.of("python", program);
+    return ElasticCommand.launched(command).isPresent();
   }
 
   /** Returns the hosts that are listed. Scripts pass /dev/null or nothing to list none. */

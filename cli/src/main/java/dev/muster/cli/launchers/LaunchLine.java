@@ -9,6 +9,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 import java.util.function.Consumer;
+import java.util.stream.Stream;
 import picocli.CommandLine.Model.CommandSpec;
 import picocli.CommandLine.Model.OptionSpec;
 
@@ -63,7 +64,12 @@ public final class LaunchLine {
     }
     var command = words.subList(words.get(next).equals("--") ? next + 1 : next, words.size());
     boolean module = find(own, "-m", Launch.MODULE).isPresent();
-    return launchers.stream()
+    if (!module && TorchrunLine.isModule(command)) {
+      var python = environment.getOrDefault("PYTHON_EXEC", command.getFirst());
+      var theirs = command.subList(command.indexOf(TorchrunLine.MODULE) + 1, command.size());
+      return rewritten(new TorchrunLine(run, environment), python, perNode(own), theirs);
+    }
+    return Stream.concat(launchers.stream(), FrontEndLine.of(command, run, environment))
         .filter(launcher -> !module && starts(launcher, command))
         .findFirst()
         .map(launcher -> nested(launcher, own, command))
@@ -89,13 +95,20 @@ public final class LaunchLine {
         && command.subList(1, program.size()).equals(program.subList(1, program.size()));
   }
 
-  /** The launcher is the command. One copy of it per node leaves the number of ranks to it. */
+  /** The launcher is the command. */
   private List<String> nested(Launcher launcher, List<Flag> own, List<String> command) {
-    own.removeIf(flag -> flag.name().equals(Launch.NO_PYTHON));
-    own.removeIf(
-        flag -> Set.of(Launch.RANKS, WORKERS).contains(flag.name()) && "1".equals(flag.value()));
     var theirs = command.subList(launcher.program().size(), command.size());
-    return rewritten(launcher, command.getFirst(), own, theirs);
+    var python = Interpreter.of(command.getFirst(), environment);
+    return rewritten(launcher, python, perNode(own), theirs);
+  }
+
+  /** One copy of a launcher per node leaves the number of ranks to it. */
+  private static List<Flag> perNode(List<Flag> own) {
+    var counts = Set.of(Launch.RANKS, WORKERS);
+    return own.stream()
+        .filter(flag -> !flag.name().equals(Launch.NO_PYTHON))
+        .filter(flag -> !(counts.contains(flag.name()) && "1".equals(flag.value())))
+        .toList();
   }
 
   /** The launcher's flags stand among Muster's. */
@@ -120,12 +133,11 @@ public final class LaunchLine {
     }
     boolean delimiter = next < words.size() && words.get(next).equals("--");
     theirs.addAll(words.subList(delimiter ? next + 1 : next, words.size()));
-    return rewritten(launcher, null, own, theirs);
+    return rewritten(launcher, Interpreter.of(null, environment), own, theirs);
   }
 
   private List<String> rewritten(
-      Launcher launcher, String program, List<Flag> own, List<String> theirs) {
-    var python = Interpreter.of(program, environment);
+      Launcher launcher, String python, List<Flag> own, List<String> theirs) {
     var count = find(own, Launch.RANKS).or(() -> find(own, WORKERS));
     int ranks =
         count.map(Flag::value).filter(n -> n.matches("\\d{1,6}")).map(Integer::parseInt).orElse(0);
@@ -164,7 +176,14 @@ public final class LaunchLine {
                       ? "list them in a --hostfile after the word deepspeed"
                       : "set --num_machines and --main_process_ip"));
     }
-    if (launcher instanceof TorchrunLine && !launch.ranksTyped) {
+    if (launcher instanceof FrontEndLine frontEnd) {
+      if (oneNode && frontEnd.fixesWorldSize()) {
+        throw UserError.usage(
+            "the line of fabric run does not know Muster's hosts; set --num-nodes");
+      }
+      launch.flags.keySet().removeAll(FrontEndLine.RENDEZVOUS);
+    }
+    if (!(launcher instanceof AccelerateLine) && !launch.ranksTyped) {
       launch.flags.remove(Launch.RANKS);
     }
   }

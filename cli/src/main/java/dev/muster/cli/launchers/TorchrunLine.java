@@ -14,12 +14,22 @@ import picocli.CommandLine.Model.OptionSpec;
  * abbreviated, repeated or empty, starts one rank by default, and runs any file with Python.
  */
 final class TorchrunLine implements Launcher {
+  static final String MODULE = "torch.distributed.run";
+
   private final CommandSpec run;
   private final Map<String, String> environment;
 
   TorchrunLine(CommandSpec run, Map<String, String> environment) {
     this.run = run;
     this.environment = environment;
+  }
+
+  /** Returns whether the command is {@code python -m torch.distributed.run}. */
+  static boolean isModule(List<String> command) {
+    int module = command.indexOf(MODULE);
+    return module > 1
+        && command.getFirst().matches("(.*/)?python[\\d.]*")
+        && String.join(" ", command.subList(1, module)).matches("(-u )?-m");
   }
 
   @Override

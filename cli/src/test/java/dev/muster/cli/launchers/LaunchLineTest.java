@@ -42,6 +42,8 @@ class LaunchLineTest {
         "--role deepspeed train.py",
         "-m deepspeed",
         "accelerate env",
+        "trl env",
+        "python t.py -m torch.distributed.run",
         "./not-torchrun x"
       })
   void givenNoLauncher_whenTranslated_thenTheLineStays(String line) {
@@ -101,6 +103,73 @@ class LaunchLineTest {
   }
 
   @Test
+  void givenDeepSpeedUnderElastic_whenTranslated_thenOnlyUnchangedScriptsGetTheLocalRank()
+      throws IOException {
+    assertThat(translated("--elastic deepspeed --num_gpus 2 t.py a"))
+        .endsWith("--elastic -- t.py --local_rank=${local_rank} a");
+    var script = Files.writeString(temp.resolve("t.py"), "import muster\nmuster.elastic(train)\n");
+    assertThatThrownBy(() -> translated("--elastic deepspeed " + script))
+        .hasMessageContaining("add --no_local_rank");
+  }
+
+  @Test
+  void givenTorchrunAsModule_whenTranslated_thenItsPythonRunsTheScript() {
+    assertThat(translated("--elastic /env/python3.11 -u -m torch.distributed.run --nproc 2 -m t"))
+        .isEqualTo("--nproc-per-node=2 --module --interpreter=/env/python3.11 --elastic -- t");
+  }
+
+  /** Installs a front end whose main function has these statements. */
+  private void install(String name, String statements) throws IOException {
+    Files.writeString(
+        Files.createDirectories(temp.resolve("front-1.dist-info")).resolve("entry_points.txt"),
+        "[console_scripts]\n" + name + " = front:main\n");
+    Files.writeString(
+        Files.createDirectories(temp.resolve("front")).resolve("__init__.py"),
+        "import os, subprocess, sys\ndef main():\n" + statements.indent(4));
+    environment.put("PYTHONPATH", temp.toString());
+  }
+
+  @Test
+  void givenFrontEndThatStartsPython_whenTranslated_thenItsScriptRunsWithOrWithoutTorchrun()
+      throws IOException {
+    install(
+        "swift",
+        """
+        subprocess.run([sys.executable, "-c", "print('a query')"])
+        ranks = os.getenv("NPROC_PER_NODE")
+        launcher = ["-m", "torch.distributed.run", "--nproc_per_node", ranks] if ranks else []
+        subprocess.run([sys.executable, *launcher, __file__, *sys.argv[2:]])
+        """);
+    var script = " -- " + temp.resolve("front/__init__.py") + " --model m";
+    assertThat(translated("swift sft --model m"))
+        .isEqualTo("--nproc-per-node=1 --interpreter=python3" + script);
+    environment.put("NPROC_PER_NODE", "4");
+    assertThat(translated("--elastic swift sft --model m"))
+        .isEqualTo("--nproc-per-node=4 --interpreter=python3 --elastic" + script);
+    assertThatThrownBy(() -> translated("--nproc-per-node 2 swift sft"))
+        .hasMessageContaining("contradicts the line of swift sft");
+  }
+
+  @Test
+  void givenFrontEndThatCountsGpus_whenTranslated_thenMustersFlagsWinAndItsVariablesStay()
+      throws IOException {
+    install(
+        "llamafactory-cli",
+        """
+        line = "torchrun --nnodes 1 --node_rank 0 --nproc_per_node 8 --master_port 1 l.py"
+        if os.getenv("FORCE_TORCHRUN") and sys.argv[2:]:
+            subprocess.run(line.split() + sys.argv[2:], env={**os.environ, "ADDED": "1"})
+        """);
+    assertThat(translated("--nproc-per-node 2 llamafactory-cli train a.yaml"))
+        .isEqualTo("--interpreter=python3 ADDED=1 --nproc-per-node 2 -- l.py a.yaml");
+    assertThat(translated("--hosts a,b llamafactory-cli train a.yaml"))
+        .isEqualTo("--interpreter=python3 ADDED=1 --hosts a,b -- l.py a.yaml");
+    assertThatThrownBy(() -> translated("llamafactory-cli train"))
+        .hasMessageContaining("ended without calling a launcher");
+    assertThatThrownBy(() -> translated("lmf train")).hasMessageContaining("lmf is not installed");
+  }
+
+  @Test
   void givenVisibleGpus_whenDeepSpeedChoosesGpus_thenOnlyNamedSlotsReplaceThem() {
     environment.put("CUDA_VISIBLE_DEVICES", "2,3");
     assertThat(translated("--num_gpus 2 t.py")).doesNotContain("CUDA_VISIBLE_DEVICES");
@@ -127,7 +196,7 @@ class LaunchLineTest {
         "-H /no/such/hostfile t.py                 | cannot read the hostfile",
         "--hosts a,b deepspeed t.py                | after the word deepspeed",
         "--autotuning run t.py                     | tune with deepspeed itself",
-        "--elastic deepspeed --num_gpus 2 t.py     | add --no_local_rank",
+        "--elastic deepspeed --no_python /bin/sh   | add --no_local_rank",
       })
   void givenWhatCannotBeTaken_whenTranslated_thenTheErrorSaysWhatToDo(String line, String advice) {
     assertThatThrownBy(() -> translated(line))

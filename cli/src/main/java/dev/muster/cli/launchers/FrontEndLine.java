@@ -1,0 +1,82 @@
+package dev.muster.cli.launchers;
+
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.stream.Stream;
+import picocli.CommandLine.Model.CommandSpec;
+
+/**
+ * A line of a front end, such as {@code trl sft}: a program that ends by calling a launcher. In
+ * {@code read_front_end.py} it runs up to that call, which is then read as if it had been typed.
+ */
+record FrontEndLine(List<String> program, CommandSpec run, Map<String, String> environment)
+    implements Launcher {
+  /** The programs, each with its commands that train. */
+  private static final Map<String, List<String>> KNOWN =
+      Map.of(
+          "trl", List.of("sft", "dpo", "grpo", "kto", "reward", "rloo", "distillation"),
+          "swift", List.of("sft", "pt", "rlhf"),
+          "fabric", List.of("run"),
+          "llamafactory-cli", List.of("train"),
+          "lmf", List.of("train"));
+
+  /** Front ends pass these even if the user has set none of them. */
+  static final Set<String> RENDEZVOUS =
+      Set.of(Launch.NODES, "--node-rank", "--master-addr", "--master-port");
+
+  /** Returns the front end that a command starts, if any. */
+  static Stream<Launcher> of(
+      List<String> command, CommandSpec run, Map<String, String> environment) {
+    if (command.size() < 2) {
+      return Stream.empty();
+    }
+    var name = command.getFirst().substring(command.getFirst().lastIndexOf('/') + 1);
+    return KNOWN.getOrDefault(name, List.of()).contains(command.get(1))
+        ? Stream.of(new FrontEndLine(List.of(name, command.get(1)), run, environment))
+        : Stream.empty();
+  }
+
+  /** Its flags never stand among Muster's. */
+  @Override
+  public boolean takesValue(String flag) {
+    return false;
+  }
+
+  /** Returns whether its ranks insist on the world size of its own line. */
+  boolean fixesWorldSize() {
+    return program.getFirst().equals("fabric");
+  }
+
+  @Override
+  public Launch read(Request request) {
+    var answer =
+        new PythonReader(program.getFirst(), "read_front_end.py", environment)
+            .ask(request, program.toArray(String[]::new));
+    var added = new HashMap<String, String>();
+    answer.get("environment").forEachEntry((name, value) -> added.put(name, value.asText()));
+    var theirs = new HashMap<>(environment);
+    theirs.putAll(added);
+    var launcher =
+        answer.get("launcher").asText().equals("accelerate")
+            ? new AccelerateLine(theirs)
+            : new TorchrunLine(run, theirs);
+    var words = answer.get("words").valueStream().map(word -> word.asText()).toList();
+    var launch =
+        launcher.read(new Request(words, request.python(), request.ranks(), request.managed()));
+    added.forEach(launch.environment::putIfAbsent);
+    launch.ranksTyped &= fixesWorldSize() || namesRanks(request.words());
+    if ("1".equals(launch.flags.get(Launch.NODES))) {
+      launch.flags.keySet().removeAll(RENDEZVOUS);
+    }
+    launch.flags.replace(Launch.RANKS, "0", "1"); // LLaMA-Factory has found no GPU
+    return launch;
+  }
+
+  /** Otherwise the front end has only counted this machine's GPUs. */
+  private boolean namesRanks(List<String> words) {
+    return environment.containsKey("NPROC_PER_NODE")
+        || words.stream().anyMatch(word -> word.matches("--(nproc|num[-_]processes).*"));
+  }
+}
