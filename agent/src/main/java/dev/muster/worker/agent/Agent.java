@@ -263,6 +263,7 @@ public final class Agent implements Core<AgentEvent> {
       crew.all().stream()
           .filter(w -> w.finished() != null)
           .forEach(w -> link.tell(w.finished(), fx));
+      checkpoints.welcomed(fx);
       joining.repeatMilestones(fx);
       revoking.resynchronise(fx);
       hangs.reportAgain();
@@ -371,6 +372,7 @@ public final class Agent implements Core<AgentEvent> {
         lost(worker, "trainer failed", fx);
       }
       case FromWorker.Finished m -> finished(worker, m, fx);
+      case FromWorker.SavesFiles m -> checkpoints.savesFiles(m, fx);
       case FromWorker.Estimate m -> checkpoints.estimated(worker, m, fx);
       case FromWorker.Keep _,
           FromWorker.Reserve _,

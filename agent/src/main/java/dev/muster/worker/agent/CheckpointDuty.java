@@ -46,6 +46,7 @@ final class CheckpointDuty {
   private LocalGroup group; // null when none is active
   private List<ToAgent.Peer> receivers = List.of();
   private boolean sharded;
+  private ToMaster.SavesFiles files; // the newest report; null: none
   private final Set<WorkerId> unable = new TreeSet<>(); // whose newest save failed
   private int saves; // of the first saver, in this generation
   private boolean swept; // copies of earlier generations, in this one
@@ -60,8 +61,32 @@ final class CheckpointDuty {
     sharded |= ready.sharded();
   }
 
+  /** Each rank of a script that is restarted as a whole says so, before its first snapshot. */
+  void savesFiles(FromWorker.SavesFiles m, Effects<AgentEvent> fx) {
+    var report =
+        new ToMaster.SavesFiles(
+            node,
+            new Generation(m.generation()),
+            m.step(),
+            m.worldSizes(),
+            m.reason(),
+            m.durable());
+    if (!report.equals(files) && (group == null || current(m.generation()))) {
+      files = report;
+      link.tell(report, fx);
+    }
+  }
+
+  /** The master may be a new one. */
+  void welcomed(Effects<AgentEvent> fx) {
+    if (files != null) {
+      link.tell(files, fx);
+    }
+  }
+
   void entered(LocalGroup next) {
     ended();
+    files = null;
     group = next;
     saved.clear();
     costs.forget();
@@ -79,7 +104,7 @@ final class CheckpointDuty {
 
   /** How often this local member saves; 0: never. */
   int saveEvery(int localRank) {
-    return sharded || localRank == 0 ? group.start().saveEvery() : 0;
+    return sharded() || localRank == 0 ? group.start().saveEvery() : 0;
   }
 
   /** Whether this node's memory has what a member holds, from when its group trained. */
@@ -88,7 +113,7 @@ final class CheckpointDuty {
   }
 
   boolean sharded() {
-    return sharded;
+    return sharded || files != null;
   }
 
   /**
@@ -104,15 +129,15 @@ final class CheckpointDuty {
 
   /** Whether the nodes share no storage, so that a snapshot is the only shard of its checkpoint. */
   private boolean keepsWhole(LocalGroup of) {
-    return !sharded && !of.start().keepers().isEmpty();
+    return !sharded() && !of.start().keepers().isEmpty();
   }
 
   int shard(Member member) {
-    return sharded ? member.rank() : place(group).shard();
+    return sharded() ? member.rank() : place(group).shard();
   }
 
   int shards() {
-    return sharded ? group.worldSize() : place(group).shards();
+    return sharded() ? group.worldSize() : place(group).shards();
   }
 
   void saved(WorkerId worker, FromWorker.Saved message, Effects<AgentEvent> fx) {
@@ -281,7 +306,7 @@ final class CheckpointDuty {
   private List<WorkerId> savers() {
     var savers = new ArrayList<WorkerId>();
     for (Member member : group.members()) {
-      if (saveEvery(savers.size()) > 0 && (sharded || savers.isEmpty())) {
+      if (saveEvery(savers.size()) > 0 && (sharded() || savers.isEmpty())) {
         savers.add(member.worker());
       }
     }

@@ -5,12 +5,15 @@ import dev.muster.protocol.local.FromWorker;
 import dev.muster.worker.agent.AgentEvent;
 import dev.muster.worker.checkpoint.snapshot.SharedBuffers;
 import dev.muster.worker.checkpoint.snapshot.SnapshotPlaces;
+import dev.muster.worker.checkpoint.snapshot.SnapshotPoint;
 import java.io.IOException;
 import java.nio.file.Files;
+import java.util.List;
 import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Consumer;
+import java.util.function.Predicate;
 
 /** Gives a node's ranks the snapshot buffers that a {@link MemoryPlan} allows. Any thread. */
 final class BufferAllocator {
@@ -48,12 +51,19 @@ final class BufferAllocator {
       buffers.allocate(request.last() ? 1 : copies, onDisk ? places.folder() : places.shared());
       supplied.add(worker);
     } else if (wanted(request) > buffers.count()) {
-      addSecond(request, buffers, bytes, places);
+      grow(MemoryPlan.COPIES_MAX, request, buffers, bytes, places);
     }
-    var region = buffers.reserve(checkpoints::awaits);
-    if (region.isEmpty() && request.last()) {
-      addSecond(request, buffers, bytes, places);
-      return buffers.reserve(checkpoints::awaits);
+    Predicate<SnapshotPoint> needed =
+        point ->
+            checkpoints.awaits(point)
+                || buffers.count() > 1
+                    && List.of(point.generation(), point.step()).equals(request.keeps());
+    var region = buffers.reserve(needed);
+    boolean keeps =
+        request.keeps() != null; // one buffer is kept, and the other may be read for long
+    if (region.isEmpty() && (request.last() || keeps)) {
+      grow(keeps ? buffers.count() + 1 : MemoryPlan.COPIES_MAX, request, buffers, bytes, places);
+      return buffers.reserve(needed);
     }
     return region;
   }
@@ -62,11 +72,15 @@ final class BufferAllocator {
     return MemoryPlan.wanted(checkpoints.job(), request.hasReplicas(), request.onGpu());
   }
 
-  private void addSecond(
-      FromWorker.Reserve request, SharedBuffers buffers, long bytes, SnapshotPlaces places)
+  private void grow(
+      int count,
+      FromWorker.Reserve request,
+      SharedBuffers buffers,
+      long bytes,
+      SnapshotPlaces places)
       throws IOException {
     if (measure(bytes * request.savers(), 1, request, places).copies() > 0) {
-      buffers.allocate(MemoryPlan.COPIES_MAX, places.shared());
+      buffers.allocate(count, places.shared());
     }
   }
 

@@ -28,6 +28,7 @@ import java.nio.file.DirectoryNotEmptyException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.List;
 import java.util.Queue;
 import java.util.Set;
@@ -53,6 +54,9 @@ final class Checkpoints implements AutoCloseable {
 
   /** File beside the snapshots that says whose they are. */
   private static final String OWNER = "owner";
+
+  /** Folder beside the snapshots in which ranks put files for their framework. */
+  private static final String SCRATCH = "files";
 
   private final Path shared;
   private final Path disk;
@@ -207,12 +211,14 @@ final class Checkpoints implements AutoCloseable {
    */
   void persist(String name, long generation, long step, Consumer<String> told) {
     var spec = job;
-    execute(() ->
-        told.accept(
+    send(
+        new Awaited(generation, step),
+        () ->
             spec.checkpoint().persists()
                 ? Shards.persist(
                     places, name, generation, step, stores.of(storage()), owner(), spec)
-                : "checkpoints on storage are off: muster.checkpoint.persist=0"));
+                : "checkpoints on storage are off: muster.checkpoint.persist=0",
+        told);
   }
 
   /** What can be read here, as {@link ToWorker.StatesListed} has it. */
@@ -238,7 +244,7 @@ final class Checkpoints implements AutoCloseable {
     send(new Awaited(a.generation(), a.step()), () -> peers.push(a), sink);
   }
 
-  private void send(Awaited step, Supplier<AgentEvent> work, Consumer<AgentEvent> sink) {
+  private <T> void send(Awaited step, Supplier<T> work, Consumer<T> sink) {
     awaited.add(step);
     execute(() -> {
       try {
@@ -373,6 +379,14 @@ final class Checkpoints implements AutoCloseable {
     return worker.node() + "-" + worker.number();
   }
 
+  private static void deleteTree(Path folder) {
+    try (var tree = Files.walk(folder)) {
+      tree.sorted(Comparator.reverseOrder()).forEach(path -> path.toFile().delete());
+    } catch (IOException | UncheckedIOException e) {
+      LOG.debug("no scratch files are removed: {}", e.toString());
+    }
+  }
+
   /** Whether snapshots stay when this is closed. */
   void keep(boolean forAResumedRun) {
     keeps = forAResumedRun;
@@ -384,6 +398,7 @@ final class Checkpoints implements AutoCloseable {
     peers.close();
     writer.shutdownNow();
     fetcher.shutdownNow();
+    List.of(shared, disk).forEach(folder -> deleteTree(folder.resolve(SCRATCH)));
     if (keeps) {
       return;
     }

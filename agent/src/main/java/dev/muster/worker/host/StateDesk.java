@@ -3,6 +3,7 @@ package dev.muster.worker.host;
 import dev.muster.protocol.WorkerId;
 import dev.muster.protocol.local.FromWorker;
 import dev.muster.protocol.local.LocalMessage;
+import dev.muster.protocol.local.RestoreProblem;
 import dev.muster.protocol.local.ToWorker;
 import dev.muster.worker.agent.AgentEvent;
 import dev.muster.worker.checkpoint.restore.Restore;
@@ -13,6 +14,7 @@ import dev.muster.worker.checkpoint.snapshot.SnapshotPoint;
 import dev.muster.worker.checkpoint.snapshot.SnapshotWriter;
 import dev.muster.worker.checkpoint.storage.MappedState;
 import dev.muster.worker.checkpoint.storage.MappedState.Wanted;
+import dev.muster.worker.checkpoint.storage.SavedFiles;
 import dev.muster.worker.runtime.SavedStates;
 import java.io.IOException;
 import java.lang.foreign.Arena;
@@ -80,6 +82,8 @@ final class StateDesk implements AutoCloseable {
       case FromWorker.Keep keep -> execute(() -> keep(worker, keep));
       case FromWorker.Reserve m -> inParallel(worker, () -> reserve(worker, m));
       case FromWorker.Filled m -> inParallel(worker, () -> filled(worker, m));
+      case FromWorker.Recall m when m.prefixes() != null ->
+          inParallel(worker, () -> recall(worker, m));
       case FromWorker.Recall recall -> execute(() -> recall(worker, recall));
       case FromWorker.Persist persist -> execute(() -> persist(worker, persist));
       case FromWorker.ListStates list -> execute(() -> list(worker, list));
@@ -137,7 +141,9 @@ final class StateDesk implements AutoCloseable {
         m.generation(),
         m.step(),
         problem -> {
-          sink.accept(new AgentEvent.CheckpointCommitted(m.generation(), m.step(), problem));
+          if (!Boolean.TRUE.equals(m.optional())) {
+            sink.accept(new AgentEvent.CheckpointCommitted(m.generation(), m.step(), problem));
+          }
           answers.accept(worker, new ToWorker.Persisted(m.generation(), m.step(), problem));
         });
   }
@@ -239,17 +245,39 @@ final class StateDesk implements AutoCloseable {
       if (source.pieces().isEmpty()) {
         throw new IOException("not in the memory of this host: " + source.absent());
       }
-      var wanted = m.whole() == null ? all(source) : parts(worker, m.whole(), source, arena);
+      var wanted = wanted(worker, m, source, arena);
       var loaded = Restore.load(source, MappedState.create(room(worker, wanted), wanted, arena));
       LOG.info("recalled: worker={} step={} bytes={}", worker, loaded.step(), loaded.bytes());
-      if (names.containsKey(worker) && !checkpoints.snapshots().isEmpty()) {
-        writer(worker); // it goes on with the snapshots of a process before it
+      if (m.prefixes() == null) { // a rank that saves files names the snapshot to keep
+        rollBack(worker, m);
       }
-      writers.values().forEach(w -> w.rollBack(m.restoreGeneration(), m.startStep()));
     } catch (IOException | RuntimeException e) {
       problem = String.valueOf(e.getMessage());
     }
     answers.accept(worker, new ToWorker.Recalled(m.generation(), m.startStep(), problem));
+  }
+
+  private void rollBack(WorkerId worker, FromWorker.Recall m) {
+    if (names.containsKey(worker) && !checkpoints.snapshots().isEmpty()) {
+      writer(worker); // it goes on with the snapshots of a process before it
+    }
+    writers.values().forEach(w -> w.rollBack(m.restoreGeneration(), m.startStep()));
+  }
+
+  private Collection<Wanted> wanted(
+      WorkerId worker, FromWorker.Recall m, StateSource source, Arena arena) throws IOException {
+    boolean files = source.pieces().stream().anyMatch(piece -> SavedFiles.isNote(piece.name()));
+    if (files != (m.prefixes() != null)) {
+      throw new IOException(
+          RestoreProblem.MISMATCH.tagged(
+              files ? "it consists of the files of a framework's own save" : "it has no files"));
+    }
+    if (files) {
+      return all(source).stream()
+          .filter(tensor -> m.prefixes().stream().anyMatch(tensor.name()::startsWith))
+          .toList();
+    }
+    return m.whole() == null ? all(source) : parts(worker, m.whole(), source, arena);
   }
 
   /** Of each tensor the whole. */

@@ -374,6 +374,8 @@ final class WorkerProcesses implements AutoCloseable {
   private static Map<String, String> checks(JobSpec job) {
     var checks = new TreeMap<>(job.checks().toMap());
     checks.put(TrainingChecks.HANG_FLOOR, Double.toString(job.hang().floorNs() / 1e9));
+    checks.put("memory-every", Integer.toString(job.checkpoint().memoryEvery()));
+    checks.put("persist-ns", Long.toString(job.checkpoint().persistNs()));
     return checks;
   }
 

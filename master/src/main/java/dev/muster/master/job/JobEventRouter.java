@@ -463,6 +463,13 @@ final class JobEventRouter {
     }
   }
 
+  private void savesFiles(ToMaster.SavesFiles report, Effects<JobEvent> fx) {
+    if (state.isNewest(report.generation()) || state.group().isEmpty()) {
+      state.savesFiles(report);
+      groupLife.savesFiles(report, fx);
+    }
+  }
+
   /** Without {@code --auto} a worker changes only what it has to, such as what no memory is for. */
   private String asked() {
     return state.spec().worker().environment().containsKey("MUSTER_AUTO") ? "auto: " : "";
@@ -509,6 +516,7 @@ final class JobEventRouter {
       case ToMaster.RestoreFailed failed -> groupLife.restoreFailed(failed, fx);
       case ToMaster.ShardsWritten written -> groupLife.checkpoints().shardsWritten(written, fx);
       case ToMaster.MemoryShort report -> spareRelease.memoryShort(report, fx);
+      case ToMaster.SavesFiles report -> savesFiles(report, fx);
       case ToMaster.SaveCost cost -> saves.told(cost, fx);
       case ToMaster.WorkerTuned(var worker, var text) -> {
         heartbeats.lives(node.id, fx.nowNs());

@@ -88,6 +88,7 @@ final class JournaledEvents {
           ToMaster.RestoreFailed _,
           ToMaster.ShardsWritten _,
           ToMaster.SaveCost _,
+          ToMaster.SavesFiles _,
           ToMaster.PartsHeld _,
           ToMaster.Salvaged _,
           ToMaster.CheckpointCommitted _,

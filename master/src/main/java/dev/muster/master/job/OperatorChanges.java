@@ -145,6 +145,9 @@ final class OperatorChanges {
     } catch (IllegalArgumentException e) {
       return Optional.of(e.getMessage());
     }
+    if (state.files().atMost(wanted.workers()) != wanted.workers()) {
+      return Optional.of(state.files().restriction());
+    }
     return wanted.workers() + wanted.spares() > places
         ? Optional.of(
             "the nodes have slots for %d workers, spares included; wanted=%d; start another agent"

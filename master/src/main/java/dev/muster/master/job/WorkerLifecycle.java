@@ -64,6 +64,9 @@ final class WorkerLifecycle {
     if (!ready.unit().isEmpty()) { // else a script that has not come to its training yet
       figures.counts(ready.unit());
       state.sharded(ready.sharded());
+      if (state.group().contains(worker.id)) {
+        state.savesNoFiles();
+      }
     }
     fx.cancel("start/" + ready.worker());
     groupLife.workerReady(worker.id, fx);

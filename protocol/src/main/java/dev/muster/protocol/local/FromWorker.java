@@ -180,6 +180,8 @@ public sealed interface FromWorker extends LocalMessage {
    * @param savers ranks of this host that save about as much
    * @param hasReplicas whether other ranks of a group that trains hold the same state
    * @param last whether no step follows in this group
+   * @param keeps generation and step of the newest snapshot that all ranks have, which is
+   *     overwritten only if it has the only buffer; null: any may be
    */
   record Reserve(
       long generation,
@@ -189,7 +191,30 @@ public sealed interface FromWorker extends LocalMessage {
       int savers,
       boolean hasReplicas,
       boolean onGpu,
-      boolean last)
+      boolean last,
+      @Nullable List<Long> keeps)
+      implements FromWorker {
+    /** Creates a request for the oldest buffer. */
+    public Reserve(
+        long generation,
+        long step,
+        int shard,
+        int shards,
+        int savers,
+        boolean hasReplicas,
+        boolean onGpu,
+        boolean last) {
+      this(generation, step, shard, shards, savers, hasReplicas, onGpu, last, null);
+    }
+  }
+
+  /** The snapshots of this rank are its framework's files; see {@code ToMaster.SavesFiles}. */
+  record SavesFiles(
+      long generation,
+      long step,
+      @Nullable List<Integer> worldSizes,
+      String reason,
+      boolean durable)
       implements FromWorker {}
 
   /** The reserved buffer holds the state. Otherwise like {@link Keep}. */
@@ -199,8 +224,15 @@ public sealed interface FromWorker extends LocalMessage {
   /**
    * A rank of a plain command: the snapshot that was made last of its {@link Keep} is to go to
    * storage. Answered by {@link ToWorker.Persisted}.
+   *
+   * @param optional true: the script has not asked for it, so a failure does not fail the run
    */
-  record Persist(long generation, long step) implements FromWorker {}
+  record Persist(long generation, long step, @Nullable Boolean optional) implements FromWorker {
+    /** Creates the request of a script. */
+    public Persist(long generation, long step) {
+      this(generation, step, null);
+    }
+  }
 
   /** Which states can this host read? Answered by {@link ToWorker.StatesListed}. */
   record ListStates(long generation) implements FromWorker {}
@@ -212,14 +244,26 @@ public sealed interface FromWorker extends LocalMessage {
    * @param restoreFrom and the others: as the form has them
    * @param whole names of tensors that are wanted whole, where there are any, beside the parts that
    *     the state file asks for; null: all tensors are, and there is no such file
+   * @param prefixes instead, of a state of files: the tensors whose names begin with one of these
    */
   record Recall(
       long generation,
       long startStep,
       String restoreFrom,
       long restoreGeneration,
-      @Nullable List<String> whole)
-      implements FromWorker {}
+      @Nullable List<String> whole,
+      @Nullable List<String> prefixes)
+      implements FromWorker {
+    /** Creates a request for a state of tensors. */
+    public Recall(
+        long generation,
+        long startStep,
+        String restoreFrom,
+        long restoreGeneration,
+        List<String> whole) {
+      this(generation, startStep, restoreFrom, restoreGeneration, whole, null);
+    }
+  }
 
   /**
    * What the group was to start from cannot be read; this worker holds no state and has ended the

@@ -233,6 +233,24 @@ public sealed interface ToMaster extends Message {
   record MemoryShort(NodeId node, String text) implements ToMaster {}
 
   /**
+   * The script is restarted as a whole, and each rank keeps its framework's files in snapshots.
+   *
+   * @param step that this group's snapshots follow; before the group's start, it gives up the
+   *     states after it
+   * @param worldSizes that can load the files; empty: any; null: as told before
+   * @param reason why no other size can; follows "because"
+   * @param durable false: the script saves when it likes, and writes to storage by itself
+   */
+  record SavesFiles(
+      NodeId node,
+      Generation generation,
+      long step,
+      @Nullable List<Integer> worldSizes,
+      String reason,
+      boolean durable)
+      implements ToMaster {}
+
+  /**
    * A member stopped making progress; the agent has already been told nothing: the master decides.
    *
    * @param stalledNs how long without progress, CPU starvation taken off

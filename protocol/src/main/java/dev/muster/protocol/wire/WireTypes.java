@@ -103,6 +103,7 @@ final class WireTypes {
           new Registration(ExitEvidence.class, 150),
           new Registration(ToMaster.FilesLost.class, 151),
           new Registration(ToMaster.MemoryShort.class, 194),
+          new Registration(ToMaster.SavesFiles.class, 195),
           new Registration(ToMaster.GpusFailed.class, 152),
           new Registration(ToMaster.Anomaly.class, 153),
           new Registration(ToMaster.GpusAssigned.class, 154),

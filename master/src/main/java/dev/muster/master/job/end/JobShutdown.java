@@ -118,7 +118,7 @@ public final class JobShutdown {
   void begin(String remark, Effects<JobEvent> fx) {
     if (outcome.success()) {
       outcome = outcome.with(remark);
-      persisting.lost().ifPresent(this::lost);
+      persisting.lost().filter(_ -> !state.restartsAsWhole()).ifPresent(this::lost);
     } else if (persisting.fails()) {
       persisting.lost().ifPresent(what -> outcome = outcome.with("; " + what));
     }
@@ -154,7 +154,8 @@ public final class JobShutdown {
 
   private ToAgent shutdown(Effects<JobEvent> fx) {
     long graceNs = awaitsProcesses ? ToAgent.Shutdown.AS_LONG_AS_THEY_LIVE : graceNs(fx);
-    boolean keeps = keepsSnapshots || persisting.unstored();
+    boolean isDone = outcome.success() && state.restartsAsWhole();
+    boolean keeps = keepsSnapshots || persisting.unstored() && !isDone;
     var end = new ToAgent.RunEnd(exitCodeOfNodes(), !awaitsProcesses());
     return new ToAgent.Shutdown(graceNs, reason(), keeps, signal, end);
   }

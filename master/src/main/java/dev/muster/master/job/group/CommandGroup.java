@@ -193,7 +193,7 @@ public final class CommandGroup implements GroupLife {
             0,
             state.firstGroup() || nodesCome(places),
             state.gatheringSinceNs());
-    switch (Regroup.decide(view, state.config().regroup(), fx.nowNs())) {
+    switch (Regroup.decide(view, state.config().regroup(), state.files(), fx.nowNs())) {
       case Rendezvous.Decision.Form(var workers, var reason) -> {
         if (reach.tried(nodes(workers), fx) && fitness.passed(fx)) {
           form(workers, reason, fx);
@@ -280,7 +280,7 @@ public final class CommandGroup implements GroupLife {
     boolean settled = !newcomers.isEmpty() && fx.nowNs() - sinceNs >= state.spec().lastCallNs();
     boolean allRun = fleet.count().members() == state.group().worldSize();
     var places = places(fx.nowNs());
-    int size = Math.min(state.spec().workers(), places.size());
+    int size = state.files().atMost(Math.min(state.spec().workers(), places.size()));
     boolean larger = settled && allRun && size > state.group().worldSize();
     if (larger && !fitness.underWay() && reach.tried(nodes(places), fx)) {
       var names = newcomers.stream().map(n -> n.id.name()).toList();

@@ -21,6 +21,7 @@ public final class GroupCheckpoints implements Checkpointing {
   private final SavePacing saves;
   private final CheckpointCommit persisting;
   private final Copying copying;
+  private boolean sendsFiles; // the rounds of this group have begun for them
 
   /**
    * @param exposure told how long how many nodes train, by which the rounds are paced
@@ -61,13 +62,30 @@ public final class GroupCheckpoints implements Checkpointing {
   /** The group trains. */
   void start(Effects<JobEvent> fx) {
     exposure.trains(job.group().nodes().size(), fx.nowNs());
-    persisting.rounds().start(fx);
+    startRounds(fx);
+  }
+
+  private void startRounds(Effects<JobEvent> fx) {
+    sendsFiles = job.files().durable();
+    persisting.start(fx);
     copying.start(fx);
+  }
+
+  /** A script says what it saves only after its group has begun. */
+  void savesFiles(boolean wentBack, Effects<JobEvent> fx) {
+    if (wentBack || sendsFiles != job.files().durable()) {
+      stopRounds(fx);
+      startRounds(fx);
+    }
   }
 
   /** The group ends. */
   void stop(Effects<JobEvent> fx) {
     exposure.rests(fx.nowNs());
+    stopRounds(fx);
+  }
+
+  private void stopRounds(Effects<JobEvent> fx) {
     persisting.rounds().stop(fx);
     copying.rounds().stop(fx);
   }

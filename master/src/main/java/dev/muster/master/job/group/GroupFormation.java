@@ -174,8 +174,21 @@ public final class GroupFormation {
     seating.formed(former, fx);
     if (recoveries.underWay()) {
       recoveries.formed(
-          lost > 0 ? Recovery.Kind.RESTART : kind(former, survivors, newcomers), lost);
+          lost > 0 ? Recovery.Kind.RESTART : kind(former, survivors, newcomers), startStep, lost);
     }
+  }
+
+  /**
+   * A script that is restarted as a whole has chosen its step. Returns whether that is before the
+   * group's start, whose state is then given up.
+   */
+  boolean continuesAfter(long step) {
+    if (step >= steps.start()) {
+      return false;
+    }
+    ledger.begins(state.highest(), step);
+    steps.goOnFrom(step);
+    return true;
   }
 
   /** Takes a group of an earlier epoch as the newest, with what was decided for it. */

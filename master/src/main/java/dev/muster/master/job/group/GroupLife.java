@@ -119,4 +119,7 @@ public interface GroupLife {
   default Optional<String> rest(JobEvent.RestRequested request, Effects<JobEvent> fx) {
     return Optional.of("only nodes of managed workers can be cordoned");
   }
+
+  /** The ranks of a node keep their framework's files in snapshots. */
+  default void savesFiles(ToMaster.SavesFiles report, Effects<JobEvent> fx) {}
 }

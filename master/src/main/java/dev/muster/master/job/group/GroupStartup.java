@@ -196,6 +196,11 @@ public final class GroupStartup {
     }
   }
 
+  /** See {@link GroupFormation#continuesAfter}. */
+  boolean continuesAfter(long step) {
+    return formation.continuesAfter(step);
+  }
+
   /** That it trains, in which layout if not the job's own, and without whom. */
   void says(Effects<JobEvent> fx) {
     var other = layouts.words(state.group().worldSize());

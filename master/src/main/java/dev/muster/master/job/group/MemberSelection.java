@@ -136,7 +136,7 @@ final class MemberSelection {
             fewer.isEmpty() ? starting : 0,
             first,
             job.gatheringSinceNs());
-    return switch (Regroup.decide(view, job.config().regroup(), nowNs)) {
+    return switch (Regroup.decide(view, job.config().regroup(), job.files(), nowNs)) {
       case Rendezvous.Decision.Form form when job.firstGroup() && !shares.followsNodes() ->
           spread(form, nowNs);
       case Rendezvous.Decision other -> other;

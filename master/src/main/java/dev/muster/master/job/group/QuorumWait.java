@@ -190,7 +190,8 @@ public final class QuorumWait {
           fx);
       return Optional.empty();
     }
-    var holder = holders.awaited(fx.nowNs());
+    // Ranks that save files could not pass their state on, even if they came back.
+    var holder = holders.awaited(fx.nowNs()).filter(_ -> !state.files().used());
     if (holder.isPresent()) {
       status.says(
           Doing.WAITING,
@@ -268,7 +269,7 @@ public final class QuorumWait {
   }
 
   private boolean largerPays(int present, Effects<JobEvent> fx) {
-    int most = Math.min(present, state.spec().workers());
+    int most = state.files().atMost(Math.min(present, state.spec().workers()));
     int size = layouts.sizes(most).stream().findFirst().orElse(0);
     return size > state.group().worldSize() && meanwhile.growthPays(size, fx);
   }

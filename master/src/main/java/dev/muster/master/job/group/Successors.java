@@ -61,7 +61,7 @@ public final class Successors {
 
   /** Whether those that are ready are enough for a group. */
   boolean suffice() {
-    return !layouts.sizes(Math.min(ready(), job.spec().workers())).isEmpty();
+    return !layouts.sizes(job.files().atMost(Math.min(ready(), job.spec().workers()))).isEmpty();
   }
 
   private int ready() {

@@ -376,6 +376,14 @@ public final class TrainingGroup implements GroupLife {
   }
 
   @Override
+  public void savesFiles(ToMaster.SavesFiles report, Effects<JobEvent> fx) {
+    boolean wentBack = state.grouped() && joining.continuesAfter(report.step());
+    if (state.phase() == Phase.TRAINING) {
+      checkpoints.savesFiles(wentBack, fx);
+    }
+  }
+
+  @Override
   public void asked(ToMaster.DatasetRequest ask, Effects<JobEvent> fx) {
     if (lentByFormer() && ask.verb() != ToMaster.DatasetVerb.LEAVE) {
       askAnew(fx);

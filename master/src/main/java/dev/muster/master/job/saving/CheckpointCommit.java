@@ -28,6 +28,10 @@ import java.util.OptionalLong;
  * makes it a checkpoint. The last step is written without an order.
  */
 public final class CheckpointCommit implements Rounds.Port {
+  private static final String UNSHARED =
+      "the nodes share no checkpoint folder, so snapshots stay in memory, and after a stop only the"
+          + " script's own checkpoints remain; pass --checkpoints with a shared folder";
+
   private final JobView job;
   private final AgentCommands orders;
   private final CheckpointLedger ledger;
@@ -67,6 +71,18 @@ public final class CheckpointCommit implements Rounds.Port {
     return rounds;
   }
 
+  /** The group trains. */
+  public void start(Effects<JobEvent> fx) {
+    if (settings().persists() && job.files().durable() && !persists()) {
+      fx.note("storage.unshared", UNSHARED);
+    }
+    rounds.start(fx);
+  }
+
+  private boolean persists() {
+    return settings().persists() && !storages.leavesOutFiles(job);
+  }
+
   private JobSpec.Checkpoint settings() {
     return job.spec().checkpoint();
   }
@@ -78,7 +94,7 @@ public final class CheckpointCommit implements Rounds.Port {
 
   @Override
   public long intervalNs() {
-    return settings().persists() ? settings().persistNs() : 0;
+    return persists() ? settings().persistNs() : 0;
   }
 
   @Override
@@ -131,8 +147,11 @@ public final class CheckpointCommit implements Rounds.Port {
     if (job.phase() != Phase.TRAINING) {
       return Optional.of("the job is not training: " + status.text() + "; try again when it is");
     }
-    if (job.restartsAsWhole()) {
+    if (job.restartsAsWhole() && !job.files().durable()) {
       return Optional.of("the script does not recover in place, so only it can save its state");
+    }
+    if (!persists()) {
+      return Optional.of(UNSHARED);
     }
     var underWay = rounds.underWaySoon(nowNs);
     return underWay.isPresent()
@@ -253,9 +272,7 @@ public final class CheckpointCommit implements Rounds.Port {
 
   /** Whether a job that ended now would have committed steps that storage does not have. */
   public boolean behind() {
-    return settings().persists()
-        && job.spec().worker().managed()
-        && newestStored() < job.committedStep();
+    return persists() && job.spec().worker().managed() && newestStored() < job.committedStep();
   }
 
   /** Whether only the memory of hosts has the newest of them. */

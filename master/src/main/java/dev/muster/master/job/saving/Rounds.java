@@ -104,7 +104,7 @@ public final class Rounds {
    * @param passedNs since the last round began
    */
   private void arm(long passedNs, Effects<JobEvent> fx) {
-    if (job.restartsAsWhole()) {
+    if (job.restartsAsWhole() && !job.files().durable()) {
       return; // there is no snapshot to send
     }
     long intervalNs = paced() ? pacing.chosenNs(fx) : port.intervalNs();

@@ -198,7 +198,7 @@ public final class Salvage {
     point = null;
     committer = null;
     open.clear();
-    for (var candidate : ledger.unstored()) {
+    for (var candidate : storages.leavesOutFiles(job) ? List.<Point>of() : ledger.unstored()) {
       if (!tried.contains(candidate) && begins(candidate, fx)) {
         return;
       }

@@ -145,9 +145,16 @@ public final class StorageChecks {
     report(nodes, fx);
   }
 
+  /**
+   * A script that saves files has checkpoints of its own, and trains as it would without Muster.
+   */
+  private boolean needsOneStorage() {
+    return job.sharded() && !job.files().used();
+  }
+
   /** A group with a sharded state trains on without a node that could not write its shards. */
   private boolean isLeftOut(NodeId node) {
-    return job.sharded()
+    return needsOneStorage()
         && job.committedStep() > 0
         && !job.group().spans(node)
         && job.group().nodes().stream()
@@ -184,7 +191,7 @@ public final class StorageChecks {
     String why;
     if (fresh && storages.oneOfEach(nodes).isEmpty()) {
       why = "No checkpoint could be saved";
-    } else if (job.sharded()
+    } else if (needsOneStorage()
         && (fresh ? !storages.allShare(nodes) : storages.identities(nodes) > 1)) {
       why = "The state is sharded, and no node could save all of it";
     } else {

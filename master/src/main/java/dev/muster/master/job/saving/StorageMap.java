@@ -2,6 +2,7 @@ package dev.muster.master.job.saving;
 
 import dev.muster.master.checkpoint.CheckpointLedger;
 import dev.muster.master.checkpoint.CheckpointLedger.Point;
+import dev.muster.master.job.state.JobView;
 import dev.muster.protocol.Group;
 import dev.muster.protocol.Member;
 import dev.muster.protocol.NodeId;
@@ -54,6 +55,12 @@ public final class StorageMap {
 
   boolean allShare(Collection<NodeId> nodes) {
     return nodes.stream().noneMatch(this::cannotWrite) && identities(nodes) <= 1;
+  }
+
+  /** Whether the job's snapshots are files that Muster does not write to storage. */
+  boolean leavesOutFiles(JobView job) {
+    return job.files().used()
+        && !(job.files().durable() && (shared || allShare(job.group().nodes())));
   }
 
   /** How many different storages these nodes can write to. */

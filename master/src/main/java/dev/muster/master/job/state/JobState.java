@@ -7,6 +7,7 @@ import dev.muster.protocol.Group;
 import dev.muster.protocol.Member;
 import dev.muster.protocol.core.Effects;
 import dev.muster.protocol.job.Revision;
+import dev.muster.protocol.message.ToMaster;
 import java.util.List;
 
 /**
@@ -28,6 +29,7 @@ public final class JobState implements JobSize, JobHistory {
   private Generation highest = Generation.NONE;
   private Generation awaited; // see awaitDurable; null: none
   private boolean sharded;
+  private FileSnapshots files = FileSnapshots.NONE;
   private boolean paused;
   private boolean stateManaged;
   private Revision revision = Revision.NONE;
@@ -221,12 +223,27 @@ public final class JobState implements JobSize, JobHistory {
 
   @Override
   public boolean restartsAsWhole() {
-    return steps.asWhole();
+    return steps.asWhole() || files.used() && spec().worker().managed();
+  }
+
+  @Override
+  public FileSnapshots files() {
+    return files;
+  }
+
+  /** The ranks keep their framework's files in snapshots. */
+  public void savesFiles(ToMaster.SavesFiles report) {
+    files = files.after(report);
+  }
+
+  /** The ranks recover in place, as those of a script that was changed before it had saved. */
+  public void savesNoFiles() {
+    files = FileSnapshots.NONE;
   }
 
   @Override
   public boolean sharded() {
-    return sharded;
+    return sharded || files.used();
   }
 
   /** As a worker tells; all of a job do it alike. */
@@ -237,7 +254,7 @@ public final class JobState implements JobSize, JobHistory {
 
   /** Returns whether a worker has said what kind of state it has, which only Muster's loops do. */
   public boolean stateManaged() {
-    return stateManaged;
+    return stateManaged && !files.used();
   }
 
   /** Returns the revision with which workers are started. */
@@ -267,6 +284,6 @@ public final class JobState implements JobSize, JobHistory {
 
   @Override
   public boolean holdsWhole() {
-    return sharded && whole.equals(group.members());
+    return sharded && !files.used() && whole.equals(group.members());
   }
 }

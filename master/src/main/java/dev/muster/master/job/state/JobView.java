@@ -41,8 +41,11 @@ public interface JobView {
   /** Newest step that is known to be committed. */
   long committedStep();
 
-  /** Returns whether the script keeps its state to itself, and is restarted as a whole. */
+  /** Returns whether the script is restarted as a whole, so that its last step has no snapshot. */
   boolean restartsAsWhole();
+
+  /** Returns what such a script keeps in snapshots. */
+  FileSnapshots files();
 
   /** Each worker holds a part of the state. */
   boolean sharded();

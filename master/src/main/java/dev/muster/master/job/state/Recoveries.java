@@ -161,8 +161,8 @@ public final class Recoveries {
   }
 
   /** The next group is chosen. */
-  public void formed(Recovery.Kind kind, long stepsLost) {
-    clock.formed(kind, stepsLost);
+  public void formed(Recovery.Kind kind, long startStep, long stepsLost) {
+    clock.formed(kind, startStep, stepsLost);
   }
 
   /** All nodes of the next group have. */
@@ -216,7 +216,7 @@ public final class Recoveries {
     restart.restarted(generation);
     var recovery = restart.reportRestart(evidence.behind(restart.revoked));
     var text = "restarted the script after %d ms; ".formatted(Math.round(recovery.totalMs()));
-    if (restart.lostSteps() && !restart.grows) {
+    if (restart.reachedBefore() > 0 && !restart.grows) {
       clock = restart;
       fx.note("recovery.restarted", text + "it had reached step " + restart.reachedBefore());
     } else {

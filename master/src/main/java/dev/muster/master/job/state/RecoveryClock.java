@@ -25,6 +25,7 @@ public final class RecoveryClock {
   private long steppedNs;
   private Recovery.Kind kind = Recovery.Kind.REBUILD;
   private long stepsLost;
+  private long reachedBefore;
   private int incidents = 1;
   private Generation restarted; // runs the script again, and has made no step; null: none does
 
@@ -95,17 +96,18 @@ public final class RecoveryClock {
   }
 
   /** The next group is formed, this many steps behind the last committed one. */
-  public void formed(Recovery.Kind kind, long stepsLost) {
+  public void formed(Recovery.Kind kind, long startStep, long stepsLost) {
     // A rollback, or a replacement, stands even if the group that made it ends before its step.
     if (!lostSteps() && kind != Recovery.Kind.REBUILD) {
       this.kind = kind;
     }
     this.stepsLost = Math.max(this.stepsLost, stepsLost);
+    reachedBefore = Math.max(reachedBefore, startStep + stepsLost);
   }
 
   /** Returns the step that a script had reached before it was restarted as a whole. */
   long reachedBefore() {
-    return stepsLost;
+    return reachedBefore;
   }
 
   /** Returns the group whose first step is awaited after it has begun, or null. */

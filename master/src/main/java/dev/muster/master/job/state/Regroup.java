@@ -75,6 +75,28 @@ public final class Regroup {
     return decide(view, smaller, policy.sizes(), nowNs);
   }
 
+  /** Decides the same among the world sizes that can load the job's saved files. */
+  public static Rendezvous.Decision decide(
+      View view, Policy policy, FileSnapshots files, long nowNs) {
+    var decision = decide(view, policy, nowNs);
+    if (!(decision instanceof Rendezvous.Decision.Form(var workers, var _))
+        || files.atMost(workers.size()) == workers.size()) {
+      return decision;
+    }
+    int size = files.atMost(workers.size());
+    while (size > 0 && policy.sizes().atMost(size) != size) {
+      size = files.atMost(size - 1);
+    }
+    if (size >= policy.minWorkers()) {
+      return new Rendezvous.Decision.Form(view.chosen().apply(size), files.restriction());
+    }
+    long leftNs = view.sinceNs() + policy.waitForWorkersNs() - nowNs;
+    var reason = "%s; usable=%d".formatted(files.restriction(), workers.size());
+    return leftNs > 0
+        ? new Rendezvous.Decision.Wait(leftNs, reason)
+        : new Rendezvous.Decision.GiveUp(reason + "; resume the run with that many workers");
+  }
+
   private static Rendezvous.Decision decide(
       View view, Rendezvous.Policy policy, GroupSizes sizes, long nowNs) {
     return Rendezvous.decide(new Counted(view, policy, sizes), policy, nowNs);

@@ -30,6 +30,9 @@ public final class StatusLine {
 
   /** What a gathering waits for; the figures change, so only the words are compared. */
   public void waiting(String reason, Effects<JobEvent> fx) {
+    if (reason.startsWith(FileSnapshots.RESTRICTED) && !text.contains(FileSnapshots.RESTRICTED)) {
+      fx.note("generation.restricted", "waiting for workers: " + reason);
+    }
     says(
         Doing.WAITING,
         "waiting for workers: "
