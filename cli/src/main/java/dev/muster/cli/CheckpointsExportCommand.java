@@ -6,6 +6,7 @@ import dev.muster.worker.checkpoint.model.Models;
 import dev.muster.worker.checkpoint.storage.Catalog;
 import dev.muster.worker.checkpoint.storage.CheckpointReader;
 import dev.muster.worker.checkpoint.storage.Export;
+import dev.muster.worker.checkpoint.storage.SavedFiles;
 import dev.muster.worker.checkpoint.storage.Verification;
 import dev.muster.worker.checkpoint.storage.Verification.Depth;
 import java.io.IOException;
@@ -22,12 +23,15 @@ import picocli.CommandLine.Spec;
 /** {@code muster checkpoints export}. */
 @Command(
     name = "export",
-    description = "Merge a checkpoint's shards into one safetensors file.",
+    description = "Merge a checkpoint's shards into one safetensors file, or into a folder.",
     footer = {
       "",
       "The whole checkpoint is verified first. An earlier export is replaced only"
           + " once the new one",
       "is complete. Replacing any other file requires --force.",
+      "",
+      "A script that is restarted as a whole saves its framework's files. They are",
+      "written to a folder, which must be new or empty.",
       "",
       "Examples:",
       "  muster checkpoints export --model-only --to model.safetensors",
@@ -50,7 +54,7 @@ final class CheckpointsExportCommand implements Callable<Integer> {
       names = "--to",
       paramLabel = "FILE",
       required = true,
-      description = "Output file. Its folder must exist.")
+      description = "Output file, or folder for a framework's files. Its parent must exist.")
   private Path to;
 
   @Option(names = "--force", description = "Overwrite FILE even if it is not an earlier export.")
@@ -76,11 +80,13 @@ final class CheckpointsExportCommand implements Callable<Integer> {
 
   @Override
   public Integer call() throws IOException {
-    requireTarget();
+    requireParent();
     var folder = where.folder();
     long chosen = step == null ? newest(folder) : asked(folder);
     try (var reader = CheckpointReader.open(folder.storage(), chosen)) {
-      if (modelOnly || !names.isEmpty()) {
+      if (SavedFiles.areIn(reader)) {
+        exportFiles(reader);
+      } else if (modelOnly || !names.isEmpty()) {
         exportModel(reader);
       } else {
         exportState(reader);
@@ -91,7 +97,26 @@ final class CheckpointsExportCommand implements Callable<Integer> {
     }
   }
 
+  private void exportFiles(CheckpointReader reader) throws IOException {
+    if (modelOnly || !names.isEmpty()) {
+      throw UserError.failed(
+          "this checkpoint consists of a framework's own files, from which Muster cannot take a"
+              + " model; export all of them with --to FOLDER");
+    }
+    var entries = to.toFile().list();
+    if (Files.exists(to) && (entries == null || entries.length > 0)) {
+      throw UserError.failed(
+          "this checkpoint consists of a framework's own files, and needs a new or empty folder: "
+              + to);
+    }
+    var files = new SavedFiles(reader);
+    files.export(to);
+    print(
+        "Exported step %d: %d files in %s".formatted(reader.manifest().step(), files.count(), to));
+  }
+
   private void exportState(CheckpointReader reader) throws IOException {
+    requireFile();
     Export.write(reader, to);
     printExported(reader, Export.all(reader).size());
     if (reader.tensors().stream().anyMatch(t -> t.name().matches(".*/.*|muster\\..*"))) {
@@ -102,6 +127,7 @@ final class CheckpointsExportCommand implements Callable<Integer> {
   }
 
   private void exportModel(CheckpointReader reader) throws IOException {
+    requireFile();
     var models = Models.of(reader);
     var chosen = names.isEmpty() ? List.of(models.defaultName()) : names;
     var selection = models.select(chosen);
@@ -133,11 +159,21 @@ final class CheckpointsExportCommand implements Callable<Integer> {
     spec.commandLine().getOut().println(line);
   }
 
-  private void requireTarget() {
+  private void requireParent() {
     var folder = to.toAbsolutePath().normalize().getParent();
-    if (folder == null || !Files.isDirectory(folder) || Files.isDirectory(to)) {
-      throw UserError.failed(
-          "cannot write there: file=" + to + "; expected a file in a folder that exists");
+    if (folder == null || !Files.isDirectory(folder)) {
+      throw noPlace();
+    }
+  }
+
+  private UserError noPlace() {
+    return UserError.failed(
+        "cannot write there: file=" + to + "; expected a file in a folder that exists");
+  }
+
+  private void requireFile() {
+    if (Files.isDirectory(to)) {
+      throw noPlace();
     }
     if (Files.exists(to) && !force && !Export.made(to)) {
       throw UserError.failed(
