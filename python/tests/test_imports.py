@@ -60,7 +60,7 @@ def in_cycles(graph: dict[str, set[str]]) -> list[str]:
 
 
 def layer(module: str) -> int:
-    parts = module.split(".")
+    parts = module.replace("._resume.", "._restart.").split(".")  # one layer: its hooks save, and a save can stop the rank
     return LAYERS.index(parts[1]) if len(parts) > 2 and parts[1] not in ON_TOP else len(LAYERS)
 
 

@@ -10,6 +10,7 @@ from .._data.samplelog import SampleLog
 from ..preload import muster_ending, muster_stack
 from .link import Link
 from .page import ControlPage, Phase
+from .requests import Requests
 from .watch import PhaseWatch
 
 FENCED = 75  # "requeue me", as every fenced process of a run
@@ -22,6 +23,7 @@ class Agent:
 
     def __init__(self, link, on_revoke):
         self.link = link
+        self.requests = Requests(link)
         self.welcome = link.receive()
         if self.welcome is None:
             raise OSError("the agent refused this worker; see agents/NODE.log in the run folder")
@@ -193,13 +195,15 @@ class Agent:
         try:
             message = self.link.receive()
             while message is not None:
-                self._heard(message)
+                if not self.requests.takes(message):
+                    self._heard(message)
                 message = self.link.receive()
             reason = "the agent closed the connection"
         except (OSError, ValueError) as broken:
             reason = f"the connection to the agent broke: {broken}"
         if self._stopped is None:
             fence(reason)
+        self.requests.close()
 
     def _heard(self, message):
         kind = message["type"]

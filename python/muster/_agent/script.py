@@ -12,6 +12,7 @@ from typing import Any
 
 from ..preload import muster_ending, muster_stack
 from .link import Link
+from .requests import Requests
 
 _script: Script | None = None
 
@@ -31,24 +32,42 @@ class Script:
         self.checks: dict[str, str] = self.welcome.get("checks") or {}
         self.generation = int(of["MUSTER_GENERATION"])
         self._receive = self.link.receive
+        self.requests = Requests(self.link)
+        self._orders: queue.SimpleQueue[Any] = queue.SimpleQueue()
+        self._is_read = False
         muster_ending.begin()
         muster_stack.begin()
 
     def listen(self, told: Callable[[str], Any]) -> None:
-        """From now on a thread reads the connection, and calls `told` with `halt` or `revoke` when the agent sends that."""
+        """From now on a thread calls `told` with `halt` or `revoke` when the agent has sent that."""
+
+        def obey() -> None:
+            for kind in iter(self._orders.get, None):
+                told(kind)
+
+        self.read_in_background()
+        threading.Thread(target=obey, daemon=True, name="muster-orders").start()
+
+    def read_in_background(self) -> None:
+        """From now on a thread reads the connection, so that `requests` get their answers."""
+        if self._is_read:
+            return
+        self._is_read = True
         answers: queue.SimpleQueue[Any] = queue.SimpleQueue()
 
         def read() -> None:
             try:
                 for message in iter(self.link.receive, None):
                     if message["type"] in ("halt", "revoke"):
-                        told(message["type"])
-                    else:
+                        self._orders.put(message["type"])
+                    elif not self.requests.takes(message):
                         answers.put(message)
             except OSError:
                 pass  # as if the agent had closed it
             finally:
                 answers.put(None)
+                self._orders.put(None)
+                self.requests.close()
 
         def receive() -> Any:
             message = answers.get()

@@ -48,7 +48,10 @@ def routes_to(to: int, first: int, holders: Sequence[int]) -> list[Route]:
 
 def there() -> torch.device:
     """Where messages have to be: NCCL takes tensors of GPUs only."""
-    return torch.device("cuda" if dist.get_backend() == "nccl" else "cpu")
+    backend = str(dist.get_backend())
+    if backend == "undefined":  # the script has left the choice to PyTorch
+        backend = dist.get_backend_config()
+    return torch.device("cuda" if backend in ("nccl", "cuda:nccl") else "cpu")
 
 
 def received() -> None:

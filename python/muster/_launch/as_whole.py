@@ -33,6 +33,10 @@ class Unmanaged:
             muster_hooks.begin(os.environ[HOOKS_VARIABLE], os.path.dirname(muster_hooks.__file__))
             updates.follow(worker.agent.page, os.environ[HOOKS_VARIABLE])
 
+    @property
+    def worker(self) -> ScriptWorker:
+        return self._worker
+
     def send(self, kind: str, **fields: Any) -> None:
         """As `Link.send`. Such a rank is ready after its first step."""
         if kind == "ready":

@@ -233,7 +233,7 @@ class Session:
     def restart_as_whole(self, reason: str, is_decided: bool = False) -> None:
         """No adapter takes over in this process.
 
-        is_decided: by an earlier process, which has given up the committed steps"""
+        is_decided: by an earlier process, which has given up the committed steps or saved them as files"""
         worker = self._worker
         if worker.as_whole or self._result or os.getpid() != self._pid:
             return
@@ -241,6 +241,9 @@ class Session:
             self._start.give_up(reason)
         committed = worker.agent.page.step()
         if committed and not is_decided:
+            problem = worker.starts_from_files() if worker.form.get("restoreFrom") == "storage" and not self._has_begun else None
+            if isinstance(problem, OSError):
+                worker.cannot_restore(str(problem))
             worker.refuse(f"the script cannot continue from step {committed}, because {reason}; undo the change, or start a new run")
         FALLBACK.is_as_whole = True
         worker.say(_restarts(reason))
@@ -255,8 +258,9 @@ class Session:
         self._start.effects.sources.end()
         if self._start.prelude.patches.active:
             self._start.prelude.patches.close()
-            for milestone in ("restored", "stepped"):
-                self._worker.tell(milestone, step=self._worker.form["startStep"])
+            start = self._worker.form["startStep"]
+            self._worker.tell("restored", step=start)
+            self._worker.tell("stepped", step=0 if FALLBACK.is_as_whole else start)
 
     def _backward(self) -> None:
         self._backward_passes += 1

@@ -33,6 +33,7 @@ from .worker import DOUBT_SECONDS, ScriptWorker
 
 START_VARIABLE = "MUSTER_START_SECONDS"  # after which the master kills a process that is not ready
 LOOK_SECONDS = 0.25
+SAVED_AS_FILES = "the run has saved its state as the files of its framework"
 SHARED_BYTES_MAX = 700_000  # of a record for other nodes; in Base64 it has to fit into a message to the agent
 
 
@@ -121,7 +122,7 @@ class Start:
     def _answer_as_newcomer(self) -> None:
         worker = self._worker
         self.roll = roll = worker.roll_call()
-        roll.answer(True, self._host.why_as_whole())
+        roll.answer(True, self._host.why_as_whole() or (SAVED_AS_FILES if worker.starts_from_files() is True else None))
         worker.tell("joined")
         if roll.newcomers == worker.form["worldSize"]:
             self.way = Way.TOGETHER

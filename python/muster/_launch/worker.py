@@ -24,12 +24,13 @@ from .._groups import store_client
 from .._groups.groups import ProcessGroup
 from .._groups.sockets import Sockets
 from .._restart.fallback import exit_at_once, retire
+from .._resume.store_snapshots import NoFilesError, Point, Snapshots
 from .._state import warmup
 from .._state.validation import NEVER_RESTART
 from .._tensors.heap import Heap
 from ..elastic import PEER_LOST, TRANSPORT, Worker, _mentions
 from ..preload import muster_ending
-from ..run import GroupEnded, Run, _device
+from ..run import UNREADABLE, GroupEnded, Run, _device
 from .host import HostNotes
 from .roll_call import RollCall
 
@@ -154,6 +155,20 @@ class ScriptWorker(Worker):
         self._patient.set()
         self.agent.page.entered(form["generation"], form["startStep"])
         self.agent.page.phase(Phase.RESTORING)
+
+    def starts_from_files(self) -> bool | OSError:
+        """Whether the newest group's state consists of a framework's files, or why this node cannot tell."""
+        form = self.form
+        point = Point.of(form)
+        if point is None or "memory-every" not in self.agent.checks:  # an older agent keeps no files
+            return False
+        try:
+            Snapshots(self.agent.requests, self.agent.welcome, form["generation"], form["rank"], form["worldSize"]).read(point, [], [])
+        except NoFilesError:
+            return False
+        except OSError as problem:
+            return problem
+        return True
 
     def roll_call(self) -> RollCall:
         """In the newest group."""
@@ -339,6 +354,16 @@ class ScriptWorker(Worker):
             runs_script, self.stage = self.stage is Stage.SCRIPT, Stage.OVER
         if runs_script and _is_lost_peer(error) and self.is_over(DOUBT_SECONDS):
             self.retire("its group has ended")
+
+    def cannot_restore(self, problem: str) -> NoReturn:
+        """While the script runs. The next group starts from an older state."""
+        self.tell("restoreFailed", problem=f"{UNREADABLE} {problem}")
+        self.await_retirement()
+
+    def await_retirement(self) -> NoReturn:
+        """The group is about to end."""
+        self.is_over(None)
+        self.retire("its group has ended")
 
     def refuse(self, problem: str) -> NoReturn:
         """Ends the run, since another start would end in the same way."""

@@ -14,6 +14,7 @@ class Rung(enum.Enum):
 
     IN_PLACE = "the script recovers in place after a failure"
     FROM_MEMORY = "after a failure all ranks run the script again, and continue from the last step"
+    FROM_FILES = "after a restart the script resumes from memory, where Muster keeps snapshots of its framework's own save"
     FROM_CHECKPOINT = "the script does not recover in place, and is restarted as a whole after a failure"
     UNFOLLOWED = "the script runs as under torchrun, without a count of its steps or hang detection"
 

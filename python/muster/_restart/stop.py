@@ -68,6 +68,11 @@ class Stop:
                 signal.signal(number, handler)
         self._former = {}
 
+    @property
+    def obstacle(self) -> Callable[[], str] | None:
+        """As given to `enter`; None after `leave`."""
+        return self._obstacle
+
     def reached(self) -> bool:
         """Passes a point. Returns True if all ranks end at this one."""
         with self._changed:
@@ -190,6 +195,18 @@ def leave() -> None:
 
 def reached() -> bool:
     return _stop is not None and _stop.reached()
+
+
+def reached_by_default(obstacle: Callable[[], str]) -> bool:
+    """As `enter` and `reached`, unless another caller has entered, whose points count instead."""
+    if _stop is None or _stop.obstacle is None:
+        enter(obstacle)
+    return _stop is not None and _stop.obstacle is obstacle and _stop.reached()
+
+
+def leave_default(obstacle: Callable[[], str]) -> None:
+    if _stop and _stop.obstacle is obstacle:
+        _stop.leave()
 
 
 def end(line: str) -> NoReturn:

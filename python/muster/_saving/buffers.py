@@ -36,7 +36,10 @@ class Buffer:
 
     def places(self, found: dict[str, Any]) -> dict[str, torch.Tensor] | None:
         """None unless it is registered."""
-        return self.layout.places(self._memory, self.start, tensors_of(found)) if self._registration else None
+        return self.views(found) if self._registration else None
+
+    def views(self, found: dict[str, Any]) -> dict[str, torch.Tensor]:
+        return self.layout.places(self._memory, self.start, tensors_of(found))
 
     def write(self, found: dict[str, Any]) -> None:
         self.layout.write(self._memory, self.start, tensors_of(found))

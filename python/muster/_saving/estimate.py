@@ -30,8 +30,11 @@ class Estimate:
             return
         self._due, size = None, _size(run.state)
         if size >= LARGE_BYTES_MIN:
-            cost_ns = min(int(size * FIRST_NS_PER_BYTE), FIRST_NS_MAX)
-            self._link.send("estimate", generation=run.generation, blockedNs=cost_ns, stepNs=budget.step_ns or run.step_ns)
+            self._link.send("estimate", generation=run.generation, blockedNs=first_ns(size), stepNs=budget.step_ns or run.step_ns)
+
+
+def first_ns(size: int) -> int:
+    return min(int(size * FIRST_NS_PER_BYTE), FIRST_NS_MAX)
 
 
 def _size(state: Any) -> int:

@@ -25,7 +25,10 @@ MEMORY, STORAGE = "memory", "storage"
 class HostStates:
     """One save is under way at most."""
 
+    in_use = False  # in this process, whose snapshots then belong to the script
+
     def __init__(self, script):
+        HostStates.in_use = True
         of = os.environ
         self._script = script
         self._rank, self._size = int(of["RANK"]), int(of["WORLD_SIZE"])

@@ -1,0 +1,48 @@
+"""Requests to the agent whose answers are awaited later, or never."""
+
+from __future__ import annotations
+
+import collections
+import threading
+from concurrent.futures import Future
+from typing import Any
+
+from .link import Link
+
+ANSWERS = {"reserve": "reserved", "filled": "kept", "persist": "persisted", "recall": "recalled", "listStates": "statesListed"}
+CLOSED = "the agent closed the connection before it replied; see agents/NODE.log in the run folder"
+
+
+class Requests:
+    """The agent answers the requests of one kind in their order. Any thread."""
+
+    def __init__(self, link: Link) -> None:
+        self._link = link
+        self._lock = threading.Lock()
+        self._open: dict[str, collections.deque[Future[Any]]] = collections.defaultdict(collections.deque)
+        self._is_closed = False
+
+    def send(self, kind: str, **fields: Any) -> Future[Any]:
+        answer: Future[Any] = Future()
+        with self._lock:
+            if self._is_closed:
+                raise OSError(CLOSED)
+            self._open[ANSWERS[kind]].append(answer)
+        self._link.send(kind, **fields)
+        return answer
+
+    def takes(self, message: dict[str, Any]) -> bool:
+        """Whether the message has answered one of them."""
+        with self._lock:
+            waiting = self._open.get(message["type"])
+            if not waiting:
+                return False
+            waiting.popleft().set_result(message)
+            return True
+
+    def close(self) -> None:
+        with self._lock:
+            self._is_closed = True
+            for waiting in self._open.values():
+                while waiting:
+                    waiting.pop().set_exception(OSError(CLOSED))

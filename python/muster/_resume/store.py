@@ -1,0 +1,293 @@
+"""Keeps the files of a framework's own save in the agent's snapshots, whether or not the rank is managed.
+
+Before each save the ranks meet in one small collective. There they learn whether all have completed the save before, whose
+buffers then stay untouched, and agree on the interval.
+"""
+
+from __future__ import annotations
+
+import collections
+import contextlib
+import os
+import shutil
+import statistics
+import time
+from collections.abc import Sequence
+from concurrent.futures import Future
+from pathlib import Path
+from typing import Any, List, NamedTuple
+
+import torch
+import torch.distributed as dist
+
+from .._agent import script
+from .._agent.page import ControlPage
+from .._groups.reductions import highest
+from .._groups.spread import gather
+from .._overhead.budget import RECENT_STEPS, SNAPSHOTS, budget
+from .._restart import rank, stop
+from .._saving import estimate
+from .._saving.buffers import LARGE_BYTES_MIN
+from .._saving.hoststates import HostStates
+from .._tensors.host_memory import available_bytes
+from .._tensors.tensors import SPARED_BYTES
+from .store_loading import Loaded, Loader, StoreGather
+from .store_member import Managed, Member, Plain
+from .store_pace import Figures, meets
+from .store_snapshots import Point
+
+Content = List[torch.Tensor]  # 1-D pieces of uint8, on the CPU or a GPU; the file is their concatenation
+
+SCRATCH = "files"  # in both folders of the snapshots; the Java class Checkpoints removes it
+SLACK_BYTES = 1 << 20  # that the agent adds to each buffer
+
+_member: Member | None = None
+_store: Store | None = None
+
+
+class Saved(NamedTuple):
+    """files: this rank's, by relative path. At another world size, the first rank of each node has those of all former ranks."""
+
+    step: int
+    world_size: int
+    files: dict[str, torch.Tensor]
+
+
+def claim(owner: str) -> Store | None:
+    """All ranks, once they have their default process group. None if the job makes no snapshots, the script saves through
+    `muster.checkpoint` or recovers in place, or this process has another owner."""
+    global _store
+    if _store is None:
+        if script.session:
+            script.session.reports_steps()
+        member = _this_member()
+        if member and member.world_size == (dist.get_world_size() if dist.is_initialized() else 1):
+            _store = Store(owner, member)
+    return _store if _store and _store.owner == owner and not HostStates.in_use else None
+
+
+def peek(owner: str) -> Saved | None:
+    """As `Store.load`, without a claim or a process group; only for unmanaged commands whose agent serves the store."""
+    member = _this_member() if os.environ.get("TORCHELASTIC_USE_AGENT_STORE") == "True" else None
+    return _saved(member, Loader(member, owner, StoreGather(member)).newest()) if member else None
+
+
+def _this_member() -> Member | None:
+    global _member
+    if _member is None and script.started_by_muster() and not HostStates.in_use:
+        agent = script.connected()
+        if agent.welcome.get("snapshots") and "memory-every" in agent.checks:  # an older agent keeps no files
+            _member = Managed(agent.worker) if script.session else Plain(agent)
+    return _member
+
+
+def _saved(member: Member, loaded: Loaded | None) -> Saved | None:
+    if loaded is None:
+        return None
+    member.whole = loaded.point
+    return Saved(loaded.note["step"], loaded.note["world_size"], loaded.files)
+
+
+class Store:
+    """All ranks call its methods together, on their training threads; `room` is the exception.
+
+    node, is_first_of_node: the ranks of a node have one agent, and the same folders
+    """
+
+    def __init__(self, owner: str, member: Member) -> None:
+        self.owner, self.node, self.is_first_of_node = owner, member.node, member.is_first_of_node
+        self._member = member
+        self._page = ControlPage(member.welcome["controlPage"])
+        self._world_sizes: list[int] = []
+        self._reason, self._durable = "", True
+        self._loaded = 0, 0  # its step and number
+        self._offset = 0  # from a step to the number of its snapshot, which only grows within a process
+        self._newest = 0  # the number of the last save, or of the start
+        self._begun: int | None = None  # the number at which the current training began
+        self._has_saved = self._has_met = self._has_estimated = self._stops = False
+        self._every = self._vote = self._size = self._savers = 0
+        self._figures = Figures()
+        self._steps_ns: collections.deque[int] = collections.deque(maxlen=RECENT_STEPS)
+        self._since_ns = self._waited_ns = 0
+        self._completing: Future[Any] | None = None  # the last save, unless it has failed
+
+    @property
+    def folder(self) -> Path:
+        """For small scratch files, in shared memory. It is removed with the run."""
+        return self._scratch(0)
+
+    def room(self, size: int) -> Path:
+        """As `folder`, but on disk if memory has no room for so many bytes."""
+        available = available_bytes()
+        fits = size <= shutil.disk_usage(self.folder).free and (available is None or size + SPARED_BYTES <= available)
+        return self._scratch(0 if fits else -1)
+
+    def _scratch(self, place: int) -> Path:
+        folder = Path(self._member.welcome["snapshots"][place], SCRATCH)
+        folder.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
+        folder.mkdir(mode=0o700, exist_ok=True)
+        return folder
+
+    def load(self) -> Saved | None:
+        """The newest whole snapshot or checkpoint of an earlier start of this run. None once this process has saved."""
+        loaded = None if self._has_saved else Loader(self._member, self.owner, gather).newest()
+        if loaded:
+            self._loaded = loaded.note["step"], loaded.point.number
+            self._figures = Figures(*(loaded.note[name] for name in Figures._fields))
+        return _saved(self._member, loaded)
+
+    def begins(self, step: int, world_sizes: Sequence[int], reason: str, size: int = 0) -> None:
+        """Training continues after this step.
+
+        world_sizes: that later groups may have; empty: any
+        reason: for that; a phrase that follows "because"
+        size: this rank's estimated bytes, which time the first snapshot"""
+        if self._begun is None:
+            self._member.begins()
+        if self._has_saved:
+            self._offset = max(0, self._newest - step)
+        else:
+            self._offset = self._loaded[1] - self._loaded[0] if step >= self._loaded[0] else 0
+        self._world_sizes, self._reason, self._size = sorted(world_sizes), reason, size
+        self._meet()
+        self._begun = self._newest = step + self._offset
+        self._announce(max(self._newest, self._member.start))  # the former state counts until there is a new one
+        self._since_ns = time.monotonic_ns()
+
+    def _announce(self, number: int) -> None:
+        self._member.announce(number, self._world_sizes, self._reason, self._durable)
+
+    def is_due(self, step: int) -> bool:
+        """Once after each step; all ranks get the same answer. Unless the caller follows a stop by itself, it is also true at
+        the last step before one, and the process then ends in `save` or `skip`."""
+        if HostStates.in_use or self._begun is None:
+            self.ends()
+            return False
+        started_ns, number = time.monotonic_ns(), step + self._offset
+        self._steps_ns.append(started_ns - self._since_ns)
+        self._since_ns = started_ns
+        self._figures = self._figures._replace(trained_ns=self._figures.trained_ns + self._steps_ns[-1])
+        self._stops = rank.hooked() and stop.reached_by_default(_no_obstacle)
+        estimates = number == self._begun + estimate.STEPS and self._size >= LARGE_BYTES_MIN
+        if not (self._stops or estimates or meets(number, self._every, self._newest)):
+            return False
+        self._meet()
+        self._has_met = self._stops or number % self._every == 0
+        self._charge(time.monotonic_ns() - self._waited_ns)
+        return self._has_met
+
+    def _meet(self) -> None:
+        """The wait in the collective is not charged: it is one for the slowest rank's step."""
+        member, started_ns = self._member, time.monotonic_ns()
+        lacks = not self._is_complete()
+        self._waited_ns = time.monotonic_ns() - started_ns
+        own = self._figures._replace(step_ns=statistics.median_low(self._steps_ns or [self._figures.step_ns]))
+        some_lack, self._vote, self._size, *figures = highest([lacks, member.vote(), self._size, *own])
+        self._figures = Figures(*figures)
+        if self._completing and not some_lack:
+            member.whole = Point(member.generation, self._completing.result()["step"])
+        if self._steps_ns and self._size >= LARGE_BYTES_MIN and not self._has_estimated:
+            self._has_estimated = True
+            self._figures = self._figures._replace(cost_ns=self._figures.cost_ns or estimate.first_ns(self._size))
+            member.tell("estimate", blockedNs=self._figures.cost_ns, stepNs=self._figures.step_ns)
+        self._every = member.every(self._vote, self._figures)
+
+    def _is_complete(self) -> bool:
+        """Waits for the agent's word on this rank's last save."""
+        answer = self._completing.result() if self._completing else None
+        if answer and answer.get("problem"):
+            self._completing = None
+            self._member.failed(answer["step"], answer["problem"])
+        return self._completing is not None
+
+    def save(
+        self, step: int, files: dict[str, Content], began_ns: int, last: bool = False, durable: bool = True
+    ) -> dict[str, torch.Tensor] | None:
+        """Copies the files, and returns views of them that are valid until the next save. None if there was no room.
+
+        began_ns: when the framework's save began, by `time.monotonic_ns`
+        last: the rank is about to exit, so this waits until the snapshot is safe
+        durable: False if the owner brings its files to storage itself; this then waits until the agent has them"""
+        if HostStates.in_use:
+            return None
+        last, views = last or self._stops, None
+        is_again = last and durable and self._has_saved and step + self._offset == self._newest
+        self._prepare(step, sum(piece.numel() for pieces in files.values() for piece in pieces), durable)
+        persists = durable and self._member.persists(self._vote, self._figures, last)
+        if persists:
+            self._figures = self._figures._replace(stored_ns=self._figures.trained_ns)
+        if not (is_again and self._member.whole == Point(self._member.generation, self._newest)):
+            self._advance(step)
+            views = self._write(step, files, began_ns, last)
+        if (last or not durable) and not self._is_complete():
+            views = None
+        if persists and self._completing:
+            self._member.persist(self._newest, waits=last)
+        self._charge(began_ns)
+        self._end_if_stopped(step)
+        return views
+
+    def skip(self, step: int, problem: str) -> None:
+        """Instead of a save that is due. Other ranks may save."""
+        self._prepare(step, 0, self._durable)
+        self._advance(step)
+        self._member.failed(self._newest, problem)
+        self._end_if_stopped(step)
+
+    def _prepare(self, step: int, size: int, durable: bool) -> None:
+        """Has all collectives of a save."""
+        is_news, self._durable = durable != self._durable, durable
+        if self._begun is None:
+            self.begins(step - 1, [], "")
+        if not self._has_met:
+            self._meet()
+        if not self._has_saved:
+            sizes = gather((self.node, size + SLACK_BYTES))
+            self._savers = round(sum(each for node, each in sizes if node == self.node) / (size + SLACK_BYTES))
+            self._size = max(each for _, each in sizes)
+            if is_news or self._newest < self._member.start:
+                self._announce(self._newest)
+        self._has_met, self._has_saved = False, True
+
+    def _advance(self, step: int) -> None:
+        self._newest = max(step + self._offset, self._newest + 1)
+        self._completing = None
+
+    def _write(self, step: int, files: dict[str, Content], began_ns: int, last: bool) -> dict[str, torch.Tensor] | None:
+        member = self._member
+        sizes = {"world_size": member.world_size, "world_sizes": self._world_sizes, "reason": self._reason}
+        note = {"owner": self.owner, "step": step, **sizes, **self._figures._asdict()}
+        try:
+            written = member.snapshots.write(self._newest, files, note, member.whole, self._savers, waits=last)
+        except OSError as problem:
+            member.failed(self._newest, str(problem))
+            return None
+        if written is None:
+            return None
+        cost_ns = max(1, time.monotonic_ns() - began_ns + self._waited_ns - written.setup_ns)
+        self._figures = self._figures._replace(cost_ns=cost_ns)
+        self._completing = member.snapshots.complete(self._newest, written, cost_ns, self._figures.step_ns)
+        return written.files
+
+    def _charge(self, began_ns: int) -> None:
+        """To the snapshots, and not to the step."""
+        spent_ns = time.monotonic_ns() - began_ns
+        self._since_ns += spent_ns
+        budget.spent_ns[SNAPSHOTS] += spent_ns
+        self._page.overhead(*budget.spent_ns[1:])
+
+    def _end_if_stopped(self, step: int) -> None:
+        if self._stops:
+            (some_lack,) = highest([not self._is_complete()])
+            stop.end(f"stopped after step {step}, {'without a snapshot of it' if some_lack else 'and took a snapshot of it'}")
+
+    def ends(self) -> None:
+        """Training has ended. Its last step gets no snapshot."""
+        stop.leave_default(_no_obstacle)
+        with contextlib.suppress(OSError):
+            self._is_complete()
+            self._member.vote()  # reports a checkpoint that has failed
+
+
+def _no_obstacle() -> str:
+    return ""
