@@ -15,7 +15,7 @@
     muster.elastic(train)
 """
 
-from . import _aliases, checkpoint, optim
+from . import _aliases, checkpoint, deepspeed, optim
 from ._data.dataset import Samples
 from ._state.perrank import PerRank
 from ._state.plain import PlainState
@@ -25,6 +25,6 @@ from .elastic import elastic
 from .run import GroupEnded, Run
 from .steps import step
 
-__all__ = ["GroupEnded", "Part", "PerRank", "PlainState", "Run", "Samples", "checkpoint", "elastic", "optim", "stateless", "step", "training_loop"]
+__all__ = ["GroupEnded", "Part", "PerRank", "PlainState", "Run", "Samples", "checkpoint", "deepspeed", "elastic", "optim", "stateless", "step", "training_loop"]
 
 _aliases.install()

@@ -93,6 +93,11 @@ POSITION: Names = {
     "loops:_TrainingEpochLoop": ("batch_progress", "on_run_start(data_fetcher)", "trainer"),
 }
 
+# To resume from memory under the DeepSpeed and FSDP strategies, beside TRAINER.
+SNAPSHOTS: Names = {
+    "trainer.connectors.checkpoint_connector:_CheckpointConnector": ("_loaded_checkpoint", "_select_ckpt_path", "dump_checkpoint", "resume_start"),
+}
+
 # To save at a stop under the names that ModelCheckpoint would choose.
 SAVE_AT_STOP: Names = {
     "callbacks:ModelCheckpoint": (

@@ -48,9 +48,13 @@ CALLED = {
 # Of the hooks that show the progress of a script that is restarted as a whole, and stop it at a checkpoint.
 RESTARTS = (f"{TRAINER}._save_checkpoint", f"{TRAINER}._get_output_dir(trial)")
 
+# To resume such a script from memory.
+SNAPSHOTS = tuple(f"{TRAINER}.{name}" for name in ("_save_optimizer_and_scheduler", "_save_scaler", "_save_rng_state"))
+
 # Not probed: the adapter only recognizes them, and some releases lack them.
 IF_PRESENT = (
     *(f"{TRAINER}.{name}" for name in ("_init_training_state", "_run_epoch", "_mixed_mesh_grads", "_signature_columns", "_tr_loss")),
     "transformers:PreTrainedModel._device_mesh",
+    "trl:GRPOTrainer._last_loaded_step",
     "trl.trainer.base_trainer:_BaseTrainer",
 )

@@ -2,15 +2,17 @@
 
 from __future__ import annotations
 
+import contextlib
 import importlib
 import math
 import os
 import signal
 import sys
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from types import ModuleType
 from typing import Any, Callable, NoReturn
 
+from .._patching import Patches
 from .._private_names import lightning as private
 from . import lightning_resume, progress, rank, saves, stop
 from .rank import around, tolerated
@@ -31,9 +33,11 @@ def attach(module: ModuleType) -> None:
         if Training.current:
             return original(trainer, *arguments, **named)
         Training.current = training = Training()
-        trainer.callbacks.append(callback(package, training, no_position))
+        events = callback(package, training, no_position)
+        trainer.callbacks.append(events)
         try:
-            return original(trainer, *arguments, **named)
+            with events.with_snapshots(trainer):
+                return original(trainer, *arguments, **named)
         finally:
             Training.current = None
             stop.leave()
@@ -88,21 +92,52 @@ class Events:
         self._samples = 0
         self._random: list[Any] | None = None
         self._resumed = False
+        self._patches: Patches | None = None  # if the strategy resumes from memory
+        self._asked: Any = None  # the script's checkpoint
+        self._memory: Any = None
+
+    @contextlib.contextmanager
+    def with_snapshots(self, trainer: Any) -> Iterator[None]:
+        with Patches() as patches:
+            if {"DeepSpeedStrategy", "FSDPStrategy"} & {kind.__name__ for kind in type(trainer.strategy).__mro__}:
+                self._patches = patches
+                patches.wrap(getattr(trainer, "_checkpoint_connector", None), "_select_ckpt_path", self._select)
+            try:
+                yield
+            except BaseException as error:
+                if self._memory:
+                    self._memory.snapshots.fails(error)
+                raise
+        if self._memory:
+            self._memory.snapshots.ends()
+
+    def _select(self, plain: Callable[..., Any], *arguments: Any, **named: Any) -> Any:
+        self._asked = plain(*arguments, **named)
+        return self._asked
+
+    def setup(self, trainer: Any, module: Any, stage: str) -> None:
+        if self._patches and stage == "fit" and rank.hooked():
+            from .._resume.lightning import follow
+
+            self._memory = follow(self._package, trainer, self._asked, self._patches)
 
     def saves(self) -> None:
         """A save ends with a barrier, so all ranks get here, except after an error."""
         self._random = None if sys.exc_info()[1] else _gather()
+        if self._memory:
+            self._memory.snapshots.script_saves()
 
     def on_save_checkpoint(self, trainer: Any, module: Any, checkpoint: dict[str, Any]) -> None:
         if self._random:
             checkpoint[lightning_resume.KEY], self._random = self._random, None
 
     def on_load_checkpoint(self, trainer: Any, module: Any, checkpoint: dict[str, Any]) -> None:
-        self._random, self._resumed = checkpoint.get(lightning_resume.KEY), True
+        self._random, self._resumed = checkpoint.get(lightning_resume.KEY), not (self._memory and self._memory.snapshots.step)
 
     def reads(self, loop: Any, fetcher: Any) -> None:
         if self._resumed:
-            lightning_resume.mend(loop.trainer, fetcher, loop.batch_progress.current.ready, self._random)
+            skip = self._memory and self._memory.batches.skip
+            lightning_resume.mend(loop.trainer, fetcher, loop.batch_progress.current.ready, self._random, skip)
             self._random, self._resumed = None, False
 
     def on_train_start(self, trainer: Any, module: Any) -> None:

@@ -6,10 +6,11 @@ twice and never on the last ones.
 
 from __future__ import annotations
 
+import functools
 import itertools
 import random
 import sys
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 
 import torch
@@ -48,10 +49,11 @@ def _restore(state: dict[str, Any]) -> None:
 
 
 @tolerated("resume within the epoch's data")
-def mend(trainer: Any, fetcher: Any, done: int, states: list[Any] | None) -> None:
+def mend(trainer: Any, fetcher: Any, done: int, states: list[Any] | None, skip: Callable[[int], None] | None = None) -> None:
     """Called before the first batch of a resumed fit, with the random states of its checkpoint, if Muster has saved them.
 
-    done: the batches that the epoch has trained on"""
+    done: the batches that the epoch has trained on
+    skip: skips so many batches, if Muster feeds the loop"""
     loaders = fetcher.combined_loader.flattened
     within = 0 < done < trainer.num_training_batches and not all(hasattr(loader, "load_state_dict") for loader in loaders)
     if not states or len(states) != trainer.world_size:
@@ -65,7 +67,7 @@ def mend(trainer: Any, fetcher: Any, done: int, states: list[Any] | None) -> Non
         iter(fetcher)  # as at the start of any epoch: it draws a seed, and follows `set_epoch`
         return
     if ordered and within:
-        _skip(loaders[0], fetcher, done)
+        (skip or functools.partial(_skip, loaders[0], fetcher))(done)
         rank.say_for_all(f"skipped the {done} batches that this epoch has trained on, so Lightning's warning about them does not apply")
     elif within:
         _say_repeated(done, "Muster cannot reproduce the order of this loader")

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import json
+import math
 import os
 import re
 import sys
@@ -11,6 +13,7 @@ from typing import Any, Callable, NoReturn
 
 import torch.distributed as dist
 
+from .._patching import Patches
 from .._private_names import missing
 from .._private_names.transformers import RESTARTS
 from . import progress, rank, saves, stop, torn
@@ -35,9 +38,16 @@ def attach(module: ModuleType) -> None:
         events = callback(trainer, training, trial)
         try:
             events.attach()
-            if trial is None:
-                (resume_from_checkpoint,) = _choose(trainer.args, training, resume_from_checkpoint) or (resume_from_checkpoint,)
-            return original(trainer, resume_from_checkpoint, *arguments, **named)
+            with Patches() as patches:
+                checkpoint = events.choose(resume_from_checkpoint, patches) if trial is None else resume_from_checkpoint
+                result = original(trainer, checkpoint, *arguments, **named)
+            if events.memory:
+                events.memory.snapshots.ends()
+            return result
+        except BaseException as error:
+            if events.memory:
+                events.memory.snapshots.fails(error)
+            raise
         finally:
             Training.current = None
             events.detach()
@@ -79,21 +89,34 @@ def _describe(trainer: Any, trial: Any) -> Save:
 
 
 @tolerated("choose the checkpoint to resume from")
-def _choose(args: Any, training: Training, asked: Any) -> tuple[Any]:
-    """What `train` is to resume from, in a tuple, given what the script has asked for."""
+def _choose(args: Any, training: Training, asked: Any) -> tuple[Any, str]:
+    """What `train` is to resume from, given what the script has asked for, and a line that explains it."""
     folder = Path(os.path.abspath(args.output_dir))
     path = Path(os.path.abspath(asked)) if isinstance(asked, (str, os.PathLike)) else None
     if asked is True or (path and _is_torn_newest(path, folder)):
         chosen = _newest_whole(folder)
-        if chosen is None:
-            rank.say_for_all(f"{folder} has no checkpoint to resume from yet, so training starts at step 0")
-        return (chosen,)
-    if not rank.this().restarted or args.ignore_data_skip:
-        return (asked,)
-    own = _own_newest(args, training, path)
+        return chosen, "" if chosen else f"{folder} has no checkpoint to resume from yet, so training starts at step 0"
+    own = _own_newest(args, training, path) if rank.this().restarted and not args.ignore_data_skip else None
     if own:
-        rank.say_for_all(f"resuming from {own}, the newest checkpoint of this run, although the script does not ask for it")
-    return (own or asked,)
+        return own, f"resuming from {own}, the newest checkpoint of this run, although the script does not ask for it"
+    return asked, ""
+
+
+def _step_of(checkpoint: Any) -> float:
+    """One that cannot be read counts as newer than any snapshot, so that Trainer reports it."""
+    try:
+        return int(json.loads(Path(checkpoint, STATE).read_bytes())["global_step"]) if checkpoint else 0
+    except FileNotFoundError:  # it has only weights, or `save_total_limit` has deleted it
+        return 0
+    except (OSError, TypeError, ValueError, KeyError):
+        return math.inf
+
+
+@tolerated("resume from memory")
+def _follow(trainer: Any, patches: Patches) -> Any:
+    from .._resume.trainer import follow
+
+    return follow(trainer, patches)
 
 
 def _numbered(folder: Path) -> list[Path]:
@@ -146,6 +169,16 @@ class Events:
         self._first_step = 0
         self._stopping = False
         self._own_step: Any = None  # a `training_step` that the script has set on the object
+        self.memory: Any = None  # the `TrainerSnapshots`
+
+    def choose(self, asked: Any, patches: Patches) -> Any:
+        """The newer of the snapshot and the script's checkpoint."""
+        own, line = _choose(self._trainer.args, self._training, asked) or (asked, "")
+        self.memory = None if self.lacking else _follow(self._trainer, patches)
+        snapshot = self.memory and self.memory.checkpoint(_step_of(own))
+        if line and not snapshot:
+            rank.say_for_all(line)
+        return snapshot or own
 
     @tolerated("follow Trainer")
     def attach(self) -> None:
@@ -205,10 +238,14 @@ class Events:
     def on_save(self, args: Any, state: Any, control: Any, **_: Any) -> None:
         if self.lacking:
             _note(self._training, self._trainer, self._trial)
+        if self.memory:
+            self.memory.snapshots.script_saves()
         if self._stopping:
             self._end(state.global_step)
 
     def _end(self, step: int) -> NoReturn:
+        if self.memory:
+            self.memory.save(last=True)
         stop.end(f"stopped after step {step}, which is saved in {_folder_of_step(self._trainer, self._trial)}")
 
 

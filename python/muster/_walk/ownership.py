@@ -29,12 +29,12 @@ HANDLES = (
     *("weakref.", "concurrent.", "asyncio.", "csv.", "_csv.", "_abc.", "os.", "sqlite3.", "tqdm.", "rich.", "loguru.", "muster."),
     *("wandb.", "mlflow.", "comet_ml.", "neptune.", "clearml.", "tensorboardX.", "fsspec.", "huggingface_hub.", "h5py."),
     *("torch.distributed.", "torch._C._distributed_c10d.", "torch.utils.tensorboard.", "torch.utils.hooks.", "torch.profiler."),
-    *("torch.cuda.streams.", "torch._dynamo.", "torch.amp.autocast_mode."),
+    *("torch.cuda.streams.", "torch._dynamo.", "torch.amp.autocast_mode.", "vllm.", "trl.generation."),
 )
 FRAMEWORKS = (
     *("transformers.trainer", "transformers.training_args", "transformers.integrations.", "transformers.tokenization"),
     *("accelerate.", "lightning.", "pytorch_lightning.", "lightning_fabric.", "datasets.", "tokenizers."),
-    *("torch.nn.parallel.", "torch.utils.data.dataloader."),
+    *("torch.nn.parallel.", "torch.utils.data.dataloader.", "torch.distributed.fsdp.fully_sharded_data_parallel.", "deepspeed.runtime."),
 )
 REWIRING = ("transformers.modeling_utils.",)  # adds a hook each time that gradient checkpointing is turned on, as TRL does in each step
 HANDLES_MAX = 8  # in a container that counts as one

@@ -65,9 +65,9 @@ def _guarded(method: F) -> F:
     """The script's objects may be anything. If following them fails, training continues, and a recovery says what it lacks."""
 
     @functools.wraps(method)
-    def call(self: ScriptState, *arguments: Any, **named: Any) -> Any:
+    def call(self: ScriptState, *arguments: Any, **options: Any) -> Any:
         try:
-            return None if self.has_failed else method(self, *arguments, **named)
+            return None if self.has_failed else method(self, *arguments, **options)
         except Exception as error:  # noqa: BLE001
             self.fail(error)
             return None
@@ -139,7 +139,7 @@ class ScriptState:
         entries, lost = late_changes.complete(record.entries, record.history, others) if record.is_open else (record.entries, [])
         anywhere = [slot for each in gather(lost) for slots in each for slot in slots]
         if anywhere and run.can_roll_back():
-            raise LostError(f"a rank failed in the update of step {run.step}, before it had recorded {_named(anywhere)}")
+            raise LostError(f"a rank failed in the update of step {run.step}, before it had recorded {named(anywhere)}")
         history = {**record.history, **late_changes.between(record.entries, entries)}
         self._record = record._replace(entries=entries, history=history, is_open=False)
         self._lost |= {slot for slots in lost for slot in slots}
@@ -255,13 +255,13 @@ class ScriptState:
             return
         self._record = record._replace(is_resumed=record.is_resumed or run.is_new_start)
         if self.has_failed or lost:
-            names = _named(lost or [STOPPED])
+            names = named(lost or [STOPPED])
             if self.can_step_down():
                 run.step_down(f"a recovery cannot restore {names}")
             run.doubt(STATE_LOST, f"rank {run.rank} continues after step {run.step} without the values of {names}")
         ahead = [slot for slot, is_told in record.ahead.items() if is_told]
         if ahead and self._is_saved:
-            run.say(f"a recovery does not restore {_named(ahead)}, which the script changes while it reads data")
+            run.say(f"a recovery does not restore {named(ahead)}, which the script changes while it reads data")
         self._is_saved = False
 
     # ---- steps
@@ -280,7 +280,7 @@ class ScriptState:
         place = self._run.rank, self._run.world_size
         if copy.uncopied and not self._has_warned and not fields.get("is_open"):
             self._has_warned = True
-            self._run.say(f"{self._consequence()}, because a recovery cannot restore {_named(copy.uncopied)}; see muster.stateless")
+            self._run.say(f"{self._consequence()}, because a recovery cannot restore {named(copy.uncopied)}; see muster.stateless")
         self._record = self._record._replace(place=place, entries=copy.entries, uncopied=copy.uncopied, files=self._files, **fields)
 
     @_guarded
@@ -363,7 +363,7 @@ def _names_a_file(value: Any) -> bool:
     return len(name) < 1024 and bool(re.search(r"\d", name)) and os.path.exists(name)
 
 
-def _named(slots: Iterable[Slot]) -> str:
+def named(slots: Iterable[Slot]) -> str:
     names = sorted({re.sub(r"^__main__\.|[<>]", "", f"{path}{key}") for path, key in slots})
     shown = [name if name.startswith("the ") else f"`{name}`" for name in names[:NAMES_MAX]]
     return ", ".join(shown) + (f" and {len(names) - NAMES_MAX} more" if len(names) > NAMES_MAX else "")

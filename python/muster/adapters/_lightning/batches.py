@@ -38,7 +38,7 @@ class Batches:
         self.passes, self.repeats_last = 0, False
         self._waits = bool(run.step)  # for the restored position
         self._place = run.rank, run.world_size
-        self._delivered = 0
+        self._delivered = self._skipped = 0
         self._continues = False
         self._reloads: dict[str, bytes] = {}
         patches.wrap(self._package.part("loops.fit_loop"), "_select_data_fetcher", self._make_fetcher)
@@ -79,8 +79,8 @@ class Batches:
         if self._waits:
             return iter(())
         if not self._continues:
-            self.passes, self._delivered = self.passes + 1, 0
-        return self._deliver(self._position.iterate(self._loader(), self.passes, used=self._used), combined)
+            self.passes, self._delivered = self.passes + 1, self._skipped
+        return self._deliver(self._position.iterate(self._loader(), self.passes, used=self._used, skip=self._skipped), combined)
 
     def _deliver(self, batches: Iterator[Any], combined: Any) -> Iterator[Any]:
         unflatten = self._package.part("utilities.combined_loader").tree_unflatten
@@ -122,6 +122,13 @@ class Batches:
         self._continues = False
         return before
 
+    def skip(self, batches: int) -> None:
+        """Begins the pass again, after so many batches."""
+        self._skipped = batches
+        iter(self._fetcher)
+        self._skipped = 0
+        self.count_from(batches)
+
     def count_from(self, batches: int) -> None:
         """Tells the fetcher how many batches of this epoch the loop has had."""
         if self._fetcher.length is not None:
@@ -138,6 +145,7 @@ class _Source:
 
     def __init__(self, combined: Any, begin_pass: Callable[[Any], Iterator[Any]]) -> None:
         self._combined, self._begin_pass = combined, begin_pass
+        self.flattened = combined.flattened
 
     def __iter__(self) -> Iterator[Any]:
         return self._begin_pass(self._combined)

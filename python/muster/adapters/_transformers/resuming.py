@@ -41,7 +41,7 @@ class Resume:
     def __init__(self, trainer: Any, patches: Patches, step: int, restore: Callable[[], Position]) -> None:
         self._trainer, self._patches, self._step, self._restore = trainer, patches, step, restore
         self._planned: tuple[int, Any] | None = None
-        self._answer: _GlobalStep | None = None
+        self._answer: GlobalStep | None = None
         self._set_up = patches.enter_context(Patches())  # until training begins
         self.checkpoint = self._set_up.enter_context(tempfile.TemporaryDirectory(prefix="muster-trainer-"))
         TrainerState(global_step=step).save_to_json(os.path.join(self.checkpoint, TRAINER_STATE_NAME))
@@ -64,7 +64,7 @@ class Resume:
             prepared = trainer._prepare_for_training(*self._planned, self.checkpoint)
             self._set_up.set(trainer, "_prepare_for_training", lambda *_, **__: prepared)
         position, state = self._restore(), trainer.state
-        state.global_step = self._answer = _GlobalStep(self._step, position)
+        state.global_step = self._answer = GlobalStep(self._step, position)
         state.num_input_tokens_seen = position.origin.tokens
         for name in INTERVALS:  # Trainer warns if they differ from the arguments, as they do from a ratio
             setattr(state, name, getattr(trainer.args, name) or getattr(state, name))
@@ -84,7 +84,7 @@ class Resume:
         trainer.state.compute_steps(trainer.args, trainer.state.max_steps)
 
 
-class _GlobalStep(int):
+class GlobalStep(int):
     """Trainer computes the position from the global step by division. That is wrong for streams and after an epoch that was cut
     short, and at the end of an epoch it would leave out that epoch's evaluation.
 
@@ -94,7 +94,7 @@ class _GlobalStep(int):
     position: Position
     asked: set[str]
 
-    def __new__(cls, step: int, position: Position) -> _GlobalStep:  # noqa: PYI034, as Python 3.10 has no Self
+    def __new__(cls, step: int, position: Position) -> GlobalStep:  # noqa: PYI034, as Python 3.10 has no Self
         number = super().__new__(cls, step)
         number.position, number.asked = position, set()
         return number

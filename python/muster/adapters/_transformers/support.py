@@ -44,7 +44,7 @@ def unsupported(trainer: Any, trial: Any) -> str | None:
     if feature:
         return f"Trainer does not recover in place with {feature}"
     missing = _private_names.missing("torch", [SHARDED_MODULES]) if trainer.is_fsdp_enabled else None
-    return missing or _subclass(trainer) or _not_distributed(trainer)
+    return missing or foreign_subclass(trainer) or _not_distributed(trainer)
 
 
 def _feature(trainer: Any, trial: Any) -> str | None:
@@ -89,7 +89,7 @@ def _offloads(fsdp: Any) -> bool:
     return fsdp.cpu_offload is True or type(fsdp.cpu_offload).__name__ == "CPUOffloadPolicy"
 
 
-def _subclass(trainer: Any) -> str | None:
+def foreign_subclass(trainer: Any) -> str | None:
     classes = type(trainer).__mro__
     for each in classes[: classes.index(sys.modules["transformers.trainer"].Trainer)]:
         if each.__module__.startswith("trl.") and each.__name__ not in TRL_TRAINERS:

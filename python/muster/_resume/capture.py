@@ -1,0 +1,147 @@
+"""Turns a framework's save into references to the memory that it would have written, so that the snapshot is the only copy."""
+
+from __future__ import annotations
+
+import functools
+import io
+import os
+import re
+import shutil
+import threading
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any, List
+
+import torch
+
+from .._patching import Patches
+
+Content = List[torch.Tensor]  # bytes on any device; a file is their concatenation
+
+CAN_SKIP_DATA = hasattr(torch.serialization, "skip_data")  # from PyTorch 2.5 on
+RECORD = re.compile(rb"/data/(\d+)")  # in the zip header before a storage
+HEADER_BYTES_MAX = 16 << 10
+FIRST = -51  # PyTorch's own taggers have priorities from 10 on, and no two may be equal
+
+_saving = threading.local()
+
+
+class Capture:
+    """Within it, `torch.save` to a path in the folder leaves an empty file. Other writers work as usual.
+
+    An error of `torch.save` is raised only by `files`, because the other ranks may wait for this one later in the save."""
+
+    def __init__(self, folder: Path) -> None:
+        self._folder = folder
+        self._patches = Patches()
+        self._archives: dict[int, _Archive] = {}  # by inode, since a framework may rename its files
+        self._error: Exception | None = None
+
+    def __enter__(self) -> Capture:  # noqa: PYI034, as Python 3.10 has no Self
+        shutil.rmtree(self._folder, ignore_errors=True)
+        self._folder.mkdir(parents=True)
+        self._patches.wrap(torch, "save", self._save)
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self._patches.close()
+
+    def _save(self, plain: Callable[..., None], obj: Any, f: Any, *more: Any, **named: Any) -> None:
+        if not isinstance(f, (str, os.PathLike)) or self._folder not in Path(f).parents:
+            plain(obj, f, *more, **named)
+            return
+        try:
+            Path(f).parent.mkdir(parents=True, exist_ok=True)
+            Path(f).write_bytes(b"")
+            self._archives[os.stat(f).st_ino] = _archived(obj)
+        except Exception as error:  # noqa: BLE001 - the script's `__reduce__` may raise anything
+            self._error = error
+
+    def files(self) -> dict[str, Content]:
+        """By relative path. It removes the folder. The tensors must not change until the result has been copied."""
+        try:
+            if self._error:
+                raise self._error
+            return {str(path.relative_to(self._folder)): self._content(path) for path in sorted(self._folder.rglob("*")) if path.is_file()}
+        finally:
+            self._archives = {}
+            shutil.rmtree(self._folder, ignore_errors=True)
+
+    def _content(self, path: Path) -> Content:
+        status = path.stat()
+        if status.st_size:
+            return [torch.from_file(str(path), size=status.st_size, dtype=torch.uint8, device="cpu")]
+        return self._archives[status.st_ino].content() if status.st_ino in self._archives else []
+
+
+def torch_saved(value: Any) -> Content:
+    """The file that `torch.save` would write, without the checksums of its tensors, which `torch.load` does not read."""
+    return _archived(value).content()
+
+
+def _archived(value: Any) -> _Archive:
+    if CAN_SKIP_DATA:
+        _follow_storages()
+        _saving.archive = archive = _Archive()
+        try:
+            with torch.serialization.skip_data():
+                torch.serialization.save(value, archive)  # type: ignore[arg-type]
+            if archive.is_understood():
+                return archive
+        except RuntimeError:  # an object pickles its tensors by itself
+            pass
+        finally:
+            _saving.archive = None
+    archive = _Archive()
+    torch.serialization.save(value, archive)  # type: ignore[arg-type]
+    return archive
+
+
+@functools.lru_cache(maxsize=None)
+def _follow_storages() -> None:
+    """`torch.save` asks each tagger for the device of each storage. This one has no answer."""
+
+    def tag(storage: Any) -> None:
+        archive = getattr(_saving, "archive", None)
+        if archive:
+            archive.storages.setdefault(id(storage), storage)
+
+    torch.serialization.register_package(FIRST, tag, lambda storage, location: None)
+
+
+class _Archive:
+    """The file object of one `torch.save`, which seeks past each storage.
+
+    storages: in the order of their numbers in the file"""
+
+    def __init__(self) -> None:
+        self.storages: dict[int, Any] = {}
+        self._written = [bytearray()]  # before, between and after the holes
+        self._holes: list[tuple[int, int]] = []  # the storage's number, and its size
+
+    def write(self, data: Any) -> int:
+        self._written[-1] += data
+        return len(data)
+
+    def seek(self, size: int, whence: int) -> None:
+        numbers = RECORD.findall(self._written[-1][-HEADER_BYTES_MAX:])
+        if size:
+            self._holes.append((int(numbers[-1]) if numbers and whence == io.SEEK_CUR else -1, size))
+            self._written.append(bytearray())
+
+    def flush(self) -> None:
+        pass
+
+    def is_understood(self) -> bool:
+        """Whether each storage has a hole of its size."""
+        sizes = (storage.nbytes() for storage in self.storages.values())
+        return sorted(self._holes) == [(number, size) for number, size in enumerate(sizes) if size]
+
+    def content(self) -> Content:
+        if not self.is_understood():
+            raise RuntimeError("the framework frees a tensor that it has saved before its save ends")
+        storages, pieces = list(self.storages.values()), [torch.frombuffer(self._written[0], dtype=torch.uint8)]
+        for (number, _), written in zip(self._holes, self._written[1:]):
+            data = torch.empty(0, dtype=torch.uint8, device=storages[number].device).set_(storages[number])
+            pieces += data, torch.frombuffer(written, dtype=torch.uint8)
+        return pieces

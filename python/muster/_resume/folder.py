@@ -1,0 +1,110 @@
+"""Writes a snapshot out as a folder on each host, from which the framework loads as from any checkpoint."""
+
+from __future__ import annotations
+
+import ctypes
+import importlib
+import os
+import re
+import shutil
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any, NamedTuple
+
+import torch
+import torch.distributed as dist
+
+from .._groups.spread import gather
+from .._groups.transfer import there
+from .._patching import Patches
+
+CHUNK_BYTES = 64 << 20
+
+# Files that only their own rank reads whole. DeepSpeed insists that those of the other ranks exist.
+OF_ONE_RANK = r"zero_pp_rank_\d+.*optim_states\.pt$|rng_state_\d+\.pth$|^muster/|\.distcp$"
+WITHOUT_MODEL_PARALLELISM = r"|zero_pp_rank_\d+_mp_rank_00_model_states\.pt$"
+
+
+class Range(NamedTuple):
+    name: str
+    offset: int
+    length: int
+
+
+class Folder:
+    """All ranks make and remove it together.
+
+    files: this rank's. The dict is emptied, which frees their memory
+    leads: this is the first of the ranks that share the folder
+    """
+
+    def __init__(self, path: Path, files: dict[str, torch.Tensor]) -> None:
+        self.path, self._patches = path, Patches()
+        self._rank = dist.get_rank() if dist.is_initialized() else 0
+        place = os.environ.get("GROUP_RANK"), str(path)
+        listed = gather((place, {name: len(content) for name, content in files.items()}))
+        neighbors = [rank for rank, (other, _) in enumerate(listed) if other == place]
+        self.leads = neighbors[0] == self._rank
+        self._holders = {name: rank for rank, (_, sizes) in reversed(list(enumerate(listed))) for name in sizes}
+        self._writers = {name: rank for rank in reversed(neighbors) for name in listed[rank][1]}
+        sizes = {name: listed[rank][1][name] for name, rank in self._holders.items()}
+        if self.leads:
+            self._lay_out(sizes)
+        gather(None)
+        while files:
+            name, content = files.popitem()
+            if self._writers[name] == self._rank:
+                self._write(name, 0, content)
+        private = OF_ONE_RANK + ("" if any("mp_rank_01" in name for name in sizes) else WITHOUT_MODEL_PARALLELISM)
+        self._fetch([Range(name, 0, size) for name, size in sizes.items() if self.leads and not re.search(private, name)])
+        if len(neighbors) < len(listed) and any(name.endswith(".distcp") for name in sizes):
+            self._patches.wrap(importlib.import_module("torch.distributed.checkpoint").FileSystemReader, "read_data", self._read_data)
+
+    def _lay_out(self, sizes: dict[str, int]) -> None:
+        shutil.rmtree(self.path, ignore_errors=True)
+        for name, size in sizes.items():
+            if os.path.isabs(name) or ".." in Path(name).parts:
+                raise ValueError(f"the checkpoint names a file outside its folder: {name!r}")
+            (self.path / name).parent.mkdir(parents=True, exist_ok=True)
+            with open(self.path / name, "wb") as file:
+                file.truncate(size)
+
+    def _write(self, name: str, offset: int, content: torch.Tensor) -> None:
+        with open(self.path / name, "r+b") as file:
+            file.seek(offset)
+            file.write(memory_of(content))
+
+    def _fetch(self, ranges: list[Range]) -> None:
+        """Called by all ranks. Fills these ranges of the files that are on other hosts."""
+        wanted = {each for each in ranges if each.name not in self._writers}
+        for each in sorted(set().union(*gather(sorted(wanted)))):
+            holder, end = self._holders[each.name], each.offset + each.length
+            for offset in range(each.offset, end, CHUNK_BYTES):
+                chunk = torch.empty(min(CHUNK_BYTES, end - offset), dtype=torch.uint8, device="cpu")
+                if holder == self._rank:
+                    with open(self.path / each.name, "rb") as file:
+                        file.seek(offset)
+                        file.readinto(memory_of(chunk))
+                chunk = chunk.to(there())
+                dist.broadcast(chunk, holder)
+                if each in wanted:
+                    self._write(each.name, offset, chunk.cpu())
+        gather(None)
+
+    def _read_data(self, plain: Callable[..., Any], reader: Any, plan: Any, planner: Any) -> Any:
+        """A distributed checkpoint has each replicated value in the file of one rank only."""
+        if self.path in Path(reader.path).parents:
+            within, places = Path(reader.path).relative_to(self.path), (reader.storage_data[item.storage_index] for item in plan.items)
+            self._fetch([Range(str(within / place.relative_path), place.offset, place.length) for place in places])
+        return plain(reader, plan, planner)
+
+    def remove(self) -> None:
+        self._patches.close()
+        gather(None)
+        if self.leads:
+            shutil.rmtree(self.path, ignore_errors=True)
+
+
+def memory_of(content: torch.Tensor) -> Any:
+    """Of bytes on the CPU; valid as long as the tensor."""
+    return (ctypes.c_char * len(content)).from_address(content.data_ptr())

@@ -1,0 +1,137 @@
+"""Resumes Lightning's Trainer from memory under its DeepSpeed and FSDP strategies. A snapshot is taken when the loop is about to
+fetch a step's first batch."""
+
+from __future__ import annotations
+
+import inspect
+import math
+import sys
+import warnings
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any
+
+import torch
+
+from .._patching import Patches
+from .._private_names import lightning as private
+from .._restart import rank
+from ..adapters._lightning.batches import Batches
+from ..adapters._lightning.metrics import Metrics
+from ..adapters._lightning.own_state import OwnState
+from ..adapters._lightning.package import Package
+from ..adapters._lightning.values import Packer
+from . import zero
+from .objects import other_models
+from .snapshots import Snapshots
+
+Method = Callable[..., Any]
+
+CHECKPOINT = "last.ckpt"
+RESTORING_CALLBACKS = ("BatchSizeFinder", "LearningRateFinder", "ModelPruning")
+
+
+def follow(package_name: str, trainer: Any, asked: Any, patches: Patches) -> LightningSnapshots | None:
+    """Called by all ranks, in the `setup` hook.
+
+    asked: the script's `ckpt_path`"""
+    package = Package(sys.modules[package_name])
+    identity = repr((type(trainer.lightning_module).__name__, trainer.max_steps, trainer.max_epochs))
+    snapshots = Snapshots.claim(identity, trainer.strategy.root_device, _obstacle(package, trainer))
+    return LightningSnapshots(package, trainer, snapshots, asked, patches) if snapshots else None
+
+
+def _obstacle(package: Package, trainer: Any) -> str | None:
+    used = {
+        "dataloader_iter": "dataloader_iter" in inspect.signature(trainer.lightning_module.training_step).parameters,
+        "load_full_weights": getattr(trainer.strategy, "load_full_weights", False),
+        **{name: any(isinstance(each, getattr(package.root.callbacks, name)) for each in trainer.callbacks) for name in RESTORING_CALLBACKS},
+    }
+    feature = next((f"Muster takes no snapshots of Lightning with {name}" for name, is_used in used.items() if is_used), None)
+    feature = feature or zero.obstacle(getattr(trainer.strategy, "config", None) or {})
+    return feature or package.missing_name() or private.missing_in(package.name, private.SNAPSHOTS)
+
+
+def _step_of(checkpoint: Any) -> float:
+    """One that cannot be read from here counts as newer than any snapshot."""
+    if not checkpoint:
+        return 0
+    path = Path(checkpoint)
+    files = [*path.glob("meta.pt"), *path.glob("checkpoint/*model_states.pt")] if path.is_dir() else [path]
+    try:
+        return int(torch.load(files[0], map_location="cpu", mmap=True, weights_only=not path.is_dir())["global_step"])
+    except Exception:  # noqa: BLE001 - Lightning reports it
+        return math.inf
+
+
+class LightningSnapshots:
+    """Of one call of `fit`."""
+
+    def __init__(self, package: Package, trainer: Any, snapshots: Snapshots, asked: Any, patches: Patches) -> None:
+        self._package, self._trainer, self.snapshots = package, trainer, snapshots
+        self._is_deepspeed = isinstance(trainer.strategy, package.root.strategies.DeepSpeedStrategy)
+        snapshots.prefer_newer(_step_of(asked) if snapshots.step else 0)
+        if snapshots.step:
+            self._path = snapshots.unpack().path / CHECKPOINT
+            patches.wrap(trainer._checkpoint_connector, "resume_start", self._read)
+        self.batches = Batches(package, trainer)
+        self.batches.install(snapshots.run, patches)  # type: ignore[arg-type]
+        patches.wrap(trainer.fit_loop, "on_run_start", self._begin)
+        patches.wrap(trainer.fit_loop.epoch_loop, "advance", self._advance)
+
+    def _own_files(self) -> Patches:
+        """Each host has its own folder, and the script's `CheckpointIO` is for its own checkpoints."""
+        patches, strategy = Patches(), self._trainer.strategy
+        patches.wrap(strategy, "broadcast", lambda plain, obj, src=0: obj if isinstance(obj, Path) else plain(obj, src))
+        patches.set(strategy.checkpoint_io, "save_checkpoint", lambda checkpoint, path, **_: torch.save(checkpoint, path))
+        return patches
+
+    def _read(self, plain: Method, *_: Any, **named: Any) -> None:
+        with self._own_files():
+            plain(self._path, **dict.fromkeys(named.keys() & {"weights_only"}, False))
+        loaded = self._trainer._checkpoint_connector._loaded_checkpoint
+        loaded["loops"]["fit_loop"]["state_dict"].pop("combined_loader", None)  # the record has the position
+        warnings.filterwarnings("ignore", ".*resuming from a checkpoint that ended before the epoch ended")
+
+    def _begin(self, plain: Method) -> None:
+        trainer, module = self._trainer, self._trainer.lightning_module
+        self._metrics = Metrics(self._package, trainer, Packer())
+        roots = OwnState(self._package, trainer).roots()
+        owners = {name: each for name, each in roots.objects.items() if not type(each).__module__.startswith("muster.")}
+        optimizers = [*trainer.optimizers, *(getattr(each, "optimizer", None) for each in trainer.optimizers)]
+        roots = roots._replace(objects=owners, optimizers=[], restored=[*roots.restored, *optimizers])
+        self.snapshots.watch(roots, True, other_models(module, trainer.callbacks, []))
+        plain()
+        sizes = [trainer.world_size] if self._is_deepspeed else []
+        self.snapshots.begins(trainer.global_step, module.parameters(), sizes, zero.SAME_RANKS, is_staged=not self._is_deepspeed)
+
+    def _advance(self, plain: Method, *arguments: Any) -> None:
+        if self.snapshots.record:
+            self._resume(self.snapshots.record)
+        elif self.snapshots.is_due(self._trainer.global_step):
+            self.snapshots.save(self._trainer.global_step, self._write)
+        plain(*arguments)
+
+    def _resume(self, record: dict[str, Any]) -> None:
+        loop = self._trainer.fit_loop.epoch_loop
+        loop.restarting = False  # it would look for a validation to make up for
+        if self._is_deepspeed:
+            self._trainer.strategy.deepspeed_engine.micro_steps = record["micro_steps"]
+        self.snapshots.resume_position("data")
+        self.batches.set_epoch()
+        self.batches.resume(record["passes"], within_pass=True)
+        self.batches.count_from(loop.batch_progress.current.ready)
+        for name in self._metrics.load(record["metrics"]):
+            rank.say_for_all(f"the metric `{name}` is too large for a snapshot, so it covers only the rest of this epoch")
+        self.snapshots.resumed()
+
+    def _write(self, folder: Path) -> dict[str, Any]:
+        trainer = self._trainer
+        engine = trainer.strategy.deepspeed_engine if self._is_deepspeed else None
+        if engine and engine.micro_steps % engine.gradient_accumulation_steps():
+            self.snapshots.give_up("DeepSpeed carries gradients into the next step if accumulate_grad_batches does not divide an epoch")
+        if self.batches.own_state():
+            self.snapshots.give_up("a resume would build other loaders with reload_dataloaders_every_n_epochs")
+        with self._own_files():
+            trainer.strategy.save_checkpoint(trainer._checkpoint_connector.dump_checkpoint(False), folder / CHECKPOINT)
+        return {"passes": self.batches.passes, "metrics": self._metrics.state(), "micro_steps": engine and engine.micro_steps}

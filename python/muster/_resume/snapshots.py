@@ -1,0 +1,263 @@
+"""The snapshots of one training in a script that is restarted as a whole, whatever its framework.
+
+A snapshot is the framework's own checkpoint. Its folder `muster` adds a header, and a record for each rank of what the framework
+leaves out: random number generators, the position in the data, and the script's own objects.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import os
+import sys
+import time
+from collections.abc import Callable, Iterable, Sequence
+from pathlib import Path
+from typing import Any
+
+import torch
+
+from .._groups.spread import gather
+from .._restart import own_errors, progress, rank
+from .._state.perrank import PerRank
+from .._state.rng import Defaults
+from .._tensors.parts import stored
+from .._walk.graph import Roots
+from ..elastic import PEER_LOST, TRANSPORT, _mentions
+from . import store
+from .capture import Capture
+from .folder import Folder, memory_of
+from .objects import InexactError, ScriptObjects
+
+VERSION = 1
+HEADER = "muster/training.json"
+ADAM_BYTES = 12  # of a trained element, with its two moments
+FALLS_BACK = "a restart resumes only from the script's own checkpoints"
+BROKEN = "no-snapshots"  # a note
+
+
+class LoaderRun:
+    """What `DataPosition` needs of a `Run`. Without recovery in place, no batch is skipped."""
+
+    budget = 0
+    tail_pending = _in_step = False
+
+    def __init__(self) -> None:
+        self.rank, self.world_size, self.step = rank.this().number, int(os.environ["WORLD_SIZE"]), 0
+        self.skipping, self.say = self, rank.say_for_all
+        self.positions: dict[str, PerRank] = {}
+
+    def register(self, **positions: PerRank) -> None:
+        self.positions.update(positions)
+
+
+class Snapshots:
+    """All ranks call each method.
+
+    step, world_size: of the snapshot from which this process can resume; `step` is 0 without one
+    record: this rank's part of it, from `unpack` until `resumed`
+    """
+
+    first: Snapshots | None = None  # of this process. Steps do not tell a later training from it
+
+    @staticmethod
+    def claim(identity: str, device: torch.device, obstacle: str | None = None) -> Snapshots | None:
+        """obstacle: why this set-up cannot resume from memory"""
+        if Snapshots.first:
+            Snapshots.first.ends()
+            obstacle = obstacle or "only a script's first training has snapshots"
+        obstacle = obstacle or _noted(BROKEN)
+        if obstacle:
+            rank.say_for_all(f"{FALLS_BACK}, because {obstacle}")
+            return None
+        found = store.claim("the framework's trainer")
+        Snapshots.first = Snapshots(found, f"{os.path.basename(sys.argv[0])} {identity}", device) if found else None
+        return Snapshots.first
+
+    def __init__(self, claimed: store.Store, identity: str, device: torch.device) -> None:
+        self._store, self._identity, self._device = claimed, identity, device
+        self.run = LoaderRun()
+        self.step, self.world_size = 0, self.run.world_size
+        self.record: dict[str, Any] = {}
+        self._token = self._new_token = gather(None if self.run.rank else os.urandom(8).hex())[0]  # of a training, through its resumes
+        self._folder: Folder | None = None
+        self._objects: ScriptObjects | None = None
+        self._problem: str | None = None  # that this rank has found
+        self._is_on, self._has_ended, self._is_wanted, self._staged_bytes = False, False, False, 0
+        self._files: dict[str, torch.Tensor] = {}
+        self._look(claimed.load())
+
+    # ---- resuming
+
+    def _look(self, saved: store.Saved | None) -> None:
+        if saved is None:
+            return
+        self.step, self.world_size, self._files = saved.step, saved.world_size, saved.files
+        own = saved.files.get(HEADER)
+        header = gather(None if self.run.rank or own is None else json.loads(bytes(memory_of(own))))[0] or {}
+        if header.get("version", VERSION) > VERSION:
+            raise RuntimeError(f"a later release of Muster has saved step {saved.step}; resume the run with that release")
+        if header.get("identity") != self._identity:
+            self.discard(f"it belongs to another training: {header.get('identity')}")
+            return
+        self._token = str(header["token"])
+        reason = _noted(f"void-{self._token}")
+        if reason:
+            self.discard(reason)
+
+    def discard(self, reason: str) -> None:
+        """Training does not resume from the snapshot."""
+        if self.step:
+            rank.say_for_all(f"the snapshot of step {self.step} is not used, because {reason}")
+        self.step, self.world_size, self._token = 0, self.run.world_size, self._new_token
+        self._files.clear()
+        self._remove_folder()
+
+    def _remove_folder(self) -> None:
+        if self._folder:
+            self._folder.remove()
+        self.record, self._folder = {}, None
+
+    def prefer_newer(self, own_step: float) -> None:
+        """own_step: of the script's checkpoint"""
+        if self.world_size != self.run.world_size:
+            self.discard(f"{self.world_size} ranks have saved it, and there are {self.run.world_size} now")
+        elif self.step and max(gather(own_step)) > self.step:
+            self.discard("the script's own checkpoint is newer")
+
+    def unpack(self) -> Folder:
+        """Returns the checkpoint for the framework."""
+        size = max(gather(sum(map(len, self._files.values())))) * len(rank.this().neighbors)
+        self._folder = Folder(self._store.room(size) / "resume", self._files)
+        path = self._folder.path / _record_of(self.run.rank % self.world_size)
+        self.record = torch.load(path, weights_only=False, map_location=self._placed)
+        self.run.step = self.step
+        return self._folder
+
+    def _placed(self, storage: Any, location: str) -> Any:
+        return storage.cuda() if location.startswith("cuda") and self._device.type == "cuda" else storage
+
+    def resume_position(self, name: str) -> None:
+        position: Any = self.run.positions[name]
+        state = self.record["positions"][name]
+        position.value.load_state_dict(state if self.world_size == self.run.world_size else position.resize([state]))
+
+    def resumed(self) -> None:
+        """The framework has loaded its part, and is about to fetch the next batch."""
+        if not self._objects:
+            raise InexactError(self._problem)
+        self._objects.load(self.record["objects"])
+        if self.run.rank < self.world_size:
+            Defaults(self._device).load_state_dict(self.record["random"])
+        self._remove_folder()
+        rank.say_for_all(f"resumed from the snapshot of step {self.step}")
+
+    def fails(self, error: BaseException) -> None:
+        """Called by one rank. A snapshot that the framework cannot load must not fail every restart."""
+        if self._folder and isinstance(error, Exception) and not _is_lost_peer(error):
+            _note(f"void-{self._token}", f"resuming from it has failed with {own_errors.summary(error)}")
+
+    # ---- training
+
+    def watch(self, roots: Roots, is_sharded: bool, further: Sequence[torch.nn.Module] = ()) -> None:
+        try:
+            self._objects = ScriptObjects(roots, is_sharded, further)
+        except Exception as error:  # noqa: BLE001 - the script's objects may be anything
+            self.give_up(f"Muster cannot follow the script's objects: {error!r:.200}")
+
+    def begins(self, step: int, parameters: Iterable[Any], sizes: Sequence[int] = (), reason: str = "", is_staged: bool = False) -> None:
+        """sizes, reason: the world sizes that can resume, and why no other can
+        is_staged: the framework writes its tensors past `torch.save`, so its files take room"""
+        size = ADAM_BYTES * sum(stored(getattr(each, "ds_tensor", each)).numel() for each in parameters if each.requires_grad)
+        self._is_on, self.run.step, self._staged_bytes = True, step, size * len(rank.this().neighbors) * is_staged
+        if self._objects:
+            self._objects.begun()
+        self._store.begins(step, sizes, reason, size)
+
+    def give_up(self, reason: str) -> None:
+        """Called by any rank. All ranks stop at the next snapshot."""
+        self._problem = self._problem or reason
+
+    def script_saves(self) -> None:
+        """A resume from the script's checkpoint would lack the record, so that step gets a snapshot too."""
+        self._is_wanted = True
+
+    def is_due(self, step: int) -> bool:
+        """Between two steps."""
+        if step <= self.run.step:
+            return False
+        is_wanted, self._is_wanted, self.run.step = self._is_wanted, False, step
+        return self._is_on and (self._store.is_due(step) or is_wanted)
+
+    def save(self, step: int, write: Callable[[Path], dict[str, Any]], last: bool = False) -> bool:
+        """Returns whether it could.
+
+        write: saves the framework's checkpoint into the folder, and returns further entries for the record"""
+        if not self._is_on:
+            return False
+        began_ns, generators, files = time.monotonic_ns(), Defaults(self._device), {}
+        random = generators.state_dict()
+        progress.pause()
+        folder = (self._store.room(self._staged_bytes) if self._staged_bytes else self._store.folder) / f"save-{self.run.rank}"
+        try:
+            with Capture(folder) as capture:
+                self._write_record(folder, {**write(folder), "random": random})
+            files = capture.files()
+        except InexactError as error:
+            self.give_up(str(error))
+        except Exception as error:
+            if _is_lost_peer(error):
+                raise
+            self.give_up(f"saving a snapshot has failed with {own_errors.summary(error)}")
+            _note(BROKEN, str(self._problem))  # now, since the other ranks may be left in a collective
+        generators.load_state_dict(random)
+        problem = next(filter(None, gather(self._problem)), None)
+        if problem:
+            rank.say_for_all(f"no snapshots are taken from step {step} on, because {problem}")
+            self._stop()
+        else:
+            self._store.save(step, files, began_ns, last)
+        progress.resume()
+        return not problem
+
+    def _write_record(self, folder: Path, record: dict[str, Any]) -> None:
+        positions = {name: each.value.state_dict() for name, each in self.run.positions.items()}
+        objects = self._objects and self._objects.state()
+        torch.save({**record, "positions": positions, "objects": objects}, folder / _record_of(self.run.rank))
+        if self.run.rank == 0:
+            (folder / HEADER).write_text(json.dumps({"version": VERSION, "identity": self._identity, "token": self._token}))
+
+    def _stop(self) -> None:
+        self._objects = None
+        if self._is_on:
+            self._is_on = False
+            self._store.ends()
+
+    def ends(self) -> None:
+        """Called by any rank. A restarted script may skip this training, and begin with another that looks the same."""
+        if not self._has_ended:
+            self._has_ended = True
+            _note(f"void-{self._token}", "its training has ended")
+            self._stop()
+
+
+def _record_of(number: int) -> str:
+    return f"muster/rank-{number}.pt"
+
+
+def _is_lost_peer(error: Exception) -> bool:
+    return bool(_mentions(error, PEER_LOST + TRANSPORT))
+
+
+def _note(name: str, reason: str) -> None:
+    with contextlib.suppress(OSError):
+        (rank.this().run_folder / "restart").mkdir(exist_ok=True)
+        (rank.this().run_folder / "restart" / name).write_text(reason, encoding="utf-8")
+
+
+def _noted(name: str) -> str | None:
+    """On any node."""
+    reason = None
+    with contextlib.suppress(OSError):
+        reason = (rank.this().run_folder / "restart" / name).read_text(encoding="utf-8")
+    return next(filter(None, gather(reason)), None)

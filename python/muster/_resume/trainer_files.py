@@ -1,0 +1,58 @@
+"""The files of a Trainer's snapshot. Trainer's own methods write and read them: those of a subclass might upload a checkpoint, or
+save only a part of the model."""
+
+from __future__ import annotations
+
+import functools
+from pathlib import Path
+from typing import Any
+
+import torch
+from transformers import Trainer
+from transformers.trainer import TRAINER_STATE_NAME
+
+from .._patching import Patches
+
+WEIGHTS = "pytorch_model.bin"
+LOADERS = ("_load_from_checkpoint", "_load_optimizer_and_scheduler", "_load_scaler")
+
+
+def is_sharded(trainer: Any) -> bool:
+    return bool(trainer.is_deepspeed_enabled or trainer.is_fsdp_enabled)
+
+
+def write(trainer: Any, folder: Path) -> None:
+    """Called by all ranks. A resume under DeepSpeed or FSDP does not read the exported model."""
+    if trainer.args.should_save and not is_sharded(trainer):
+        torch.save(_weights(trainer.model), folder / WEIGHTS)
+    Trainer._save_optimizer_and_scheduler(trainer, str(folder))
+    Trainer._save_scaler(trainer, str(folder))
+    Trainer._save_rng_state(trainer, str(folder))
+    if trainer.args.should_save:
+        trainer.state.save_to_json(str(folder / TRAINER_STATE_NAME))
+
+
+def _weights(model: Any) -> dict[str, Any]:
+    """Without the frozen base of a model with adapters, which the script loads again."""
+    adapters = set(getattr(model, "peft_config", ()))
+    if not adapters:
+        return dict(model.state_dict())
+    own = {name: each for name, each in model.named_parameters() if each.requires_grad or adapters & set(name.split("."))}
+    return {name: each.detach() for name, each in (*own.items(), *model.named_buffers())}
+
+
+def read_at_resume(trainer: Any, patches: Patches) -> None:
+    for name in LOADERS:
+        patches.set(trainer, name, functools.partial(getattr(Trainer, name), trainer))
+    if not is_sharded(trainer):
+        patches.set(trainer, "_load_from_checkpoint", functools.partial(_load_weights, trainer))
+
+
+def _load_weights(trainer: Any, folder: str, *_: Any) -> None:
+    weights = torch.load(Path(folder, WEIGHTS), map_location="cpu", weights_only=False, mmap=True)
+    if not getattr(trainer.model, "peft_config", None):
+        trainer.model.load_state_dict(weights)
+        return
+    held = {**dict(trainer.model.named_parameters()), **dict(trainer.model.named_buffers())}
+    for name, saved in weights.items():  # a quantized layer's `load_state_dict` expects its own weights
+        held[name].detach().copy_(saved)

@@ -1,0 +1,49 @@
+"""Lightning with the DeepSpeed or the FSDP strategy. Both need GPUs."""
+
+import sys
+
+import lightning
+import torch
+from lightning.pytorch.strategies import DeepSpeedStrategy, FSDPStrategy
+from resumed_probe import done, step, zero_config
+from torch import nn
+
+WORDS = set(sys.argv[1:])
+
+
+class Module(lightning.LightningModule):
+    def __init__(self):
+        super().__init__()
+        self.layers = nn.Sequential(nn.Linear(8, 8), nn.Tanh(), nn.Linear(8, 8))
+        self.losses, self.validations = [], []
+
+    def training_step(self, batch):
+        loss = (self.layers(batch + torch.rand(8).to(batch)) - batch).square().mean()
+        self.log("loss", loss, on_step=False, on_epoch=True)
+        return loss
+
+    def validation_step(self, batch):
+        self.validations.append(self.global_step)
+
+    def on_train_batch_end(self, outputs, batch, index):
+        if index % 2:
+            step(self.global_step)
+
+    def on_train_epoch_end(self):
+        self.losses.append(self.trainer.callback_metrics["loss"].item())
+
+    def on_train_end(self):
+        done(self, self.losses, self.validations)
+
+    def configure_optimizers(self):
+        optimizer = torch.optim.AdamW(self.parameters(), lr=0.01)
+        return [optimizer], [{"scheduler": torch.optim.lr_scheduler.StepLR(optimizer, 3), "interval": "step"}]
+
+
+lightning.seed_everything(0)
+config, rows = zero_config(WORDS), torch.randn(32, 8)
+strategy = DeepSpeedStrategy(config=config) if config else FSDPStrategy(state_dict_type="sharded" if "sharded" in WORDS else "full")
+trainer = lightning.Trainer(
+    max_epochs=3, devices=2, strategy=strategy, accumulate_grad_batches=2, val_check_interval=4, logger=False, enable_progress_bar=False
+)
+trainer.fit(Module(), torch.utils.data.DataLoader(rows, 2, shuffle=True), torch.utils.data.DataLoader(rows[:4], 2))

@@ -1,0 +1,187 @@
+"""Frameworks resume from snapshots with the result of an undisturbed run without Muster.
+
+Ranks are forks, each on a host of its own, and a folder stands in for their agents. The tests named `on_gpus` need the emulator.
+"""
+
+import gc
+import json
+import os
+import runpy
+import signal
+import socket
+import sys
+import traceback
+from pathlib import Path
+from unittest import mock
+
+import lightning.pytorch.trainer.trainer
+import pytest
+import torch
+import transformers.models.llama.modeling_llama
+import transformers.trainer
+from muster._restart import hooks, progress, stop
+from muster._resume import store
+from resumed_probe import KILLED
+
+EVERY = 2
+KILLS = (3, 5, 6, 9)  # resumes within an epoch, at its start, and at the script's own save
+HANG_SECONDS = 150
+
+
+class FolderStore:
+    def __init__(self):
+        self._rank, self._size = int(os.environ["RANK"]), int(os.environ["WORLD_SIZE"])
+        self.folder = Path(f"host{self._rank}").absolute()
+        self.folder.mkdir(exist_ok=True)
+
+    def room(self, size):
+        return self.folder
+
+    def load(self):
+        if not os.path.exists("snapshot0"):
+            return None
+        step, size, _ = torch.load("snapshot0")
+        ranks = [self._rank] if size == self._size else range(size)
+        return store.Saved(step, size, {name: file for rank in ranks for name, file in torch.load(f"snapshot{rank}")[2].items()})
+
+    def begins(self, step, world_sizes, reason, size=0):
+        print("world sizes", list(world_sizes), flush=True)
+
+    def is_due(self, step):
+        return step % EVERY == 0
+
+    def save(self, step, files, began_ns, last=False):
+        joined = {name: torch.cat([piece.cpu() for piece in pieces]) for name, pieces in files.items()}
+        torch.save((step, self._size, joined), f"snapshot{self._rank}")
+
+    def ends(self):
+        pass
+
+
+class Job:
+    def __init__(self, folder, line, with_muster=True):
+        script, *words = line.split()
+        self.folder, self._argv = folder, [str(Path(__file__).with_name(f"resumed_{script}.py")), *words]
+        self._with_muster, self._generation = with_muster, 0
+        folder.mkdir()
+
+    def start(self, kill_at=None, ranks=2, code=0):
+        self._generation += 1
+        with socket.create_server(("127.0.0.1", 0)) as listener:
+            port = listener.getsockname()[1]
+        shared = {"MASTER_ADDR": "127.0.0.1", "MASTER_PORT": port, "WORLD_SIZE": ranks, "LOCAL_WORLD_SIZE": ranks, "KILL_AT": kill_at}
+        gc.freeze()
+        pids = [self._fork({**shared, **dict.fromkeys(("RANK", "LOCAL_RANK", "GROUP_RANK"), rank)}) for rank in range(ranks)]
+        first, status = os.wait()
+        if os.waitstatus_to_exitcode(status) not in (0, KILLED):
+            for pid in set(pids) - {first}:
+                os.kill(pid, signal.SIGKILL)
+        for pid in set(pids) - {first}:
+            os.waitpid(pid, 0)
+        assert os.waitstatus_to_exitcode(status) == (KILLED if kill_at else code), self.output()[-3000:]
+        return self
+
+    def _fork(self, variables):
+        pid, code = os.fork(), 1
+        if pid:
+            return pid
+        try:
+            signal.alarm(HANG_SECONDS)
+            os.chdir(self.folder)
+            os.environ.update({name: str(value) for name, value in variables.items()}, TORCHELASTIC_RUN_ID="test", OMP_NUM_THREADS="1")
+            torch.set_num_threads(1)
+            sys.stdout = sys.stderr = open("output", "a", buffering=1)  # noqa: SIM115
+            sys.argv = self._argv
+            if self._with_muster:
+                self._hook()
+            runpy.run_path(sys.argv[0], run_name="__main__")
+            code = 0
+        except BaseException:  # noqa: BLE001
+            traceback.print_exc()
+        finally:
+            os._exit(code)
+
+    def _hook(self):
+        os.environ["MUSTER_GENERATION"] = str(self._generation)
+        store.claim, stop.enter, progress.reporter = lambda owner: FolderStore(), mock.Mock(), mock.Mock()
+        hooks.imported("trainer", sys.modules[transformers.Trainer.__module__], 25, os.getcwd())
+        hooks.imported("lightning", sys.modules[lightning.Trainer.__module__], 25, os.getcwd())
+
+    def output(self):
+        return (self.folder / "output").read_text()
+
+    def said(self):
+        return "\n".join(line for line in self.output().splitlines() if "muster: " in line)
+
+    def steps(self):
+        return list(map(int, (self.folder / "steps0").read_text().split()))
+
+    def result(self, rank=0):
+        return json.loads((self.folder / f"result{rank}").read_text())
+
+    def checkpoints(self):
+        return sorted(path.name for folder in ("out", "checkpoints") for path in (self.folder / folder).glob("*"))
+
+
+def assert_resumes(folder, line, kills):
+    calm, job = Job(folder / "calm", line, with_muster=False).start(), Job(folder / "killed", line)
+    for kill in (*kills, None):
+        job.start(kill)
+    assert job.said().count("resumed from the snapshot") == len(kills), job.said()
+    assert len(job.steps()) <= len(calm.steps()) + EVERY * len(kills)
+    for key in ("others", "losses", "weights"):
+        assert [job.result(rank)[key] for rank in (0, 1)] == [calm.result(rank)[key] for rank in (0, 1)]
+    assert job.checkpoints() == calm.checkpoints()
+    assert not list(job.folder.glob("host*/*"))
+
+
+@pytest.mark.parametrize("line", ["trainer", "trainer zero3", "loop zero2"])
+def test_a_resume_is_exact_at_each_kind_of_step(tmp_path, line):
+    assert_resumes(tmp_path, line, KILLS)
+
+
+@pytest.mark.parametrize("words", ["zero1 workers", "zero2 offload", "stream", "qlora", "compiled", "grpo"])
+def test_each_set_up_of_trainer_resumes(tmp_path, words):
+    assert_resumes(tmp_path, f"trainer {words}", [9 if words == "grpo" else 7])
+
+
+@pytest.mark.parametrize("words", ["pipeline", "zero3"])
+def test_each_engine_resumes(tmp_path, words):
+    assert_resumes(tmp_path, f"loop {words}", [3, 9])
+
+
+@pytest.mark.parametrize("line", ["trainer fsdp1", "trainer fsdp1 sharded", "lightning", "lightning sharded", "lightning zero2", "lightning zero3"])
+def test_a_resume_is_exact_on_gpus(tmp_path, line):
+    assert_resumes(tmp_path, line, [3, 9])
+
+
+@pytest.mark.parametrize("stage", ["zero2", "zero3"])
+def test_another_number_of_ranks_keeps_the_global_batch(tmp_path, stage):
+    calm = Job(tmp_path / "calm", f"trainer {stage} steady", with_muster=False).start()
+    job = Job(tmp_path / "grown", f"trainer {stage} steady").start(4).start(8, ranks=4).start(ranks=4)
+    assert "world sizes [1, 2, 4, 8]" in job.output()
+    assert job.steps() == [*range(1, 5), *range(3, 9), *range(7, 12)]
+    assert job.result()["losses"] == pytest.approx(calm.result()["losses"], rel=1e-4)
+
+
+def test_state_that_cannot_be_restored_ends_the_snapshots_and_the_newer_checkpoint_wins(tmp_path):
+    job = Job(tmp_path / "job", "trainer generator").start(7).start()
+    assert "no snapshots are taken from step 4 on, because a resume could not restore `Average.numbers`" in job.said()
+    assert "the snapshot of step 2 is not used, because the script's own checkpoint is newer" in job.said()
+    assert job.steps() == [*range(1, 8), *range(6, 12)]
+
+
+def test_a_snapshot_that_the_framework_cannot_load_fails_only_one_start(tmp_path):
+    job = Job(tmp_path / "job", "trainer").start(3)
+    step, size, files = torch.load(job.folder / "snapshot0")
+    files["optimizer.pt"].zero_()
+    torch.save((step, size, files), job.folder / "snapshot0")
+    job.start(code=1).start()
+    assert "is not used, because resuming from it has failed with" in job.said()
+    assert job.steps() == [1, 2, 3, *range(1, 12)]
+
+
+def test_a_loop_over_epochs_that_is_not_wrapped_starts_over_and_says_why(tmp_path):
+    job = Job(tmp_path / "job", "loop zero2 unwrapped").start(7).start()
+    assert "wrap the loop over epochs" in job.said()
+    assert job.steps() == [*range(1, 8), *range(1, 13)]
