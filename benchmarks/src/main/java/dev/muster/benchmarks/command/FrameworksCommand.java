@@ -2,9 +2,14 @@ package dev.muster.benchmarks.command;
 
 import dev.muster.benchmarks.frameworks.Framework;
 import dev.muster.benchmarks.frameworks.Kill;
+import dev.muster.benchmarks.frameworks.LargeComparison;
 import dev.muster.benchmarks.frameworks.Launcher;
+import dev.muster.benchmarks.frameworks.ResumeComparison;
+import dev.muster.benchmarks.frameworks.Setup;
 import dev.muster.benchmarks.frameworks.TrainingRecord;
 import dev.muster.benchmarks.frameworks.TrainingRecord.Recovery;
+import dev.muster.benchmarks.overhead.Contender;
+import dev.muster.benchmarks.overhead.PeerPackages;
 import dev.muster.cli.ExitCodes;
 import dev.muster.cli.HelpOption;
 import dev.muster.cli.UserError;
@@ -31,20 +36,23 @@ import picocli.CommandLine.Spec;
     description =
         "Kill ranks of unchanged Trainer, TRL, Lightning, Accelerate and Fabric scripts in steps,"
             + " evaluations and saves. Compare recovery in place with restarts by Muster and by"
-            + " torchrun, and the results with an undisturbed run under torchrun.",
+            + " torchrun, and the results with an undisturbed run under torchrun."
+            + " With --setups or --large, compare the resume from memory instead.",
     footer = {
       "",
       "Needs: pip install torch transformers accelerate lightning trl peft datasets",
+      "--setups and --large also need deepspeed; fsdp1 and zero3-gpu need the GPU emulator.",
       "",
       "Examples:",
       "  muster bench frameworks",
-      "  muster bench frameworks --frameworks trainer --kills 4 --restarts 0"
+      "  muster bench frameworks --frameworks trainer --kills 4 --restarts 0",
+      "  muster bench frameworks --setups zero3,grpo --restarts 1"
     })
 final class FrameworksCommand implements Callable<Integer> {
   private static final String ROW = "%-10s %-20s %5s %7s %7s %6s  %-10s %-6s %s";
   private static final String VERSIONS =
       "import importlib.metadata as m; print(', '.join(f'{n} {m.version(n)}' for n in"
-          + " 'torch transformers trl peft lightning accelerate'.split()))";
+          + " 'torch transformers trl peft lightning accelerate%s'.split()))";
 
   @Mixin private HelpOption help;
   @Spec private CommandSpec spec;
@@ -53,16 +61,40 @@ final class FrameworksCommand implements Callable<Integer> {
       names = "--frameworks",
       paramLabel = "NAME",
       split = ",",
-      description = "Any of trainer, trl, lightning, accelerate, fabric. Default: all.")
-  private List<Framework> frameworks = List.of(Framework.values());
+      description =
+          "Any of trainer, trl, lightning, accelerate, fabric. Default: all, or none with"
+              + " --setups or --large.")
+  private List<Framework> frameworks = List.of();
 
-  @Option(names = "--kills", paramLabel = "N", description = "Kills under --elastic. Default: 20.")
+  @Option(
+      names = "--setups",
+      paramLabel = "NAME",
+      split = ",",
+      description =
+          "Set-ups that resume from memory: zero2, zero3, offload, pipeline, fsdp1,"
+              + " compiled, grpo, zero3-gpu, zero3-host.")
+  private List<Setup> setups = List.of();
+
+  @Option(
+      names = "--large",
+      description =
+          "Time a save and a kill at 103M parameters with ZeRO-2, beside DLRover, which is"
+              + " installed into Muster's cache.")
+  private boolean large;
+
+  @Option(names = "--elastic", description = "Run --setups and --large with muster run --elastic.")
+  private boolean elastic;
+
+  @Option(
+      names = "--kills",
+      paramLabel = "N",
+      description = "Kills under --elastic, and of a set-up under Muster. Default: 20.")
   private int kills = 20;
 
   @Option(
       names = "--restarts",
       paramLabel = "N",
-      description = "Kills under each launcher that restarts all ranks. Default: 3.")
+      description = "Kills under each launcher that resumes from the script's save. Default: 3.")
   private int restarts = 3;
 
   @Option(names = "--python", paramLabel = "PROGRAM", description = "Default: python3.")
@@ -81,18 +113,59 @@ final class FrameworksCommand implements Callable<Integer> {
   private Path results;
 
   @Override
-  public Integer call() throws IOException {
+  public Integer call() throws IOException, InterruptedException {
     if (kills < 1 || restarts < 0) {
       throw UserError.usage("--kills must be at least 1, and --restarts at least 0");
     }
     python = python.contains("/") ? Path.of(python).toAbsolutePath().toString() : python;
+    boolean fromMemory = large || !setups.isEmpty();
+    if (frameworks.isEmpty() && !fromMemory) {
+      frameworks = List.of(Framework.values());
+    }
+    if (setups.stream().anyMatch(Setup::isEmulated)) {
+      Emulator.pyTorch(); // refuses now, not after the other set-ups
+    }
+    var query = VERSIONS.formatted(fromMemory ? " deepspeed" : "");
     var versions =
-        Programs.output(List.of(python, "-c", VERSIONS), Duration.ofMinutes(1))
+        Programs.output(List.of(python, "-c", query), Duration.ofMinutes(1))
             .orElseThrow(() -> UserError.usage(python + " lacks a framework; see --help"));
     var file = new ResultFile(spec);
     file.sayCommand();
     Machine.lines().forEach(file::say);
-    file.say(versions.strip() + "; gloo, 2 ranks, evaluation and save every 10 steps");
+    file.say(versions.strip());
+    var scratch = ScratchFolder.in(Files.createDirectories(Path.of("runs")).toAbsolutePath());
+    boolean good = frameworks.isEmpty() || compareInPlace(scratch.path(), file);
+    good &= compareFromMemory(scratch.path(), file);
+    if (good) {
+      scratch.close();
+    } else {
+      file.say("FAILED; the files of the runs are in " + scratch.path());
+    }
+    file.keep(results);
+    return good ? ExitCodes.SUCCESS : ExitCodes.FAILED;
+  }
+
+  private boolean compareFromMemory(Path scratch, ResultFile file)
+      throws IOException, InterruptedException {
+    var flags = elastic ? List.of("--elastic") : List.<String>of();
+    var comparison = new ResumeComparison(python, flags, kills, restarts, seed);
+    if (!setups.isEmpty()) {
+      ResumeComparison.heading().forEach(file::say);
+    }
+    boolean good = true;
+    for (var setup : setups.stream().distinct().toList()) {
+      good &= comparison.run(setup, scratch.resolve(setup.toString()), file::say);
+    }
+    if (large) {
+      var dlrover = PeerPackages.install(Contender.DLROVER, python);
+      file.say(PeerPackages.release(Contender.DLROVER));
+      good &= new LargeComparison(python, flags, dlrover).run(scratch.resolve("large"), file::say);
+    }
+    return good;
+  }
+
+  private boolean compareInPlace(Path scratch, ResultFile file) throws IOException {
+    file.say("gloo, 2 ranks, evaluation and save every 10 steps");
     file.say("seconds from SIGKILL to the next new step; most steps redone; undisturbed step");
     file.say(
         ROW.formatted(
@@ -105,18 +178,11 @@ final class FrameworksCommand implements Callable<Integer> {
             "parameters",
             "losses",
             "step"));
-    var scratch = ScratchFolder.in(Files.createDirectories(Path.of("runs")).toAbsolutePath());
     boolean good = true;
     for (var framework : frameworks.stream().distinct().toList()) {
-      good &= compare(framework, scratch.path().resolve(framework.toString()), file);
+      good &= compare(framework, scratch.resolve(framework.toString()), file);
     }
-    if (good) {
-      scratch.close();
-    } else {
-      file.say("FAILED; the files of the runs are in " + scratch.path());
-    }
-    file.keep(results);
-    return good ? ExitCodes.SUCCESS : ExitCodes.FAILED;
+    return good;
   }
 
   private boolean compare(Framework framework, Path folder, ResultFile file) throws IOException {
@@ -139,7 +205,7 @@ final class FrameworksCommand implements Callable<Integer> {
               folder.resolve(launcher.name()),
               inPlace ? steps : Kill.stepsFor(count),
               plan);
-      if (!record.finished() || record.recoveries().size() != count) {
+      if (!record.survived(count)) {
         file.say(framework + ": " + launcher + " did not train to the end through all kills");
         good = false;
         continue;
@@ -172,7 +238,7 @@ final class FrameworksCommand implements Callable<Integer> {
         seconds.size(),
         String.format(Locale.ROOT, "%.2f", Median.of(seconds)),
         String.format(Locale.ROOT, "%.2f", Collections.max(seconds)),
-        record.recoveries().stream().mapToInt(Recovery::redone).max().orElseThrow(),
+        record.mostRedone(),
         launcher == Launcher.ELASTIC ? verdict(record.parameters().equals(calm.parameters())) : "-",
         verdict(
             launcher == Launcher.ELASTIC

@@ -27,7 +27,13 @@ public record Kill(int step, int rank, Moment moment, double fraction) {
     STEP,
     EVALUATION,
     SAVE,
-    NEVER
+    NEVER,
+    /** As the next step begins. */
+    FORWARD,
+    /** While Muster copies the next snapshot into its buffer. */
+    SNAPSHOT,
+    /** With its host. */
+    HOST
   }
 
   /** Returns the number of steps that a run needs for so many kills. */

@@ -9,6 +9,7 @@ import dev.muster.protocol.run.RunFolder;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.StandardOpenOption;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -22,7 +23,8 @@ public enum Launcher {
   RESTARTING("muster run"),
   ELASTIC("muster run --elastic");
 
-  private static final List<String> MODULES = List.of("probe.py", "task.py", "hugging_face.py");
+  private static final List<String> MODULES =
+      List.of("probe.py", "task.py", "hugging_face.py", "setups.py");
 
   /** Longer than any start, or any stretch between two kills. */
   private static final Duration PATIENCE = Duration.ofMinutes(3);
@@ -40,46 +42,84 @@ public enum Launcher {
       String python, Framework framework, Path folder, int steps, List<Kill> kills)
       throws IOException {
     var plan = Stream.concat(Stream.of(Kill.PAUSE), kills.stream()).toList();
+    var flags = List.of(Script.RANKS_ON_ONE_NODE);
+    return run(
+        new Script(python, List.of(), flags, List.of(framework.script())),
+        folder,
+        steps,
+        steps,
+        plan);
+  }
+
+  /**
+   * The same for any script of this package.
+   *
+   * @param compared the step after which the ranks record their parameters
+   */
+  TrainingRecord run(Script script, Path folder, int steps, int compared, List<Kill> plan)
+      throws IOException {
     Files.createDirectories(folder);
     Files.write(folder.resolve("kills.txt"), plan.stream().map(Kill::line).toList());
     final var record = Files.createFile(folder.resolve("record.log"));
-    for (var name : Stream.concat(MODULES.stream(), Stream.of(framework.script())).toList()) {
+    for (var name : Stream.concat(MODULES.stream(), script.words().stream().limit(1)).toList()) {
       try (var resource = Launcher.class.getResourceAsStream(name)) {
         Files.copy(resource, folder.resolve(name));
       }
     }
-    var process = start(python, framework, folder, steps);
-    boolean going = true;
-    for (var kill : plan) {
-      var waits = folder.resolve("waits." + kill.step());
-      going = going && await(process, () -> Files.exists(waits) && isReady(folder));
-      if (going) {
-        Files.createFile(folder.resolve("go." + kill.step()));
+    var process = start(script, folder, steps, compared, plan.size());
+    try {
+      boolean going = true;
+      for (var kill : plan) {
+        going = going && permit(kill, process, folder);
       }
+      if (going) {
+        await(process, () -> false);
+      }
+      boolean succeeded = !process.isAlive() && process.exitValue() == 0;
+      return new TrainingRecord(Files.readAllLines(record), succeeded);
+    } finally {
+      KilledScript.end(process);
     }
-    if (going) {
-      await(process, () -> false);
-    }
-    KilledScript.end(process);
-    return new TrainingRecord(Files.readAllLines(record));
   }
 
-  private Process start(String python, Framework framework, Path folder, int steps)
+  /** Lets a kill happen once the launcher is prepared. Returns false if it never is. */
+  private boolean permit(Kill kill, Process process, Path folder) throws IOException {
+    var waits = folder.resolve("waits." + kill.step());
+    if (!await(process, () -> Files.exists(waits) && isReady(folder))) {
+      return false;
+    }
+    if (kill.moment() == Kill.Moment.HOST) {
+      var loss = new HostLoss(new RunFolder(folder.resolve("run")));
+      if (!await(process, () -> loss.isCopied(kill.step() - 1))) {
+        return false;
+      }
+      var line = "kill " + System.nanoTime() + " " + kill.rank() + " 0 0 host\n";
+      Files.writeString(folder.resolve("record.log"), line, StandardOpenOption.APPEND);
+      loss.strike();
+    }
+    Files.createFile(folder.resolve("go." + kill.step()));
+    return true;
+  }
+
+  private Process start(Script script, Path folder, int steps, int compared, int kills)
       throws IOException {
-    var command = new ArrayList<>(command(python, folder));
-    command.addAll(List.of("--nproc-per-node", "" + Kill.RANKS, framework.script()));
+    var command = new ArrayList<>(script.prefix());
+    command.addAll(command(script.python(), folder, kills));
+    command.addAll(this == TORCHRUN ? List.of(Script.RANKS_ON_ONE_NODE) : script.flags());
+    command.addAll(script.words());
     var builder =
         new ProcessBuilder(command)
             .directory(folder.toFile())
             .redirectErrorStream(true)
             .redirectOutput(folder.resolve("launcher.log").toFile());
     builder.environment().putAll(this == TORCHRUN ? KilledScript.UNSHARED_STORE : Map.of());
-    builder.environment().putAll(Map.of("PYTHON_EXEC", python, "STEPS", "" + steps));
+    builder.environment().putAll(Map.of("STEPS", "" + steps, "COMPARED_STEP", "" + compared));
+    builder.environment().put("PYTHON_EXEC", script.python());
     builder.environment().putAll(Map.of("HF_HUB_OFFLINE", "1", "HF_HUB_DISABLE_TELEMETRY", "1"));
     return builder.start();
   }
 
-  private List<String> command(String python, Path folder) {
+  private List<String> command(String python, Path folder, int kills) {
     var run = "--run-dir=" + folder.resolve("run");
     var unlimited = "-Dmuster.job.max-kills-without-progress=0";
     return switch (this) {
@@ -91,7 +131,7 @@ public enum Launcher {
               "--rdzv-backend=c10d",
               "--rdzv-endpoint=127.0.0.1:0",
               "--local-addr=127.0.0.1",
-              "--max-restarts=1000");
+              "--max-restarts=" + kills);
       case RESTARTING -> JavaCommand.service("run", run, unlimited);
       case ELASTIC -> JavaCommand.service("run", run, "--elastic");
     };

@@ -16,6 +16,7 @@ public final class TrainingRecord {
   private static final double NS_PER_SECOND = 1e9;
 
   private final List<Line> lines;
+  private final boolean succeeded;
 
   private record Line(String kind, long ns, int rank, long pid, int step, String value) {}
 
@@ -27,9 +28,13 @@ public final class TrainingRecord {
    */
   public record Recovery(double seconds, int redone) {}
 
-  TrainingRecord(List<String> text) {
-    lines =
-        text.stream().map(TrainingRecord::parse).sorted(Comparator.comparing(Line::ns)).toList();
+  TrainingRecord(List<String> text, boolean succeeded) {
+    this(text.stream().map(TrainingRecord::parse), succeeded);
+  }
+
+  private TrainingRecord(Stream<Line> lines, boolean succeeded) {
+    this.lines = lines.sorted(Comparator.comparing(Line::ns)).toList();
+    this.succeeded = succeeded;
   }
 
   private static Line parse(String line) {
@@ -45,6 +50,31 @@ public final class TrainingRecord {
 
   private Stream<Line> of(String kind) {
     return lines.stream().filter(line -> line.kind().equals(kind));
+  }
+
+  /** Returns the part before the first kill. */
+  TrainingRecord undisturbed() {
+    return new TrainingRecord(
+        lines.stream().takeWhile(line -> !line.kind().equals("kill")), succeeded);
+  }
+
+  /** Returns the part without later steps. */
+  TrainingRecord upTo(int step) {
+    return new TrainingRecord(lines.stream().filter(line -> line.step() <= step), succeeded);
+  }
+
+  List<String> values(String kind) {
+    return of(kind).map(Line::value).toList();
+  }
+
+  /** Returns whether the launcher succeeded after so many recoveries. */
+  public boolean survived(int kills) {
+    return succeeded && finished() && recoveries().size() == kills;
+  }
+
+  /** Returns the most steps that one kill cost. */
+  public int mostRedone() {
+    return recoveries().stream().mapToInt(Recovery::redone).max().orElse(0);
   }
 
   /** Returns one for each kill after which training went on. */

@@ -10,11 +10,11 @@ import java.util.List;
 import java.util.stream.Stream;
 
 /** Installs a peer's pinned packages into Muster's cache. PyTorch stays that of the user. */
-final class PeerPackages {
+public final class PeerPackages {
   private PeerPackages() {}
 
   /** Returns the pin of the peer itself, the first in its file. */
-  static String release(Contender peer) throws IOException {
+  public static String release(Contender peer) throws IOException {
     return Testbed.resource(peer + ".txt")
         .lines()
         .filter(line -> !line.startsWith("#"))
@@ -23,7 +23,8 @@ final class PeerPackages {
   }
 
   /** Returns the folder for {@code PYTHONPATH}; installs only once for each Python and pins. */
-  static Path install(Contender peer, String python) throws IOException, InterruptedException {
+  public static Path install(Contender peer, String python)
+      throws IOException, InterruptedException {
     var pins = Testbed.resource(peer + ".txt");
     var version = Programs.output(List.of(python, "--version")).orElse("");
     var home =

@@ -15,10 +15,26 @@ class TrainingRecordTest {
     return line("step", second, rank, pid, step, "-");
   }
 
+  private static TrainingRecord record(List<String> lines) {
+    return new TrainingRecord(lines, true);
+  }
+
+  @Test
+  void givenResumeThatReachesTheComparedStepAgain_whenItsParametersDiffer_thenTheRunDiffers() {
+    var record =
+        record(
+            List.of(
+                line("parameters", 1, 0, 10, 0, "a"),
+                line("kill", 2, 0, 10, 0, "-"),
+                line("parameters", 3, 0, 20, 0, "b")));
+    assertThat(record.undisturbed().values("parameters")).containsExactly("a");
+    assertThat(record.parameters()).isNotEqualTo(record.undisturbed().parameters());
+  }
+
   @Test
   void givenRestartFromCheckpoint_whenMeasured_thenOnlyNewStepEndsTheRecovery() {
     var record =
-        new TrainingRecord(
+        record(
             List.of(
                 step(1, 0, 10, 12),
                 line("kill", 2, 0, 10, 0, "-"),
@@ -32,7 +48,7 @@ class TrainingRecordTest {
   @Test
   void givenSurvivorThatFinishesItsStep_whenMeasured_thenThatIsNoRecovery() {
     var record =
-        new TrainingRecord(
+        record(
             List.of(
                 step(1, 0, 10, 12),
                 step(1, 1, 11, 12),
@@ -46,9 +62,9 @@ class TrainingRecordTest {
   @Test
   void givenRedoneStepWithAnotherLoss_whenCompared_thenLossesDiffer() {
     var right = line("loss", 2, 0, 10, 5, "0x1p0");
-    var calm = new TrainingRecord(List.of(right)).losses();
-    assertThat(new TrainingRecord(List.of(right, right)).losses()).isEqualTo(calm);
-    assertThat(new TrainingRecord(List.of(line("loss", 1, 0, 9, 5, "0x1p1"), right)).losses())
+    var calm = record(List.of(right)).losses();
+    assertThat(record(List.of(right, right)).losses()).isEqualTo(calm);
+    assertThat(record(List.of(line("loss", 1, 0, 9, 5, "0x1p1"), right)).losses())
         .isNotEqualTo(calm);
   }
 }
