@@ -34,6 +34,19 @@ def test_numbers_are_those_of_the_cpu():
     assert abs(trained("cpu") - trained("cuda:1")) < 1e-5
 
 
+def test_a_tensor_that_grows_keeps_its_elements():
+    assert torch.tensor([1, 2, 3]).cuda().resize_(5000)[:3].tolist() == [1, 2, 3]
+
+
+def test_rms_norm_has_the_gradients_of_the_cpu():
+    def gradients(device):
+        torch.manual_seed(0)
+        given = [torch.randn(shape).to(device).requires_grad_() for shape in ((2, 3, 8), (8,))]
+        return torch.autograd.grad(nn.functional.rms_norm(given[0], (8,), given[1]).sin().sum(), given)
+
+    torch.testing.assert_close(gradients("cuda"), gradients("cpu"), check_device=False)
+
+
 def test_the_host_does_not_wait_for_a_stream():
     ones = torch.ones(3, device="cuda")
     gate = threading.Event()
