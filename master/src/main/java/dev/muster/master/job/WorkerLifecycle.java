@@ -76,6 +76,9 @@ final class WorkerLifecycle {
     var worker = fleet.remove(exited.worker());
     hung.remove(exited.worker());
     fx.cancel("start/" + exited.worker());
+    if (exited.detectNs() > 0) {
+      closing.faultFired(exited.worker());
+    }
     if (state.ending()) {
       if (!state.spec().worker().managed() && state.group().contains(exited.worker())) {
         steps.reached(exited.appliedStep()); // it may have made a step since its last heartbeat

@@ -21,6 +21,8 @@ import dev.muster.protocol.message.ToAgent;
 import dev.muster.protocol.run.FirstCause;
 import dev.muster.protocol.run.Result;
 import dev.muster.protocol.run.RunState;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.Locale;
 import java.util.stream.Collectors;
 
@@ -41,6 +43,7 @@ public final class JobShutdown {
   private final Recoveries recoveries;
   private final ProgressPublisher publication;
   private final AnomalyLog anomalies;
+  private final FiredFaults faults = new FiredFaults();
   private Outcome outcome; // null before it is decided
   private StopDeadline terms; // null: nobody has asked for the end
   private boolean awaitsProcesses;
@@ -210,6 +213,11 @@ public final class JobShutdown {
     workerGone(fx);
   }
 
+  /** An agent has killed this worker because the user asked for that fault. */
+  public void faultFired(WorkerId worker) {
+    faults.killed(state.spec().faults(), state.group().rankOf(worker));
+  }
+
   /** A node registers that does not know of the end. */
   void nodeBack(NodeId node, Effects<JobEvent> fx) {
     orders.send(node, shutdown(fx), fx);
@@ -260,6 +268,8 @@ public final class JobShutdown {
 
   private Result result() {
     String gpus = fleet.gpuRemark();
+    var report = new ArrayList<>(finish.report());
+    report.addAll(faults.report(state.spec().faults(), state.committedStep()));
     return new Result(
         outcome.state(),
         outcome.exitCode(),
@@ -268,7 +278,7 @@ public final class JobShutdown {
         state.highest().number(),
         finish.loss(),
         finish.parametersDigest(),
-        finish.report(),
+        List.copyOf(report),
         null,
         blame.cause().orElse(null),
         recoveries.done(),
