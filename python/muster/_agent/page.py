@@ -21,6 +21,7 @@ class Phase(enum.IntEnum):
     APPLYING = 7
     FINISHED = 8
     TAIL = 9
+    RUNNING = 10
 
 
 class ControlPage:

@@ -133,7 +133,7 @@ final class HangDetector {
   }
 
   private static boolean watched(Observation member) {
-    return member.phase() != Phase.FINISHED || member.stopped();
+    return member.phase() != Phase.FINISHED && member.phase() != Phase.RUNNING || member.stopped();
   }
 
   /**

@@ -41,7 +41,8 @@ final class OverheadMeter {
 
   private boolean trains(Reading reading) {
     return switch (reading.phase()) {
-      case COMPUTING, WAITING, AGREEING, APPLYING, TAIL -> reading.generation() == generation;
+      case COMPUTING, WAITING, AGREEING, APPLYING, TAIL, RUNNING ->
+          reading.generation() == generation;
       case STARTING, IDLE, JOINING, RESTORING, FINISHED -> false;
     };
   }

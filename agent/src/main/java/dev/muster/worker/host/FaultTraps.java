@@ -80,7 +80,8 @@ final class FaultTraps {
         page.phase() == Phase.COMPUTING
             || page.phase() == Phase.WAITING
             || page.phase() == Phase.AGREEING
-            || page.phase() == Phase.APPLYING;
+            || page.phase() == Phase.APPLYING
+            || page.phase() == Phase.RUNNING;
     return stepping && page.generation() == trap.generation() && page.stepInFlight() >= trap.step();
   }
 }

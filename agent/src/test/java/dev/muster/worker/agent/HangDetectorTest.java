@@ -61,6 +61,13 @@ class HangDetectorTest {
   }
 
   @Test
+  void givenAMemberInALoopOfItsOwn_whenItStalls_thenItIsNamedOnlyIfStopped() {
+    assertThat(
+            member(Phase.RUNNING, 9, 9_000_000).member(Phase.RUNNING, 9, 2_000, true, 100).hung())
+        .containsExactly(1);
+  }
+
+  @Test
   void givenStoppedWhileItWaited_whenPeersMovedOn_thenItIsNamed() {
     assertThat(member(WAITING, 10, 2500).member(WAITING, 9, 2500).member(WAITING, 10, 2500).hung())
         .containsExactly(1);

@@ -80,7 +80,11 @@ public final class ControlPage implements AutoCloseable {
     APPLYING,
     FINISHED,
     /** After a commit the worker logs, evaluates or saves, which may take longer than any step. */
-    TAIL
+    TAIL,
+    /**
+     * A script makes steps, but does not say what it does between them, which may take any time.
+     */
+    RUNNING
   }
 
   private final Arena arena;

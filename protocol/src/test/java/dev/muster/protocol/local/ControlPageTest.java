@@ -87,7 +87,8 @@ class ControlPageTest {
             "AGREEING",
             "APPLYING",
             "FINISHED",
-            "TAIL");
+            "TAIL",
+            "RUNNING");
   }
 
   @Test

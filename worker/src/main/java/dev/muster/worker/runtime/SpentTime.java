@@ -33,7 +33,7 @@ final class SpentTime {
       case COMPUTING -> Optional.of(Activity.COMPUTE);
       case WAITING, AGREEING -> Optional.of(Activity.WAIT);
       case APPLYING -> Optional.of(Activity.UPDATE);
-      case STARTING, IDLE, JOINING, RESTORING, FINISHED, TAIL -> Optional.empty();
+      case STARTING, IDLE, JOINING, RESTORING, FINISHED, TAIL, RUNNING -> Optional.empty();
     };
   }
 }
