@@ -9,7 +9,7 @@ from collections.abc import Callable
 from typing import Any
 
 from .._agent import script
-from .._restart import updates
+from .._restart import hooks
 from ..preload import muster_hooks
 from .worker import ScriptWorker
 
@@ -30,8 +30,9 @@ class Unmanaged:
         script._script = self  # type: ignore[assignment]
         worker.restart_as_whole(self._stop)
         if HOOKS_VARIABLE in os.environ and worker.host.is_followed():
+            seconds, _, folder = os.environ[HOOKS_VARIABLE].partition(":")
+            hooks.adopt(float(seconds), folder)
             muster_hooks.begin(os.environ[HOOKS_VARIABLE], os.path.dirname(muster_hooks.__file__))
-            updates.follow(worker.agent.page, os.environ[HOOKS_VARIABLE])
 
     @property
     def worker(self) -> ScriptWorker:

@@ -13,16 +13,19 @@ import torch
 import torch.distributed as dist
 
 from .._agent import script
+from .._groups import store_client
 from .._groups.groups import default_backend
 from .._patching import Patches
 from .._private_names.torch import RECOVERY
 from .._restart import ladder, own_errors
 from .._restart.fallback import FALLBACK
 from ..adapters._registry import Adapters
+from ..preload import muster_resume
 from ..preload.muster_hooks import when_imported
+from ..preload.muster_store import StoreConnection
 from ..run import GroupEnded, Run
 from . import first_training
-from .as_whole import Unmanaged
+from .as_whole import HOOKS_VARIABLE, Unmanaged
 from .program import Program
 from .record import Tie
 from .start import Start, Way
@@ -66,6 +69,7 @@ class Session:
         script.session = self
         self._worker.before_retiring = self._explain_restart
         self._intercept_groups()
+        self._add_resume_arguments()
         if self._start.way is Way.TOGETHER and self._start.roll.as_whole:
             self.restart_as_whole(self._start.roll.as_whole, is_decided=True)
         elif RECOVERY.obstacle:
@@ -78,6 +82,16 @@ class Session:
             self._ended(None if _is_success(error) else error)
             raise
         self._ended(None)
+
+    def connect_store(self) -> StoreConnection:
+        """Of the newest group; any thread."""
+        return StoreConnection(*store_client.locate(self._worker.form))
+
+    def _add_resume_arguments(self) -> None:
+        if muster_resume.ARGUMENTS in os.environ and self._start.way is Way.TOGETHER:
+            form, run_folder = self._worker.form, os.environ[HOOKS_VARIABLE].partition(":")[2]
+            wanted = bool(self._start.roll.as_whole) or not form["startStep"]
+            muster_resume.begin(run_folder, form["localRank"] == 0, self.connect_store, wanted)
 
     def _ended(self, error: BaseException | None) -> None:
         worker = self._worker

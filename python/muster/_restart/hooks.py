@@ -4,15 +4,28 @@ from __future__ import annotations
 
 from types import ModuleType
 
-from . import dcp, lightning, loops, rank, saves, trainer
+from . import dcp, deepspeed, lightning, loops, rank, saves, trainer, updates
 
 ATTACH = {
     "trainer": trainer.attach,
     "lightning": lightning.attach,
     "accelerate": loops.attach_accelerate,
     "fabric": loops.attach_fabric,
+    "deepspeed": deepspeed.attach_engine,
+    "pipeline": deepspeed.attach_pipeline,
     "dcp": dcp.attach,
 }
+
+
+def adopt(stop_seconds: float, run_folder: str) -> None:
+    if not rank.hooked():
+        rank.adopt(rank.Rank(stop_seconds, run_folder))
+
+
+def first_update(stop_seconds: float, run_folder: str) -> updates.Updates:
+    """Returns what is to be called around this and all later updates of an optimizer."""
+    adopt(stop_seconds, run_folder)
+    return updates.Updates()
 
 
 def imported(kind: str, module: ModuleType, stop_seconds: float, run_folder: str) -> None:
@@ -20,8 +33,7 @@ def imported(kind: str, module: ModuleType, stop_seconds: float, run_folder: str
 
     kind: a key of ATTACH; empty for a module that only searches for checkpoints
     """
-    if not rank.hooked():
-        rank.adopt(rank.Rank(stop_seconds, run_folder))
+    adopt(stop_seconds, run_folder)
     if not rank.this().has_looked:
         rank.this().has_looked = True
         saves.set_torn_aside()

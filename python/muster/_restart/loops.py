@@ -20,7 +20,7 @@ from .._private_names import lightning as private
 from . import lightning, progress, rank, saves, stop
 from .rank import around, tolerated
 from .saves import Save
-from .training import Training
+from .training import Training, how_to_resume
 
 SHARE_OF_GRACE = 0.7  # in which the script's next save has to be due
 
@@ -74,7 +74,7 @@ class Loop:
         if self._loaded is None and not optimizer.state:
             step = 0
         self.step = step or 0
-        self.training.begins(step, "the script has loaded no checkpoint through its framework, and its optimizer has no state")
+        self.training.begins(step, f"the script has loaded no checkpoint through its framework, and its optimizer has no state; {how_to_resume()}")
         self._total = _total(self.accelerator())
 
     def updated(self, optimizer: Any) -> None:
@@ -145,8 +145,8 @@ def _total(accelerator: Any) -> int | None:
 
 
 def is_followed() -> bool:
-    """Whether the script has a loop on Accelerate or Fabric."""
-    return _loop is not None
+    """Whether the script updates through Accelerate or Fabric. With DeepSpeed, Accelerate leaves that to the engine."""
+    return _loop is not None and _loop._began
 
 
 def _the_loop() -> Loop:

@@ -3,18 +3,21 @@
 from __future__ import annotations
 
 import atexit
+import contextlib
 import os
 import threading
 import time
 
 from .._agent import script
-from .._agent.page import ControlPage, Phase
+from .._agent.page import Phase
 from .._agent.watch import MOVES_SECONDS, PhaseWatch
 from .._checks.collective_watch import CollectiveWatch, Membership
 from .._checks.spike_report import SpikeReport
 from .._data.nonfinite_loss import LossWatch
 from .._private_names.torch import COLLECTIVE_CHECK
+from ..preload import muster_store
 from .rank import say
+from .standstill import OwnLoopPage, StandstillWatch
 
 CANNOT_SKIP = "; only a script that recovers in place (muster run --elastic) can skip it"
 
@@ -24,7 +27,7 @@ _progress: Progress | None = None
 class Progress:
     """Made by the training thread after its first step; hang detection begins with it."""
 
-    def __init__(self) -> None:
+    def __init__(self, phase: Phase = Phase.COMPUTING) -> None:
         self._agent = agent = script.connected()
         self.by_script = False  # the script calls `muster.step`, and its numbers win over those of a hook
         self._of: int | None = None
@@ -33,13 +36,15 @@ class Progress:
         remark = CANNOT_SKIP if agent.checks.get("loss-spike") in ("skip", "back") else ""
         self._spikes = SpikeReport(agent, agent.generation, remark=remark)
         self._first = os.environ.get("RANK") == "0"
-        self._entered, self.phase = time.monotonic(), Phase.COMPUTING
-        self._page = ControlPage(agent.welcome["controlPage"])
+        self._entered, self.phase = time.monotonic(), phase
+        self._page = OwnLoopPage(agent.welcome["controlPage"])
         self._page.entered(agent.generation, 0)
-        self._page.phase(Phase.COMPUTING)
+        self._page.phase(phase)
         agent.link.send("ready", unit="samples")
         self._since_ns = time.monotonic_ns()
-        self._phases = PhaseWatch(self._page, threading.get_ident(), threading.get_native_id(), float(agent.checks.get("hang-floor", 0)))
+        floor = float(agent.checks.get("hang-floor", 0))
+        self._phases = PhaseWatch(self._page, threading.get_ident(), threading.get_native_id(), floor)
+        self._standstill = StandstillWatch(self._page, floor, int(os.environ.get("WORLD_SIZE", "1")), connect_store)
         threading.Thread(target=self._watch, daemon=True, name="muster-watch").start()
         if os.environ.get("TORCHELASTIC_USE_AGENT_STORE") == "True":
             atexit.register(CollectiveWatch(agent, self._page, _membership(agent.generation)).exits)
@@ -47,11 +52,14 @@ class Progress:
                 say(COLLECTIVE_CHECK.notice())
 
     def _watch(self) -> None:
-        while True:
-            pause = self._phases.look()
-            if self.phase == Phase.TAIL and time.monotonic() - self._entered < MOVES_SECONDS:
-                self._page.progressed()  # an evaluation may wait for another program, as it can under torchrun
-            time.sleep(pause)
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # the training thread has ended
+            while True:
+                pause = self._phases.look()
+                if self.phase == Phase.RUNNING:
+                    self._standstill.look(time.time())
+                elif self.phase == Phase.TAIL and time.monotonic() - self._entered < MOVES_SECONDS:
+                    self._page.progressed()  # an evaluation may wait for another program, as it can under torchrun
+                time.sleep(pause)
 
     def step(self, number: int, loss: float | None, units: float, of: int | None, shown: float = float("nan")) -> None:
         """Reports a finished step. `shown` is displayed if the loss of this step is not known."""
@@ -86,29 +94,38 @@ def _membership(generation: int) -> Membership:
     return Membership(generation, rank, size, 0, lambda: (address[0], int(address[1]), str(generation)), threading.Event().wait)
 
 
-def reporter() -> Progress:
+def connect_store() -> muster_store.StoreConnection | None:
+    """Of this generation; None if the script serves it."""
+    return script.session.connect_store() if script.session else muster_store.of_unmanaged_rank()
+
+
+def reporter(is_inferred: bool = False) -> Progress:
+    """is_inferred: the caller sees only the updates of a loop, and not where it evaluates or saves"""
     global _progress
-    _progress = _progress or Progress()
+    _progress = _progress or Progress(Phase.RUNNING if is_inferred else Phase.COMPUTING)
+    if not is_inferred and _progress.phase == Phase.RUNNING:
+        _progress.enter(Phase.COMPUTING)
     return _progress
 
 
 def is_reported() -> bool:
-    return _progress is not None
+    """Whether a framework or the script has reported a step."""
+    return _progress is not None and _progress.phase != Phase.RUNNING
 
 
 def pause() -> None:
     """An evaluation or a save begins, which may take much longer than a step."""
-    if _progress and _progress.phase != Phase.FINISHED:
+    if _progress and _progress.phase not in (Phase.FINISHED, Phase.RUNNING):
         _progress.enter(Phase.TAIL)
 
 
 def finish() -> None:
     """Training is over, and what follows may take any time."""
-    if _progress:
+    if _progress and is_reported():
         _progress.enter(Phase.FINISHED)
 
 
 def resume() -> None:
     """A step begins."""
-    if _progress:
+    if _progress and is_reported():
         _progress.enter(Phase.COMPUTING)

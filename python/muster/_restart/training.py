@@ -6,6 +6,7 @@ import json
 import os
 import sys
 import zlib
+from pathlib import Path
 from typing import Any
 
 from . import progress, rank
@@ -34,10 +35,12 @@ class Training:
         self._step_file: int | None = None
 
     @tolerated("count the steps that a restart has lost")
-    def begins(self, step: int | None, advice: str) -> None:
-        """Says what a restart has cost. `step` is where training begins, if known; `advice` tells how to resume."""
+    def begins(self, step: int | None, advice: str) -> int:
+        """Says what a restart has cost, and returns the step that was reached.
+
+        `step` is where training begins, if known; `advice` tells how to resume."""
         if not rank.this().first_of_node:
-            return
+            return 0
         self._folder.mkdir(exist_ok=True)
         self._step_file = os.open(self._folder / self._step_name, os.O_RDWR | os.O_CREAT, 0o600)
         if self._repeats:
@@ -47,11 +50,16 @@ class Training:
             rank.say_for_all(f"training begins again at step 0 and has lost {reached} steps: {advice}")
         elif step and reached > step:
             rank.say_for_all(f"training resumes after step {step}; it had reached step {reached}")
+        return reached
+
+    def file(self, kind: str) -> Path:
+        """For further notes about this training."""
+        return self._folder / f"{self._step_name}.{kind}"
 
     @tolerated("report the steps")
-    def stepped(self, step: int, loss: list[Any], units: float = 0, of: int | None = None) -> None:
+    def stepped(self, step: int, loss: list[Any], units: float = 0, of: int | None = None, is_inferred: bool = False) -> None:
         """Reports a finished step, whose loss is the sum of the given parts."""
-        reporter = progress.reporter()
+        reporter = progress.reporter(is_inferred)
         if not reporter.by_script:
             reporter.step(step, self._read(loss), units, of, self._losses.newest)
         self.reaches(step)
@@ -88,6 +96,13 @@ class Training:
             return {}  # two trainings look alike, and either may have written them
         notes = {note["path"]: note for note in lines}
         return {path: note["step"] for path, note in notes.items() if note["training"] == self._identity and note["resumable"]}
+
+
+def how_to_resume() -> str:
+    """Advice for a script that has begun again."""
+    if "MUSTER_RESUME_GLOB" in os.environ:
+        return "if it had saved one, check --resume-args and --resume-glob"
+    return "if it resumes only on request, name its arguments for that with --resume-args"
 
 
 def read_lines(path: os.PathLike[str]) -> list[dict[str, Any]]:

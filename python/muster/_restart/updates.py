@@ -1,66 +1,154 @@
-"""The steps of a loop that uses no framework, counted by PyTorch's hooks on all optimizers.
-
-They are only shown. Nothing tells where such a loop evaluates or saves, so they do not turn hang detection on.
-"""
+"""The steps of a loop that no framework reports, counted by PyTorch's hooks on all optimizers or by DeepSpeed's engine."""
 
 from __future__ import annotations
 
-import importlib
-import time
-from typing import Any
+import contextlib
+import sys
+import threading
+import traceback
+import weakref
+from collections.abc import Sequence
+from typing import Any, Callable
 
-from .._agent.page import ControlPage, Phase
-from .._checks.ddp import uncompiled
-from . import loops, progress, rank
-from .rank import tolerated
-from .training import Training
+import torch
 
-ADVICE = "the script has loaded no state into its optimizer; give it the arguments with which it resumes from its checkpoint"
+from . import loops, origin, progress, rank
+from .rank import around, tolerated
+from .training import Training, how_to_resume
+
+ADVICE = "the script has loaded no checkpoint"
+PREPARERS = ("/torch/distributed/checkpoint/", "/deepspeed/runtime/")  # they step an optimizer to make it allocate its state
+FIRST_STEP_SECONDS = 2.0  # for rank 0, which may have no optimizer
 
 
-@tolerated("count the script's steps")
-def follow(page: ControlPage, setting: str) -> None:
-    """setting: as for `muster_hooks.begin`"""
-    seconds, _, folder = setting.partition(":")
+class StepCounter:
+    """Several optimizers or engines that update in turn make one step."""
+
+    current: StepCounter | None = None
+
+    def __init__(self, step: int | None, advice: str, is_common: bool) -> None:
+        """step: after which the loop begins, if known; is_common: all ranks know it, and not only rank 0"""
+        StepCounter.current = self
+        self.training = Training("without a framework", is_counted=False)
+        self.first, self._advice, self._is_common = step, advice, is_common
+        self._made = 0
+        self._updated: set[int] = set()
+        self._has_begun = self._has_failed = False
+        self._silent_steps = int(_sees_muster())  # its call of `muster.step` would follow the update
+
+    @property
+    def step(self) -> int:
+        return (self.first or 0) + self._made
+
+    def updated(self, key: int, loss: Sequence[Any] = (), units: float = 0) -> bool:
+        """Returns whether this update makes a step."""
+        is_step = not self._updated or key in self._updated
+        if is_step:
+            self._updated.clear()
+            self._made += 1
+            if self._made > self._silent_steps and not self._has_failed:
+                self._has_failed = not self._report(loss, units)
+        self._updated.add(key)
+        return is_step
+
+    def skip_to(self, step: int) -> None:
+        self._made += max(0, step - self.step)
+
+    @tolerated("count the script's steps")
+    def _report(self, loss: Sequence[Any], units: float) -> bool:
+        if not self._has_begun:
+            self._has_begun = True
+            progress.reporter(is_inferred=True)
+            self._begin()
+        self.training.stepped(self.step, list(loss), units, is_inferred=True)
+        return True
+
+    def _begin(self) -> None:
+        restarted = rank.this().restarted
+        reached = self.training.begins(self.first if restarted else None, f"{self._advice}; {how_to_resume()}")
+        if self.first is None and reached:  # a count from 0 would look like a run that gets nowhere
+            self.first = reached
+            rank.say_for_all(f"the script has loaded a state whose step is not known; steps are counted on from {reached}, which it had reached")
+        if restarted and not self._is_common:
+            self._take_from_first_rank()
+
+    @tolerated("agree on the step that the script resumes at")
+    def _take_from_first_rank(self) -> None:
+        store = progress.connect_store()
+        if store:
+            with contextlib.closing(store):
+                if rank.this().number == 0:
+                    store.set("first-step", b"%d" % (self.first or 0))
+                self.first = int(store.get("first-step", FIRST_STEP_SECONDS) or self.first or 0)
+
+
+def is_counted_elsewhere() -> bool:
+    """Whether a framework or the script reports the steps. What was counted until then was no training."""
     if not rank.hooked():
-        rank.adopt(rank.Rank(float(seconds), folder))
-    Updates(page)
+        return True
+    elsewhere = bool(Training.current or loops.is_followed() or progress.is_reported())
+    if elsewhere and StepCounter.current:
+        StepCounter.current.training.reaches(0)
+        StepCounter.current = None
+    return elsewhere
+
+
+def _sees_muster() -> bool:
+    """Whether the script's code on this thread could call `muster.step`."""
+    package = sys.modules["muster"]
+    scopes = [frame.f_globals for frame, _ in traceback.walk_stack(sys._getframe())]
+    own = [scope for scope in scopes if not str(scope.get("__name__")).startswith("muster.")]
+    return any(value is package or value is package.step for scope in own for value in list(scope.values()))
 
 
 class Updates:
-    """Several optimizers that update in turn make one step."""
+    """Called before and after the `step` of every optimizer. Of one that wraps another, only the inner call counts."""
 
-    def __init__(self, page: ControlPage) -> None:
-        self._page = page
-        self._training: Training | None = None
-        self._first: int | None = None  # the address of the optimizer that counts
-        self._step, self._since_ns, self._was_empty = 0, time.monotonic_ns(), False
-        hooks: Any = importlib.import_module("torch.optim.optimizer")
-        if hasattr(hooks, "register_optimizer_step_pre_hook"):  # from PyTorch 2 on
-            hooks.register_optimizer_step_pre_hook(uncompiled(self._before))
-            hooks.register_optimizer_step_post_hook(uncompiled(self._after))
-
-    def _is_counted_elsewhere(self) -> bool:
-        return bool(Training.current or loops.is_followed() or progress.is_reported() or not rank.hooked())
+    def __init__(self) -> None:
+        self._counter: StepCounter | None = None
+        self._has_begun = self._is_open = False
+        self._optimizer: Callable[[], Any] = lambda: None  # that has made the newest step
 
     @tolerated("count the script's steps")
-    def _before(self, optimizer: Any, *_: Any) -> None:
-        if self._first is None and not self._is_counted_elsewhere():
-            counts = [state["step"] for state in optimizer.state.values() if isinstance(state, dict) and "step" in state]
-            self._first, self._step, self._was_empty = id(optimizer), int(counts[0]) if counts else 0, not optimizer.state
+    def __call__(self, optimizer: Any, is_after: bool) -> None:
+        was_open, self._is_open = self._is_open, not is_after
+        if not is_after:
+            if not (self._has_begun or StepCounter.current or is_counted_elsewhere() or _prepares()):
+                self._has_begun = True
+                self._begin(optimizer)
+        elif was_open and self._counter and not is_counted_elsewhere() and self._counter is StepCounter.current:
+            parameters = optimizer.param_groups[0]["params"]  # a new optimizer for the same model takes the place of the old one
+            if self._counter.updated(id(parameters[0] if parameters else optimizer)):
+                self._optimizer = weakref.ref(optimizer)
+
+    def _begin(self, optimizer: Any) -> None:
+        self._counter = counter = StepCounter(origin.count_in(optimizer), ADVICE, is_common=False)
+        with contextlib.suppress(AttributeError):  # before PyTorch 2.1, and in wrappers that skip the constructor of their base
+            optimizer.register_load_state_dict_post_hook(self._loaded)
+        if rank.this().number != 0:
+            return
+        origins, thread = origin.Origins(counter.training.file("origins")), threading.get_ident()
+        counter.first = origins.find(optimizer, not rank.this().restarted)
+        noted = 0
+
+        @around(torch, "save")
+        def save(original: Callable[..., Any], *arguments: Any, **named: Any) -> Any:
+            nonlocal noted
+            newest = self._optimizer()
+            if newest is not None and counter is StepCounter.current and counter.step != noted and threading.get_ident() == thread:
+                noted = counter.step
+                origins.saved(newest, noted)
+            return original(*arguments, **named)
 
     @tolerated("count the script's steps")
-    def _after(self, optimizer: Any, *_: Any) -> None:
-        if self._is_counted_elsewhere():
-            if self._training:
-                self._training.reaches(0)
-                self._training = None
-        elif id(optimizer) == self._first:
-            if self._training is None:
-                self._training = Training("without a framework", is_counted=False)
-                self._page.phase(Phase.COMPUTING)
-                self._training.begins(0 if self._was_empty and optimizer.state else self._step or None, ADVICE)
-            self._step, now_ns = self._step + 1, time.monotonic_ns()
-            self._page.applied(self._step, max(1, now_ns - self._since_ns), float("nan"), 0.0)
-            self._since_ns = now_ns
-            self._training.reaches(self._step)
+    def _loaded(self, optimizer: Any) -> None:
+        """A script may warm up with a few steps before it loads its checkpoint."""
+        if self._counter:
+            self._counter.skip_to(origin.count_in(optimizer))
+
+
+def _prepares() -> bool:
+    """Whether this update is no step of the training."""
+    if torch.cuda.is_initialized() and torch.cuda.is_current_stream_capturing():
+        return True
+    return any(part in frame.f_code.co_filename for frame, _ in traceback.walk_stack(sys._getframe()) for part in PREPARERS)

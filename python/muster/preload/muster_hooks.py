@@ -1,4 +1,4 @@
-"""Lets Muster act in a rank when its script imports a framework. A script that uses none has nothing loaded for it."""
+"""Lets Muster act in a rank when its script imports a framework or steps an optimizer. Until then the script has nothing loaded for it."""
 
 from __future__ import annotations
 
@@ -21,20 +21,22 @@ FRAMEWORKS = {
     "accelerate.accelerator": "accelerate",
     "lightning.fabric.fabric": "fabric",
     "lightning_fabric.fabric": "fabric",
+    "deepspeed.runtime.engine": "deepspeed",
+    "deepspeed.runtime.pipe.engine": "pipeline",
     "torch.distributed.checkpoint": "dcp",
 }
 LAUNCHER = "accelerate.commands.launch"  # the script runs in a child of its process
 
 
-def begin(setting: str, folder: str) -> None:
-    """Sets the hooks in a rank of an unmanaged command.
+def begin(setting: str, folder: str) -> bool:
+    """Sets the hooks in a rank of an unmanaged command. Returns whether this is one.
 
     setting: the value of MUSTER_HOOKS, SECONDS:FOLDER, which are the time that a stop may take and the run folder
     folder: of `sitecustomize`
     """
     seconds, _, run = setting.partition(":")
     if not os.environ.get("TORCHELASTIC_ERROR_FILE", "").startswith(run + os.sep):
-        return  # a rank of a torchrun that the rank has started
+        return False  # a rank of a torchrun that the rank has started
 
     def hand_on(_: ModuleType | None = None) -> None:
         os.environ["MUSTER_HOOKS"] = setting
@@ -47,10 +49,55 @@ def begin(setting: str, folder: str) -> None:
 
     for name in FRAMEWORKS:
         when_imported(name, attach)
+    when_imported("torch.optim.optimizer", lambda module: _OptimizerHooks(module, float(seconds), run))
     if LAUNCHER in getattr(sys, "orig_argv", ()):  # `python -m` runs a module without importing it
         hand_on()
     else:
         when_imported(LAUNCHER, hand_on)
+    return True
+
+
+class _OptimizerHooks:
+    """Loads the package at the first update. To `torch.compile` the hooks are empty, unless the update breaks the graph anyway."""
+
+    def __init__(self, module: ModuleType, stop_seconds: float, run: str) -> None:
+        self._module, self._setting, self._process = module, (stop_seconds, run), os.getpid()
+        self._updates: Callable[[Any, bool], None] | None = None
+        self._is_loaded = False
+        self._is_compiling: Callable[[], bool] = bool
+        self._breaking: tuple[type, ...] = ()
+        self._call = self._pass_on
+        if hasattr(module, "register_optimizer_step_pre_hook"):  # from PyTorch 2 on
+            when_imported("torch._dynamo", self._hide_from)
+            module.register_optimizer_step_pre_hook(self._before)
+            module.register_optimizer_step_post_hook(self._after)
+
+    def _hide_from(self, dynamo: ModuleType) -> None:
+        self._is_compiling = getattr(sys.modules.get("torch.compiler"), "is_compiling", None) or dynamo.is_compiling
+        self._call = dynamo.disable(self._pass_on)
+        self._breaking = tuple(kind for kind in vars(sys.modules["torch.optim"]).values() if _breaks_graph(getattr(kind, "step", None)))
+
+    def _before(self, optimizer: Any, *_: Any) -> None:
+        if not self._is_compiling() or type(optimizer) in self._breaking:
+            self._call(optimizer, False)
+
+    def _after(self, optimizer: Any, *_: Any) -> None:
+        if not self._is_compiling() or type(optimizer) in self._breaking:
+            self._call(optimizer, True)
+
+    def _pass_on(self, optimizer: Any, is_after: bool) -> None:
+        if not self._is_loaded and os.getpid() == self._process:
+            self._is_loaded = True
+            _act(self._load, self._module)
+        if self._updates:
+            self._updates(optimizer, is_after)
+
+    def _load(self, _: ModuleType) -> None:
+        self._updates = __import__("muster._restart.hooks", fromlist=["first_update"]).first_update(*self._setting)
+
+
+def _breaks_graph(step: Any) -> bool:
+    return hasattr(step, "__code__") and ("graph_break" in step.__code__.co_names or _breaks_graph(getattr(step, "__wrapped__", None)))
 
 
 def when_imported(name: str, action: Callable[[ModuleType], object]) -> None:

@@ -31,10 +31,25 @@ def withdraw() -> None:
             os.environ["PYTHONPATH"] = os.pathsep.join(others)
 
 
+def begin_hooks() -> None:
+    if not muster_hooks.begin(hooks, FOLDER) or not resumes:
+        return
+    if os.getsid(0) == os.getpid():
+        muster_resume.begin(hooks.partition(":")[2], os.environ["LOCAL_RANK"] == "0", muster_store.of_unmanaged_rank)
+    elif os.environ["RANK"] == "0":  # a shell may run several, and only one of them takes the arguments
+        print(f"muster: --resume-args does not apply to {sys.argv[0]}, a child of the rank; if it trains, start it with exec", file=sys.stderr)
+
+
 role, _, place = os.environ.pop("MUSTER_PRELOAD", "").partition(":")
 hooks = os.environ.pop("MUSTER_HOOKS", "") if sys.version_info >= (3, 8) else ""
 if hooks:
     import muster_hooks
+resumes = bool(hooks) and "MUSTER_RESUME_ARGS" in os.environ
+if resumes:
+    import muster_resume
+    import muster_store
+
+    KNOWN |= {name for name in sys.modules if not name.startswith("muster_")}  # not every standard module can be loaded twice
 if role == "parent":
     import muster_parent
 
@@ -43,7 +58,7 @@ if role == "parent":
         muster_parent.serve(place, FOLDER)  # returns in ranks alone
     finally:  # it raises what the user's `sitecustomize` did
         if hooks:
-            muster_hooks.begin(hooks, FOLDER)
+            begin_hooks()
 else:
     learns = role == "learn" and sys.version_info >= (3, 8)
     if learns:
@@ -56,5 +71,5 @@ else:
         muster_stack.begin()
         muster_learning.begin(place)
     if hooks:
-        muster_hooks.begin(hooks, FOLDER)
+        begin_hooks()
     import sitecustomize  # noqa: F401  # the user's or the system's; Python takes its absence from here as well

@@ -146,9 +146,24 @@ final class JobFlags {
       names = "--fail",
       paramLabel = "rank=R@step=S",
       description =
-          "Send SIGKILL to a rank at a given step, once. Repeatable. A script must use Trainer,"
-              + " Lightning, Accelerate, Fabric, muster.step or muster.elastic.")
+          "Send SIGKILL to a rank at a given step, once. Repeatable. The summary names those that"
+              + " never fired.")
   private List<String> faults = List.of();
+
+  @Option(
+      names = "--resume-args",
+      paramLabel = "ARGS",
+      description =
+          "Arguments to add to a Python script at a restart, once it has written a checkpoint,"
+              + " such as '--resume {file}'. {file} is the newest whole match of --resume-glob,"
+              + " and {folder} its folder.")
+  private String resumeArguments;
+
+  @Option(
+      names = "--resume-glob",
+      paramLabel = "GLOB",
+      description = "The script's checkpoint files, for --resume-args, such as 'out/*.pt'.")
+  private String resumeGlob;
 
   @Option(
       names = "--managed",
@@ -200,6 +215,21 @@ final class JobFlags {
       description = "Set any configuration key, for example -Dmuster.job.grace=5s.")
   private Map<String, String> keys = Map.of();
 
+  private void putResumeArguments(Map<String, String> overrides) {
+    if ((resumeArguments == null) != (resumeGlob == null)) {
+      throw UserError.usage(
+          "--resume-args and --resume-glob need each other, as in:"
+              + " --resume-args '--resume {file}' --resume-glob 'out/*.pt'");
+    }
+    boolean unhooked = "false".equalsIgnoreCase(keys.get("muster.worker.settings.framework-hooks"));
+    if (resumeArguments != null && (managed || unhooked || "trainer".equals(store))) {
+      throw UserError.usage(
+          "--resume-args works neither with --managed, --store trainer nor framework-hooks=false");
+    }
+    put(overrides, "muster.worker.environment.MUSTER_RESUME_ARGS", resumeArguments);
+    put(overrides, "muster.worker.environment.MUSTER_RESUME_GLOB", resumeGlob);
+  }
+
   private String notices() {
     if (notices != null && !notices.matches("aws|gcp|azure|none")) {
       throw UserError.usage("--preemption-notices takes aws, gcp, azure or none, not " + notices);
@@ -238,6 +268,7 @@ final class JobFlags {
     put(overrides, "muster.worker.settings." + ElasticBatch.SETTING, sharedBatch());
     put(overrides, "muster.worker.environment.MUSTER_BATCH", sharedBatch());
     put(overrides, "muster.job.faults", faults.isEmpty() ? null : JobSpecReader.list(faults));
+    putResumeArguments(overrides);
     if (!command.isEmpty()) {
       overrides.put("muster.worker.managed", Boolean.toString(managed || elastic || speaks));
       overrides.put("muster.worker.command", JobSpecReader.list(command));

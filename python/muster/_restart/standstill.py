@@ -1,0 +1,136 @@
+"""Hang detection for a loop that does not say where it evaluates, saves or waits for data.
+
+Its ranks are in the phase RUNNING, which has no time limit. They show the agent their true phase only in a standstill: each
+rank of the run sleeps inside a training step or waits for the others, so that none is left that could release them.
+"""
+
+from __future__ import annotations
+
+import collections
+import os
+import sys
+import threading
+import time
+import traceback
+from collections.abc import Callable
+from pathlib import Path
+from types import FrameType
+
+from .._agent.page import ControlPage, Phase
+from .._agent.pending import collective_pending
+from .._agent.watch import WRITES, waits_for_child
+from ..preload.muster_store import StoreConnection
+from .rank import say
+
+ROUNDS_PER_HANG = 8
+ROUND_SECONDS_MIN = 0.5  # longer than the time between two looks
+ROUNDS_KEPT = 3  # the clocks of hosts differ
+BUSY_SHARE = 0.2  # of a core
+
+# Within these a rank waits for data, a compiler, another program or a person, also in the middle of a step.
+EXCUSES = (
+    *("/torch/utils/data/", "/queue.py", "/socket.py", "/ssl.py", "/selectors.py", "/concurrent/futures/", "/torch/distributed/rpc/"),
+    *("/subprocess.py", "/multiprocessing/pool.py", "/connection.py", "/filelock/", "/cpp_extension.py", "/convert_frame.py"),
+    *("/compile_fx.py", "/triton/", "/bdb.py", "/pydevd", WRITES),
+)
+
+
+class OwnLoopPage(ControlPage):
+    """While `is_running`, it keeps from the agent what `PhaseWatch` sees."""
+
+    is_running = False
+    newest = Phase.COMPUTING
+
+    def phase(self, phase: Phase) -> None:
+        self.is_running = phase == Phase.RUNNING
+        super().phase(phase)
+
+    def seen(self, phase: Phase) -> bool:
+        self.newest = phase
+        return self.is_running or bool(super().seen(phase))
+
+    def reveal(self, is_stuck: bool) -> None:
+        with self._phases:
+            if self.is_running:
+                self._ints[38] = self.newest if is_stuck else Phase.RUNNING
+
+
+class StandstillWatch:
+    """The training thread makes it, and another one calls `look` again and again.
+
+    Ranks that stand count themselves in the store in each round, so a rank that moves again has nothing to take back.
+    """
+
+    def __init__(self, page: OwnLoopPage, seconds: float, ranks: int, connect: Callable[[], StoreConnection | None]) -> None:
+        self._page, self._seconds, self._ranks, self._connect = page, seconds, ranks, connect
+        self._round_seconds = max(ROUND_SECONDS_MIN, seconds / ROUNDS_PER_HANG)
+        self._thread, self._task = threading.get_ident(), Path(f"/proc/self/task/{threading.get_native_id()}")
+        self._store: StoreConnection | None = None
+        self._rounds: collections.deque[int] = collections.deque(maxlen=ROUNDS_KEPT)
+        self._place: object = None
+        self._ticks: list[str] = []
+        self._since = self._spent = 0.0
+        self._round = 0
+        self._has_warned = False
+
+    def look(self, now: float) -> None:
+        """now: on the wall clock"""
+        frame = sys._current_frames().get(self._thread)
+        before, self._place = self._place, frame and (frame.f_code, frame.f_lasti, self._page.step())
+        former, self._round = self._round, int(now / self._round_seconds)
+        if frame is None or self._place != before or (self._round != former and self._works()):
+            self._since = now
+            self._rounds.clear()
+            self._page.reveal(False)
+        elif self._round != former and now - self._since >= self._seconds:
+            self._page.reveal(self._is_stuck([each for each, _ in traceback.walk_stack(frame)]))
+
+    def _works(self) -> bool:
+        """Since the last call. A thread that waits for a GPU spins."""
+        fields = (self._task / "stat").read_text(errors="replace").rpartition(")")[2].split()
+        ticks, self._ticks = self._ticks, fields[11:13]
+        spent, self._spent = self._spent, time.process_time()
+        is_busy = fields[0] != "S" or ticks != self._ticks or self._spent - spent > BUSY_SHARE * self._round_seconds
+        return is_busy and not collective_pending()
+
+    def _is_stuck(self, stack: list[FrameType]) -> bool:
+        is_excused = any(part in frame.f_code.co_filename for frame in stack for part in EXCUSES) or waits_for_child(str(self._task))
+        is_in_step = in_step(stack)
+        if not is_excused and (is_in_step or self._page.newest == Phase.WAITING):
+            return self._all_stand() and is_in_step
+        if not self._has_warned:
+            self._has_warned = True
+            say(
+                f"this rank has stood at {os.path.basename(stack[0].f_code.co_filename)}:{stack[0].f_lineno} for {self._seconds:g} s;"
+                " it may be waiting for a reason, so it is left alone. To have such a rank restarted, call muster.step in the loop"
+            )
+        return False
+
+    def _all_stand(self) -> bool:
+        if self._ranks == 1:
+            return True
+        try:
+            self._store = store = self._store or self._connect()
+            if store is None:
+                return False
+            store.add(f"standstill/{self._round}", 1)
+            self._rounds.append(self._round)
+            return any(store.add(f"standstill/{each}", 0) == self._ranks for each in self._rounds)
+        except (OSError, RuntimeError):  # the store closes with the generation
+            self._store = None
+            return False
+
+
+def in_step(stack: list[FrameType]) -> bool:
+    """Whether the frames, the innermost first, are those of a backward pass, an update, or a model that is being trained."""
+    model = None
+    for frame in stack:
+        file, function = frame.f_code.co_filename, frame.f_code.co_name
+        if file.endswith(("/torch/autograd/__init__.py", "/deepspeed/runtime/engine.py")) and function in ("backward", "step"):
+            return True
+        if file.endswith("/torch/optim/optimizer.py") and function == "wrapper":
+            if len(frame.f_locals.get("args", ())) == 1 and not frame.f_locals.get("kwargs"):  # a closure may do anything
+                return True
+        elif file.endswith("/torch/nn/modules/module.py") and "call" in function:
+            model = frame.f_locals.get("self", model)
+    return model is not None and model.training and any(parameter.requires_grad for parameter in model.parameters())

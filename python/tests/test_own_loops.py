@@ -1,0 +1,170 @@
+"""Steps and standstills of a loop without a framework, in one forked rank with a stand-in for its agent."""
+
+from __future__ import annotations
+
+import importlib
+import os
+import queue
+import struct
+import sys
+import threading
+import traceback
+from collections.abc import Callable
+from pathlib import Path
+from types import SimpleNamespace
+from typing import Any
+
+import pytest
+import torch
+from muster._agent import page, script
+from muster._restart import standstill
+from muster.preload import muster_hooks
+
+HAS_HOOKS = hasattr(torch, "compiler")
+
+
+@pytest.fixture(autouse=True)
+def folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.chdir(tmp_path)
+    Path("page").write_bytes(struct.pack("<qi", page.MAGIC, page.VERSION).ljust(page.SIZE, b"\0"))
+    torch.optim.SGD([torch.ones(1)], lr=1)  # its imports, once for all forks
+
+
+def steps_of(work: Callable[[], object], generation: int = 1) -> int:
+    """The step that the agent sees in the end."""
+    child = os.fork()
+    if child == 0:
+        try:
+            torch.set_num_threads(1)
+            torch.manual_seed(generation)
+            os.environ.update(RANK="0", LOCAL_RANK="0", WORLD_SIZE="1", LOCAL_WORLD_SIZE="1", MUSTER_GENERATION=str(generation))
+            os.environ.update(TORCHELASTIC_ERROR_FILE=os.path.abspath("error.json"), TORCHELASTIC_USE_AGENT_STORE="False")
+            link = SimpleNamespace(send=lambda *_, **__: None)
+            script._script = SimpleNamespace(link=link, welcome={"controlPage": "page"}, generation=generation, checks={"hang-floor": 60})
+            muster_hooks.begin(f"25:{os.getcwd()}", "")
+            work()
+            os._exit(0)
+        finally:
+            traceback.print_exc()
+            os._exit(1)
+    assert os.waitpid(child, 0)[1] == 0
+    return page.ControlPage("page").step()
+
+
+def made(kind: Any = torch.optim.SGD) -> tuple[Any, Any]:
+    model = torch.nn.Linear(2, 1)
+    for parameter in model.parameters():
+        parameter.grad = torch.ones_like(parameter)
+    return model, kind(model.parameters(), lr=0.1)
+
+
+def update(*optimizers: Any, times: int) -> None:
+    for optimizer in optimizers * times:
+        optimizer.step()
+
+
+class Derived(torch.optim.SGD):
+    def step(self) -> None:
+        super().step()
+
+
+class Traceable(torch.optim.SGD):
+    def step(self) -> None:
+        self.param_groups[0]["params"][0].detach().mul_(0.5)
+
+
+@pytest.mark.skipif(not HAS_HOOKS, reason="needs the optimizer hooks of PyTorch 2")
+class TestSteps:
+    def test_optimizers_in_turn_nested_and_replaced(self) -> None:
+        def work() -> None:
+            model, first = made(Derived)
+            update(first, made()[1], times=3)
+            update(torch.optim.Adam(model.parameters()), times=2)
+
+        assert steps_of(work) == 5
+
+    def test_the_numbers_of_the_script_win(self) -> None:
+        def work() -> None:
+            optimizer = made()[1]
+            update(optimizer, times=3)
+            sys.modules["muster"].step(40)
+            update(optimizer, times=3)
+
+        assert steps_of(work) == 40
+
+    def test_the_update_that_allocates_state_for_a_load_is_no_step(self) -> None:
+        def work() -> None:
+            model, optimizer = made(torch.optim.Adam)
+            optimizer.zero_grad()
+            importlib.import_module("torch.distributed.checkpoint.state_dict").get_optimizer_state_dict(model, optimizer)
+            assert optimizer.state
+
+        assert steps_of(work) == 0
+
+    @pytest.mark.parametrize(
+        ("loads", "steps", "line"),
+        [("nothing", 5, "has lost 5 steps"), ("saved", 8, "resumes after step 3; it had reached step 5"), ("other", 10, "counted on from 5")],
+    )
+    def test_a_restart_finds_its_step_by_its_weights(self, loads: str, steps: int, line: str, capfd: pytest.CaptureFixture[str]) -> None:
+        def work(file: str = "nothing") -> None:
+            model, optimizer = made()
+            if file != "nothing":
+                model.load_state_dict(torch.load(file))
+            update(optimizer, times=3)
+            torch.save(model.state_dict(), "saved")
+            update(optimizer, times=2)
+
+        torch.save({"weight": torch.ones(1, 2), "bias": torch.ones(1)}, "other")
+        steps_of(work)
+        assert steps_of(lambda: work(loads), generation=2) == steps
+        assert line in capfd.readouterr().err
+
+    @pytest.mark.parametrize(("kind", "steps"), [(torch.optim.SGD, 4), (Traceable, 0)])
+    def test_the_compiler_makes_the_same_graphs_with_the_hooks(self, kind: type, steps: int) -> None:
+        def graphs() -> list[int]:
+            sizes: list[int] = []
+            optimizer = made(kind)[1]
+            options = {"backend": lambda graph, _: sizes.append(len(graph.graph.nodes)) or graph, "fullgraph": kind is Traceable}
+            step = torch.compile(lambda: optimizer.step(), **options)
+            for _ in range(4):
+                step()
+            torch.compiler.reset()
+            return sizes
+
+        expected = graphs()
+        assert steps_of(lambda: Path("graphs").write_text(str(graphs()))) == steps
+        assert expected and Path("graphs").read_text() == str(expected)
+
+
+class Model(torch.nn.Linear):
+    def forward(self, wait: Callable[[], None]) -> None:
+        wait()
+
+
+@pytest.mark.parametrize(
+    ("place", "others_stand", "phase"),
+    [
+        ("step", True, "COMPUTING"),
+        ("step", False, "RUNNING"),
+        *((place, True, "RUNNING") for place in ("loop", "evaluation", "data", "work")),
+    ],
+)
+def test_only_a_standstill_inside_a_step_is_shown(place: str, others_stand: bool, phase: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    shown = standstill.OwnLoopPage("page")
+    shown.phase(page.Phase.RUNNING)
+    watch = standstill.StandstillWatch(shown, 60, 2, lambda: SimpleNamespace(add=lambda *_: 1 + others_stand))
+    monkeypatch.setattr(watch, "_works", lambda: place == "work")
+
+    def wait(*_: object) -> None:
+        here = {threading.get_ident(): sys._getframe(1)}
+        with monkeypatch.context() as patch:
+            patch.setattr(sys, "_current_frames", lambda: here)
+            for now in (0, 61):
+                watch.look(now)
+
+    batches = type("Batches", (queue.Queue,), {"_get": wait, "_qsize": lambda _: 1})()
+    if place == "loop":
+        wait()
+    else:
+        Model(1, 1).train(place != "evaluation")(batches.get if place == "data" else wait)
+    assert struct.unpack_from("<i", Path("page").read_bytes(), 152) == (page.Phase[phase],)
