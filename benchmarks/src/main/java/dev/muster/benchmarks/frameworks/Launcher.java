@@ -90,7 +90,7 @@ public enum Launcher {
     }
     if (kill.moment() == Kill.Moment.HOST) {
       var loss = new HostLoss(new RunFolder(folder.resolve("run")));
-      if (!await(process, () -> loss.isCopied(kill.step() - 1))) {
+      if (!await(process, () -> loss.isCopied(kill.step()))) {
         return false;
       }
       var line = "kill " + System.nanoTime() + " " + kill.rank() + " 0 0 host\n";

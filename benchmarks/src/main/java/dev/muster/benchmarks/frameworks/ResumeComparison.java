@@ -26,6 +26,7 @@ public record ResumeComparison(
     String python, List<String> flags, int kills, int restarts, long seed) {
   private static final int SNAPSHOT_EVERY = 2;
   private static final int STEPS_PER_KILL = SNAPSHOT_EVERY + 3;
+  private static final int STEPS_FOR_COPY = 30;
   private static final String ROW = "%-10s %-10s %5s %7s %7s %7s %6s  %-10s %s";
 
   /** Returns the lines above the rows. */
@@ -44,7 +45,7 @@ public record ResumeComparison(
     var all = new ArrayList<>(flags);
     all.add("-Dmuster.checkpoint.memory-every=" + SNAPSHOT_EVERY);
     var script = setup.script(python, all);
-    int last = lastStep();
+    int last = lastStep(setup);
     var late =
         IntStream.range(0, restarts)
             .mapToObj(i -> new Kill(last + 1 + Kill.EVERY * i, 1, Moment.FORWARD, 0))
@@ -65,12 +66,22 @@ public record ResumeComparison(
     return ours.survived(kills)
         && ours.parameters().equals(calm.parameters())
         && ours.losses().equals(calm.losses())
-        && ours.mostRedone() <= SNAPSHOT_EVERY;
+        && resumedFromNewest(ours, plan);
+  }
+
+  /** A lost host also costs the steps that were made while its snapshot was on the way. */
+  private static boolean resumedFromNewest(TrainingRecord record, List<Kill> plan) {
+    var recoveries = record.recoveries();
+    return IntStream.range(0, plan.size())
+        .allMatch(i ->
+            plan.get(i).moment() == Moment.HOST
+                ? record.lastResumed() >= plan.get(i).step()
+                : recoveries.get(i).redone() <= SNAPSHOT_EVERY);
   }
 
   /** Torchrun's first kill then falls halfway between two of the script's saves. */
-  private int lastStep() {
-    int needed = STEPS_PER_KILL * (kills + 1) + 1;
+  private int lastStep(Setup setup) {
+    int needed = STEPS_PER_KILL * (kills + 1) + (setup == Setup.ZERO3_HOST ? STEPS_FOR_COPY : 1);
     return needed + Math.floorMod(Kill.EVERY / 2 - 1 - needed, Kill.EVERY);
   }
 
@@ -82,11 +93,11 @@ public record ResumeComparison(
       int first = STEPS_PER_KILL * (i + 1);
       int step = first + random.nextInt(STEPS_PER_KILL - SNAPSHOT_EVERY);
       int rank = random.nextInt(Kill.RANKS);
-      if (i == 0 && setup == Setup.ZERO3_HOST) {
+      if (i == kills - 1 && setup == Setup.ZERO3_HOST) {
         plan.add(new Kill(first, 1, Moment.HOST, 0));
       } else {
         plan.add(
-            new Kill(step, rank, i % 4 == 1 ? Moment.SNAPSHOT : Moment.STEP, random.nextDouble()));
+            new Kill(step, rank, i % 4 == 0 ? Moment.SNAPSHOT : Moment.STEP, random.nextDouble()));
       }
     }
     return plan;
@@ -108,6 +119,6 @@ public record ResumeComparison(
         String.format(Locale.ROOT, "%.2f", Collections.max(seconds)),
         record.mostRedone(),
         record.parameters().equals(calm.parameters()) ? "equal" : "differ",
-        record.upTo(lastStep()).losses().equals(calm.losses()) ? "equal" : "differ");
+        record.upTo(lastStep(setup)).losses().equals(calm.losses()) ? "equal" : "differ");
   }
 }

@@ -18,7 +18,7 @@ public enum Setup {
   GRPO,
   /** On emulated GPUs. */
   ZERO3_GPU,
-  /** With a rank on each of two agents that share no memory. The first kill takes a whole one. */
+  /** With a rank on each of two agents that share no memory. The last kill takes a whole one. */
   ZERO3_HOST;
 
   /** Without checkpoints on storage, only the other host can have the lost shard. */
@@ -51,8 +51,11 @@ public enum Setup {
     }
     var flags = new ArrayList<>(musterFlags);
     flags.addAll(this == ZERO3_HOST ? TWO_HOSTS : List.of(Script.RANKS_ON_ONE_NODE));
+    if (this == ZERO3_HOST && !flags.contains("--elastic")) {
+      flags.add("--elastic"); // without it, snapshots stay on their host
+    }
     var file = this == PIPELINE || this == GRPO ? "with_" + this + ".py" : "with_setup.py";
-    return new Script(python, prefix, flags, List.of(file, toString().split("-")[0]));
+    return new Script(python, prefix, flags, List.of(file, toString()));
   }
 
   @Override

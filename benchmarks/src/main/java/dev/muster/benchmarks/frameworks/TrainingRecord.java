@@ -72,6 +72,12 @@ public final class TrainingRecord {
     return succeeded && finished() && recoveries().size() == kills;
   }
 
+  /** Returns the step after which the newest process continued. */
+  int lastResumed() {
+    long newest = of("step").toList().getLast().pid();
+    return of("step").filter(line -> line.pid() == newest).findFirst().orElseThrow().step() - 1;
+  }
+
   /** Returns the most steps that one kill cost. */
   public int mostRedone() {
     return recoveries().stream().mapToInt(Recovery::redone).max().orElse(0);

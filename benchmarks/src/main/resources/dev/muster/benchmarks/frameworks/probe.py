@@ -62,12 +62,14 @@ def step(number: int, model: torch.nn.Module | None = None) -> None:
     seconds, planned = time.monotonic() - _own.last_step, PLAN.get((number, _rank()))
     if planned and not os.path.exists(f"waits.{number}"):
         Path(f"waits.{number}").touch()
-        while not os.path.exists(f"go.{number}"):
+        while planned[0] != "host" and not os.path.exists(f"go.{number}"):
             time.sleep(0.01)
         _own.armed = planned[0]
         _own.deadline = number + LATEST.get(_own.armed, 0)
         if _own.armed == "step":
             threading.Timer(float(planned[1]) * seconds, _die).start()
+    if _own.armed == "host":  # training must continue for a copy to be made, and must not end before
+        time.sleep(1)
     _own.last_step = time.monotonic()
 
 

@@ -18,7 +18,8 @@ def arguments(setup: str) -> dict[str, Any]:
         return {**COMMON, "torch_compile": True, "torch_compile_backend": "eager"}
     if setup == "fsdp1":
         return {**COMMON, "fsdp": True, "fsdp_config": {"version": 1}}
-    return {**COMMON, **_zero(3 if setup == "zero3" else 2, setup == "offload")}
+    saves = setup != "zero3-host" or "MUSTER_RUN_ID" not in os.environ  # or the script's own checkpoint could hide a missing copy
+    return {**COMMON, **_zero(3 if "zero3" in setup else 2, setup == "offload"), "save_strategy": "steps" if saves else "no"}
 
 
 def _zero(stage: int, offload: bool) -> dict[str, Any]:
