@@ -14,9 +14,9 @@ CORE = frozenset(("torch", "torchgen", "functorch", "numpy", "sympy", "mpmath", 
 # still watched for variables, threads, files and random numbers, so a version that does more is left to the ranks.
 FRAMEWORKS = frozenset(
     (  # noqa: SIM905
-        "accelerate aiohttp datasets dateutil filelock fsspec huggingface_hub joblib lightning lightning_fabric lightning_utilities "
-        "multiprocess pandas peft pyarrow pytorch_lightning safetensors scipy sklearn tensorboard tokenizers torchdata torchmetrics tqdm "
-        "transformers trl"
+        "accelerate aiohttp datasets dateutil deepspeed filelock fsspec huggingface_hub joblib lightning lightning_fabric "
+        "lightning_utilities multiprocess pandas peft pyarrow pytorch_lightning safetensors scipy sklearn tensorboard tokenizers "
+        "torchdata torchmetrics tqdm transformers trl"
     ).split()
 )
 # PyTorch imports them where they are installed. They keep the process id only to detect a fork.
