@@ -48,6 +48,7 @@ def _die(moment: str = "-") -> None:
 
 def begin() -> None:
     """Call before each step."""
+    vars(ctypes)["memmove"] = _copy_or_die  # at import, the patch would keep the libraries from being preloaded
     if _own.armed == "forward":
         _die()
 
@@ -118,4 +119,3 @@ def done(model: torch.nn.Module) -> None:
 
 
 torch.save = _save_or_die
-vars(ctypes)["memmove"] = _copy_or_die

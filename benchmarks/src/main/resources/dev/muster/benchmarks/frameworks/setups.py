@@ -25,7 +25,7 @@ def arguments(setup: str) -> dict[str, Any]:
 def _zero(stage: int, offload: bool) -> dict[str, Any]:
     import deepspeed
 
-    deepspeed.ops.__compatible_ops__ = {}  # on a CPU, it would compile an all-reduce
+    deepspeed.ops.__compatible_ops__.clear()  # on a CPU, it would compile an all-reduce
     zero: dict[str, Any] = {"stage": stage, "reduce_bucket_size": 1_000_000}
     if stage == 3:
         zero["stage3_param_persistence_threshold"] = 0  # or each rank would keep a model this small whole

@@ -8,7 +8,7 @@ import probe
 import torch
 from torch import nn
 
-deepspeed.ops.__compatible_ops__ = {}  # on a CPU, it would compile an all-reduce
+deepspeed.ops.__compatible_ops__.clear()  # on a CPU, it would compile an all-reduce
 deepspeed.init_distributed()
 torch.manual_seed(1)
 layers = [nn.Sequential(nn.Linear(16, 32), nn.Tanh(), nn.Dropout(0.1), nn.Linear(32, 16)) for _ in range(4)]
