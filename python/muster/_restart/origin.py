@@ -36,7 +36,7 @@ class Origins:
         count = count_in(optimizer)
         if steps:
             return count if count in steps else steps[-1]
-        is_new = not any(optimizer.state.values()) and writes == notes[0].get("writes")  # other random weights, and nothing loaded over them
+        is_new = not any(optimizer.state.values()) and writes <= notes[0].get("writes", -1)  # nothing was loaded over its random weights
         return count or (0 if is_new else None)
 
     def saved(self, optimizer: Any, step: int) -> None:
