@@ -15,6 +15,7 @@ from .record import Record
 
 PAUSE_SECONDS_MIN, PAUSE_SECONDS_MAX = 0.0005, 0.05
 PASSED = "passed"
+SAVED_AS_FILES = "the run has saved its state as the files of its framework"
 ABSENT = "(absent)"  # `compare_set` returns this for a key that is not set; the store of PyTorch 1.13 has no `check`
 
 # The answers of all members are summed in one counter.
@@ -41,13 +42,17 @@ class RollCall:
         """Whether the members before this one have the same record."""
         return int(self._store.compare_set("generation", "", str(record.generation))) == record.generation
 
-    def answer(self, is_new: bool, as_whole: str | None) -> None:
-        """Waits until all members have answered."""
+    def answer(self, is_new: bool, as_whole: str | None, from_files: bool = False) -> None:
+        """Waits until all members have answered.
+
+        from_files: the group's state shows that the script is restarted as a whole; another host may know why"""
         if as_whole:
             self._store.set("as-whole", as_whole)
+        elif from_files:
+            self._store.compare_set("as-whole", "", SAVED_AS_FILES)
         if self._form["rank"] == 0:
             self._store.set("save-every", str(self._form["saveEvery"]))
-        total = self._meet("roll", self._form["worldSize"], PRESENT + NEW * is_new + AS_WHOLE * bool(as_whole))
+        total = self._meet("roll", self._form["worldSize"], PRESENT + NEW * is_new + AS_WHOLE * bool(as_whole or from_files))
         self.newcomers = total % AS_WHOLE // NEW
         self.as_whole = self._get("as-whole").decode() if total >= AS_WHOLE else None
 

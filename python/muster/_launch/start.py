@@ -33,7 +33,6 @@ from .worker import DOUBT_SECONDS, ScriptWorker
 
 START_VARIABLE = "MUSTER_START_SECONDS"  # after which the master kills a process that is not ready
 LOOK_SECONDS = 0.25
-SAVED_AS_FILES = "the run has saved its state as the files of its framework"
 SHARED_BYTES_MAX = 700_000  # of a record for other nodes; in Base64 it has to fit into a message to the agent
 
 
@@ -122,7 +121,8 @@ class Start:
     def _answer_as_newcomer(self) -> None:
         worker = self._worker
         self.roll = roll = worker.roll_call()
-        roll.answer(True, self._host.why_as_whole() or (SAVED_AS_FILES if worker.starts_from_files() is True else None))
+        as_whole = self._host.why_as_whole()
+        roll.answer(True, as_whole, not as_whole and worker.starts_from_files() is True)
         worker.tell("joined")
         if roll.newcomers == worker.form["worldSize"]:
             self.way = Way.TOGETHER

@@ -146,6 +146,8 @@ class Store:
             self._member.begins()
         if self._has_saved:
             self._offset = max(0, self._newest - step)
+        elif self._member.whole.generation == self._member.generation:  # of an earlier process of this rank's command
+            self._offset = max(0, self._member.whole.number - step)
         else:
             self._offset = self._loaded[1] - self._loaded[0] if step >= self._loaded[0] else 0
         self._world_sizes, self._reason, self._size = sorted(world_sizes), reason, size
@@ -165,7 +167,7 @@ class Store:
             return False
         started_ns, number = time.monotonic_ns(), step + self._offset
         self._steps_ns.append(started_ns - self._since_ns)
-        self._since_ns = started_ns
+        self._since_ns, self._has_met = started_ns, False
         self._figures = self._figures._replace(trained_ns=self._figures.trained_ns + self._steps_ns[-1])
         self._stops = rank.hooked() and stop.reached_by_default(_no_obstacle)
         estimates = number == self._begun + estimate.STEPS and self._size >= LARGE_BYTES_MIN
@@ -260,12 +262,12 @@ class Store:
         try:
             written = member.snapshots.write(self._newest, files, note, member.whole, self._savers, waits=last)
         except OSError as problem:
+            written = None
             member.failed(self._newest, str(problem))
-            return None
+        cost_ns = max(1, time.monotonic_ns() - began_ns + self._waited_ns - (written.setup_ns if written else 0))
+        self._figures = self._figures._replace(cost_ns=cost_ns)
         if written is None:
             return None
-        cost_ns = max(1, time.monotonic_ns() - began_ns + self._waited_ns - written.setup_ns)
-        self._figures = self._figures._replace(cost_ns=cost_ns)
         self._completing = member.snapshots.complete(self._newest, written, cost_ns, self._figures.step_ns)
         return written.files
 
@@ -283,6 +285,8 @@ class Store:
 
     def ends(self) -> None:
         """Training has ended. Its last step gets no snapshot."""
+        if self._stops:
+            stop.end("stopped without a snapshot of this step")
         stop.leave_default(_no_obstacle)
         with contextlib.suppress(OSError):
             self._is_complete()

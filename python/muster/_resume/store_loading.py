@@ -53,6 +53,8 @@ class Loader:
         note = next((each[0] for each in told if each), None)
         if note is None or (note["world_size"] == member.world_size and not all(told)):
             raise UnreadableError("some ranks find no part of it on their nodes", not notes, is_partial=True)
+        if any(each and each[0] != note for each in told):
+            raise UnreadableError("its parts belong to different saves", True)
         if note["owner"] != self._owner:
             raise NoFilesError()
         if note["world_size"] != member.world_size:
@@ -67,7 +69,7 @@ class Loader:
     def _together(self, point: Point, notes_of: list[int], files_of: list[int], is_needed: bool = True) -> Any:
         """is_needed: each of the notes"""
         found: Any = [], {}
-        failure = None
+        failure: Any = None
         try:
             if notes_of and self._member.has_part_of(point):
                 found = self._member.snapshots.read(point, notes_of, files_of)

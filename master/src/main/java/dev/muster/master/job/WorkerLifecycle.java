@@ -80,7 +80,8 @@ final class WorkerLifecycle {
       closing.faultFired(exited.worker());
     }
     if (state.ending()) {
-      if (!state.spec().worker().managed() && state.group().contains(exited.worker())) {
+      boolean endsItself = !state.spec().worker().managed() || state.files().used();
+      if (endsItself && state.group().contains(exited.worker())) {
         steps.reached(exited.appliedStep()); // it may have made a step since its last heartbeat
       }
       worker.ifPresentOrElse(
