@@ -241,4 +241,37 @@ class CheckpointsCommandTest {
     assertThat(execute("export", run())).isEqualTo(ExitCodes.USAGE);
     assertThat(err.toString()).contains("--to");
   }
+
+  private void writeFile(long step, String path) throws IOException {
+    var bytes = Arena.ofAuto().allocateFrom(ValueLayout.JAVA_BYTE, (byte) '7');
+    var tensors =
+        List.of(
+            NamedTensor.replicated("muster.files.0.json", DType.UINT8, new long[] {1}, bytes),
+            NamedTensor.replicated("muster.file.0/" + path, DType.UINT8, new long[] {1}, bytes));
+    var writer = new CheckpointWriter(storage, "run-1");
+    writer.writePart(step, 1, 1, writer.writeShard(step, 1, 0, tensors));
+    writer.commitParts("job", step, 1, 1);
+  }
+
+  @Test
+  void givenFilesOfFramework_whenExported_thenOnlyAnEmptyFolderTakesThem() throws IOException {
+    writeFile(400, "a/b.pt");
+    var to = Files.createDirectory(directory.resolve("out"));
+    assertThat(execute("export", run(), "--model-only", "--to", to.toString())).isNotZero();
+    assertThat(execute("export", run(), "--to", to.toString())).isZero();
+    assertThat(to.resolve("a/b.pt")).hasContent("7");
+    assertThat(execute("export", run(), "--force", "--to", to.toString())).isNotZero();
+    assertThat(err.toString()).contains("needs a new or empty folder");
+  }
+
+  @Test
+  void givenPathOutOfTheFolder_whenExported_thenNothingIsWritten() throws IOException {
+    long step = 400;
+    for (var path : List.of("../../escaped", directory.resolve("escaped").toString())) {
+      writeFile(step++, path);
+      assertThat(execute("export", run(), "--to", directory.resolve("out").toString())).isNotZero();
+      assertThat(err.toString()).contains("not a file inside");
+    }
+    assertThat(directory.toFile().list()).containsExactly("r1");
+  }
 }

@@ -151,7 +151,7 @@ class HandStartedTest {
     }
   }
 
-  private static int freePort() throws IOException {
+  static int freePort() throws IOException {
     try (var any = new ServerSocket(0)) {
       return any.getLocalPort();
     }

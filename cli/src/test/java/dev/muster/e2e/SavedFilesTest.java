@@ -2,13 +2,22 @@ package dev.muster.e2e;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.muster.cli.rendezvous.RunPointer;
+import dev.muster.protocol.NodeId;
+import dev.muster.protocol.run.MasterFile;
 import dev.muster.protocol.run.Recovery;
+import dev.muster.protocol.run.RunFiles;
+import dev.muster.protocol.run.RunFolder;
+import dev.muster.protocol.tls.Token;
+import dev.muster.worker.checkpoint.storage.Catalog;
+import dev.muster.worker.checkpoint.storage.PosixStorage;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -21,10 +30,12 @@ class SavedFilesTest {
   private static final String ELASTIC = "--elastic --spares 0";
   private static final String PLAIN = "--max-restarts 5";
   private static final String EVERY_FOURTH = " -Dmuster.checkpoint.memory-every=4";
-  private static final String TWO_HOSTS = " --nnodes 2 --apart --nproc-per-node 1 --no-node-trials";
+  private static final String OFTEN =
+      EVERY_FOURTH + " -Dmuster.checkpoint.persist=1s -Dmuster.checkpoint.copy=1s";
   private static final String ENDLESS = "1000000";
 
   @RegisterExtension final MusterRuns muster = new MusterRuns();
+  private String tokenAddress; // null: nodes join with the secret, and their storage is not checked
 
   private List<String> line(String flags, String... arguments) {
     muster.environment("PYTHON_EXEC", Libraries.python("pytorch"));
@@ -101,6 +112,143 @@ class SavedFilesTest {
 
     finish();
     assertSucceeds(muster.command(run.folder(), "run", "--resume", root, "--workers", "1"));
+    assertThat(numbers("starts.log")).containsExactly(0L, last);
+  }
+
+  private MusterProcess master(String flags) {
+    var folder = new RunFolder(muster.directory().resolve(ProcessTable.unique("files")));
+    var words =
+        line(
+            "master --run-dir %s --workers 2 --no-node-trials %s %s"
+                .formatted(folder.root(), flags + OFTEN, Libraries.python("pytorch")),
+            ENDLESS);
+    return muster.command(folder, words.toArray(String[]::new));
+  }
+
+  /** Starts a node with a memory and a run folder of its own. */
+  private MusterProcess join(MusterProcess master, String node) {
+    var run = master.folder();
+    var way = tokenAddress;
+    if (way == null) {
+      var file = master.await("its port", () -> RunFiles.read(run.master(), MasterFile.class));
+      way = "127.0.0.1:%d --secret %s".formatted(file.port(), run.secret());
+    }
+    var folder = new RunFolder(muster.directory().resolve(node).resolve(run.run().name()));
+    var words =
+        "agent --join %s --run-dir %s --slots 1 --node %s --host %s"
+            .formatted(way, folder.root(), node, node);
+    return muster.command(folder, words.split(" "));
+  }
+
+  private void awaitCheckpointAfter(MusterProcess run, long step) {
+    var catalog = new Catalog(new PosixStorage(muster.directory().resolve("saved")));
+    run.await(
+        "a checkpoint",
+        () -> catalog.manifests(1).readable().stream().filter(it -> it.step() > step).findAny());
+  }
+
+  @ParameterizedTest
+  @ValueSource(strings = {ELASTIC, PLAIN})
+  void givenNodes_whenOneLeavesAndOneIsLost_thenTheRunWaitsForItsSizeAndResumes(String kind)
+      throws IOException {
+    muster.environment("WORLD_SIZES", "2");
+    var master = master(kind + " --min-workers 1 -Dmuster.job.last-call=60s --checkpoints saved");
+    join(master, "a");
+    var leaver = join(master, "b");
+    master.awaitStep(10);
+    ProcessTable.signal(leaver.pid(), "TERM");
+    assertThat(master.awaitEvent("generation.restricted").text())
+        .contains("only at a world size of 2, because the test says so");
+    long drained = numbers("steps.log").getLast();
+    final var lost = join(master, "c");
+    awaitStarts(master, 2);
+    assertThat(numbers("starts.log")).containsExactly(0L, drained);
+
+    awaitCheckpointAfter(master, drained);
+    if (kind.equals(ELASTIC)) {
+      master.awaitEvent("copies.complete");
+    }
+    ProcessTable.kill(lost.agentPid("c"));
+    ProcessTable.kill(lost.pid());
+    master.awaitEvent("generation.restricted");
+    finish();
+    join(master, "d");
+    assertThat(master.awaitExit()).as(master.output()).isZero();
+    assertThat(numbers("starts.log")).hasSize(3).last().matches(step -> step > drained);
+  }
+
+  @Test
+  void givenNoSharedFolder_whenNodeIsLost_thenItsFilesComeFromTheirCopy() throws IOException {
+    muster.environment("MUSTER_TOKEN", Token.founding().text());
+    tokenAddress = "127.0.0.1:" + HandStartedTest.freePort();
+    var master = master(ELASTIC + " --service-restarts 0 --masters " + tokenAddress);
+    join(master, "a");
+    var lost = join(master, "b");
+    master.awaitEvent("copies.complete");
+    ProcessTable.kill(lost.agentPid("b"));
+    ProcessTable.kill(lost.pid());
+    master.awaitEvent("node.lost");
+    finish();
+    join(master, "c");
+    master.awaitGroup(group -> group.source().equals("memory") && group.fetched() > 0);
+    assertThat(master.awaitExit()).as(master.output()).isZero();
+    assertThat(master.output())
+        .contains("snapshots stay in memory")
+        .containsOnlyOnce("does not recover in place");
+    assertThat(numbers("starts.log").getLast()).isPositive();
+  }
+
+  @Test
+  void givenUnmanagedCommandWithoutSharedFolder_whenItTrains_thenItSaysSoAndSucceeds()
+      throws IOException {
+    var master = master(PLAIN);
+    join(master, "a");
+    join(master, "b");
+    master.awaitEvent("worker.tuned", event -> event.text().contains("snapshots stay in memory"));
+    finish();
+    assertThat(master.awaitExit()).as(master.output()).isZero();
+  }
+
+  @Test
+  void givenUnmanagedCommand_whenItsStorageFails_thenItSaysSoAndSucceeds() throws IOException {
+    var run = run("--nproc-per-node 1 --checkpoints broken/saved" + OFTEN, ENDLESS);
+    run.awaitEvent("generation.formed");
+    Folders.delete(muster.directory().resolve("broken"));
+    Files.createFile(muster.directory().resolve("broken"));
+    run.awaitEvent("worker.tuned", event -> event.text().contains("cannot write the snapshot"));
+    finish();
+    assertSucceeds(run);
+  }
+
+  private MusterProcess named(String name, int rank, String flags) {
+    var home = muster.directory().resolve("runs").resolve(name);
+    var words =
+        line(
+            "run --name %s --checkpoints saved --node-rank %d --listen 127.0.0.1:0 %s"
+                .formatted(name, rank, flags),
+            ENDLESS);
+    return muster.command(
+        new RunPointer(name, "").nodeFolder(home, new NodeId("n" + rank)),
+        words.toArray(String[]::new));
+  }
+
+  @ParameterizedTest
+  @ValueSource(strings = {ELASTIC, PLAIN})
+  void givenNamedRun_whenItContinuesElsewhere_thenTheCheckpointSaysWhichSizeItNeeds(String kind)
+      throws IOException {
+    muster.environment("WORLD_SIZES", "2");
+    var name = ProcessTable.unique("files");
+    var first = named(name, 0, kind + " --nnodes 1 --nproc-per-node 2");
+    first.awaitStep(10);
+    ProcessTable.signal(first.pid(), "TERM");
+    first.awaitExit();
+    final long last = numbers("steps.log").getLast();
+    finish();
+    var small = named(name, 1, kind + " --nnodes 1 --nproc-per-node 1");
+    small.awaitEvent("generation.restricted");
+    ProcessTable.signal(small.pid(), "TERM");
+    small.awaitExit();
+    assertSucceeds(named(name, 2, kind + " --nnodes 1 --nproc-per-node 2"));
     assertThat(numbers("starts.log")).containsExactly(0L, last);
   }
 }

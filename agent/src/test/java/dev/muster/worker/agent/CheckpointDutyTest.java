@@ -421,4 +421,20 @@ class CheckpointDutyTest {
         .containsExactly(new ToMaster.Survivor(worker(0), -1));
     assertThat(agent.sent(ToMaster.WorkerExited.class)).isEmpty();
   }
+
+  @Test
+  void givenRanksThatSaveFiles_whenPersisted_thenEachWritesItsShard() {
+    agent.ready(2).running(2);
+    for (int number = 0; number < 2; number++) {
+      agent.on(
+          new AgentEvent.Said(
+              worker(number), new FromWorker.SavesFiles(1, 0, List.of(), "", true)));
+      saved(number, 10);
+    }
+    agent.on(new AgentEvent.Ordered(new ToAgent.Persist(FIRST, 10)));
+    assertThat(persists())
+        .extracting(AgentAction.Persist::worker)
+        .containsExactly(worker(0), worker(1));
+    assertThat(agent.sent(ToMaster.SavesFiles.class)).hasSize(1);
+  }
 }

@@ -53,6 +53,7 @@ class StateDeskTest {
   private final BlockingQueue<ToWorker> answers = new LinkedBlockingQueue<>();
   private final BlockingQueue<AgentEvent> events = new LinkedBlockingQueue<>();
   private volatile long availableBytes = 1L << 40;
+  private List<Long> keeps;
   private Pages pages;
   private Checkpoints checkpoints;
   private StateDesk desk;
@@ -113,7 +114,7 @@ class StateDeskTest {
     try (var arena = Arena.ofShared()) {
       MappedState.create(file(ONE), List.of(part(0, 7)), arena);
     }
-    desk.takes(ONE, new FromWorker.Reserve(1, step, 0, 1, 1, true, false, last));
+    desk.takes(ONE, new FromWorker.Reserve(1, step, 0, 1, 1, true, false, last, keeps));
     return answer(ToWorker.Reserved.class);
   }
 
@@ -258,5 +259,39 @@ class StateDeskTest {
   void givenAStateThatNobodyHas_whenRecalled_thenTheAnswerSaysSo() throws Exception {
     desk.takes(ONE, new FromWorker.Recall(2, 5, "memory", 1, null));
     assertThat(answer(ToWorker.Recalled.class).problem()).isNotEmpty();
+  }
+
+  @Test
+  void givenSnapshotThatAllRanksHave_whenOthersFollow_thenItIsNotOverwritten() throws Exception {
+    keeps = List.of(1L, 5L);
+    fill(5, false);
+    fill(6, false);
+    fill(7, false);
+    assertThat(states()).containsExactly("1 5 memory", "1 7 memory");
+    try (var reader = reader();
+        var _ = reader.of(1, 7).orElseThrow()) {
+      availableBytes = 0;
+      assertThat(reserve(8, false).file()).isNull();
+      availableBytes = 1L << 40;
+      fill(9, false);
+    }
+    assertThat(states()).containsExactly("1 5 memory", "1 7 memory", "1 9 memory");
+  }
+
+  @Test
+  void givenStatesOfBothKinds_whenRecalledAsTheOther_thenTheyDoNotFit() throws Exception {
+    keep(ONE, 5, 0, 1);
+    try (var arena = Arena.ofShared()) {
+      MappedState.create(
+          file(ONE), List.of(Wanted.whole("muster.files.0.json", ElementType.U8, SHAPE)), arena);
+    }
+    desk.takes(ONE, new FromWorker.Keep(1, 6, 0, 1, 0, 0));
+    answer(ToWorker.Kept.class);
+    desk.takes(OTHER, new FromWorker.Recall(2, 5, "memory", 1, null, List.of()));
+    assertThat(answer(ToWorker.Recalled.class).problem()).startsWith("[mismatch]");
+    desk.takes(OTHER, new FromWorker.Recall(2, 6, "memory", 1, null));
+    assertThat(answer(ToWorker.Recalled.class).problem()).startsWith("[mismatch]");
+    desk.takes(OTHER, new FromWorker.Recall(2, 6, "memory", 1, null, List.of()));
+    assertThat(answer(ToWorker.Recalled.class).problem()).isEmpty();
   }
 }
