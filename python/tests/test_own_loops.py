@@ -17,7 +17,7 @@ from typing import Any
 import pytest
 import torch
 from muster._agent import page, script
-from muster._restart import standstill
+from muster._restart import progress, standstill
 from muster.preload import muster_hooks
 
 HAS_HOOKS = hasattr(torch, "compiler")
@@ -41,6 +41,7 @@ def steps_of(work: Callable[[], object], generation: int = 1) -> int:
             os.environ.update(TORCHELASTIC_ERROR_FILE=os.path.abspath("error.json"), TORCHELASTIC_USE_AGENT_STORE="False")
             link = SimpleNamespace(send=lambda *_, **__: None)
             script._script = SimpleNamespace(link=link, welcome={"controlPage": "page"}, generation=generation, checks={"hang-floor": 60})
+            script.session = progress._progress = None
             muster_hooks.begin(f"25:{os.getcwd()}", "")
             work()
             os._exit(0)
@@ -119,6 +120,7 @@ class TestSteps:
         assert steps_of(lambda: work(loads), generation=2) == steps
         assert line in capfd.readouterr().err
 
+    @pytest.mark.slow
     @pytest.mark.parametrize(("kind", "steps"), [(torch.optim.SGD, 4), (Traceable, 0)])
     def test_the_compiler_makes_the_same_graphs_with_the_hooks(self, kind: type, steps: int) -> None:
         def graphs() -> list[int]:
@@ -128,12 +130,18 @@ class TestSteps:
             step = torch.compile(lambda: optimizer.step(), **options)
             for _ in range(4):
                 step()
-            torch.compiler.reset()
             return sizes
 
-        expected = graphs()
+        def unhooked() -> None:
+            module = sys.modules["torch.optim.optimizer"]
+            module._global_optimizer_pre_hooks.clear()
+            module._global_optimizer_post_hooks.clear()
+            Path("graphs").write_text(str(graphs()))
+
+        steps_of(unhooked)
+        expected = Path("graphs").read_text()
         assert steps_of(lambda: Path("graphs").write_text(str(graphs()))) == steps
-        assert expected and Path("graphs").read_text() == str(expected)
+        assert Path("graphs").read_text() == expected != "[]"
 
 
 class Model(torch.nn.Linear):
