@@ -59,7 +59,8 @@ public record LargeComparison(String python, List<String> flags, Path dlrover) {
     var words = new ArrayList<>(List.of("large.py"));
     words.addAll(arguments);
     var script = new Script(python, small.prefix(), small.flags(), words);
-    var plan = List.of(new Kill(step, 1, Moment.FORWARD, 0));
+    var kill = new Kill(step, 1, Moment.FORWARD, 0);
+    var plan = launcher == Launcher.TORCHRUN ? List.of(kill) : List.of(Kill.PAUSE, kill);
     var record = launcher.run(script, folder, step + 1, step + 1, plan);
     for (var recovery : record.recoveries()) {
       var line = "%-10s %6.2f s from SIGKILL to the next new step, %d steps redone";
