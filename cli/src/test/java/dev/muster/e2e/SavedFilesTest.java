@@ -10,6 +10,7 @@ import dev.muster.protocol.run.RunFiles;
 import dev.muster.protocol.run.RunFolder;
 import dev.muster.protocol.tls.Token;
 import dev.muster.worker.checkpoint.storage.Catalog;
+import dev.muster.worker.checkpoint.storage.CheckpointStorage;
 import dev.muster.worker.checkpoint.storage.PosixStorage;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -218,6 +219,27 @@ class SavedFilesTest {
     run.awaitEvent("worker.tuned", event -> event.text().contains("cannot write the snapshot"));
     finish();
     assertSucceeds(run);
+  }
+
+  @ParameterizedTest
+  @ValueSource(strings = {ELASTIC, PLAIN})
+  void givenDamagedShard_whenResumed_thenAllRanksTakeTheCheckpointBefore(String kind)
+      throws IOException {
+    var run = run(kind + OFTEN + " --nproc-per-node 2 --checkpoints saved", ENDLESS);
+    awaitCheckpointAfter(run, 0);
+    run.awaitStep(numbers("steps.log").getLast() + 1);
+    ProcessTable.signal(run.pid(), "TERM");
+    long last = run.awaitResult().steps();
+    var shard =
+        muster.directory().resolve("saved/step-" + last).resolve(CheckpointStorage.shardFile(1, 1));
+    var bytes = Files.readAllBytes(shard);
+    bytes[bytes.length / 2] ^= 1;
+    Files.write(shard, bytes);
+    finish();
+    var again = muster.command(run.folder(), "run", "--resume", run.folder().root().toString());
+    assertSucceeds(again);
+    assertThat(again.output()).contains("cannot read");
+    assertThat(numbers("starts.log").getLast()).isPositive().isLessThan(last);
   }
 
   private MusterProcess named(String name, int rank, String flags) {
