@@ -28,6 +28,7 @@ API = {
     "PlainState": ["of"],
     "Part": [],
     "step": [],
+    "deepspeed.steps": [],
     "training_loop": [],
     "stateless": [],
     "adapters.Adapter": ["check", "install", "rank_attributes"],

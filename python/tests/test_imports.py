@@ -25,6 +25,7 @@ LAYERS = [
     *("_saving", "_checks", "_run", "_restart", "optim", "measure"),
 ]
 ON_TOP = ["_launch", "adapters"]  # packages that stand on the public API
+ENTRY = "muster._restart.hooks"  # of a script that is restarted as a whole; it joins the hooks to the adapters
 
 
 def imports(root: Path) -> dict[str, set[str]]:
@@ -61,7 +62,7 @@ def in_cycles(graph: dict[str, set[str]]) -> list[str]:
 
 def layer(module: str) -> int:
     parts = module.replace("._resume.", "._restart.").split(".")  # one layer: its hooks save, and a save can stop the rank
-    return LAYERS.index(parts[1]) if len(parts) > 2 and parts[1] not in ON_TOP else len(LAYERS)
+    return LAYERS.index(parts[1]) if len(parts) > 2 and parts[1] not in ON_TOP and module != ENTRY else len(LAYERS)
 
 
 def test_there_is_no_import_cycle() -> None:

@@ -2,13 +2,28 @@
 
 from __future__ import annotations
 
+import functools
 from types import ModuleType
+from typing import Any
 
 from . import dcp, deepspeed, lightning, loops, rank, saves, trainer, updates
 
-ATTACH = {
-    "trainer": trainer.attach,
-    "lightning": lightning.attach,
+
+def _trainer_from_memory(*arguments: Any) -> Any:
+    from ..adapters._from_memory.trainer import follow  # which imports transformers
+
+    return follow(*arguments)
+
+
+def _lightning_from_memory(*arguments: Any) -> Any:
+    from ..adapters._from_memory.lightning import follow
+
+    return follow(*arguments)
+
+
+ATTACH: dict[str, Any] = {
+    "trainer": functools.partial(trainer.attach, follow=_trainer_from_memory),
+    "lightning": functools.partial(lightning.attach, follow=_lightning_from_memory),
     "accelerate": loops.attach_accelerate,
     "fabric": loops.attach_fabric,
     "deepspeed": deepspeed.attach_engine,

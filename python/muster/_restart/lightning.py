@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import functools
 import importlib
 import math
 import os
@@ -20,7 +21,8 @@ from .saves import Save
 from .training import Training
 
 
-def attach(module: ModuleType) -> None:
+def attach(module: ModuleType, follow: Callable[..., Any]) -> None:
+    """follow: returns the `LightningSnapshots` of a Trainer, or None"""
     package = module.__name__.rsplit(".", 2)[0]
     base = importlib.import_module(f"{package}.callbacks").Callback
     callback = type("MusterCallback", (Events, base), {"__reduce__": lambda _: (base, ())})
@@ -36,7 +38,7 @@ def attach(module: ModuleType) -> None:
         events = callback(package, training, no_position)
         trainer.callbacks.append(events)
         try:
-            with events.with_snapshots(trainer):
+            with events.with_snapshots(trainer, follow):
                 return original(trainer, *arguments, **named)
         finally:
             Training.current = None
@@ -92,15 +94,15 @@ class Events:
         self._samples = 0
         self._random: list[Any] | None = None
         self._resumed = False
-        self._patches: Patches | None = None  # if the strategy resumes from memory
+        self._follow: Callable[..., Any] | None = None  # if the strategy resumes from memory
         self._asked: Any = None  # the script's checkpoint
         self._memory: Any = None
 
     @contextlib.contextmanager
-    def with_snapshots(self, trainer: Any) -> Iterator[None]:
+    def with_snapshots(self, trainer: Any, follow: Callable[..., Any]) -> Iterator[None]:
         with Patches() as patches:
             if {"DeepSpeedStrategy", "FSDPStrategy"} & {kind.__name__ for kind in type(trainer.strategy).__mro__}:
-                self._patches = patches
+                self._follow = functools.partial(follow, self._package, trainer, patches)
                 patches.wrap(getattr(trainer, "_checkpoint_connector", None), "_select_ckpt_path", self._select)
             try:
                 yield
@@ -116,10 +118,8 @@ class Events:
         return self._asked
 
     def setup(self, trainer: Any, module: Any, stage: str) -> None:
-        if self._patches and stage == "fit" and rank.hooked():
-            from .._resume.lightning import follow
-
-            self._memory = follow(self._package, trainer, self._asked, self._patches)
+        if self._follow and stage == "fit" and rank.hooked():
+            self._memory = self._follow(self._asked)
 
     def saves(self) -> None:
         """A save ends with a barrier, so all ranks get here, except after an error."""

@@ -25,7 +25,8 @@ STATE = "trainer_state.json"  # written last
 FOLDER = re.compile(r"checkpoint-(\d+)")
 
 
-def attach(module: ModuleType) -> None:
+def attach(module: ModuleType, follow: Callable[..., Any]) -> None:
+    """follow: takes a Trainer and the patches of its training, and returns its `TrainerSnapshots` or None"""
     callback: Any = type("MusterCallback", (Events, sys.modules["transformers.trainer_callback"].TrainerCallback), {})
     callback.lacking = missing("transformers", RESTARTS)
 
@@ -39,7 +40,9 @@ def attach(module: ModuleType) -> None:
         try:
             events.attach()
             with Patches() as patches:
-                checkpoint = events.choose(resume_from_checkpoint, patches) if trial is None else resume_from_checkpoint
+                if trial is None and not callback.lacking:
+                    events.memory = tolerated("resume from memory")(follow)(trainer, patches)
+                checkpoint = events.choose(resume_from_checkpoint) if trial is None else resume_from_checkpoint
                 result = original(trainer, checkpoint, *arguments, **named)
             if events.memory:
                 events.memory.snapshots.ends()
@@ -112,13 +115,6 @@ def _step_of(checkpoint: Any) -> float:
         return math.inf
 
 
-@tolerated("resume from memory")
-def _follow(trainer: Any, patches: Patches) -> Any:
-    from .._resume.trainer import follow
-
-    return follow(trainer, patches)
-
-
 def _numbered(folder: Path) -> list[Path]:
     """The checkpoints in the folder, the newest first."""
     paths = [path for path in folder.glob("checkpoint-*") if FOLDER.fullmatch(path.name)]
@@ -171,10 +167,9 @@ class Events:
         self._own_step: Any = None  # a `training_step` that the script has set on the object
         self.memory: Any = None  # the `TrainerSnapshots`
 
-    def choose(self, asked: Any, patches: Patches) -> Any:
+    def choose(self, asked: Any) -> Any:
         """The newer of the snapshot and the script's checkpoint."""
         own, line = _choose(self._trainer.args, self._training, asked) or (asked, "")
-        self.memory = None if self.lacking else _follow(self._trainer, patches)
         snapshot = self.memory and self.memory.checkpoint(_step_of(own))
         if line and not snapshot:
             rank.say_for_all(line)

@@ -6,7 +6,9 @@ import dev.muster.cli.process.Programs;
 import java.io.File;
 import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
 import org.junit.jupiter.api.Assumptions;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -17,6 +19,8 @@ import org.junit.jupiter.api.Timeout;
 class PythonClientTest {
   /** The reports lie where the summary of the build finds what pytest skipped. */
   private static final String REPORT = "--junitxml=../cli/target/surefire-runs/TEST-python-";
+
+  private static final String RESUMED = "tests/frameworks/test_resumed.py";
 
   @Test
   @Tag("gate")
@@ -40,7 +44,40 @@ class PythonClientTest {
     var forking = "tests/frameworks/test_restarted_loops.py";
     var python = FrameworkRuns.python();
     pytest(python, forking, REPORT + "restarted.xml");
-    pytest(python, "tests/frameworks", "--ignore=" + forking, REPORT + "frameworks.xml");
+    pytest(
+        python,
+        "tests/frameworks",
+        "--ignore=" + forking,
+        "--ignore=" + RESUMED,
+        REPORT + "frameworks.xml");
+  }
+
+  @Test
+  @Tag("engines")
+  void givenFrameworksOnCpus_whenTheyResumeFromSnapshots_thenTheirResultsAreExact()
+      throws Exception {
+    pytest(
+        Map.of("DS_ACCELERATOR", "cpu"),
+        Libraries.python("deepspeed"),
+        RESUMED,
+        "-k",
+        "not on_gpus",
+        REPORT + "resumed.xml");
+  }
+
+  @Test
+  @Tag("engines")
+  void givenFrameworksOnGpus_whenTheyResumeFromSnapshots_thenTheirResultsAreExact()
+      throws Exception {
+    var variables = new HashMap<>(EmulatedGpus.environment());
+    variables.put("DS_ACCELERATOR", "cuda"); // its search would start the driver before the forks
+    pytest(
+        variables,
+        Libraries.python("deepspeed"),
+        RESUMED,
+        "-k",
+        "on_gpus",
+        REPORT + "resumed-gpus.xml");
   }
 
   @Test
@@ -57,6 +94,11 @@ class PythonClientTest {
   }
 
   private static void pytest(String python, String... flags) throws Exception {
+    pytest(Map.of(), python, flags);
+  }
+
+  private static void pytest(Map<String, String> variables, String python, String... flags)
+      throws Exception {
     Assumptions.assumeTrue(
         Programs.output(List.of(python, "-c", "import pytest"), Await.LONG).isPresent(),
         "no pytest for " + python);
@@ -65,6 +107,7 @@ class PythonClientTest {
     command.addAll(List.of(flags));
     var builder =
         new ProcessBuilder(command).directory(new File("../python")).redirectErrorStream(true);
+    builder.environment().putAll(variables);
     builder.environment().put("PYTHONPATH", ".");
     var process = builder.start();
     var output = new String(process.getInputStream().readAllBytes(), StandardCharsets.UTF_8);

@@ -9,9 +9,9 @@ import sys
 from collections.abc import Mapping
 from typing import Any
 
-from .._groups.spread import gather
-from .._patching import Patches
-from .folder import Folder
+from ..._groups.spread import gather
+from ..._patching import Patches
+from ..._resume.folder import Folder
 
 SAME_RANKS = "DeepSpeed has partitioned the state among that many ranks, and Muster cannot keep this loop's global batch on others"
 

@@ -17,16 +17,16 @@ from typing import Any
 
 import torch
 
-from .._groups.spread import gather
-from .._restart import own_errors, progress, rank
-from .._state.perrank import PerRank
-from .._state.rng import Defaults
-from .._tensors.parts import stored
-from .._walk.graph import Roots
-from ..elastic import PEER_LOST, TRANSPORT, _mentions
-from . import store
-from .capture import Capture
-from .folder import Folder, memory_of
+from ..._groups.spread import gather
+from ..._restart import own_errors, progress, rank
+from ..._resume import store
+from ..._resume.capture import Capture
+from ..._resume.folder import Folder, memory_of
+from ..._state.perrank import PerRank
+from ..._state.rng import Defaults
+from ..._tensors.parts import stored
+from ..._walk.graph import Roots
+from ...elastic import PEER_LOST, TRANSPORT, _mentions
 from .objects import InexactError, ScriptObjects
 
 VERSION = 1

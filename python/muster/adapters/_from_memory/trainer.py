@@ -11,17 +11,17 @@ from typing import Any
 
 from transformers import Trainer, TrainerState
 
-from .._patching import Patches
-from .._private_names import missing
-from .._private_names.transformers import SNAPSHOTS
-from .._restart import rank
-from ..adapters import _accelerate_state as accelerate_state
-from ..adapters._positions import DataPosition
-from ..adapters._transformers import objects, support
-from ..adapters._transformers.batch import GlobalBatch
-from ..adapters._transformers.loader import Loader
-from ..adapters._transformers.progress import SUMS, Origin
-from ..adapters._transformers.resuming import GlobalStep, Position
+from ..._patching import Patches
+from ..._private_names import missing
+from ..._private_names.transformers import SNAPSHOTS
+from ..._restart import rank
+from .. import _accelerate_state as accelerate_state
+from .._positions import DataPosition
+from .._transformers import objects, support
+from .._transformers.batch import GlobalBatch
+from .._transformers.loader import Loader
+from .._transformers.progress import SUMS, Origin
+from .._transformers.resuming import GlobalStep, Position
 from . import trainer_files, zero
 from .objects import other_models
 from .snapshots import Snapshots
@@ -137,7 +137,7 @@ class TrainerSnapshots:
         return int(args.per_device_train_batch_size * args.gradient_accumulation_steps * args.world_size)
 
     def _can_convert(self) -> bool:
-        """A universal checkpoint has only the trained parameters, and TRL's online trainers keep batches of each rank."""
+        """TRL's online trainers keep batches of each rank."""
         trainer = self._trainer
         if not trainer.is_deepspeed_enabled or trainer.accelerator.split_batches or support.foreign_subclass(trainer):
             return False

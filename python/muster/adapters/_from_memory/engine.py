@@ -13,9 +13,9 @@ from typing import Any
 
 import torch
 
-from .._restart import rank, stop
-from .._walk.graph import Roots
-from ..adapters._positions import DataPosition
+from ..._restart import rank, stop
+from ..._walk.graph import Roots
+from .._positions import DataPosition
 from . import zero
 from .snapshots import Snapshots
 

@@ -11,7 +11,7 @@ import torch
 from transformers import Trainer
 from transformers.trainer import TRAINER_STATE_NAME
 
-from .._patching import Patches
+from ..._patching import Patches
 
 WEIGHTS = "pytorch_model.bin"
 LOADERS = ("_load_from_checkpoint", "_load_optimizer_and_scheduler", "_load_scaler")

@@ -7,10 +7,10 @@ from typing import Any
 
 import torch
 
-from .._walk import copies
-from .._walk.graph import Graph, Roots
-from .._walk.ownership import is_scripts
-from .._walk.script_state import named
+from ..._walk import copies
+from ..._walk.graph import Graph, Roots
+from ..._walk.ownership import is_scripts
+from ..._walk.script_state import named
 
 # What ZeRO-3 notes on a layer during a step.
 OF_ZERO = ("ds_grads_remaining", "applied_pre_backward_ref_cnt", "pre_bwd_fn", "post_bwd_fn")

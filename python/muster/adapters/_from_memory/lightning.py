@@ -13,14 +13,14 @@ from typing import Any
 
 import torch
 
-from .._patching import Patches
-from .._private_names import lightning as private
-from .._restart import rank
-from ..adapters._lightning.batches import Batches
-from ..adapters._lightning.metrics import Metrics
-from ..adapters._lightning.own_state import OwnState
-from ..adapters._lightning.package import Package
-from ..adapters._lightning.values import Packer
+from ..._patching import Patches
+from ..._private_names import lightning as private
+from ..._restart import rank
+from .._lightning.batches import Batches
+from .._lightning.metrics import Metrics
+from .._lightning.own_state import OwnState
+from .._lightning.package import Package
+from .._lightning.values import Packer
 from . import zero
 from .objects import other_models
 from .snapshots import Snapshots
@@ -31,7 +31,7 @@ CHECKPOINT = "last.ckpt"
 RESTORING_CALLBACKS = ("BatchSizeFinder", "LearningRateFinder", "ModelPruning")
 
 
-def follow(package_name: str, trainer: Any, asked: Any, patches: Patches) -> LightningSnapshots | None:
+def follow(package_name: str, trainer: Any, patches: Patches, asked: Any) -> LightningSnapshots | None:
     """Called by all ranks, in the `setup` hook.
 
     asked: the script's `ckpt_path`"""
