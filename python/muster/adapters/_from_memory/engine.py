@@ -108,6 +108,10 @@ class EngineLoops:
             self._folder = snapshots.unpack()
             if snapshots.record["started_at"] != self._started_at:
                 snapshots.discard("the script has loaded a checkpoint of its own, and may have moved on in its data")
+        for depth, passes in snapshots.record.get("passes", {}).items():
+            self._add_position(depth)
+            self._passes[depth] = passes
+            snapshots.resume_position(f"loop {depth}")
         snapshots.begins(snapshots.step or engine.global_steps, engine.parameters(), [snapshots.run.world_size], zero.SAME_RANKS)
         stop.enter()
 
@@ -127,14 +131,16 @@ class EngineLoops:
             if not depth:
                 stop.leave()
 
-    def _passes_over(self, items: Iterable[Any], epochs: int, level: _Level, depth: int) -> Iterator[Any]:
-        snapshots, name = self.snapshots, f"loop {depth}"
+    def _add_position(self, depth: int) -> None:
         if depth not in self._positions:
             self._positions[depth], self._passes[depth] = DataPosition(), 0
-            snapshots.run.register(**{name: self._positions[depth].state(snapshots.run)})
+            self.snapshots.run.register(**{f"loop {depth}": self._positions[depth].state(self.snapshots.run)})
+
+    def _passes_over(self, items: Iterable[Any], epochs: int, level: _Level, depth: int) -> Iterator[Any]:
+        snapshots = self.snapshots
+        self._add_position(depth)
         if snapshots.record:
-            level.epoch, level.done, self._passes[depth], _ = snapshots.record["levels"][depth]
-            snapshots.resume_position(name)
+            level.epoch, level.done, _ = snapshots.record["levels"][depth]
             if depth == len(snapshots.record["levels"]) - 1:
                 self._resume(snapshots.record)
         while level.epoch < epochs:
@@ -176,9 +182,13 @@ class EngineLoops:
 
     def _write(self, folder: Path) -> dict[str, Any]:
         self._engine.save_checkpoint(str(folder))
-        levels = [(level.epoch, level.done, self._passes[depth], self._changed(level)) for depth, level in enumerate(self.levels)]
-        own_batches = self._own_data.count if self._own_data else 0
-        return {"levels": levels, "micro_steps": self._engine.micro_steps, "own_batches": own_batches, "started_at": self._started_at}
+        return {
+            "levels": [(level.epoch, level.done, self._changed(level)) for level in self.levels],
+            "passes": self._passes,
+            "micro_steps": self._engine.micro_steps,
+            "own_batches": self._own_data.count if self._own_data else 0,
+            "started_at": self._started_at,
+        }
 
     def _changed(self, level: _Level) -> dict[str, Any]:
         first = self._first_numbers if level.caller is self.levels[0].caller else {}
