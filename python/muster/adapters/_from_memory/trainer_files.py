@@ -4,6 +4,7 @@ save only a part of the model."""
 from __future__ import annotations
 
 import functools
+from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
@@ -12,6 +13,7 @@ from transformers import Trainer
 from transformers.trainer import TRAINER_STATE_NAME
 
 from ..._patching import Patches
+from .. import _accelerate_state as accelerate_state
 
 WEIGHTS = "pytorch_model.bin"
 LOADERS = ("_load_from_checkpoint", "_load_optimizer_and_scheduler", "_load_scaler")
@@ -46,6 +48,17 @@ def read_at_resume(trainer: Any, patches: Patches) -> None:
         patches.set(trainer, name, functools.partial(getattr(Trainer, name), trainer))
     if not is_sharded(trainer):
         patches.set(trainer, "_load_from_checkpoint", functools.partial(_load_weights, trainer))
+    plugin = getattr(trainer.accelerator.state, "fsdp_plugin", None)
+    if plugin and plugin.fsdp_version == 1 and "FULL" not in str(plugin.state_dict_type):
+        patches.wrap(trainer, "_load_optimizer_and_scheduler", functools.partial(_load_shards, trainer))
+
+
+def _load_shards(trainer: Any, plain: Callable[[str], None], folder: str) -> None:
+    """Accelerate loads only the entries that the optimizer has already, which for a new one are none."""
+    from torch.distributed.checkpoint.state_dict import get_optimizer_state_dict
+
+    get_optimizer_state_dict(trainer.model, accelerate_state.inner(trainer.optimizer))  # creates them
+    plain(folder)
 
 
 def _load_weights(trainer: Any, folder: str, *_: Any) -> None:
