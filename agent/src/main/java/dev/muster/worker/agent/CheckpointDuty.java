@@ -74,6 +74,10 @@ final class CheckpointDuty {
     if (!report.equals(files) && (group == null || current(m.generation()))) {
       files = report;
       link.tell(report, fx);
+      if (group != null && saved.isEmpty()) { // an order may have come while the script started
+        storage.alsoFrom(savers());
+        peers.alsoFrom(savers());
+      }
     }
   }
 

@@ -62,6 +62,13 @@ final class Delivery {
     }
   }
 
+  /** More workers save than were known, and none has saved yet. */
+  void alsoFrom(Collection<WorkerId> savers) {
+    if (target != NONE) {
+      unsent.addAll(savers);
+    }
+  }
+
   void saved(WorkerId worker, long step, Effects<AgentEvent> fx) {
     if (step < target || !unsent.contains(worker)) {
       return;

@@ -423,6 +423,18 @@ class CheckpointDutyTest {
   }
 
   @Test
+  void givenOrderBeforeRanksSayThatTheySaveFiles_whenTheySave_thenEachWritesItsShard() {
+    agent.ready(2).running(2);
+    agent.on(new AgentEvent.Ordered(new ToAgent.Persist(FIRST, 10)));
+    agent.on(new AgentEvent.Said(worker(0), new FromWorker.SavesFiles(1, 0, List.of(), "", true)));
+    saved(0, 10);
+    saved(1, 10);
+    assertThat(persists())
+        .extracting(AgentAction.Persist::worker)
+        .containsExactly(worker(0), worker(1));
+  }
+
+  @Test
   void givenRanksThatSaveFiles_whenPersisted_thenEachWritesItsShard() {
     agent.ready(2).running(2);
     for (int number = 0; number < 2; number++) {
