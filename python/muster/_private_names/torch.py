@@ -157,7 +157,12 @@ TORN_CHECKPOINTS = Feature(
     newer=("torch.distributed.checkpoint.state_dict_saver:_save_state_dict",),
 )
 
-# Those that a managed worker reports at its start. The two others are reported by the code that would use them.
+BACKGROUND_SAVES = Feature(
+    "--background-saves has no effect",
+    newer=(*TORN_CHECKPOINTS.newer, "torch.distributed.checkpoint.filesystem:_StorageInfo"),
+)
+
+# Those that a managed worker reports at its start. The others are reported by the code that would use them.
 OF_WORKERS = (
     RECOVERY,
     GRADIENT_CHECK,

@@ -6,6 +6,7 @@ import functools
 from types import ModuleType
 from typing import Any
 
+from .._resume import dcp as background
 from . import dcp, deepspeed, lightning, loops, rank, saves, trainer, updates
 
 
@@ -21,6 +22,11 @@ def _lightning_from_memory(*arguments: Any) -> Any:
     return follow(*arguments)
 
 
+def _attach_dcp(package: ModuleType) -> None:
+    dcp.attach(package)
+    background.attach(package)
+
+
 ATTACH: dict[str, Any] = {
     "trainer": functools.partial(trainer.attach, follow=_trainer_from_memory),
     "lightning": functools.partial(lightning.attach, follow=_lightning_from_memory),
@@ -28,7 +34,8 @@ ATTACH: dict[str, Any] = {
     "fabric": loops.attach_fabric,
     "deepspeed": deepspeed.attach_engine,
     "pipeline": deepspeed.attach_pipeline,
-    "dcp": dcp.attach,
+    "dcp": _attach_dcp,
+    "megatron": background.attach_megatron,
 }
 
 
@@ -51,6 +58,7 @@ def imported(kind: str, module: ModuleType, stop_seconds: float, run_folder: str
     adopt(stop_seconds, run_folder)
     if not rank.this().has_looked:
         rank.this().has_looked = True
+        background.recover()
         saves.set_torn_aside()
     if kind:
         ATTACH[kind](module)

@@ -19,13 +19,13 @@ from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import IO, Any
 
-from . import rank, torn
+from . import pointers, rank, torn
+from .pointers import STEP_FOLDER
 from .rank import tolerated
 from .training import read_lines
 
 NEWEST = 3  # of a process's saves are checked: asynchronous ones overlap
 STATE_FILES = (".bin", ".distcp", ".pkl", ".pt", ".pth", ".safetensors")
-STEP_FOLDER = re.compile(r"((global_)?step|iter|checkpoint|ckpt|epoch)[-_=]?\d+")
 
 _log: IO[str] | None = None
 _writing = threading.Lock()
@@ -49,6 +49,7 @@ class Save:
         self.path = Path(os.path.abspath(path))
         self.needs, self.leads, self.random, self.own, self.step = list(needs), leads, list(random), own, step
         self.before: dict[str, list[int]] = {}  # the files of a folder that is overwritten
+        self.pointers: pointers.Pointers | None = None  # before a save that returns early
         self.done = False
 
     def line(self) -> str:
@@ -82,15 +83,30 @@ class Save:
 @contextlib.contextmanager
 def logged(save: Save | None) -> Iterator[None]:
     """Surrounds the writing of a checkpoint. A save within another one is a part of that."""
-    if save is None or getattr(_thread, "saves", False):
+    if save is None or is_under_way():
         yield
         return
     note(save)
+    with unlogged():
+        yield
+    note_done(save)
+
+
+@contextlib.contextmanager
+def unlogged() -> Iterator[None]:
+    """Surrounds a save that the caller logs."""
     _thread.saves = True
     try:
         yield
     finally:
         _thread.saves = False
+
+
+def is_under_way() -> bool:
+    return getattr(_thread, "saves", False)
+
+
+def note_done(save: Save) -> None:
     save.done, save.before = True, {}
     note(save)
 
@@ -164,6 +180,8 @@ def _lacking(save: Save, parts: list[Save]) -> list[str]:
 
 def _set_aside(save: Save, earlier: list[Save]) -> None:
     path = save.path
+    for pointer in pointers.restore(path, save.pointers) if save.pointers is not None else ():
+        rank.say(f"{pointer} named a checkpoint whose save did not finish; it is now as it was before that save")
     if _is_of_one_step(path.parent) and not re.search(r"\d", path.name) and save.step is None and not save.before:
         path = path.parent  # as in step-30/model: the folder above is what a script looks for
     elif save.needs and any(path.glob(f"*/{save.needs[-1]}")):

@@ -24,6 +24,7 @@ FRAMEWORKS = {
     "deepspeed.runtime.engine": "deepspeed",
     "deepspeed.runtime.pipe.engine": "pipeline",
     "torch.distributed.checkpoint": "dcp",
+    "megatron.core.dist_checkpointing.strategies.torch": "megatron",
 }
 LAUNCHER = "accelerate.commands.launch"  # the script runs in a child of its process
 

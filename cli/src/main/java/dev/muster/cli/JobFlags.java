@@ -115,6 +115,13 @@ final class JobFlags {
   private String checkpoints;
 
   @Option(
+      names = "--background-saves",
+      description =
+          "Let the script's own torch.distributed.checkpoint or Megatron Core saves return after"
+              + " a copy to memory, and write their folders in the background.")
+  private boolean backgroundSaves;
+
+  @Option(
       names = "--max-restarts",
       paramLabel = "N",
       description =
@@ -230,6 +237,15 @@ final class JobFlags {
     put(overrides, "muster.worker.environment.MUSTER_RESUME_GLOB", resumeGlob);
   }
 
+  private Boolean savesInBackground() {
+    if (backgroundSaves && (elastic || managed)) {
+      throw UserError.usage(
+          "--background-saves is for scripts that resume from their own checkpoints; run without"
+              + " --elastic and --managed");
+    }
+    return backgroundSaves ? Boolean.TRUE : null;
+  }
+
   private String notices() {
     if (notices != null && !notices.matches("aws|gcp|azure|none")) {
       throw UserError.usage("--preemption-notices takes aws, gcp, azure or none, not " + notices);
@@ -259,6 +275,7 @@ final class JobFlags {
     put(overrides, "muster.job.store", store);
     put(overrides, "muster.job.node-trials", nodeTrials);
     put(overrides, "muster.worker.environment." + NoticeWatch.VARIABLE, notices());
+    put(overrides, "muster.worker.environment.MUSTER_BACKGROUND_SAVES", savesInBackground());
     put(overrides, "muster.worker.settings.preload", preload);
     put(overrides, "muster.worker.settings.model", model);
     put(overrides, "muster.worker.settings.optimizer", optimizer);

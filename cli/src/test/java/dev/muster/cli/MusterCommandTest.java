@@ -1,6 +1,7 @@
 package dev.muster.cli;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import dev.muster.protocol.job.JobSpec;
 import dev.muster.protocol.job.UserPath;
@@ -168,6 +169,14 @@ class MusterCommandTest {
     var line = new ArrayList<>(List.of("run"));
     line.addAll(List.of(words));
     return Preload.words(job(line.toArray(String[]::new)).spec().worker());
+  }
+
+  @Test
+  void givenBackgroundSaves_whenRead_thenOnlyUnmanagedCommandsTakeThem() {
+    assertThat(job("run", "--background-saves", "sh").spec().worker().environment())
+        .containsEntry("MUSTER_BACKGROUND_SAVES", "true");
+    assertThatThrownBy(() -> job("run", "--background-saves", "--managed", "sh"))
+        .hasMessageContaining("run without --elastic");
   }
 
   @Test
