@@ -58,6 +58,7 @@ def imported(kind: str, module: ModuleType, stop_seconds: float, run_folder: str
     adopt(stop_seconds, run_folder)
     if not rank.this().has_looked:
         rank.this().has_looked = True
+        rank.this().heap.recovers()  # the script is about to build the model that a former process has noted
         background.recover()
         saves.set_torn_aside()
     if kind:

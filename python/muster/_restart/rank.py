@@ -8,6 +8,8 @@ import sys
 from pathlib import Path
 from typing import Any, Callable, TypeVar
 
+from .._tensors.heap import Heap
+
 T = TypeVar("T")
 
 _rank: Rank | None = None
@@ -21,6 +23,7 @@ class Rank:
         self.stop_seconds = stop_seconds
         self.run_folder = Path(run_folder)
         self.process = os.getpid()
+        self.heap = Heap(os.path.dirname(os.environ.get("MUSTER_SOCKET", "")) or run_folder)
         self.has_looked = False  # for torn checkpoints
         self.number = int(os.environ["RANK"])
         self.restarted = int(os.environ["MUSTER_GENERATION"]) > 1

@@ -59,6 +59,7 @@ class Training:
     @tolerated("report the steps")
     def stepped(self, step: int, loss: list[Any], units: float = 0, of: int | None = None, is_inferred: bool = False) -> None:
         """Reports a finished step, whose loss is the sum of the given parts."""
+        rank.this().heap.stepped()
         reporter = progress.reporter(is_inferred)
         if not reporter.by_script:
             reporter.step(step, self._read(loss), units, of, self._losses.newest)

@@ -17,6 +17,7 @@ from ..._restart import rank, stop
 from ..._walk.graph import Roots
 from .._positions import DataPosition
 from . import zero
+from .objects import ScriptObjects
 from .snapshots import Snapshots
 
 NOT_OUTERMOST = "muster.deepspeed.steps must come directly after `in`; put enumerate or tqdm inside it"
@@ -102,7 +103,7 @@ class EngineLoops:
             engine.data_iterator = self._own_data
         snapshots.prefer_newer(engine.global_steps)
         restored = [items, engine.training_dataloader, engine.optimizer, engine.client_optimizer, engine.lr_scheduler]
-        snapshots.watch(Roots({"model": engine.module}, models=[engine.module], restored=restored), is_sharded=True)
+        snapshots.watch(lambda: ScriptObjects(Roots({"model": engine.module}, models=[engine.module], restored=restored), is_sharded=True))
         self._started_at = engine.global_steps
         if snapshots.step:
             self._folder = snapshots.unpack()

@@ -22,7 +22,7 @@ from .._lightning.own_state import OwnState
 from .._lightning.package import Package
 from .._lightning.values import Packer
 from . import zero
-from .objects import other_models
+from .objects import ScriptObjects, other_models
 from .snapshots import Snapshots
 
 Method = Callable[..., Any]
@@ -93,14 +93,18 @@ class LightningSnapshots:
         loaded["loops"]["fit_loop"]["state_dict"].pop("combined_loader", None)  # the record has the position
         warnings.filterwarnings("ignore", ".*resuming from a checkpoint that ended before the epoch ended")
 
-    def _begin(self, plain: Method) -> None:
+    def _objects(self) -> ScriptObjects:
         trainer, module = self._trainer, self._trainer.lightning_module
-        self._metrics = Metrics(self._package, trainer, Packer())
         roots = OwnState(self._package, trainer).roots()
         owners = {name: each for name, each in roots.objects.items() if not type(each).__module__.startswith("muster.")}
         optimizers = [*trainer.optimizers, *(getattr(each, "optimizer", None) for each in trainer.optimizers)]
         roots = roots._replace(objects=owners, optimizers=[], restored=[*roots.restored, *optimizers])
-        self.snapshots.watch(roots, True, other_models(module, trainer.callbacks, []))
+        return ScriptObjects(roots, True, other_models(module, trainer.callbacks, []))
+
+    def _begin(self, plain: Method) -> None:
+        trainer, module = self._trainer, self._trainer.lightning_module
+        self._metrics = Metrics(self._package, trainer, Packer())
+        self.snapshots.watch(self._objects)
         plain()
         sizes = [trainer.world_size] if self._is_deepspeed else []
         self.snapshots.begins(trainer.global_step, module.parameters(), sizes, zero.SAME_RANKS, is_staged=not self._is_deepspeed)

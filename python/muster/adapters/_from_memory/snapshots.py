@@ -25,7 +25,6 @@ from ..._resume.folder import Folder, memory_of
 from ..._state.perrank import PerRank
 from ..._state.rng import Defaults
 from ..._tensors.parts import stored
-from ..._walk.graph import Roots
 from ...elastic import PEER_LOST, TRANSPORT, _mentions
 from .objects import InexactError, ScriptObjects
 
@@ -159,16 +158,18 @@ class Snapshots:
 
     # ---- training
 
-    def watch(self, roots: Roots, is_sharded: bool, further: Sequence[torch.nn.Module] = ()) -> None:
+    def watch(self, find: Callable[[], ScriptObjects]) -> None:
         try:
-            self._objects = ScriptObjects(roots, is_sharded, further)
+            self._objects = find()
         except Exception as error:  # noqa: BLE001 - the script's objects may be anything
             self.give_up(f"Muster cannot follow the script's objects: {error!r:.200}")
 
     def begins(self, step: int, parameters: Iterable[Any], sizes: Sequence[int] = (), reason: str = "", is_staged: bool = False) -> None:
         """sizes, reason: the world sizes that can resume, and why no other can
         is_staged: the framework writes its tensors past `torch.save`, so its files take room"""
-        size = ADAM_BYTES * sum(stored(getattr(each, "ds_tensor", each)).numel() for each in parameters if each.requires_grad)
+        trained = [stored(getattr(each, "ds_tensor", each)) for each in parameters if each.requires_grad]
+        rank.this().heap.note(trained)
+        size = ADAM_BYTES * sum(each.numel() for each in trained)
         self._is_on, self.run.step, self._staged_bytes = True, step, size * len(rank.this().neighbors) * is_staged
         if self._objects:
             self._objects.begun()

@@ -23,7 +23,7 @@ from .._transformers.loader import Loader
 from .._transformers.progress import SUMS, Origin
 from .._transformers.resuming import GlobalStep, Position
 from . import trainer_files, zero
-from .objects import other_models
+from .objects import ScriptObjects, other_models
 from .snapshots import Snapshots
 
 Method = Callable[..., Any]
@@ -35,7 +35,7 @@ REPLICATED_OPTIMIZERS = ("torch.optim.", "bitsandbytes.", "transformers.")  # ot
 
 def follow(trainer: Any, patches: Patches) -> TrainerSnapshots | None:
     """Called by all ranks."""
-    if trainer.args.world_size != int(os.environ["WORLD_SIZE"]):  # each rank trains alone
+    if trainer.args.world_size != int(os.environ.get("WORLD_SIZE", "0")):  # each rank trains alone
         return None
     identity = repr((type(trainer).__name__, *(getattr(trainer.args, name) for name in OPTIONS)))
     snapshots = Snapshots.claim(identity, trainer.args.device, _obstacle(trainer))
@@ -100,6 +100,7 @@ class TrainerSnapshots:
         if is_resized:
             rank.say_for_all(f"converting the snapshot of {snapshots.world_size} ranks to DeepSpeed's universal checkpoint")
             zero.convert(folder, resuming)
+        zero.map_weights(folder, resuming)
         if record["samples"] != self._samples and record["first_world_size"] != self._first_world_size:
             self._keep_global_batch(record["first_world_size"])
         self._epoch, self._steps, self._origin = record["epoch"], record["steps"], Origin(*record["origin"])
@@ -181,12 +182,12 @@ class TrainerSnapshots:
             state.global_step = snapshots.step
         else:
             self._origin, self._epoch = Origin(state.global_step), state.global_step // self._steps_per_epoch
-        self._watch()
+        snapshots.watch(self._objects)
         control = plain(args, state, control)
         snapshots.begins(state.global_step, trainer.model.parameters(), *self._world_sizes(), is_staged=trainer.is_fsdp_enabled)
         return control
 
-    def _watch(self) -> None:
+    def _objects(self) -> ScriptObjects:
         trainer, is_sharded = self._trainer, trainer_files.is_sharded(self._trainer)
         callbacks: dict[str, Any] = {}
         for each in trainer.callback_handler.callbacks:
@@ -200,7 +201,7 @@ class TrainerSnapshots:
             restored=[*roots.restored, *constant, *([optimizer, getattr(optimizer, "optimizer", None)] if is_sharded else [])],
             ignored={**roots.ignored, "trainer": (*roots.ignored["trainer"], "_last_loaded_step")},  # a new vLLM needs the weights
         )
-        self.snapshots.watch(roots, is_sharded, other_models(trainer.model, [trainer, *callbacks.values()], constant))
+        return ScriptObjects(roots, is_sharded, other_models(trainer.model, [trainer, *callbacks.values()], constant))
 
     def _on_epoch_begin(self, plain: Method, *arguments: Any) -> Any:
         control = plain(*arguments)

@@ -6,8 +6,10 @@ import os
 import shutil
 import subprocess
 import sys
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from typing import Any
+
+import torch
 
 from ..._groups.spread import gather
 from ..._patching import Patches
@@ -27,6 +29,17 @@ def obstacle(config: Mapping[str, Any]) -> str | None:
         "another checkpoint engine": checkpoint.get("writer") or config.get("nebula", {}).get("enabled") or "datastates_ckpt" in config,
     }
     return next((f"Muster takes no snapshots of DeepSpeed with {name}" for name, is_used in used.items() if is_used), None)
+
+
+def map_weights(folder: Folder, patches: Patches) -> None:
+    """Each rank reads the file of the weights twice. Under ZeRO it keeps none of its tensors, so a mapping does."""
+
+    def load(plain: Callable[..., Any], f: Any, *more: Any, **named: Any) -> Any:
+        is_weights = isinstance(f, str) and f.startswith(str(folder.path)) and f.endswith("model_states.pt")
+        return plain(f, *more, **({**named, "mmap": True} if is_weights else named))
+
+    if any(folder.path.glob("*/*zero_pp_rank*")):
+        patches.wrap(torch, "load", load)
 
 
 def convert(folder: Folder, patches: Patches) -> None:

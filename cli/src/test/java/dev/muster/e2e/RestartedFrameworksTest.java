@@ -3,11 +3,15 @@ package dev.muster.e2e;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.regex.Pattern;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 
 /** Unchanged scripts of training frameworks without {@code --elastic}: restarted as a whole. */
 @Timeout(Await.TEST_SECONDS)
@@ -17,11 +21,13 @@ class RestartedFrameworksTest {
 
   @RegisterExtension final MusterRuns muster = new MusterRuns();
 
-  private MusterProcess run(String script) {
+  private MusterProcess run(String script, String... flags) {
     muster.environment("PYTHON_EXEC", FrameworkRuns.python());
     muster.environment("HF_HUB_OFFLINE", "1");
     var file = Torch.script("restarted/" + script).toString();
-    return muster.run("--nproc-per-node=2", "--no-preload", "-Dmuster.job.hang.floor=2s", file);
+    var words = new ArrayList<>(List.of(flags));
+    words.addAll(List.of("--nproc-per-node=2", "--no-preload", "-Dmuster.job.hang.floor=2s", file));
+    return muster.run(words.toArray(String[]::new));
   }
 
   private Path file(String name) {
@@ -42,13 +48,18 @@ class RestartedFrameworksTest {
     return last;
   }
 
-  @Test
-  void givenTrainerWithoutResumeCode_whenKilledInSaveAndStopped_thenItResumesAndSaves() {
-    var run = run("with_trainer.py");
+  @ParameterizedTest
+  @CsvSource({
+    "0, 'checkpoint-8, the newest checkpoint of this run'",
+    "100, resumed from the snapshot of step 8"
+  })
+  void givenTrainerWithoutResumeCode_whenKilledInSaveAndStopped_thenItResumesAndSaves(
+      int snapshotsEvery, String line) {
+    var run = run("with_trainer.py", "-Dmuster.checkpoint.memory-every=" + snapshotsEvery);
     long last = stopAfter(run, 110);
     assertThat(run.progress().steps()).isEqualTo(100_000);
     assertThat(run.output())
-        .contains("same parameters: True", "checkpoint-8, the newest checkpoint of this run")
+        .contains("same parameters: True", line)
         .contains("calm has no checkpoint to resume from yet")
         .containsOnlyOnce("checkpoint-12 is torn");
     assertThat(file(".killed.torn/checkpoint-12.torn/optimizer.pt")).exists();
