@@ -1,12 +1,14 @@
 """A captured save gives the files that the framework would have written, without a copy of their tensors."""
 
 import io
+import mmap
 import os
 import random
 
 import pytest
 import torch
 from muster._resume import capture
+from muster._resume.folder import Folder
 
 
 def loaded(content):
@@ -45,3 +47,14 @@ def test_an_error_waits_for_the_end_of_the_save(tmp_path):
         torch.save((number for number in ()), tmp_path / "model.pt")
     with pytest.raises(TypeError, match="generator"):
         captured.files()
+
+
+def test_a_folder_gets_files_that_share_pages_and_frees_their_memory(tmp_path, monkeypatch):
+    monkeypatch.setattr("muster._resume.folder.CHUNK_BYTES", 3 * mmap.PAGESIZE)
+    shared = torch.frombuffer(mmap.mmap(-1, 40 * mmap.PAGESIZE), dtype=torch.uint8)
+    shared.copy_(torch.arange(len(shared)) % 251 + 1)
+    files = {f"tag/{number}": part for number, part in enumerate(shared.tensor_split([7, 7, 9000, 9001, 90_000]))}
+    expected = {name: bytes(part.tolist()) for name, part in files.items()}
+    Folder(tmp_path, files)
+    assert {name: (tmp_path / name).read_bytes() for name in expected} == expected
+    assert shared.count_nonzero() < len(shared) / 2

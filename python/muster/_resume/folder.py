@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import ctypes
 import importlib
+import mmap
 import os
 import re
 import shutil
@@ -18,7 +19,7 @@ from .._groups.spread import gather
 from .._groups.transfer import there
 from .._patching import Patches
 
-CHUNK_BYTES = 64 << 20
+CHUNK_BYTES = 16 << 20
 
 # Files that only their own rank reads whole. DeepSpeed insists that those of the other ranks exist.
 OF_ONE_RANK = r"zero_pp_rank_\d+.*optim_states\.pt$|rng_state_\d+\.pth$|^muster/|\.distcp$"
@@ -34,7 +35,7 @@ class Range(NamedTuple):
 class Folder:
     """All ranks make and remove it together.
 
-    files: this rank's. The dict is emptied, which frees their memory
+    files: this rank's. They are used up
     leads: this is the first of the ranks that share the folder
     """
 
@@ -54,7 +55,7 @@ class Folder:
         while files:
             name, content = files.popitem()
             if self._writers[name] == self._rank:
-                self._write(name, 0, content)
+                self._move(name, content)
         private = OF_ONE_RANK + ("" if any("mp_rank_01" in name for name in sizes) else WITHOUT_MODEL_PARALLELISM)
         self._fetch([Range(name, 0, size) for name, size in sizes.items() if self.leads and not re.search(private, name)])
         if len(neighbors) < len(listed) and any(name.endswith(".distcp") for name in sizes):
@@ -68,6 +69,16 @@ class Folder:
             (self.path / name).parent.mkdir(parents=True, exist_ok=True)
             with open(self.path / name, "wb") as file:
                 file.truncate(size)
+
+    def _move(self, name: str, content: torch.Tensor) -> None:
+        """Frees the shared pages of each chunk that it has written, so that the host needs room for only one copy."""
+        advise = ctypes.CDLL(None).madvise
+        for offset in range(0, len(content), CHUNK_BYTES):
+            chunk = content[offset : offset + CHUNK_BYTES]
+            self._write(name, offset, chunk)
+            lead = -chunk.data_ptr() % mmap.PAGESIZE
+            pages = max(0, len(chunk) - lead) // mmap.PAGESIZE
+            advise(ctypes.c_void_p(chunk.data_ptr() + lead), ctypes.c_size_t(pages * mmap.PAGESIZE), mmap.MADV_REMOVE)
 
     def _write(self, name: str, offset: int, content: torch.Tensor) -> None:
         with open(self.path / name, "r+b") as file:
