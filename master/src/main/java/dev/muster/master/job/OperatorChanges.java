@@ -135,7 +135,7 @@ final class OperatorChanges {
   }
 
   private Optional<String> impossible(JobEvent.ResizeRequested wanted) {
-    int places = fleet.places();
+    final int places = fleet.places();
     if (wanted.workers() < 1 || wanted.spares() < 0) {
       return Optional.of(
           "impossible size: workers=%d spares=%d".formatted(wanted.workers(), wanted.spares()));

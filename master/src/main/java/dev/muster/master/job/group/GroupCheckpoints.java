@@ -24,6 +24,8 @@ public final class GroupCheckpoints implements Checkpointing {
   private boolean sendsFiles; // the rounds of this group have begun for them
 
   /**
+   * Creates the rounds of one job.
+   *
    * @param exposure told how long how many nodes train, by which the rounds are paced
    */
   public GroupCheckpoints(
