@@ -15,7 +15,7 @@ def test_the_page_is_up_to_date() -> None:
 
 def test_the_page_has_every_public_name() -> None:
     names = {name for name in muster.__all__ if not inspect.ismodule(getattr(muster, name))}
-    for prefix in ("adapters", "checkpoint", "optim"):
+    for prefix in ("adapters", "checkpoint", "deepspeed", "optim"):
         for name, value in vars(getattr(muster, prefix)).items():
             if not name.startswith("_") and getattr(value, "__module__", "").startswith(f"muster.{prefix}"):
                 names.add(f"{prefix}.{name}")

@@ -38,9 +38,11 @@ def train_pipeline():
 config = {**zero_config(WORDS), "train_micro_batch_size_per_gpu": 2, "gradient_accumulation_steps": 2}
 config["optimizer"] = {"type": "AdamW", "params": {"lr": 0.01, "torch_adam": True}}
 config["scheduler"] = {"type": "WarmupLR", "params": {"warmup_num_steps": 9}}
+config["bf16"] = {"enabled": "bf16" in WORDS}
 deepspeed.init_distributed()
 torch.manual_seed(0)
-layers, rows = [nn.Linear(8, 8), nn.Dropout(0.1), nn.Linear(8, 8)], TensorDataset(*torch.randn(2, 16, 8))
+layers = [nn.Linear(8, 8), nn.Dropout(0.1), nn.Linear(8, 8)]
+rows = TensorDataset(*torch.randn(2, 16, 8, dtype=torch.bfloat16 if "bf16" in WORDS else None))
 model = deepspeed.PipelineModule(layers, num_stages=2, loss_fn=nn.MSELoss()) if "pipeline" in WORDS else nn.Sequential(*layers)
 engine, *_ = deepspeed.initialize(model=model, model_parameters=model.parameters(), training_data=rows, config=config)
 (train_pipeline if "pipeline" in WORDS else train)()

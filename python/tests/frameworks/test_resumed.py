@@ -145,7 +145,7 @@ def test_each_set_up_of_trainer_resumes(tmp_path, words):
     assert_resumes(tmp_path, f"trainer {words}", [9 if words == "grpo" else 7])
 
 
-@pytest.mark.parametrize("words", ["pipeline", "zero3"])
+@pytest.mark.parametrize("words", ["pipeline", "zero3", "zero2 bf16"])
 def test_each_engine_resumes(tmp_path, words):
     assert_resumes(tmp_path, f"loop {words}", [3, 9])
 
