@@ -161,7 +161,7 @@ class Store:
 
     def is_due(self, step: int) -> bool:
         """Once after each step; all ranks get the same answer. Unless the caller follows a stop by itself, it is also true at
-        the last step before one, and the process then ends in `save` or `skip`."""
+        the last step before one, and the process then ends in `save`."""
         if HostStates.in_use or self._begun is None:
             self.ends()
             return False
@@ -228,13 +228,6 @@ class Store:
         self._charge(began_ns)
         self._end_if_stopped(step)
         return views
-
-    def skip(self, step: int, problem: str) -> None:
-        """Instead of a save that is due. Other ranks may save."""
-        self._prepare(step, 0, self._durable)
-        self._advance(step)
-        self._member.failed(self._newest, problem)
-        self._end_if_stopped(step)
 
     def _prepare(self, step: int, size: int, durable: bool) -> None:
         """Has all collectives of a save."""
