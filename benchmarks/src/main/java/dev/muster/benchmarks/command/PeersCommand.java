@@ -95,8 +95,13 @@ final class PeersCommand extends TestbedCommand {
     }
     var svg = bench.chart();
     if (chart != null && svg.isPresent()) {
-      Files.createDirectories(chart.toAbsolutePath().getParent());
-      Files.writeString(chart, svg.get());
+      try {
+        Files.createDirectories(chart.toAbsolutePath().getParent());
+        Files.writeString(chart, svg.get());
+      } catch (IOException e) {
+        errors().println("cannot write the chart: " + e);
+        return false;
+      }
     }
     return good;
   }

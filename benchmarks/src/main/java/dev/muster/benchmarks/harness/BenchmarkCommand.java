@@ -111,12 +111,16 @@ public abstract class BenchmarkCommand implements Callable<Integer> {
     return Objects.requireNonNullElse(chosen, own).toAbsolutePath();
   }
 
-  private void releaseScratch(boolean passed) throws IOException {
+  private void releaseScratch(boolean passed) {
     if (scratch == null) {
       return;
     }
     if (passed && !keepsScratch) {
-      scratch.close();
+      try {
+        scratch.close();
+      } catch (IOException e) {
+        errors().println("cannot delete " + scratch.path() + ": " + e);
+      }
     } else {
       say((passed ? "" : "FAILED; ") + "the files of the runs are in " + scratch.path());
     }
