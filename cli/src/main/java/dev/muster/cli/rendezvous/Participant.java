@@ -67,6 +67,7 @@ final class Participant {
   private volatile Reading reading; // null before the first record
   private boolean relied; // the last look left the storage to the holders
   private long auditedNs;
+  private long summonsAtNameCheck;
   private boolean rereadDue; // the file of the known version may have been overwritten
   private Revision revision = Revision.NONE; // as stored at the last audit
   private String refusal = "";
@@ -187,6 +188,7 @@ final class Participant {
     if (decision instanceof Decision.Follow) {
       membership = membershipIn(now, led);
       following = true;
+      restoreName();
       if (now.seated() && nowNs - auditedNs >= AUDIT_EVERY * heartbeatNs) {
         auditedNs = nowNs;
         audit();
@@ -231,6 +233,18 @@ final class Participant {
   private boolean isReplaced(RendezvousStore.Records stored) throws IOException {
     return store.claimOf(own.node().name()).node() == null
         || stored.authentic() == null && !stored.versions().contains(record.version());
+  }
+
+  /** Claims this node's name again if the claim was deleted with the run's other files. */
+  private void restoreName() throws IOException {
+    if (summonsAtNameCheck == summons.get()) {
+      return;
+    }
+    var claim = store.claimOf(own.node().name());
+    if (claim.node() == null) {
+      store.claim(claim, own.node());
+    }
+    summonsAtNameCheck = summons.get();
   }
 
   private void readRevision() throws IOException {

@@ -81,6 +81,20 @@ class ForgedFilesTest {
     assertUnchanged(before);
   }
 
+  @ParameterizedTest
+  @ValueSource(ints = {1, 5})
+  void givenDeletedFilesAndLaterForgedRecord_thenNodesKeepTheirNamesAndTheRunContinues(int nodes)
+      throws IOException {
+    final var before = start(nodes);
+    run.deleteFiles();
+    run.run(12);
+    var forged = run.record().next(FORGED, before.round(), null);
+    run.files.put(file(forged.version()), RunJson.bytes(forged));
+    run.run(12);
+    assertUnchanged(before);
+    assertThat(run.store.namesSeen()).isEqualTo(nodes);
+  }
+
   @Test
   void givenForgedRecordOfRunWithoutNodes_thenItResumesFromItsOwn() throws IOException {
     var before = start(1);
