@@ -50,7 +50,7 @@ final class ApiJar {
     for (var module : List.of("worker", "collectives", "master")) {
       roots.addAll(classes(checkout, module, "dev.muster." + module, ".java"));
     }
-    roots.addAll(classes(checkout, "master", "dev.muster.master.jmx", "MXBean.java"));
+    roots.addAll(classes(checkout, "console", "dev.muster.master.jmx", "MXBean.java"));
     try (var files = Files.walk(checkout.resolve("examples/src/main/java"))) {
       for (var file : files.filter(Files::isRegularFile).toList()) {
         IMPORT.matcher(Files.readString(file)).results().forEach(i -> roots.add(i.group(1)));

@@ -4,6 +4,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.muster.cli.build.Releases;
 import java.nio.file.Path;
+import java.util.zip.ZipFile;
+import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
@@ -22,6 +24,15 @@ class ReleasedSurfaceTest {
       assertThat(released.stream().filter(line -> !offered.contains(line)))
           .as("lines of released/%s/%s that no longer hold", release, surface.file())
           .isEmpty();
+    }
+  }
+
+  @Test
+  void whenThisVersionIsRecorded_thenItsJarHasTheBeans(@TempDir Path scratch) throws Exception {
+    var jar = scratch.resolve("api.jar");
+    ApiJar.write(Path.of(".."), jar);
+    try (var zip = new ZipFile(jar.toFile())) {
+      assertThat(zip.stream()).anyMatch(entry -> entry.getName().endsWith("MXBean.class"));
     }
   }
 }

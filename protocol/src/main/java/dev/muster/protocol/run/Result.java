@@ -58,6 +58,44 @@ public record Result(
     inDoubt = inDoubt == null ? List.of() : List.copyOf(inDoubt);
   }
 
+  /** Creates the result of a run whose overhead is unknown. */
+  public Result(
+      RunState state,
+      int exitCode,
+      String reason,
+      long steps,
+      long generations,
+      double finalLoss,
+      String parametersDigest,
+      List<String> report,
+      Samples samples,
+      FirstCause firstCause,
+      List<Recovery> recoveries,
+      long checkpointStep,
+      List<Drained> drains,
+      List<Anomaly> anomalies,
+      Map<String, Long> anomalyCounts,
+      List<String> inDoubt) {
+    this(
+        state,
+        exitCode,
+        reason,
+        steps,
+        generations,
+        finalLoss,
+        parametersDigest,
+        report,
+        samples,
+        firstCause,
+        recoveries,
+        checkpointStep,
+        drains,
+        anomalies,
+        anomalyCounts,
+        inDoubt,
+        null);
+  }
+
   /** Creates the result of a run without silent failures. */
   public Result(
       RunState state,
