@@ -206,9 +206,9 @@ final class SnapshotBuffer {
     return (long) LONG.getVolatile(header, 0L);
   }
 
-  /** Another number whenever this buffer has become complete again. */
-  long changes() {
-    return (long) LONG.getVolatile(header, SEQUENCE);
+  /** Changes when a snapshot becomes complete here, and when it stops being so. */
+  long version() {
+    return (long) LONG.getVolatile(header, SEQUENCE) << 1 | (state() == COMPLETE ? 1 : 0);
   }
 
   /** Whether a save is under way here, or was when its writer died. */

@@ -40,7 +40,7 @@ public record SnapshotCensus(List<Found> complete, List<Damaged> damaged) {
   public static SnapshotCensus of(SnapshotPlaces places) {
     var count = new Count(places);
     places.names().forEach(count::name);
-    return new SnapshotCensus(count.complete, count.damaged);
+    return new SnapshotCensus(count.complete, count.damaged.stream().distinct().toList());
   }
 
   private static final class Count {
@@ -76,8 +76,8 @@ public record SnapshotCensus(List<Found> complete, List<Damaged> damaged) {
     }
 
     private void buffers(String name, SnapshotFile file) {
-      file.buffers().stream()
-          .flatMap(buffer -> read(name, buffer).stream())
+      file.readAll(buffer -> read(name, buffer)).stream()
+          .flatMap(Optional::stream)
           .sorted(Comparator.comparingLong(SnapshotBuffer.Header::sequence))
           .forEach(h -> complete.add(new Found(name, h.point(), h.dataBytes())));
     }

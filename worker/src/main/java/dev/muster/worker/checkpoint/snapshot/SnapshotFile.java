@@ -17,9 +17,12 @@ import java.nio.channels.FileChannel.MapMode;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.attribute.PosixFilePermissions;
+import java.util.Arrays;
+import java.util.Collections;
 import java.util.List;
 import java.util.Optional;
 import java.util.Set;
+import java.util.function.Function;
 import java.util.function.LongSupplier;
 
 /**
@@ -179,7 +182,27 @@ final class SnapshotFile implements AutoCloseable {
 
   /** Number of the newest save, whether or not it was taken back; -1 if there is none. */
   long sequence() {
-    return buffers.stream().mapToLong(SnapshotBuffer::lastSequence).max().orElseThrow();
+    return Collections.max(readAll(SnapshotBuffer::lastSequence));
+  }
+
+  /**
+   * Reads all buffers as of one moment. Read one by one, each may be the one that is being written,
+   * although another is complete at all times.
+   *
+   * @param read may be called again for a buffer
+   */
+  <T> List<T> readAll(Function<SnapshotBuffer, T> read) {
+    while (true) {
+      long[] before = versions();
+      List<T> results = buffers.stream().map(read).toList();
+      if (Arrays.equals(before, versions())) {
+        return results;
+      }
+    }
+  }
+
+  private long[] versions() {
+    return buffers.stream().mapToLong(SnapshotBuffer::version).toArray();
   }
 
   long room() {

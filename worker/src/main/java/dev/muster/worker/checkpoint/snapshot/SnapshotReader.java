@@ -1,6 +1,7 @@
 package dev.muster.worker.checkpoint.snapshot;
 
 import java.nio.file.Path;
+import java.util.Collections;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Optional;
@@ -53,8 +54,8 @@ public final class SnapshotReader implements AutoCloseable {
 
   /** What is complete here, by headers alone, oldest first. */
   public List<SnapshotPoint> points() {
-    return file.buffers().stream()
-        .flatMap(buffer -> read(buffer, true).stream())
+    return file.readAll(buffer -> read(buffer, true)).stream()
+        .flatMap(Optional::stream)
         .sorted(Comparator.comparingLong(SnapshotBuffer.Header::sequence))
         .map(SnapshotBuffer.Header::point)
         .toList();
@@ -79,31 +80,23 @@ public final class SnapshotReader implements AutoCloseable {
   /** The writer goes on meanwhile, so what was seen may be gone when it is to be pinned. */
   private Optional<PinnedSnapshot> find(Predicate<SnapshotBuffer.Header> wanted, boolean tolerant) {
     while (true) {
-      long before = changes();
       var found = candidate(wanted, tolerant);
       var pinned = found.flatMap(buffer -> PinnedSnapshot.pin(buffer, wanted));
-      if (pinned.isPresent() || found.isEmpty() && changes() == before) {
+      if (pinned.isPresent() || found.isEmpty()) {
         return pinned;
       }
     }
   }
 
-  private long changes() {
-    return file.buffers().stream().mapToLong(SnapshotBuffer::changes).sum();
-  }
-
   private Optional<SnapshotBuffer> candidate(
       Predicate<SnapshotBuffer.Header> wanted, boolean tolerant) {
-    SnapshotBuffer best = null;
-    long sequence = -1;
-    for (SnapshotBuffer buffer : file.buffers()) {
-      var header = read(buffer, tolerant).filter(wanted);
-      if (header.isPresent() && header.get().sequence() > sequence) {
-        best = buffer;
-        sequence = header.get().sequence();
-      }
-    }
-    return Optional.ofNullable(best);
+    List<Long> sequences =
+        file.readAll(
+            b -> read(b, tolerant).filter(wanted).map(SnapshotBuffer.Header::sequence).orElse(-1L));
+    long newest = Collections.max(sequences);
+    return newest < 0
+        ? Optional.empty()
+        : Optional.of(file.buffers().get(sequences.indexOf(newest)));
   }
 
   private static Optional<SnapshotBuffer.Header> read(SnapshotBuffer buffer, boolean tolerant) {

@@ -9,7 +9,9 @@ import java.lang.foreign.Arena;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -120,6 +122,39 @@ class SnapshotCensusTest {
     } finally {
       stop.set(true);
       writing.join();
+    }
+  }
+
+  /** Between a look at one buffer and the next, the writer finishes one and begins the other. */
+  @Test
+  void givenAWriterThatChangesBuffersQuickly_whenTheyAreListed_thenOneIsAlwaysComplete() {
+    save("a", at(1, 1), at(2, 1));
+    try (var file = SnapshotFile.openToWrite(file("a"), SnapshotFile.CLOCK);
+        var reader = SnapshotReader.open(places, "a").orElseThrow()) {
+      var looks = new AtomicInteger();
+      var writing = CompletableFuture.runAsync(() -> alternate(file, looks));
+      try {
+        while (looks.incrementAndGet() < 600) {
+          assertThat(SnapshotCensus.of(places).complete()).isNotEmpty();
+          assertThat(reader.points()).isNotEmpty();
+        }
+      } finally {
+        looks.set(-1);
+        writing.join();
+      }
+    }
+  }
+
+  /** Saves a bounded number of times for each look, so that the reader always gets through. */
+  private static void alternate(SnapshotFile file, AtomicInteger looks) {
+    var buffers = file.buffers();
+    var layout = SnapshotLayout.of(List.of());
+    for (int sequence = 2; looks.get() >= 0; Thread.yield()) {
+      for (; sequence < 1000 * looks.get(); sequence++) {
+        var buffer = buffers.get(sequence % 2);
+        buffer.reserve();
+        buffer.complete(SnapshotBuffer.Header.of(at(sequence, 1), sequence, 0, layout));
+      }
     }
   }
 
