@@ -298,6 +298,7 @@ class Run:
         self._reporter.loss.leaves()
         self.skipping.leaves()
         self._undo_ddp_sync()
+        self._undo_ddp_sync, self._registered = lambda: None, {}  # both would keep the model's memory in the next group
         self.gradients.leaves()
         self.held = self.state.held(0 if self._jumped else self.step) if self._restored else self._held_before()
         if (self._in_step or self._in_tail) and not RECOVERY.works:  # what has happened since the commit cannot be undone
