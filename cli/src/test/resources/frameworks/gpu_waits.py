@@ -61,9 +61,10 @@ class Model(torch.nn.Module):
 
     def forward(self, x):
         waits.append(0)
-        warnings.simplefilter("always")
-        warnings.showwarning = warned
-        torch.cuda.set_sync_debug_mode("warn")
+        if warned:
+            warnings.simplefilter("always")
+            warnings.showwarning = warned
+            torch.cuda.set_sync_debug_mode("warn")
         return {"loss": (self.layers(x) - x).square().mean()}
 
 
@@ -110,7 +111,8 @@ def done():
     probe.done(model)
 
 
-warned = SlowGpu().warned
+# The counts are state that changes within the update, so a rank that is lost there costs a rollback.
+warned = None if "uncounted" in sys.argv else SlowGpu().warned
 torch.manual_seed(0)
 model, rows = Model(), torch.randn(1024, WIDTH)
 if __name__ == "__main__":

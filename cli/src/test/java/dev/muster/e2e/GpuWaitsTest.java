@@ -82,7 +82,7 @@ class GpuWaitsTest {
 
   @Test
   void givenTrainer_whenOneRankIsKilled_thenTheOtherStaysAndTheResultIsTorchruns() {
-    var runs = counting("trainer");
+    var runs = counting("trainer", "uncounted");
     var run = runs.elastic("1@step=19");
     assertThat(runs.assertSameAsTorchrun(run).recoveries().getFirst().stepsRedone()).isLessThan(2);
     assertThat(runs.processesOf(0)).hasSize(1);
