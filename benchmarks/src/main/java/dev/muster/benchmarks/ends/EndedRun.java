@@ -4,6 +4,7 @@ import dev.muster.benchmarks.harness.Launch;
 import dev.muster.benchmarks.harness.Logs;
 import dev.muster.benchmarks.harness.Processes;
 import dev.muster.benchmarks.harness.Runs;
+import dev.muster.benchmarks.harness.ScratchFolder;
 import dev.muster.benchmarks.harness.Wait;
 import dev.muster.cli.process.JavaCommand;
 import dev.muster.master.report.SampleCount;
@@ -151,8 +152,14 @@ final class EndedRun {
     return Logs.tail(log, LAST_WORDS);
   }
 
-  /** And all that it has started. */
-  void kill() {
+  /** Kills all its processes, and frees the shared memory that they leave. */
+  void kill() throws IOException {
+    var below = process.descendants().toList();
     Processes.killTree(process);
+    // A zombie counts as alive, but has no command.
+    WAIT.until(() -> below.stream().allMatch(other -> other.info().command().isEmpty()));
+    for (var shared : folder.sharedOfAllHosts()) {
+      ScratchFolder.delete(shared);
+    }
   }
 }

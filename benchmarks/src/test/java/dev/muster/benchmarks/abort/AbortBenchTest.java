@@ -2,10 +2,12 @@ package dev.muster.benchmarks.abort;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.muster.benchmarks.harness.Wait;
 import dev.muster.collectives.shared.SharedMemoryGroups;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.List;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -15,6 +17,8 @@ import org.junit.jupiter.api.io.TempDir;
 @Tag("slow")
 class AbortBenchTest {
   private static final long MINUTE_NS = 60_000_000_000L;
+  private static final List<String> SIXTH_GENERATION =
+      List.of("dp-g6.ctl", "dp-g6-r0.rec", "dp-g6-r0.mem");
 
   @TempDir Path folder;
 
@@ -58,12 +62,15 @@ class AbortBenchTest {
         assertThat(host.hear("joined")).hasSize(3);
       }
       hosts.all().get(0).order("join 6 2 0 1 0 4096"); // alone: its data file has a name still
-      while (!names().contains("dp-g6-r0.mem")) {
-        Thread.onSpinWait();
+      var wait = Wait.every(Duration.ofMillis(10), Duration.ofMinutes(1));
+      assertThat(wait.until(() -> hosts.left().containsAll(SIXTH_GENERATION))).isTrue();
+      for (var host : hosts.all()) {
+        host.kill();
       }
+      assertThat(hosts.left()).contains("dp-g5.ctl", "dp-g5-r1.rec", "dp-g6-r0.mem");
+      assertThat(SharedMemoryGroups.sweep(hosts.directory())).isEqualTo(6);
+      assertThat(hosts.left()).isEmpty();
     }
-    assertThat(names()).contains("dp-g5.ctl", "dp-g5-r1.rec", "dp-g6-r0.mem");
-    assertThat(SharedMemoryGroups.sweep(folder)).isEqualTo(6);
     assertThat(names()).isEmpty();
   }
 
