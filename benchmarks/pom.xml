@@ -12,7 +12,7 @@
     <of.worlds>**/elastic/ElasticTest.java</of.worlds>
     <of.ends>**/ends/EndsTest.java</of.ends>
     <of.gpus>**/gpu/GpuBenchTest.java</of.gpus>
-    <of.engines>**/frameworks/ResumeComparisonTest.java</of.engines>
+    <of.resumes>**/frameworks/ResumeComparisonTest.java</of.resumes>
     <of.installations>**/install/*Test.java</of.installations>
     <of.clusters>**/clusters/*ScenarioTest.java</of.clusters>
   </properties>
@@ -59,14 +59,14 @@
         <executions>
           <execution>
             <id>default-test</id>
-            <configuration><excludes><exclude>${of.runs}</exclude><exclude>${of.worlds}</exclude><exclude>${of.ends}</exclude><exclude>${of.installations}</exclude><exclude>${of.gpus}</exclude><exclude>${of.engines}</exclude><exclude>${of.clusters}</exclude></excludes></configuration>
+            <configuration><excludes><exclude>${of.runs}</exclude><exclude>${of.worlds}</exclude><exclude>${of.ends}</exclude><exclude>${of.installations}</exclude><exclude>${of.gpus}</exclude><exclude>${of.resumes}</exclude><exclude>${of.clusters}</exclude></excludes></configuration>
           </execution>
           <execution><!-- on the jar of the command, as the runs that it tests -->
             <id>runs</id>
             <phase>integration-test</phase>
             <goals><goal>test</goal></goals>
             <configuration>
-              <includes><include>${of.runs}</include><include>${of.worlds}</include><include>${of.ends}</include><include>${of.installations}</include><include>${of.gpus}</include><include>${of.engines}</include></includes>
+              <includes><include>${of.runs}</include><include>${of.worlds}</include><include>${of.ends}</include><include>${of.installations}</include><include>${of.gpus}</include><include>${of.resumes}</include></includes>
               <groups>${test.runs}</groups>
               <runOrder>reversealphabetical</runOrder><!-- InstalledTest, the longest, starts at once -->
               <reportsDirectory>${project.build.directory}/surefire-runs</reportsDirectory>

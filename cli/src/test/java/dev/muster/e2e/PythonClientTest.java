@@ -54,6 +54,7 @@ class PythonClientTest {
 
   @Test
   @Tag("engines")
+  @Timeout(2 * Await.TEST_SECONDS) // 17 cases of about a minute beside other real runs
   void givenFrameworksOnCpus_whenTheyResumeFromSnapshots_thenTheirResultsAreExact()
       throws Exception {
     pytest(

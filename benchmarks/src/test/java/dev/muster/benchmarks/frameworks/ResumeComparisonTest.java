@@ -16,7 +16,7 @@ import org.junit.jupiter.params.provider.EnumSource;
 
 /** Real runs of each set-up that resumes from memory, beside an undisturbed one under torchrun. */
 @Timeout(600)
-@Tag("engines")
+@Tag("resumes")
 class ResumeComparisonTest {
   @ParameterizedTest
   @EnumSource
