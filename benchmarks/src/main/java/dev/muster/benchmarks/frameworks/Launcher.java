@@ -25,7 +25,7 @@ public enum Launcher {
       List.of("probe.py", "task.py", "hugging_face.py", "setups.py");
 
   /** Longer than any start, or any stretch between two kills. */
-  private static final Duration PATIENCE = Duration.ofMinutes(3);
+  private static final Duration PATIENCE = Duration.ofMinutes(6); // preload yields to other work
 
   private static final Duration LOOK = Duration.ofMillis(50); // ranks need the cores
 
