@@ -36,7 +36,8 @@ def _has_spare() -> bool:
     if progress["generation"] != int(os.environ["TORCHELASTIC_RESTART_COUNT"]) + 1 or not progress["spares"]:
         return False
     ahead = Path(os.environ["MUSTER_SOCKET"]).with_name("prelude").exists()
-    return not ahead or any(str(spare["pid"]) in Path("starts.log").read_text().split() for spare in progress["spareWorkers"])
+    log = "warm.log" if os.environ.get("PROBE_AWAITS_WARM") else "starts.log"
+    return not ahead or any(str(spare["pid"]) in Path(log).read_text().split() for spare in progress["spareWorkers"])
 
 
 def _trains() -> bool:
@@ -78,4 +79,18 @@ def done(model: Any, history: Any = None) -> None:
     Path(f"result.{_rank()}").write_text(f"{hashed.hexdigest()[:16]} {history!r}\n", encoding="utf-8")
 
 
+def _note_when_warm(worker: Any) -> None:
+    """The progress also counts a spare whose script is still on its way to training."""
+    plain = worker.idle
+
+    def idle(self: Any) -> None:
+        append("warm.log", os.getpid())
+        plain(self)
+
+    worker.idle = idle
+    append("warm.log")
+
+
+if os.environ.get("PROBE_AWAITS_WARM") and "muster._launch.worker" in sys.modules:
+    _note_when_warm(sys.modules["muster._launch.worker"].ScriptWorker)
 append("starts.log", os.getpid())

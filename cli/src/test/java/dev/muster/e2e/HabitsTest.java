@@ -15,7 +15,7 @@ class HabitsTest {
 
   @Test
   void givenTrainerWithManyHabits_whenRanksAreKilled_thenAllThatItLeavesIsAsUnderTorchrun() {
-    var runs = new FrameworkRuns(muster, "trainer_habits.py");
+    var runs = new FrameworkRuns(muster, "trainer_habits.py").environment("PROBE_AWAITS_WARM", "1");
     var run = runs.elastic("1@step=9", "0@step=15");
     var result = runs.assertSucceeded(run, 2);
     runs.assertSameAsTorchrun(run);
