@@ -23,6 +23,7 @@ from .._data import loader_tuning
 from .._groups import store_client
 from .._groups.groups import ProcessGroup
 from .._groups.sockets import Sockets
+from .._restart import own_errors
 from .._restart.fallback import exit_at_once, retire
 from .._resume.store_snapshots import NoFilesError, Point, Snapshots
 from .._state import warmup
@@ -338,6 +339,16 @@ class ScriptWorker(Worker):
         with self._stages:
             self.stage = Stage.OVER
             self.agent.link.send("finished", **result)
+        try:
+            self._leave_finished()
+        except Exception as error:
+            reason = own_errors.explanation(error)
+            if not reason:
+                raise
+            self.say(f"after the script had ended, {reason}; the script's own results are not affected", anywhere=True)
+            self.is_over(None)
+
+    def _leave_finished(self) -> None:
         self.is_over(None)
         self._stop_watching_calls()
         if not self._group.was_left():

@@ -2,6 +2,7 @@
 
 import os
 import shutil
+import sys
 import time
 import uuid
 
@@ -77,6 +78,8 @@ def main(habits):
     dist.all_gather_object(names, name[0])
     dist.destroy_process_group()
     probe.done(model, [history, len(set(names)), habits, os.environ["LOCAL_WORLD_SIZE"], os.environ["GROUP_RANK"]])
+    if "faulty-at-end" in habits and "muster.elastic" in sys.modules:
+        sys.modules["muster.elastic"].Worker._tell_left = None
 
 
 if __name__ == "__main__":

@@ -33,6 +33,14 @@ class LadderTest {
   }
 
   @Test
+  void givenErrorInMustersOwnCode_whenTheScriptHasEnded_thenTheRunSucceedsAndSaysSo() {
+    var runs = toy("faulty-at-end").flags("--max-restarts", "0");
+    var run = runs.elastic();
+    runs.assertSameAsTorchrun(run);
+    assertThat(run.output()).contains("after the script had ended, Muster's own code has failed");
+  }
+
+  @Test
   void givenSurvivorWhoseErrorReadsLikeLostPeer_whenGroupsBringNoStep_thenItIsReplaced() {
     var runs = toy("stale");
     var run = runs.elastic("1@step=5");
