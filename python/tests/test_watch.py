@@ -4,9 +4,13 @@ import threading
 import time
 import types
 import unittest
+from pathlib import Path
+from unittest import mock
 
 import torch
 
+import muster
+from muster._agent.page import Phase
 from muster._agent.watch import Activity, PhaseWatch, activity_in
 
 
@@ -88,6 +92,23 @@ class MovesTest(unittest.TestCase):
                 model(torch.ones(2, 8))
 
         self.assertGreater(self.looks(evaluate), 5)
+
+
+class PhaseTest(unittest.TestCase):
+    def phase_in(self, file):
+        phases = []
+        page = types.SimpleNamespace(step=lambda: 7, in_tail=False, progressed=int, seen=phases.append)
+        watch = PhaseWatch(page, threading.get_ident(), threading.get_native_id())
+        frame = eval(compile("sys._getframe()", file, "eval"))
+        with mock.patch("sys._current_frames", lambda: {threading.get_ident(): frame}):
+            watch.look()
+        return phases[0]
+
+    def test_a_rank_in_one_of_musters_own_collectives_is_not_taken_for_the_one_that_hangs(self):
+        files = [str(path) for path in Path(muster.__file__).parent.rglob("*.py") if b" work.wait(" in path.read_bytes()]
+        self.assertTrue(files)
+        self.assertEqual([], [file for file in files if self.phase_in(file) != Phase.WAITING])
+        self.assertEqual(Phase.COMPUTING, self.phase_in("train.py"))
 
 
 class PaceTest(unittest.TestCase):

@@ -20,6 +20,8 @@ LOOKS_PER_HANG = 60
 
 # Where Python code ends that waits for peers: DDP reduces within the backward pass.
 WAITS = ("/torch/autograd/", "/torch/distributed/", "/torch/nn/parallel/", "/muster/_groups/connecting.py")
+# Where this package waits for an asynchronous operation, which leaves no frame of PyTorch.
+OWN_WAITS = ("/muster/_checks/digest_exchange.py", "/muster/_groups/mirror.py", "/muster/_groups/transfer.py", "/muster/optim/wsam.py")
 # Within these a rank writes files.
 WRITES = "/torch/distributed/checkpoint/"
 
@@ -86,7 +88,7 @@ class PhaseWatch:
         self._note_moves(frame, activity)
         now_ns = time.monotonic_ns()
         waits = activity == Activity.SAVE or (any(part in file for part in WAITS) and not (self._page.in_tail and WRITES in file))
-        waits = waits or (now_ns - self._moved_ns > STANDS_SECONDS * 1e9 and collective_pending())
+        waits = waits or file.endswith(OWN_WAITS) or (now_ns - self._moved_ns > STANDS_SECONDS * 1e9 and collective_pending())
         if self._page.in_tail and not waits and self._works():
             self._page.progressed()
         if self._page.seen(Phase.WAITING if waits else Phase.COMPUTING):
