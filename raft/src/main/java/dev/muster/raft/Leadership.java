@@ -26,6 +26,7 @@ final class Leadership implements SharedLog.Term {
 
   private final RaftNode node;
   private final SharedLog.Host host;
+  private final boolean sole; // No other member could lead, so nothing needs confirming.
   private final long number;
   private final List<byte[]> entries;
   private final byte[] note;
@@ -52,12 +53,15 @@ final class Leadership implements SharedLog.Term {
       Runnable lost) {
     this.node = node;
     this.host = host;
+    this.sole = node.getInitialMembers().getMembers().size() == 1;
     this.number = number;
     this.entries = entries;
     this.note = note;
     this.lost = lost;
     this.aloneUntilNs = askedNs + ALONE_NS;
-    confirm();
+    if (!sole) {
+      confirm();
+    }
   }
 
   /** Nothing more is appended. */
@@ -86,7 +90,7 @@ final class Leadership implements SharedLog.Term {
   /** A member that votes for another one has given it up before. */
   @Override
   public boolean alone() {
-    return host.nowNs() - aloneUntilNs < 0
+    return (sole ? !over : host.nowNs() - aloneUntilNs < 0)
         && node.getLocalEndpoint().equals(node.getTerm().getLeaderEndpoint());
   }
 

@@ -291,11 +291,11 @@ final class RaftLog implements SharedLog {
   // ---- the log
 
   private void startNode(Optional<RestoredRaftState> restored) {
-    pace = new ScaledClock(host, restored.isPresent());
+    pace = new ScaledClock(host, restored.isPresent(), members.size() == 1);
     var builder =
         RaftNode.newBuilder()
             .setGroupId(group())
-            .setConfig(ScaledClock.config(commitsPerSnapshot, members.indexOf(own.address())))
+            .setConfig(pace.config(commitsPerSnapshot, members.indexOf(own.address())))
             .setExecutor(pace)
             .setClock(pace)
             .setRandom(random)

@@ -18,11 +18,13 @@ import java.util.concurrent.TimeUnit;
  *
  * <p>Moments in which this member itself got no processor do not count: on a host that is
  * overloaded it would take its own pauses for the silence of others, and masters would change again
- * and again. Elections take longer there for the same reason.
+ * and again. Elections take longer there for the same reason. A sole member has no others, so its
+ * clock does not tick.
  */
 final class ScaledClock extends Clock implements RaftNodeExecutor {
   private static final int FASTER = 5;
   private static final int PERIOD_SECONDS = 1;
+  private static final int SOLE_PERIOD_SECONDS = 5;
   private static final int SILENCE_SECONDS = 6;
 
   /** As MicroRaft counts. Shorter: on a busy host answers come after the next question. */
@@ -45,6 +47,7 @@ final class ScaledClock extends Clock implements RaftNodeExecutor {
   static final long SILENCE_NS = TimeUnit.SECONDS.toNanos(SILENCE_SECONDS) / FASTER;
 
   private final SharedLog.Host host;
+  private final boolean sole;
   private int patience = 1;
   private double slowness = 1; // of this member, lately
   private long countedNs;
@@ -55,12 +58,16 @@ final class ScaledClock extends Clock implements RaftNodeExecutor {
    * Begins now.
    *
    * @param former whether the member was there before
+   * @param sole whether it is the only member
    */
-  ScaledClock(SharedLog.Host host, boolean former) {
+  ScaledClock(SharedLog.Host host, boolean former, boolean sole) {
+    this.sole = sole;
     this.host = host;
     this.countedNs = former ? 0 : SILENCE_NS;
     this.tickedNs = host.nowNs();
-    host.schedule(this::tick, TICK_NS);
+    if (!sole) {
+      host.schedule(this::tick, TICK_NS);
+    }
   }
 
   private void tick() {
@@ -72,7 +79,8 @@ final class ScaledClock extends Clock implements RaftNodeExecutor {
   }
 
   private long count() {
-    return countedNs + Math.min(MOST_NS, host.nowNs() - tickedNs) / patience;
+    long passedNs = host.nowNs() - tickedNs;
+    return countedNs + (sole ? passedNs : Math.min(MOST_NS, passedNs)) / patience;
   }
 
   /**
@@ -96,9 +104,9 @@ final class ScaledClock extends Clock implements RaftNodeExecutor {
    * @param place among the members: who asks for votes in vain asks again after a time of its own,
    *     or two would ask at once again and again
    */
-  static RaftConfig config(int commitsPerSnapshot, int place) {
+  RaftConfig config(int commitsPerSnapshot, int place) {
     return RaftConfig.newBuilder()
-        .setLeaderHeartbeatPeriodSecs(PERIOD_SECONDS)
+        .setLeaderHeartbeatPeriodSecs(sole ? SOLE_PERIOD_SECONDS : PERIOD_SECONDS)
         .setLeaderHeartbeatTimeoutSecs(SILENCE_SECONDS)
         .setLeaderElectionTimeoutMillis(ELECTION_MILLIS + place * APART_MILLIS)
         .setAppendEntriesRequestBatchSize(64)
@@ -133,7 +141,7 @@ final class ScaledClock extends Clock implements RaftNodeExecutor {
   @Override
   public void schedule(Runnable task, long delay, TimeUnit unit) {
     long delayNs = unit.toNanos(delay) / FASTER;
-    if (unit.toMillis(delay) < ELECTION_MILLIS) {
+    if (sole || unit.toMillis(delay) < ELECTION_MILLIS) {
       host.schedule(task, delayNs);
     } else {
       scheduleSlowly(task, delayNs);

@@ -103,6 +103,7 @@ final class MastersWorld {
 
     @Override
     public void schedule(Runnable task, long delayNs) {
+      timers++;
       at(delayNs, () -> run(() -> execute(task)));
     }
 
@@ -141,7 +142,7 @@ final class MastersWorld {
           to.note(("note" + written).getBytes(StandardCharsets.UTF_8));
         }
         to.append(entry.getBytes(StandardCharsets.UTF_8), begins(entry), () -> durable(to, entry));
-        schedule(() -> write(to), random.nextLong(200 * MS));
+        at(random.nextLong(200 * MS), () -> run(() -> execute(() -> write(to))));
       }
     }
 
@@ -184,6 +185,7 @@ final class MastersWorld {
   private boolean faults;
   private long nowNs;
   private long scheduled;
+  private long timers;
   private long newestTerm;
   private long written;
   private long acknowledged;
@@ -242,6 +244,16 @@ final class MastersWorld {
     }
     counts.clear();
     counts.addAll(kept);
+  }
+
+  /** Returns how many timers the members have set. */
+  long timers() {
+    return timers;
+  }
+
+  /** Returns whether the leader may give orders now. */
+  boolean mayCommand() {
+    return members.get(newestLeader()).term.alone();
   }
 
   /** Lets time pass. */

@@ -51,6 +51,20 @@ class RaftLogTest {
     }
   }
 
+  @Test
+  void givenASoleMember_whenItRestartsAndLeads_thenItSeldomWakesAndMayAlwaysCommand() {
+    var world = new MastersWorld(0, 1);
+    world.pass(8_000);
+    world.restart(world.leader());
+    world.pass(1_500);
+    long before = world.timers();
+    for (int i = 0; i < 600; i++) {
+      assertThat(world.mayCommand()).isTrue();
+      world.pass(100);
+    }
+    assertThat(world.timers() - before).as("timers in a minute").isLessThan(120);
+  }
+
   /** The world checks at every event that no two leaders may give orders. */
   @Test
   void givenALeaderThatResigns_thenAnotherLeadsBeforeItsSilenceWouldBeNoticed() {

@@ -14,7 +14,7 @@ class ScaledClockTest {
   private static final long ELECTION_MILLIS = 6_000; // of MicroRaft: 1,200 of ours
 
   private final Clock host = new Clock();
-  private final ScaledClock pace = new ScaledClock(host, false);
+  private final ScaledClock pace = new ScaledClock(host, false, false);
   private long ranNs = -1;
 
   private void startsElection() {
