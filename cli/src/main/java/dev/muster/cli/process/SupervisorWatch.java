@@ -1,6 +1,7 @@
 package dev.muster.cli.process;
 
 import dev.muster.cli.ExitCodes;
+import dev.muster.worker.os.ProcessExit;
 import java.util.concurrent.locks.LockSupport;
 
 /**
@@ -11,6 +12,7 @@ import java.util.concurrent.locks.LockSupport;
 public final class SupervisorWatch {
   private static final String PROPERTY = "muster.supervisor";
   private static final long POLL_NS = 200_000_000L;
+  private static final int WAIT_MS = 60_000;
   private static final int SIGKILL = 9;
 
   private SupervisorWatch() {}
@@ -31,7 +33,8 @@ public final class SupervisorWatch {
   /** A parent that cannot be looked up, as when file descriptors run out, proves nothing. */
   private static void watch(long supervisor) {
     while (ProcessHandle.current().parent().filter(p -> p.pid() != supervisor).isEmpty()) {
-      LockSupport.parkNanos(POLL_NS);
+      LockSupport.parkNanos(POLL_NS); // An older kernel does not wait.
+      ProcessExit.await(supervisor, WAIT_MS);
     }
     Runtime.getRuntime().halt(ExitCodes.signal(SIGKILL));
   }
