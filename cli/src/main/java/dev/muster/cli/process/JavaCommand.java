@@ -91,9 +91,7 @@ public final class JavaCommand {
 
   /** A master or an agent: lives long, is small, starts fast. */
   public static List<String> service(String... arguments) {
-    var command = java("-XX:TieredStopAtLevel=1", SPEAKS);
-    command.addAll(EARLY_JIT);
-    return service(command, arguments);
+    return service(java("-XX:TieredStopAtLevel=1", SPEAKS), arguments);
   }
 
   /**
@@ -104,6 +102,7 @@ public final class JavaCommand {
   }
 
   private static List<String> service(List<String> command, String... arguments) {
+    command.addAll(EARLY_JIT);
     command.addAll(SMALL);
     command.addAll(QUIET);
     return start(command, arguments);

@@ -34,6 +34,9 @@ public final class LinkClient implements Transport {
 
   private static final Duration ADDRESS_WATCH = Duration.ofMillis(200);
 
+  /** While the master answers, since such a one is seldom replaced. */
+  private static final Duration CALM_ADDRESS_WATCH = Duration.ofSeconds(1);
+
   /**
    * So many times it is asked about the host of a silent master. That counts no time: of one in
    * which this process stood still, messages may be left.
@@ -220,7 +223,10 @@ public final class LinkClient implements Transport {
             }
           }
         };
-    system.scheduler().scheduleOnce(ADDRESS_WATCH, look, system.executionContext());
+    boolean calm = current.leads && System.nanoTime() - current.heardNs < limits.doubt().toNanos();
+    system
+        .scheduler()
+        .scheduleOnce(calm ? CALM_ADDRESS_WATCH : ADDRESS_WATCH, look, system.executionContext());
   }
 
   /** Called with the lock held. */
