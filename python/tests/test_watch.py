@@ -95,11 +95,13 @@ class MovesTest(unittest.TestCase):
 
 
 class PhaseTest(unittest.TestCase):
-    def phase_in(self, file):
+    def phase_in(self, file, source="found.append(work.wait())"):
         phases = []
         page = types.SimpleNamespace(step=lambda: 7, in_tail=False, progressed=int, seen=phases.append)
         watch = PhaseWatch(page, threading.get_ident(), threading.get_native_id())
-        frame = eval(compile("sys._getframe()", file, "eval"))
+        found = []
+        exec(compile(source, file, "exec"), {"found": found, "work": types.SimpleNamespace(wait=sys._getframe, run=sys._getframe)})
+        frame = found[0]
         with mock.patch("sys._current_frames", lambda: {threading.get_ident(): frame}):
             watch.look()
         return phases[0]
@@ -108,7 +110,15 @@ class PhaseTest(unittest.TestCase):
         files = [str(path) for path in Path(muster.__file__).parent.rglob("*.py") if b" work.wait(" in path.read_bytes()]
         self.assertTrue(files)
         self.assertEqual([], [file for file in files if self.phase_in(file) != Phase.WAITING])
-        self.assertEqual(Phase.COMPUTING, self.phase_in("train.py"))
+        self.assertEqual(Phase.COMPUTING, self.phase_in("train.py", "found.append(work.run())"))
+
+    def test_a_script_that_waits_for_its_asynchronous_collective_is_not_either(self):
+        self.assertEqual(Phase.WAITING, self.phase_in("train.py"))
+        self.assertEqual(Phase.WAITING, self.phase_in("train.py", "for each in [work]: found.append(each.wait(0))"))
+
+    def test_a_script_that_is_past_its_wait_computes(self):
+        self.assertEqual(Phase.COMPUTING, self.phase_in("train.py", "work.wait()\nfound.append(work.run())"))
+        self.assertEqual(Phase.COMPUTING, self.phase_in("train.py", "wait = 0; found.append(work.run(wait))"))
 
 
 class PaceTest(unittest.TestCase):

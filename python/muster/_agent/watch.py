@@ -1,6 +1,7 @@
 """What the main thread is at, seen from beside it: PyTorch waits in calls that say nothing; but which call
 it is, the interpreter knows."""
 
+import dis
 import enum
 import functools
 import os
@@ -20,8 +21,6 @@ LOOKS_PER_HANG = 60
 
 # Where Python code ends that waits for peers: DDP reduces within the backward pass.
 WAITS = ("/torch/autograd/", "/torch/distributed/", "/torch/nn/parallel/", "/muster/_groups/connecting.py")
-# Where this package waits for an asynchronous operation, which leaves no frame of PyTorch.
-OWN_WAITS = ("/muster/_checks/digest_exchange.py", "/muster/_groups/mirror.py", "/muster/_groups/transfer.py", "/muster/optim/wsam.py")
 # Within these a rank writes files.
 WRITES = "/torch/distributed/checkpoint/"
 
@@ -88,7 +87,7 @@ class PhaseWatch:
         self._note_moves(frame, activity)
         now_ns = time.monotonic_ns()
         waits = activity == Activity.SAVE or (any(part in file for part in WAITS) and not (self._page.in_tail and WRITES in file))
-        waits = waits or file.endswith(OWN_WAITS) or (now_ns - self._moved_ns > STANDS_SECONDS * 1e9 and collective_pending())
+        waits = waits or _calls_wait(frame) or (now_ns - self._moved_ns > STANDS_SECONDS * 1e9 and collective_pending())
         if self._page.in_tail and not waits and self._works():
             self._page.progressed()
         if self._page.seen(Phase.WAITING if waits else Phase.COMPUTING):
@@ -126,6 +125,21 @@ class PhaseWatch:
         """Within the backward pass that is waiting for the gradients of others."""
         with open(self._state, "rb", buffering=0) as file:
             return file.read(64).rpartition(b") ")[2].startswith(b"S")
+
+
+def _calls_wait(frame):
+    """The `wait` of an asynchronous collective leaves no frame of PyTorch. That of an event or a process has frames of its own."""
+    return frame is not None and "wait" in frame.f_code.co_names and frame.f_lineno in _lines_with_wait(frame.f_code)
+
+
+@functools.lru_cache(maxsize=256)
+def _lines_with_wait(code):
+    starts, line, found = dict(dis.findlinestarts(code)), None, set()
+    for instruction in dis.get_instructions(code):
+        line = starts.get(instruction.offset, line)
+        if instruction.opname in ("LOAD_METHOD", "LOAD_ATTR") and instruction.argval == "wait":
+            found.add(line)
+    return found
 
 
 def _in_child_call(frame):

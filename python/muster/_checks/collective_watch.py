@@ -22,7 +22,7 @@ from .collective_verdict import decide
 
 HANG_FLOOR = "hang-floor"  # in seconds; as in the Java class TrainingChecks
 LOOK_SECONDS = 0.25
-HEAD_START_SECONDS = 3.0  # before the agent, which takes a rank in `work.wait()` for one that hangs in its own code
+HEAD_START_SECONDS = 3.0  # before the agent, which takes a rank in an extension's collective for one that hangs in its own code
 ASK_SECONDS = 1.0  # a waiting rank asks this often whether gloo is aborting another
 ABORT_SECONDS = 3.0  # for which an abort waits for the reports of the other ranks
 HEARD_SECONDS = 1.0  # for which it then waits, so that the master hears the verdict before the exit
