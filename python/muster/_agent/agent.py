@@ -15,6 +15,7 @@ from .watch import PhaseWatch
 
 FENCED = 75  # "requeue me", as every fenced process of a run
 RESERVE_SECONDS = 0.5  # for which a buffer is still awaited after its group has ended
+SPARE_LOOK_SECONDS = 2.0  # a spare has no steps to sample
 
 
 class Agent:
@@ -35,6 +36,7 @@ class Agent:
         self.on_halt = lambda: None
         self._news = threading.Condition()
         self._form = None  # newest that was not taken yet
+        self._has_rank = threading.Event()  # or has had one
         self._revoked = 0  # newest generation that is over
         self._stopped = None
         self._recalled = None  # newest answer
@@ -210,6 +212,7 @@ class Agent:
         with self._news:
             if kind == "form":
                 self._form = message
+                self._has_rank.set()
                 self.save_every = message["saveEvery"]
             elif kind == "saveEvery":
                 self.save_every = message["steps"]
@@ -242,7 +245,8 @@ class Agent:
             deadline = self.page.lease_deadline_ns()
             if deadline and time.monotonic_ns() > deadline:
                 fence("the lease ran out")
-            time.sleep(min(pause, max(0, deadline - time.monotonic_ns()) / 1e9) if deadline else pause)
+            sleep, pause = (time.sleep, pause) if self._has_rank.is_set() else (self._has_rank.wait, SPARE_LOOK_SECONDS)
+            sleep(min(pause, max(0, deadline - time.monotonic_ns()) / 1e9) if deadline else pause)
 
 
 def _names_last_step(halt):
