@@ -45,6 +45,10 @@ public final class Testbed {
           "with_lightning.py",
           "with_accelerate.py");
 
+  /** What Muster sets by mallopt. It saves page faults, which would hide Muster's own cost. */
+  private static final Map<String, String> UNTRIMMED_HEAP =
+      Map.of("MALLOC_TRIM_THRESHOLD_", "" + (1L << 40), "MALLOC_MMAP_THRESHOLD_", "" + (32 << 20));
+
   private static final double QUIET_CORES = 0.25;
 
   private final Set<Workload.Model> prepared = new HashSet<>();
@@ -133,6 +137,9 @@ public final class Testbed {
     variables.put("XDG_STATE_HOME", home.resolve("state").toString());
     variables.put(
         "BENCH_SAVE_EVERY", "" + (contender.needsCheckpoints(workload) ? Contender.SAVE_EVERY : 0));
+    if (contender != Contender.MUSTER) {
+      variables.putAll(UNTRIMMED_HEAP);
+    }
     if (contender.needsPackages()) {
       var packages = PeerPackages.install(contender, python).toString();
       variables.put("BENCH_PACKAGES", packages);
