@@ -7,6 +7,8 @@ import functools
 import os
 import sys
 import time
+from types import CodeType, FrameType
+from typing import Optional, Set
 
 from .page import Phase
 from .pending import collective_pending
@@ -127,13 +129,13 @@ class PhaseWatch:
             return file.read(64).rpartition(b") ")[2].startswith(b"S")
 
 
-def _calls_wait(frame):
+def _calls_wait(frame: Optional[FrameType]) -> bool:
     """The `wait` of an asynchronous collective leaves no frame of PyTorch. That of an event or a process has frames of its own."""
     return frame is not None and "wait" in frame.f_code.co_names and frame.f_lineno in _lines_with_wait(frame.f_code)
 
 
 @functools.lru_cache(maxsize=256)
-def _lines_with_wait(code):
+def _lines_with_wait(code: CodeType) -> Set[Optional[int]]:
     starts, line, found = dict(dis.findlinestarts(code)), None, set()
     for instruction in dis.get_instructions(code):
         line = starts.get(instruction.offset, line)
