@@ -153,10 +153,12 @@ class PreloadingLauncherTest {
   void givenAForkedRank_whenItEnds_thenItsCodeOrSignalIsKnown_andItLedAGroup() throws Exception {
     Files.writeString(
         script,
-        "import sys, time\ncode = int(sys.argv[1])\nif code: sys.exit(code)\ntime.sleep(99)\n");
+        SCRIPT + "import time\ncode = int(sys.argv[1])\nif code: sys.exit(code)\ntime.sleep(99)\n");
     var launcher = launcher();
     assertThat(start(launcher, "3").exit.get()).isEqualTo(Exit.code(3));
-    assertThat(start(launcher, "4").exit.get()).isEqualTo(Exit.code(4));
+    var forked = start(launcher, "4");
+    assertThat(forked.printed()).startsWith("False");
+    assertThat(forked.exit.get()).isEqualTo(Exit.code(4));
     var killed = start(launcher, "0");
     launcher.kill(killed.pid.get());
     assertThat(killed.exit.get()).hasToString("SIGKILL");
