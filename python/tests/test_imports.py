@@ -111,7 +111,7 @@ def test_new_pickles_do_not_name_the_private_packages(value: object, module: byt
 
 
 def test_the_files_that_stack_frames_are_matched_against_exist() -> None:
-    from muster._agent.watch import SAVES
+    from muster._agent.watch import HOST_BARRIER, SAVES
     from muster._groups.hang_detection import LEAVES
 
-    assert [name for name in (*SAVES, LEAVES) if not Path(f"{PYTHON}{name}").exists()] == []
+    assert [name for name in (*SAVES, HOST_BARRIER, LEAVES) if not Path(f"{PYTHON}{name}").exists()] == []

@@ -21,8 +21,9 @@ WAITING_SHARE_MAX = 0.2
 LOOKS_AVERAGED = 30
 LOOKS_PER_HANG = 60
 
+HOST_BARRIER = "/muster/_groups/host_barrier.py"
 # Where Python code ends that waits for peers: DDP reduces within the backward pass.
-WAITS = ("/torch/autograd/", "/torch/distributed/", "/torch/nn/parallel/", "/muster/_groups/connecting.py")
+WAITS = ("/torch/autograd/", "/torch/distributed/", "/torch/nn/parallel/", "/muster/_groups/connecting.py", HOST_BARRIER)
 # Within these a rank writes files.
 WRITES = "/torch/distributed/checkpoint/"
 
@@ -48,6 +49,7 @@ PLACES = (
     ("/torch/optim/", Activity.UPDATE),
     ("/torch/autograd/", Activity.BACKWARD),
     ("/torch/distributed/", Activity.WAIT),
+    (HOST_BARRIER, Activity.WAIT),
 )
 
 

@@ -13,6 +13,7 @@ import torch.distributed as dist
 
 from .._agent.agent import Agent
 from . import completion
+from .host_barrier import HostBarrier
 
 DECISION = struct.Struct("<q?")  # newest step, and whether it is updated
 DOUBT_SECONDS = 0.5
@@ -25,17 +26,20 @@ class Agreement:
     peer while it waits may have the others behind it or not; so the first rank of a host to go on, or
     to give up, decides for all of it. Gradients that one has seen all of are good.
 
+    local_ranks: the world size, if all ranks are on this host
+
     asked: newest step that others may have updated since this rank asked for it; no later one
 
     Ranks of other hosts may have decided otherwise; then a later group finds no step of which all parts
     live, and begins with a snapshot.
     """
 
-    def __init__(self, agent: Agent, generation: int) -> None:
+    def __init__(self, agent: Agent, generation: int, local_ranks: int = 0) -> None:
         self._agent = agent
         self._generation = generation
         self._path = os.path.join(agent.folder, f"updated-{generation}")
         self._file = os.open(self._path, os.O_CREAT | os.O_RDWR, 0o600)
+        self._barrier = HostBarrier(self._file, DECISION.size, local_ranks) if local_ranks else None
         self.asked = self._asked_before = 0
         self._is_voting = False
 
@@ -46,7 +50,7 @@ class Agreement:
         try:
             if dist.get_backend() == "nccl":
                 completion.confirm()
-            else:
+            elif not (self._barrier and self._barrier.passes()):
                 dist.all_reduce(torch.ones(1))
         except RuntimeError:
             if not self.goes_on_anyway():

@@ -23,14 +23,17 @@ class UpdateGate:
     def __init__(self, run: Any, agent: Any, saver: Any, in_parts: bool) -> None:
         self._run, self._agent, self._saver = run, agent, saver
         self._spans_hosts = bool(agent and len(run.form.get("hosts") or []) > 1)  # only an agreement tells what a silent host holds
-        self._agreement = Agreement(agent, run.generation) if in_parts or self._spans_hosts else None
+        self._agreement = self._new_agreement() if in_parts or self._spans_hosts else None
         self._communicates_late = False  # after a step's first update began: ZeRO's broadcast, another optimizer's gradients
         self._has_agreed = False  # in this group, so NCCL has connected to all peers
         self._hooks: list[Any] = []
 
     def agree_on_updates(self) -> None:
         if self._agent and self._run.world_size > 1 and not self._agreement:
-            self._agreement = Agreement(self._agent, self._run.generation)
+            self._agreement = self._new_agreement()
+
+    def _new_agreement(self) -> Agreement:
+        return Agreement(self._agent, self._run.generation, 0 if self._spans_hosts else self._run.world_size)
 
     def restored(self) -> None:
         """Called by all ranks."""
