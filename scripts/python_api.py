@@ -60,7 +60,7 @@ def member(node: Any, name: str) -> Any:
 def definition(module: Path, name: str) -> Any:
     """The function or class, also where the module only imports it."""
     tree = ast.parse(source(module).read_text(encoding="utf-8"))
-    for node in tree.body:
+    for node in ast.walk(tree):
         if isinstance(node, ast.ImportFrom) and node.level == 1 and node.module and name in [each.name for each in node.names]:
             return definition(source(module).parent.joinpath(*node.module.split(".")), name)
     return member(tree, name)

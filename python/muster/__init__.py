@@ -15,15 +15,18 @@
     muster.elastic(train)
 """
 
-from . import _aliases, checkpoint, deepspeed, optim
-from ._data.dataset import Samples
-from ._state.perrank import PerRank
-from ._state.plain import PlainState
-from ._tensors.parts import Part
-from .adapters._loops.explicit import stateless, training_loop
-from .elastic import elastic
-from .run import GroupEnded, Run
-from .steps import step
+from ._tensors.garbage_collection import while_importing as _while_importing
+
+with _while_importing():
+    from . import _aliases, checkpoint, deepspeed, optim
+    from ._data.dataset import Samples
+    from ._state.perrank import PerRank
+    from ._state.plain import PlainState
+    from ._tensors.parts import Part
+    from .adapters._loops.explicit import stateless, training_loop
+    from .elastic import elastic
+    from .run import GroupEnded, Run
+    from .steps import step
 
 __all__ = ["GroupEnded", "Part", "PerRank", "PlainState", "Run", "Samples", "checkpoint", "deepspeed", "elastic", "optim", "stateless", "step", "training_loop"]
 

@@ -1,10 +1,11 @@
 """The collector while a script loads."""
 
 import gc
+import weakref
 from collections.abc import Iterator
 
 import pytest
-from muster._tensors.garbage_collection import RARER, while_loading
+from muster._tensors.garbage_collection import RARER, while_importing, while_loading
 
 
 @pytest.fixture(autouse=True)
@@ -19,6 +20,26 @@ def test_full_collections_are_rare_only_while_loading() -> None:
     with while_loading():
         assert gc.get_threshold() == (young, middle, old * RARER)
     assert gc.get_threshold() == (young, middle, old)
+
+
+def test_garbage_of_an_import_is_collected_later_and_frozen_objects_stay_so() -> None:
+    class Cycle:
+        pass
+
+    frozen = gc.get_freeze_count()
+    with while_importing():
+        assert not gc.isenabled()
+        cycle = Cycle()
+        cycle.own, reference = cycle, weakref.ref(cycle)
+        del cycle
+    gc.collect()
+    assert gc.isenabled() and reference() is None
+    gc.freeze()
+    with while_importing():
+        pass
+    assert gc.get_freeze_count()
+    if not frozen:
+        gc.unfreeze()
 
 
 def test_the_thresholds_of_the_script_stay() -> None:

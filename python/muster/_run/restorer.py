@@ -7,13 +7,19 @@ import os
 from collections.abc import Collection
 from typing import Any
 
+import torch
+
+from .._checks import digests
 from .._groups import replicas
-from .._groups.spread import gather
+from .._groups.spread import distinct, fingerprint, gather
 from .._state import initial_values, records, validation
 from .._state.hyperparameters import Hyperparameters, revision
+from .._state.loading import loads_in_place
 from .._state.rankstate import RankState
+from .._tensors.memory import size_of
 
 LOOKS_UNTIL = 1024  # steps; ranks that hold the same show it sooner
+COMPARED_BYTES_MIN = 32 << 20  # a smaller model is sent as quickly as it is compared
 
 
 class Restorer:
@@ -80,7 +86,12 @@ class Restorer:
             initial_values.lose(trained)
             if former:
                 former._discard()  # it shares the tensors that are overwritten
-        run.state.spread(source, run.rank == source, without=[*own, *run.state.plain])
+        run.state.spread(source, run.rank == source, without=[*own, *run.state.plain, *self._equal_models()])
+
+    def _equal_models(self) -> set[str]:
+        """The names of large models that all ranks have loaded or seeded alike, and so need not be sent."""
+        marks = {(name, _fingerprint(model)) for name, model in self._run.state.models().items() if loads_in_place(model)}
+        return {name for name, mark in marks.intersection(*distinct(gather(sorted(marks)))) if mark}
 
     def _recall(self) -> list[Any]:
         """No rank holds the state any more: the source reads it for all."""
@@ -144,6 +155,17 @@ class Restorer:
         if self._run.local_rank == 0 and parts != self._parts:  # every agent keeps them for a new master
             self._agent.link.send("parts", generation=self._run.generation, byRank=parts)
         self._parts = parts
+
+
+def _fingerprint(model: torch.nn.Module) -> bytes:
+    """Empty for a small model, and for one with state that cannot be compared."""
+    state = model.state_dict()
+    is_plain = all(type(each) is torch.Tensor and each.layout == torch.strided for each in state.values())
+    if not is_plain or sum(map(size_of, state.values())) < COMPARED_BYTES_MIN:
+        return b""
+    sums = [(key, each.shape, each.dtype, digests.checksum(each)) for key, each in state.items()]
+    known = [(*kind, int(total)) for *kind, total in sums if total is not None]
+    return fingerprint(known) if len(known) == len(sums) else b""
 
 
 class Unreadable(Exception):

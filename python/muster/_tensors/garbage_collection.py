@@ -24,6 +24,16 @@ def without_collector() -> Iterator[None]:
 
 
 @contextlib.contextmanager
+def while_importing() -> Iterator[None]:
+    """Collections would take a sixth of PyTorch's import. What it has made goes straight to the oldest generation."""
+    with without_collector():
+        yield
+        if not gc.get_freeze_count():  # else the script or the preload parent relies on that
+            gc.freeze()
+            gc.unfreeze()
+
+
+@contextlib.contextmanager
 def while_loading() -> Iterator[None]:
     """Makes full collections rare: while frameworks are imported, each looks at all that has been loaded, and finds little."""
     young, middle, old = gc.get_threshold()
