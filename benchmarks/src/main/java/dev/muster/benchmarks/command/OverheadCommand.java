@@ -46,6 +46,14 @@ final class OverheadCommand extends TestbedCommand {
   private int seconds = 180;
 
   @Option(
+      names = "--shared-seconds",
+      paramLabel = "S",
+      description =
+          "How long they then train at the same time on the same cores, which compares CPU times"
+              + " with less noise. Default: 120.")
+  private int sharedSeconds = 120;
+
+  @Option(
       names = "--pairs",
       paramLabel = "N",
       description = "Pairs of starts, for the time to the first step. Default: 4.")
@@ -63,7 +71,7 @@ final class OverheadCommand extends TestbedCommand {
     }
     var testbed = openTestbed();
     var candidate = control ? Contender.BASELINE : Contender.MUSTER;
-    var bench = new OverheadBench(testbed, candidate, seconds, pairs, this::say);
+    var bench = new OverheadBench(testbed, candidate, seconds, sharedSeconds, pairs, this::say);
     boolean good = true;
     for (var workload : workloads) {
       try {

@@ -63,6 +63,25 @@ final class Job implements AutoCloseable {
     return log.secondsAfter(step - steps, releasedNs);
   }
 
+  /** Binds each rank's training thread to a core, the same one in every job. */
+  void pin() throws IOException, InterruptedException {
+    answerAll("pin");
+    awaitRanks();
+  }
+
+  /** Trains that many steps while the other job does. */
+  void trainBeside(Job other, int steps) throws IOException, InterruptedException {
+    final long releasedNs = System.nanoTime();
+    for (var job : List.of(this, other)) {
+      job.step += steps;
+      job.answerAll(job.step);
+    }
+    for (var job : List.of(this, other)) {
+      job.awaitRanks();
+      job.trainedNs += job.log.endNs(job.step) - releasedNs;
+    }
+  }
+
   /** Trains that many steps, with a SIGKILL for the last rank after the delay. */
   StepLog.Recovery trainThroughKill(int steps, Duration delay)
       throws IOException, InterruptedException {

@@ -16,11 +16,20 @@ import java.util.function.Consumer;
  *
  * @param candidate Muster, or the baseline itself as a control
  * @param seconds how long the two jobs take turns
+ * @param sharedSeconds how long they then train at the same time
  * @param pairs how often each is started
  */
 public record OverheadBench(
-    Testbed testbed, Contender candidate, int seconds, int pairs, Consumer<String> out) {
+    Testbed testbed,
+    Contender candidate,
+    int seconds,
+    int sharedSeconds,
+    int pairs,
+    Consumer<String> out) {
   private static final double TURN_SECONDS = 0.5;
+
+  /** The kernel counts CPU time in ticks of 10 ms. */
+  private static final double SHARED_ROUND_SECONDS = 2;
 
   /** The first steps allocate, rebuild DDP's buckets and are compared in full. */
   private static final int WARM_UP_STEPS = 5;
@@ -40,7 +49,11 @@ public record OverheadBench(
       try (var job = testbed.start(candidate, workload, baseline)) {
         add(starts, new Pair(first, job.firstStep()));
         home = job.folder();
-        takeTurns(baseline, job, report);
+        double step = warmUp(baseline, job);
+        takeTurns(baseline, job, stepsIn(TURN_SECONDS, step), report);
+        if (sharedSeconds > 0) {
+          shareCores(baseline, job, stepsIn(SHARED_ROUND_SECONDS, step), report);
+        }
         equal = baseline.weights().equals(job.weights());
         out.accept("  weights after step " + job.step() + ": " + (equal ? "equal" : "DIFFER"));
         if (candidate == Contender.MUSTER) {
@@ -84,9 +97,31 @@ public record OverheadBench(
     }
   }
 
-  private void takeTurns(Job baseline, Job job, OverheadReport report)
+  private static int stepsIn(double seconds, double step) {
+    return (int) Math.max(1, Math.round(seconds / step));
+  }
+
+  /** The kernel alternates the jobs within milliseconds, so both see the same speed of a core. */
+  private void shareCores(Job baseline, Job job, int steps, OverheadReport report)
       throws IOException, InterruptedException {
-    int steps = (int) Math.max(1, Math.round(TURN_SECONDS / warmUp(baseline, job)));
+    baseline.pin();
+    job.pin();
+    var rounds = new ArrayList<Pair>();
+    var before = new Pair(baseline.cpu().all(), job.cpu().all());
+    long beganNs = System.nanoTime();
+    while (rounds.size() < 2 || System.nanoTime() - beganNs < sharedSeconds * 1e9) {
+      boolean leads = rounds.size() % 2 == 0;
+      (leads ? job : baseline).trainBeside(leads ? baseline : job, steps);
+      var now = new Pair(baseline.cpu().all(), job.cpu().all());
+      rounds.add(now.millisSince(before, steps));
+      before = now;
+    }
+    out.accept(report.sharedCores(rounds));
+    out.accept(format("  %d rounds of %d steps each", rounds.size(), steps));
+  }
+
+  private void takeTurns(Job baseline, Job job, int steps, OverheadReport report)
+      throws IOException, InterruptedException {
     var turns = new Turns(baseline, job);
     out.accept(
         OverheadReport.single(

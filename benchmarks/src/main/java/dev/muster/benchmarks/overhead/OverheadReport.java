@@ -15,7 +15,13 @@ final class OverheadReport {
   private static final double SERVICES_PERCENT = 1;
 
   /** One figure of both jobs. */
-  record Pair(double baseline, double candidate) {}
+  record Pair(double baseline, double candidate) {
+    /** Returns the milliseconds for each step, from two totals in seconds. */
+    Pair millisSince(Pair before, int steps) {
+      return new Pair(
+          1e3 * (baseline - before.baseline) / steps, 1e3 * (candidate - before.candidate) / steps);
+    }
+  }
 
   private final double stepLimit;
   private final double memoryLimit;
@@ -44,6 +50,10 @@ final class OverheadReport {
         row("  by the clock alone", perStep(rounds, Side::seconds), NO_LIMIT),
         single("median step, ms", medians),
         row("CPU time a step, ms", perStep(rounds, Side::cpuSeconds), NO_LIMIT));
+  }
+
+  String sharedCores(List<Pair> millis) {
+    return row("CPU time on shared cores, ms", millis, stepLimit);
   }
 
   static String services(String name, List<Round> rounds) {

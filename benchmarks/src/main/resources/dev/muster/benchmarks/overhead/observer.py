@@ -25,8 +25,8 @@ def is_last(step: int, model: torch.nn.Module) -> bool:
         return False
     answer = _ask("steps", *_own.ends)
     _own.ends = []
-    while answer == "weights":
-        answer = _ask("weights", _digest(model))
+    while answer in ("weights", "pin"):
+        answer = _ask(answer, _digest(model) if answer == "weights" else _pin())
     if answer == "stop":
         return True
     _own.hold_at = int(answer)
@@ -37,6 +37,14 @@ def _ask(kind: str, *values: object) -> str:
     rank = os.environ.get("REPLICA_GROUP_ID") or torch.distributed.get_rank()  # under torchft, each replica is a job of one rank
     print(kind, rank, os.getpid(), *values, file=_own.link, flush=True)
     return _own.link.readline().strip()
+
+
+def _pin() -> int:
+    """Binds the training thread to the core that this rank has in every job."""
+    cores = sorted(os.sched_getaffinity(0))
+    core: int = cores[torch.distributed.get_rank() % len(cores)]
+    os.sched_setaffinity(0, {core})
+    return core
 
 
 def _digest(model: torch.nn.Module) -> str:
