@@ -573,7 +573,7 @@ class Run:
             self._reporter.committed(self._units)
             self._restorer.committed(jumped)
             if self._replicas.committed():
-                self._saver.after(self, self._replicas.took_ns)
+                self._saver.after(self, self._replicas)
             self._reporter.milestone("stepped")
             if tail:
                 self._reporter.phase(Phase.TAIL)

@@ -21,7 +21,7 @@ def saving(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Any:
     monkeypatch.setattr(module, "on_gpu", lambda _: True)
     monkeypatch.setattr("muster._tensors.tensors.Registration", mock.Mock())
     parts = mock.Mock()
-    monkeypatch.setattr(module, "Staging", lambda: parts.staging)
+    monkeypatch.setattr("muster._saving.writer.Staging", lambda: parts.staging)
     parts.agent.configure_mock(welcome={"controlPage": str(tmp_path / "page")}, save_every=1, file_is_free=True)
     parts.run.configure_mock(generation=1, step=4, step_ns=9, sharded=False, form={"shard": 0, "shards": 1})
     parts.run.tensors.return_value = {"a": torch.zeros(2)}

@@ -17,6 +17,7 @@ from muster._checks.digest_exchange import Seat
 from muster._checks.digests import COLUMNS, Name, Piece, Tensors, checksum, read, slices
 from muster._checks.peers import Entry, Peers
 from muster._checks.replica_verdicts import Verdicts
+from muster._groups import handover
 from muster._groups.spread import gather, gather_alike
 from muster._state.state import State
 from muster.run import GroupEnded
@@ -355,3 +356,33 @@ def test_ranks_are_compared_with_those_that_hold_the_same_shard(tmp_path: Path) 
         assert {told["evidence"]["rank"], told["evidence"]["otherRank"]} == {"1", "3"}
 
     assert ranks(4, work) == [0] * 4
+
+
+def test_only_tensors_that_are_equal_everywhere_go_into_stripes(tmp_path: Path) -> None:
+    def work(rank: int) -> None:
+        job, offered = Job(tmp_path, every=6), {}
+        del job.averaged[-2:]  # each rank trains its own head
+        job.saver.after.side_effect = lambda run, replicas: offered.update({run.step: replicas.replicated(0)})
+        assert job.train(7) == []
+        assert [step for step, tensors in offered.items() if tensors] == [6]
+        assert {name.layer() for name in offered[6] if not name.key} == {"model", "model.0", "model.1"}
+        assert offered[6][Name("model.0.weight", "exp_avg")] is job.optimizer.state[job.model[0].weight]["exp_avg"]
+
+    assert ranks(2, work) == [0, 0]
+
+
+@pytest.mark.parametrize("differing", [None, "0.weight", "1.running_var"])
+def test_an_initial_model_is_sent_only_if_it_differs(tmp_path: Path, differing: str | None, monkeypatch: Any) -> None:
+    monkeypatch.setattr("muster._run.restorer.COMPARED_BYTES_MIN", 0)
+
+    def work(rank: int) -> None:
+        job = Job(tmp_path)
+        initial = {name: tensor.clone() for name, tensor in job.model.state_dict().items()}
+        if differing and rank == 2:
+            flip(job.model.state_dict()[differing])
+        with mock.patch.object(handover, "give", wraps=handover.give) as give:
+            job.run.restore(model=job.model, optimizer=job.optimizer)
+        assert all(torch.equal(tensor, initial[name]) for name, tensor in job.model.state_dict().items())
+        assert rank or ("model/0.weight" in give.call_args[0][2]) == bool(differing)
+
+    assert ranks(3, work) == [0, 0, 0]

@@ -1,7 +1,7 @@
 """When replicas are compared.
 
 A large state is digested in slices, one in every few steps, and a small one as a whole. The ranks exchange hashes of these digests
-about twice a second, and at least once in each pass. Only the ranks that take snapshots know when the next one is due, so the
+about once a second, and at least once in each pass. Only the ranks that take snapshots know when the next one is due, so the
 exchange also carries that interval, and a step may be saved only if all ranks have compared it in full.
 """
 
@@ -21,12 +21,12 @@ from .._private_names.torch import REPLICA_CHECK
 from .._state.state import State
 from . import ddp
 from .digest_exchange import Exchange, Pace, Seat
-from .digests import Piece, Stacks, Tensors, begin_reading, read, slices, values_in
+from .digests import Name, Piece, Stacks, Tensors, begin_reading, read, slices, values_in
 from .peers import Peers
 from .replica_verdicts import Verdicts
 
 SMALL_BYTES, SMALL_TENSORS = 4 << 20, 256
-EXCHANGE_NS = 500_000_000  # well within the notice that the master gives of an extra snapshot
+EXCHANGE_NS, PACED_EXCHANGE_NS = 500_000_000, 1_500_000_000  # within the notice that the master gives of an extra snapshot
 FIRST_GAPS = (1, 1, 2)  # steps before each of the first comparisons, which show what the script synchronizes
 NOTES_SHARE = 0.6  # of the budget for checks, for the digests of a small state between two exchanges
 SLICES_SHARE = 0.35  # likewise, for the slices of a large state
@@ -111,6 +111,22 @@ class ReplicaWatch:
         self._remember()
         return self._verified == step
 
+    def replicated(self, bytes_min: int) -> dict[Name, torch.Tensor] | None:
+        """After `committed`, without communication: the tensors that are equal on all ranks. None on all ranks if these are
+        smaller in all, or if no snapshot is due."""
+        peers, tensors, step = self._verdicts.findings.peers, self._tensors, self._run.step
+        if not (tensors and self._verified == step and self._is_saved(step)):
+            return None
+        everywhere = {labels for labels in peers.groupings if not any(labels)}
+        sizes = {name: size for name, size in peers.sizes.items() if peers.labels[name] in everywhere}
+        if sum(sizes.values()) < bytes_min:
+            return None
+        return {name: tensor for name in sizes if (tensor := tensors.get(name)) is not None}
+
+    def barrier(self) -> None:
+        """On the backend of the comparisons."""
+        self._exchange({}, self._run.step, waits=True)
+
     def _remember(self) -> None:
         """A fault that recurs spoils the recomputation that is to decide a dispute. So until then, each rank also checks that
         its own tensors do not change between a commit and the next update."""
@@ -192,10 +208,13 @@ class ReplicaWatch:
         if step > self._exchanged[0]:
             self._step_ns = max(1, (began - self._exchanged[1]) // (step - self._exchanged[0]))
         stride = 1 << (budget.stride(self._digest_ns, NOTES_SHARE) - 1).bit_length()
-        if self._slices:
-            stride = budget.stride(self._slice_ns, SLICES_SHARE) if self._period >= PACED_PERIOD_MIN else 1
+        gap = EXCHANGE_NS // self._step_ns
+        if self._slices and self._period >= PACED_PERIOD_MIN:
+            stride, gap = budget.stride(self._slice_ns, SLICES_SHARE), PACED_EXCHANGE_NS // (budget.step_ns or self._step_ns)
+        elif self._slices:
+            stride = 1
         intervals = frozenset({int(self._agent.save_every)} - {0})
-        pace = Pace(intervals, EXCHANGE_NS // self._step_ns, stride, self._run.gradients.affordable_stride())
+        pace = Pace(intervals, gap, stride, self._run.gradients.affordable_stride())
         device = torch.device("cuda") if self._on_nccl else there()
         exchange = Exchange(self._seat, digests, pace, device)
         if waits:

@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import mmap
 import os
+from collections.abc import Collection
 from typing import Any
 
 import torch
 
 from .._tensors.registration import Registration
-from .._tensors.tensors import Layout, tensors_of
+from .._tensors.tensors import tensors_of
 
 LARGE_BYTES_MIN = 32 << 20  # a smaller state is copied twice, which spares the step a round trip to the agent
 MAP_POPULATE = 0x8000  # `mmap` has it from Python 3.10 on
@@ -18,7 +19,8 @@ MAP_POPULATE = 0x8000  # `mmap` has it from Python 3.10 on
 class Buffer:
     """Stays mapped and registered from one snapshot to the next. It is written like a `TensorFile`."""
 
-    layout: Layout
+    layout: Any  # a `Layout`, or a `Stripe` of one
+    reserved: dict[str, Any]
     start: int
 
     def __init__(self, descriptor: int, offset: int, size: int, in_memory: bool) -> None:
@@ -44,6 +46,12 @@ class Buffer:
     def write(self, found: dict[str, Any]) -> None:
         self.layout.write(self._memory, self.start, tensors_of(found))
 
+    @torch.no_grad()
+    def write_only(self, found: dict[str, Any], names: Collection[str]) -> None:
+        places, tensors = self.views(found) if names else {}, tensors_of(found)
+        for name in names:
+            places[name].copy_(tensors[name])
+
 
 class Buffers:
     """disk: the folder of the snapshots for which memory has no room"""
@@ -53,7 +61,7 @@ class Buffers:
         self._file = (0, 0)  # device and inode
         self._mapped: dict[int, Buffer] = {}  # by offset
 
-    def open(self, reserved: dict[str, Any], layout: Layout) -> tuple[Buffer, bool]:
+    def open(self, reserved: dict[str, Any], layout: Any) -> tuple[Buffer, bool]:
         """The buffer that the agent's answer names, and whether it is newly mapped."""
         path, offset, size = reserved["file"], reserved["offset"], reserved["bytes"]
         with open(path, "r+b") as file:
@@ -64,5 +72,5 @@ class Buffers:
             if is_new:
                 self._mapped[offset] = Buffer(file.fileno(), offset, size, os.path.dirname(path) != self._disk)
         buffer = self._mapped[offset]
-        buffer.layout, buffer.start = layout, buffer.lead + reserved["dataOffset"]
+        buffer.layout, buffer.reserved, buffer.start = layout, reserved, buffer.lead + reserved["dataOffset"]
         return buffer, is_new

@@ -5,7 +5,6 @@ from __future__ import annotations
 
 import os
 import sys
-import threading
 import time
 from collections.abc import Callable
 from typing import Any
@@ -17,7 +16,8 @@ from .._state.hyperparameters import revision
 from .._tensors.tensors import TensorFile, read, remove, tensors_of
 from .buffers import LARGE_BYTES_MIN, Buffer, Buffers
 from .estimate import Estimate
-from .staging import Staging, on_gpu
+from .staging import on_gpu
+from .writer import Writer
 
 LAST_TRIES = 10
 BETWEEN_TRIES_SECONDS = 0.3
@@ -64,29 +64,28 @@ class Saver:
         self._setup_ns = 0  # that this snapshot has spent on a new buffer, which says nothing about the next
         self.make_room: Callable[[], None] = lambda: None
         self._saved: tuple[int, int] | None = None  # generation and step of the newest
-        self._staging: Staging | None = Staging()  # None: CUDA cannot copy to the file
-        self._copied = threading.Event()  # the state may change
-        self._copied.set()
-        self._handing: threading.Thread | None = None
+        self._writer = Writer(self._buffers)
         self._waited_ns = 0  # by updates and comparisons, since the last snapshot began
 
     def _tensors(self) -> TensorFile:
         return TensorFile(self._path, disk_of(self._agent.welcome))
 
     @charged(SNAPSHOTS)
-    def after(self, run: Any, checked_ns: int = 0) -> None:
+    def after(self, run: Any, replicas: Any = None) -> None:
         """A step is committed: saves it when it is its turn and the agent has done with the last.
 
-        checked_ns: what it took to compare the replicas, which is part of a snapshot's cost"""
+        replicas: the `ReplicaWatch`, whose comparison is part of a snapshot's cost"""
         every = self._agent.save_every
-        if not every or (run.step % every and run.step != run.extra_snapshot):
-            return
-        started = time.monotonic_ns()
-        if run.sharded:
-            self._agent.wait_for_file(run.generation)  # a step that one rank leaves out is nobody's
-        if self._agent.file_is_free:
-            self._waited_ns += checked_ns + time.monotonic_ns() - started
-            self._save(run, concurrently=True)
+        if replicas and not run.sharded:
+            self._writer.share(run, replicas, self._agent.folder)
+        if every and (run.step % every == 0 or run.step == run.extra_snapshot):
+            started = time.monotonic_ns()
+            if run.sharded:
+                self._agent.wait_for_file(run.generation)  # a step that one rank leaves out is nobody's
+            if self._agent.file_is_free:
+                self._waited_ns += (replicas.took_ns if replicas else 0) + time.monotonic_ns() - started
+                self._save(run, concurrently=True)
+        self._writer.write_stripe(run)
 
     @charged(SNAPSHOTS)
     def before_update(self, run: Any) -> None:
@@ -96,16 +95,15 @@ class Saver:
         started = time.monotonic_ns()
         # The agent keeps two snapshots of a rank. If a rank could get two ahead of another, no step would be complete.
         awaited = run.sharded and self._agent.save_every == 1 and not self._agent.file_is_free
-        if awaited or not self._copied.is_set():
-            self._copied.wait()
+        if awaited or not self._writer.copied.is_set():
+            self._writer.copied.wait()
             if awaited:
                 self._agent.wait_for_file(run.generation)
             self._waited_ns += time.monotonic_ns() - started
 
     def finish(self) -> None:
         """The group has ended: hands over a snapshot that is under way, since the next group may start from it."""
-        if self._handing:
-            self._handing.join()
+        self._writer.finish()
 
     def last(self, run: Any) -> None:
         """No step follows: saves this one, and waits until the host has it. Snapshots that are on their
@@ -180,6 +178,7 @@ class Saver:
         """Where the state is to be written. None: this snapshot is left out. Raises OSError if there is no room."""
         if sum(each.numel() * each.element_size() for each in tensors_of(found).values()) < LARGE_BYTES_MIN:
             return self._file
+        self._writer.await_stripes()  # of a snapshot that an error has cut short
         layout, started = self._file.describe(found), time.monotonic_ns()
         self.make_room()
         hosts = run.form.get("hostOf") or [0] * run.world_size
@@ -198,11 +197,8 @@ class Saver:
         if not answer or not answer["file"]:
             return None
         buffer, is_new = self._buffers.open(answer, layout)
-        if request["onGpu"] and self._staging and not last:
-            try:
-                buffer.register()
-            except RuntimeError as problem:
-                self._stop_staging(problem)
+        if request["onGpu"] and not last:
+            self._writer.registered(buffer)
         self._setup_ns = time.monotonic_ns() - started if is_new else 0
         return buffer
 
@@ -217,52 +213,27 @@ class Saver:
             target, is_on_gpu = self._target(found, run, point, last=not concurrently), on_gpu(found)
             if not target:
                 return
-            staging = self._begin_copy(target, found, run) if concurrently and is_on_gpu else None
-            if not staging:
-                target.write(found)
+            is_under_way = self._writer.write(target, found, run, stages=concurrently and is_on_gpu)
         except OSError as problem:
             self._failed(run.generation, run.step, problem)
             return
         blocked_ns = time.monotonic_ns() - started - self._setup_ns
         snapshot = {**point, "blockedNs": blocked_ns, "stepNs": budget.step_ns or run.step_ns, "onGpu": is_on_gpu}
-        if staging:
-            self._agent.file_is_free = False
-            self._copied.clear()
-            arguments = staging, target, snapshot
-            self._handing = threading.Thread(target=self._finish_copy, args=arguments, daemon=True, name="muster-snapshot")
-            self._handing.start()
-        else:
-            self._saved = run.generation, run.step
+
+        def keep() -> None:
+            self._saved = point["generation"], point["step"]
             self._keep(target, snapshot)
 
-    def _begin_copy(self, target: TensorFile | Buffer, found: dict[str, Any], run: Any) -> Staging | None:
-        try:
-            rooms = target.places(found) if self._staging else None
-            if self._staging and rooms:
-                self._staging.begin(found, run.state.steady(), rooms)
-                return self._staging
-        except RuntimeError as problem:
-            self._stop_staging(problem)
-        return None
+        def give_up(problem: Exception | None) -> None:
+            if problem:
+                self._failed(point["generation"], point["step"], problem)
+            self._agent.release_file()
 
-    def _stop_staging(self, problem: Exception) -> None:
-        self._staging = None
-        print(f"the GPU cannot copy snapshots while it computes, so steps wait for them: {problem}", file=sys.stderr, flush=True)
-
-    def _finish_copy(self, staging: Staging, target: TensorFile | Buffer, snapshot: dict[str, int]) -> None:
-        """On a thread of its own."""
-        try:
-            try:
-                is_whole = staging.finish()
-            finally:
-                self._copied.set()
-            if is_whole:
-                self._saved = snapshot["generation"], snapshot["step"]
-                self._keep(target, snapshot)
-                return
-        except Exception as problem:  # noqa: BLE001 - the step thread may wait for the file
-            self._failed(snapshot["generation"], snapshot["step"], problem)
-        self._agent.release_file()
+        if is_under_way:
+            self._agent.file_is_free = False
+            self._writer.in_background(keep, give_up)
+        else:
+            keep()
 
     def _failed(self, generation: int, step: int, problem: Exception) -> None:
         """Training without snapshots is better than none, and the next may have room."""

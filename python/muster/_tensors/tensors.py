@@ -160,6 +160,7 @@ class Layout:
 
     kinds: name, type and shape of each
     parts: what some of them are a part of
+    offsets: of each from the first, in their order
     """
 
     def __init__(self, kinds: list[Any], parts: dict[str, str], tensors: dict[str, torch.Tensor]) -> None:
@@ -178,6 +179,7 @@ class Layout:
         text += b" " * (-len(text) % 8)
         self.head = LENGTH.pack(len(text)) + text
         self.size = at
+        self.offsets: dict[str, int] = {name: table[name]["data_offsets"][0] for name in order}
         self.batches, names = [], iter(order)
         for batch in batches(tensors[name] for name in order):
             count = elements(batch)

@@ -15,6 +15,8 @@ def note_shared_memory(run):
     if run.rank == 0 and run.generation == 1:
         files = Path(os.environ["MUSTER_SOCKET"]).parent.rglob("*")
         probe.append("shared.log", sum(file.lstat().st_blocks * 512 for file in files))
+        for stripes in Path(run._agent.folder).glob("stripes-*"):
+            probe.append("stripes.log", int.from_bytes(stripes.read_bytes()[8:16], "little"))  # the newest step that rank 1 has written
 
 
 def train(run):

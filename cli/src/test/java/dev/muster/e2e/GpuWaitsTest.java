@@ -42,6 +42,12 @@ class GpuWaitsTest {
     return counting(arguments).hosts(2).environment("NCCL_MULTI_RANK_GPU_ENABLE", "1");
   }
 
+  @Test
+  void givenLargeReplicas_whenSaving_thenEachGpuCopiesItsStripe() {
+    var runs = HostMemoryTest.large(muster).onEmulatedGpus().withoutSpares();
+    HostMemoryTest.assertResumesFromStripes(runs.flags(HostMemoryTest.EVERY_FOURTH));
+  }
+
   private static void assertAddedWaits(FrameworkRuns runs, int added) {
     runs.assertSameAsTorchrun(runs.elastic());
     int plain = most(runs, "torchrun", 1);

@@ -19,11 +19,11 @@ import org.junit.jupiter.api.extension.RegisterExtension;
 @Tag("scripts")
 class HostMemoryTest {
   private static final long STATE_BYTES = 320 << 20;
-  private static final String EVERY_FOURTH = "-Dmuster.checkpoint.memory-every=4";
+  static final String EVERY_FOURTH = "-Dmuster.checkpoint.memory-every=4";
 
   @RegisterExtension final MusterRuns muster = new MusterRuns();
 
-  private FrameworkRuns large() {
+  static FrameworkRuns large(MusterRuns muster) {
     return new FrameworkRuns(muster, "large_state.py", "" + (STATE_BYTES >> 20))
         .environment("PYTHON_EXEC", Torch.quickest());
   }
@@ -35,7 +35,7 @@ class HostMemoryTest {
 
   @Test
   void givenReplicasOnCpus_whenNothingIsSet_thenOneCopyAndAnIntervalFromItsSize() {
-    var runs = large().withoutSpares();
+    var runs = large(muster).withoutSpares();
     var run = runs.elastic();
     runs.assertSucceeded(run, 0);
     assertCopies(runs, 1);
@@ -44,19 +44,24 @@ class HostMemoryTest {
 
   @Test
   void givenFrequentSnapshots_whenAllRanksAreLost_thenTwoCopiesAndTorchrunsResult() {
-    var runs = large().withoutSpares().flags(EVERY_FOURTH);
-    runs.environment("PYTHON_EXEC", Torch.current());
+    var runs = large(muster).withoutSpares().flags(EVERY_FOURTH);
+    assertResumesFromStripes(runs.environment("PYTHON_EXEC", Torch.current()));
+  }
+
+  /** Both ranks write the snapshot of step 4, from which training resumes. */
+  static void assertResumesFromStripes(FrameworkRuns runs) {
     runs.environment("PYTHONPATH", Path.of("../python").toAbsolutePath().normalize().toString());
     var result = runs.assertSameAsTorchrun(runs.elastic("*@step=7"));
     assertThat(result.recoveries().getFirst().stepsRedone()).isLessThan(6);
     assertCopies(runs, 2);
+    assertThat(runs.lines("stripes.log")).containsExactly("4");
   }
 
   @Test
   void givenTightCgroup_whenSaving_thenTheSpareAndTheSecondCopyAreGivenUp() throws IOException {
     var cgroup = newCgroup();
     muster.startThrough("sh", "-c", "echo $$ >\"$0\" && exec \"$@\"", cgroup + "/cgroup.procs");
-    var runs = large().flags(EVERY_FOURTH).environment("HOLD", "1");
+    var runs = large(muster).flags(EVERY_FOURTH).environment("HOLD", "1");
     var run = runs.elastic();
     try {
       run.awaitStep(2);

@@ -222,7 +222,8 @@ public final class Rounds {
     boolean farOff = isFarOff(nextSave(marginSteps), fx.nowNs());
     if (farOff && saves.canAlsoAt(job.committedStep() + marginSteps)) {
       extra = true;
-      order(Math.max(1, marginSteps - 1), fx);
+      // A script's ranks pass the order on to each other only when they next compare replicas.
+      order(Math.max(1, (marginSteps - 1) * (saves.hasBudget() ? 3 : 2) / 2), fx);
     } else if (farOff && unsent) {
       begin(there, marginSteps, fx);
       orderAll(there, fx);

@@ -1,0 +1,134 @@
+"""Copies tensors into a snapshot: at once from host memory, and during the next step from a GPU."""
+
+from __future__ import annotations
+
+import sys
+import threading
+from collections.abc import Callable, Collection
+from typing import Any
+
+from .._tensors.tensors import TensorFile
+from .buffers import LARGE_BYTES_MIN, Buffer, Buffers
+from .staging import Staging, on_gpu
+from .stripes import Stripes
+
+
+class Writer:
+    """Of one process. All ranks call `share` and `write_stripe` after a commit, and the ranks that save call `write` in between.
+
+    copied: the state may change
+    """
+
+    def __init__(self, buffers: Buffers) -> None:
+        self._buffers = buffers
+        self._staging: Staging | None = Staging()  # None: CUDA cannot copy to the file
+        self._stripes: Stripes | None = None  # from the group's first large snapshot on
+        self._replicated: dict[Any, Any] | None = None  # while this step's stripes have yet to be assigned
+        self._thread: threading.Thread | None = None
+        self.copied = threading.Event()
+        self.copied.set()
+
+    def share(self, run: Any, replicas: Any, folder: str) -> None:
+        """Decides, alike on all ranks, whether a snapshot of this step is written in stripes."""
+        replicated, hosts = replicas.replicated(LARGE_BYTES_MIN), run.form.get("hostOf") or ()
+        if replicated is not None and len(set(hosts)) < len(hosts):
+            if not self._stripes:
+                self._stripes = Stripes(folder, run.form, replicas.barrier)
+                replicas.barrier()  # so that the first plan finds all ranks
+            self._replicated = replicated
+
+    def write(self, target: TensorFile | Buffer, found: dict[str, Any], run: Any, stages: bool) -> bool:
+        """Returns whether the copy is still under way. Then `in_background` must follow.
+
+        stages: the GPU may copy while it computes"""
+        assigned: Collection[str] = ()
+        if self._replicated and self._stripes and isinstance(target, Buffer):
+            replicated, self._replicated = self._replicated, None
+            assigned = self._stripes.assign(run.step, target, found, replicated)
+        if stages and self._begin_copy(target, found, run, assigned):
+            return True
+        if assigned and isinstance(target, Buffer):
+            target.write_only(found, found.keys() - assigned)
+            target.write_only(found, self.await_stripes())
+        else:
+            target.write(found)
+        return False
+
+    def write_stripe(self, run: Any) -> None:
+        stripes, replicated, self._replicated = self._stripes, self._replicated, None
+        stripe = stripes.receive(run.step) if stripes and replicated is not None else None
+        if not (stripes and stripe):
+            return
+
+        def resign(problem: Exception | None) -> None:
+            stripes.resign()
+            cause = problem or "the script has changed a tensor during the copy"
+            print(f"rank {run.rank} leaves its part of the snapshots to the other ranks: {cause}", file=sys.stderr, flush=True)
+
+        try:
+            buffer, found = stripe.open(self._buffers, replicated or {})
+            if on_gpu(found) and self._begin_copy(self.registered(buffer), found, run):
+                self.in_background(lambda: stripes.written(stripe), resign)
+            else:
+                buffer.write_only(found, found)
+                stripes.written(stripe)
+        except Exception as problem:  # noqa: BLE001 - the rank that saves waits for this one
+            resign(problem)
+
+    def await_stripes(self) -> list[str]:
+        """Until no other rank writes into this one's buffer. Returns the names of the tensors that they have left out."""
+        return self._stripes.await_writers() if self._stripes else []
+
+    def in_background(self, on_whole: Callable[[], None], on_failure: Callable[[Exception | None], None]) -> None:
+        """Awaits the copy on a thread of its own.
+
+        on_failure: gets no error if a tensor has changed meanwhile, or a stripe is missing"""
+        staging: Any = self._staging
+
+        def finish() -> None:
+            try:
+                try:
+                    is_whole = staging.finish()
+                finally:
+                    self.copied.set()
+                if not self.await_stripes() and is_whole:
+                    on_whole()
+                else:
+                    on_failure(None)
+            except Exception as problem:  # noqa: BLE001 - the step thread may wait for the outcome
+                on_failure(problem)
+
+        self.copied.clear()
+        self._thread = threading.Thread(target=finish, daemon=True, name="muster-snapshot")
+        self._thread.start()
+
+    def finish(self) -> None:
+        """The group has ended."""
+        if self._thread:
+            self._thread.join()
+        if self._stripes:
+            self._stripes.close()
+        self._stripes = self._replicated = None
+
+    def registered(self, buffer: Buffer) -> Buffer:
+        """With CUDA, if possible."""
+        try:
+            if self._staging:
+                buffer.register()
+        except RuntimeError as problem:
+            self._stop_staging(problem)
+        return buffer
+
+    def _begin_copy(self, target: TensorFile | Buffer, found: dict[str, Any], run: Any, without: Collection[str] = ()) -> bool:
+        try:
+            rooms = target.places(found) if self._staging else None
+            if self._staging and rooms:
+                self._staging.begin({name: each for name, each in found.items() if name not in without}, run.state.steady(), rooms)
+                return True
+        except RuntimeError as problem:
+            self._stop_staging(problem)
+        return False
+
+    def _stop_staging(self, problem: Exception) -> None:
+        self._staging = None
+        print(f"the GPU cannot copy snapshots while it computes, so steps wait for them: {problem}", file=sys.stderr, flush=True)
