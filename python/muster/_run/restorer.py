@@ -11,7 +11,8 @@ import torch
 
 from .._checks import digests
 from .._groups import replicas
-from .._groups.spread import distinct, fingerprint, gather
+from .._groups.reductions import differ
+from .._groups.spread import fingerprint, gather
 from .._state import initial_values, records, validation
 from .._state.hyperparameters import Hyperparameters, revision
 from .._state.loading import loads_in_place
@@ -90,8 +91,9 @@ class Restorer:
 
     def _equal_models(self) -> set[str]:
         """The names of large models that all ranks have loaded or seeded alike, and so need not be sent."""
-        marks = {(name, _fingerprint(model)) for name, model in self._run.state.models().items() if loads_in_place(model)}
-        return {name for name, mark in marks.intersection(*distinct(gather(sorted(marks)))) if mark}
+        models = self._run.state.models().items()
+        marks = {name: mark for name, model in models if loads_in_place(model) and (mark := _fingerprint(model))}
+        return set() if differ([fingerprint(marks)])[0] else set(marks)
 
     def _recall(self) -> list[Any]:
         """No rank holds the state any more: the source reads it for all."""
