@@ -2,6 +2,7 @@
 
 import os
 import types
+from pathlib import Path
 from unittest import mock
 
 import pytest
@@ -93,5 +94,20 @@ def test_the_stripe_of_a_rank_that_fails_halfway_is_written_again(tmp_path, dies
         if not dies:
             own.commit(2)
             assert rank or own.snapshots[1] == [20, 20, 20, 22, 22, 22, 20]
+            assert ("buffer0" in Path("/proc/self/maps").read_text()) == (rank != 1)
 
     assert ranks(3, work) == [0, 9 * dies, 0]
+
+
+def test_a_rank_that_dies_before_the_assignment_does_not_cost_the_reserved_buffer(tmp_path):
+    def work(rank):
+        own = Rank(tmp_path, rank, hosts=(0, 0))
+        own.commit(2)
+        if rank:
+            os._exit(9)
+        with pytest.raises(RuntimeError, match="peer|pipe"):
+            own.commit(3)
+        assert own.snapshots[1] == [30] * 7
+        own.saver.finish()
+
+    assert ranks(2, work) == [0, 9]

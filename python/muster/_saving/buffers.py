@@ -74,3 +74,7 @@ class Buffers:
         buffer = self._mapped[offset]
         buffer.layout, buffer.reserved, buffer.start = layout, reserved, buffer.lead + reserved["dataOffset"]
         return buffer, is_new
+
+    def unmap(self) -> None:
+        """A mapping keeps all of a file's memory after the agent has deleted it."""
+        self._mapped = {}

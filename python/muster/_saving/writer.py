@@ -24,6 +24,7 @@ class Writer:
         self._staging: Staging | None = Staging()  # None: CUDA cannot copy to the file
         self._stripes: Stripes | None = None  # from the group's first large snapshot on
         self._replicated: dict[Any, Any] | None = None  # while this step's stripes have yet to be assigned
+        self._group_error: RuntimeError | None = None  # raised once the snapshot is handed over
         self._thread: threading.Thread | None = None
         self.copied = threading.Event()
         self.copied.set()
@@ -44,7 +45,10 @@ class Writer:
         assigned: Collection[str] = ()
         if self._replicated and self._stripes and isinstance(target, Buffer):
             replicated, self._replicated = self._replicated, None
-            assigned = self._stripes.assign(run.step, target, found, replicated)
+            try:
+                assigned = self._stripes.assign(run.step, target, found, replicated)
+            except RuntimeError as error:  # the buffer has given up its former snapshot; other ranks can only write the same bytes
+                self._group_error, stages = error, False
         if stages and self._begin_copy(target, found, run, assigned):
             return True
         if assigned and isinstance(target, Buffer):
@@ -55,6 +59,11 @@ class Writer:
         return False
 
     def write_stripe(self, run: Any) -> None:
+        if self._group_error:
+            try:
+                raise self._group_error
+            finally:
+                self._group_error = None  # its traceback would keep the group alive
         stripes, replicated, self._replicated = self._stripes, self._replicated, None
         stripe = stripes.receive(run.step) if stripes and replicated is not None else None
         if not (stripes and stripe):
@@ -62,6 +71,7 @@ class Writer:
 
         def resign(problem: Exception | None) -> None:
             stripes.resign()
+            self._buffers.unmap()
             cause = problem or "the script has changed a tensor during the copy"
             print(f"rank {run.rank} leaves its part of the snapshots to the other ranks: {cause}", file=sys.stderr, flush=True)
 
@@ -108,7 +118,7 @@ class Writer:
             self._thread.join()
         if self._stripes:
             self._stripes.close()
-        self._stripes = self._replicated = None
+        self._stripes = self._replicated = self._group_error = None
 
     def registered(self, buffer: Buffer) -> Buffer:
         """With CUDA, if possible."""
