@@ -5,7 +5,7 @@ import weakref
 from collections.abc import Iterator
 
 import pytest
-from muster._tensors.garbage_collection import RARER, while_importing, while_loading
+from muster._tensors.garbage_collection import RARER, begin_loading, keep, while_importing, while_loading
 
 
 @pytest.fixture(autouse=True)
@@ -20,6 +20,15 @@ def test_full_collections_are_rare_only_while_loading() -> None:
     with while_loading():
         assert gc.get_threshold() == (young, middle, old * RARER)
     assert gc.get_threshold() == (young, middle, old)
+
+
+def test_training_gets_the_usual_thresholds_back() -> None:
+    before = gc.get_threshold()
+    begin_loading()
+    assert gc.get_threshold()[2] == before[2] * RARER
+    keep()
+    gc.unfreeze()
+    assert gc.get_threshold() == before
 
 
 def test_garbage_of_an_import_is_collected_later_and_frozen_objects_stay_so() -> None:

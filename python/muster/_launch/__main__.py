@@ -7,6 +7,7 @@ import sys
 
 from .._agent import script
 from .._restart.fallback import FALLBACK
+from .._tensors import garbage_collection
 from .program import Program, report
 from .session import Session
 
@@ -15,10 +16,13 @@ def main() -> None:
     try:
         with FALLBACK.guarding() if script.in_groups() else contextlib.nullcontext():
             program = Program(sys.argv[1:])
-            if script.in_groups() and not program.calls_elastic():
-                Session().run(program)
-            else:
+            if not script.in_groups():
                 program.run()
+            elif program.calls_elastic():
+                garbage_collection.begin_loading()
+                program.run()
+            else:
+                Session().run(program)
     except Exception as error:  # noqa: BLE001 - of the script
         report(error)
         sys.exit(1)

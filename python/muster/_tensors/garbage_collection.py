@@ -9,6 +9,8 @@ from collections.abc import Iterator
 
 RARER = 30
 
+_until_kept = contextlib.ExitStack()
+
 
 @contextlib.contextmanager
 def without_collector() -> Iterator[None]:
@@ -46,10 +48,16 @@ def while_loading() -> Iterator[None]:
             gc.set_threshold(young, middle, old)
 
 
+def begin_loading() -> None:
+    """As `while_loading`, until `keep`."""
+    _until_kept.enter_context(while_loading())
+
+
 def keep() -> None:
     """What is there now stays, PyTorch above all: a collection does not look at it any more, which would take
     140 ms of a processor whenever a group ends. The interpreter's last collection does, so that destructors run and
     nanobind reports no leaks."""
+    _until_kept.close()
     gc.collect(1)  # what has just become garbage
     gc.freeze()
     atexit.unregister(gc.unfreeze)
