@@ -12,12 +12,15 @@ import java.util.List;
 import java.util.Random;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.stream.Stream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
 
 /** Ranks that take parts of steps at the same time: each part goes to one of them, none is lost. */
+@Tag("slow")
+@Tag("gate")
 class SharedCounterTest {
   private static final long SEED = 4_711;
   private static final long START_STEP = (1L << 33) - 40; // steps need more than 32 bits

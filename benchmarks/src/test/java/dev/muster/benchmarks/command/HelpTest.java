@@ -7,11 +7,14 @@ import java.io.PrintWriter;
 import java.io.StringWriter;
 import java.util.List;
 import java.util.stream.Stream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
 
 /** The help of every command. The test is in this module because only it has all of them. */
+@Tag("slow")
+@Tag("gate")
 class HelpTest {
   static Stream<List<String>> commands() {
     return below(List.of());

@@ -21,10 +21,13 @@ import java.util.concurrent.CompletableFuture;
 import java.util.stream.LongStream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Two hosts of two ranks: what the agent of each sees of all, and who they name. */
+@Tag("slow")
+@Tag("gate")
 class HostFlightsTest {
   private static final Limits LIMITS =
       new Limits(Duration.ofMillis(20), Duration.ofMinutes(1), Duration.ofMinutes(1));

@@ -26,11 +26,14 @@ import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
 /** What keeps the links of a fleet from waiting for each other. */
 @Timeout(120)
+@Tag("slow")
+@Tag("gate")
 class FleetLinksTest {
   private final LinkFixture links = new LinkFixture();
   private final Authority authority = Authority.of(Secret.random());

@@ -4,11 +4,14 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import dev.muster.protocol.run.Recovery;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** Drills on the production cores of master and agents. */
+@Tag("slow")
+@Tag("gate")
 class DrillTest {
   private static final String SMALL =
       "horizon = 10m, fleet { nodes = 4, slots = 3 }, job { workers = 8, spares = 2, step = 100ms"

@@ -8,11 +8,14 @@ import dev.muster.simulator.drill.DrillRun;
 import dev.muster.simulator.drill.HostKind;
 import java.util.ArrayList;
 import java.util.List;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 
 /** Ranks that hold the same part of a state give it to one that takes the place of another. */
+@Tag("slow")
+@Tag("gate")
 class MeshDrillTest {
   private static final String DRILL =
       """
