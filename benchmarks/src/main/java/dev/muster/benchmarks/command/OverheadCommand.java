@@ -23,7 +23,7 @@ import picocli.CommandLine.Option;
       "",
       "Examples:",
       "  muster bench overhead",
-      "  muster bench overhead --workloads trainer --seconds 1200 --pairs 10"
+      "  muster bench overhead --workloads trainer --seconds 120 --pairs 10"
     })
 final class OverheadCommand extends TestbedCommand {
   @Option(
@@ -42,21 +42,21 @@ final class OverheadCommand extends TestbedCommand {
   @Option(
       names = "--seconds",
       paramLabel = "S",
-      description = "How long the two jobs of a workload take turns. Default: 180.")
-  private int seconds = 180;
+      description = "How long the two jobs of a pair take turns. Default: 45.")
+  private int seconds = 45;
 
   @Option(
       names = "--shared-seconds",
       paramLabel = "S",
       description =
           "How long they then train at the same time on the same cores, which compares CPU times"
-              + " with less noise. Default: 120.")
-  private int sharedSeconds = 120;
+              + " with less noise. Default: 30.")
+  private int sharedSeconds = 30;
 
   @Option(
       names = "--pairs",
       paramLabel = "N",
-      description = "Pairs of starts, for the time to the first step. Default: 4.")
+      description = "Pairs of jobs for each workload; each pair is one sample. Default: 4.")
   private int pairs = 4;
 
   @Option(

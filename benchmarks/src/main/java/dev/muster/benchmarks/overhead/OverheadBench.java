@@ -3,6 +3,7 @@ package dev.muster.benchmarks.overhead;
 import static dev.muster.benchmarks.harness.Figures.format;
 
 import dev.muster.benchmarks.overhead.OverheadReport.Pair;
+import dev.muster.benchmarks.overhead.OverheadReport.SharedCores;
 import dev.muster.protocol.Median;
 import java.io.IOException;
 import java.nio.file.Path;
@@ -17,7 +18,7 @@ import java.util.function.Consumer;
  * @param candidate Muster, or the baseline itself as a control
  * @param seconds how long the two jobs take turns
  * @param sharedSeconds how long they then train at the same time
- * @param pairs how often each is started
+ * @param pairs how often all this is repeated with new processes
  */
 public record OverheadBench(
     Testbed testbed,
@@ -28,73 +29,96 @@ public record OverheadBench(
     Consumer<String> out) {
   private static final double TURN_SECONDS = 0.5;
 
-  /** The kernel counts CPU time in ticks of 10 ms. */
+  /** The job that is behind has the cores to itself at the end of a round. */
   private static final double SHARED_ROUND_SECONDS = 2;
 
   /** The first steps allocate, rebuild DDP's buckets and are compared in full. */
-  private static final int WARM_UP_STEPS = 5;
+  private static final int WARM_UP_STEPS = 4;
 
   private static final double WARM_UP_SECONDS = 3;
+
+  /**
+   * What one pair of jobs gave.
+   *
+   * @param shared null if they did not train at the same time
+   * @param home the candidate's folder
+   */
+  private record Trial(
+      Pair start, List<Round> turns, SharedCores shared, boolean hasEqualWeights, Path home) {}
 
   /** Prints the figures as they come, and returns whether the final weights were equal. */
   public boolean measure(Workload workload) throws IOException, InterruptedException {
     out.accept("\n" + workload + ": " + workload.model.description());
     out.accept(OverheadReport.heading(candidate == Contender.MUSTER ? "Muster" : "control"));
     var report = new OverheadReport(workload);
-    var starts = new ArrayList<Pair>();
-    boolean equal;
-    Path home;
+    var trials = new ArrayList<Trial>();
+    var repeated = new ArrayList<Pair>();
+    for (int pair = 1; pair <= pairs; pair++) {
+      out.accept("pair " + pair);
+      var trial = pair % 2 == 1 ? baselineFirst(workload, report) : candidateFirst(workload);
+      trials.add(trial);
+      if (candidate == Contender.MUSTER) {
+        try (var again = testbed.startAgain(candidate, workload, trial.home())) {
+          repeated.add(new Pair(trial.start().baseline(), again.firstStep()));
+        }
+      }
+    }
+    out.accept("all pairs");
+    var turns = trials.stream().map(Trial::turns).toList();
+    report.steps(turns).forEach(out);
+    if (sharedSeconds > 0) {
+      report.sharedCores(trials.stream().map(Trial::shared).toList()).forEach(out);
+    }
+    var starts = trials.stream().map(Trial::start).toList();
+    out.accept(report.firstStep("first step of a new script, s", starts));
+    if (candidate == Contender.MUSTER) {
+      out.accept(report.firstStep("  of one that ran before", repeated));
+      OverheadReport.services(turns).forEach(out);
+    }
+    return trials.stream().allMatch(Trial::hasEqualWeights);
+  }
+
+  /** Only in this order can the candidate's memory be told from the host's. */
+  private Trial baselineFirst(Workload workload, OverheadReport report)
+      throws IOException, InterruptedException {
     try (var baseline = testbed.startBaseline(workload)) {
       double first = baseline.firstStep();
       try (var job = testbed.start(candidate, workload, baseline)) {
-        add(starts, new Pair(first, job.firstStep()));
-        home = job.folder();
-        double step = warmUp(baseline, job);
-        takeTurns(baseline, job, stepsIn(TURN_SECONDS, step), report);
-        if (sharedSeconds > 0) {
-          shareCores(baseline, job, stepsIn(SHARED_ROUND_SECONDS, step), report);
-        }
-        equal = baseline.weights().equals(job.weights());
-        out.accept("  weights after step " + job.step() + ": " + (equal ? "equal" : "DIFFER"));
+        var trial = compare(baseline, job, new Pair(first, job.firstStep()));
+        report.memory("peak host memory, GB", baseline.peak(), job.peak()).forEach(out);
         if (candidate == Contender.MUSTER) {
           out.accept("  " + SelfReport.snapshots(job));
           job.finish();
           report.memory("peak with the final save, GB", baseline.peak(), job.peak()).forEach(out);
           out.accept("  " + SelfReport.cost(job));
         }
+        return trial;
       }
     }
-    var repeated = new ArrayList<Pair>();
-    while (starts.size() < pairs) {
-      boolean isNewFirst = starts.size() % 2 == 1;
-      double before = firstStep(workload, isNewFirst, home);
-      double plain = firstStep(testbed.startBaseline(workload));
-      double after = firstStep(workload, !isNewFirst, home);
-      add(starts, new Pair(plain, isNewFirst ? before : after));
-      repeated.add(new Pair(plain, isNewFirst ? after : before));
-    }
-    out.accept(report.firstStep("first step of a new script, s", starts));
-    if (!repeated.isEmpty()) {
-      out.accept(report.firstStep("  of one that ran before", repeated));
-    }
-    return equal;
   }
 
-  private void add(List<Pair> starts, Pair start) {
-    starts.add(start);
-    out.accept(OverheadReport.single("start " + starts.size() + ", s", start));
+  private Trial candidateFirst(Workload workload) throws IOException, InterruptedException {
+    try (var job = testbed.start(candidate, workload)) {
+      double first = job.firstStep();
+      settle(job); // or its spare would slow the other's start
+      try (var baseline = testbed.startBaseline(workload)) {
+        var start = new Pair(baseline.firstStep(), first);
+        baseline.train(job.step() - baseline.step());
+        return compare(baseline, job, start);
+      }
+    }
   }
 
-  private double firstStep(Workload workload, boolean isNew, Path home)
+  private Trial compare(Job baseline, Job job, Pair start)
       throws IOException, InterruptedException {
-    return firstStep(
-        isNew ? testbed.start(candidate, workload) : testbed.startAgain(candidate, workload, home));
-  }
-
-  private static double firstStep(Job job) throws IOException, InterruptedException {
-    try (job) {
-      return job.firstStep();
-    }
+    out.accept(OverheadReport.single("first step, s", start));
+    double step = warmUp(baseline, job);
+    var turns = takeTurns(baseline, job, stepsIn(TURN_SECONDS, step));
+    var shared =
+        sharedSeconds > 0 ? shareCores(baseline, job, stepsIn(SHARED_ROUND_SECONDS, step)) : null;
+    boolean equal = baseline.weights().equals(job.weights());
+    out.accept("  weights after step " + job.step() + ": " + (equal ? "equal" : "DIFFER"));
+    return new Trial(start, turns, shared, equal, job.folder());
   }
 
   private static int stepsIn(double seconds, double step) {
@@ -102,25 +126,26 @@ public record OverheadBench(
   }
 
   /** The kernel alternates the jobs within milliseconds, so both see the same speed of a core. */
-  private void shareCores(Job baseline, Job job, int steps, OverheadReport report)
+  private SharedCores shareCores(Job baseline, Job job, int steps)
       throws IOException, InterruptedException {
     baseline.pin();
     job.pin();
-    var rounds = new ArrayList<Pair>();
-    var before = new Pair(baseline.cpu().all(), job.cpu().all());
+    var baselineBefore = baseline.cpu();
+    var before = job.cpu();
+    int rounds = 0;
     long beganNs = System.nanoTime();
-    while (rounds.size() < 2 || System.nanoTime() - beganNs < sharedSeconds * 1e9) {
-      boolean leads = rounds.size() % 2 == 0;
+    while (rounds % 2 == 1 || System.nanoTime() - beganNs < sharedSeconds * 1e9) {
+      boolean leads = rounds++ % 2 == 0;
       (leads ? job : baseline).trainBeside(leads ? baseline : job, steps);
-      var now = new Pair(baseline.cpu().all(), job.cpu().all());
-      rounds.add(now.millisSince(before, steps));
-      before = now;
     }
-    out.accept(report.sharedCores(rounds));
-    out.accept(format("  %d rounds of %d steps each", rounds.size(), steps));
+    var shared =
+        new SharedCores(
+            baseline.cpu().minus(baselineBefore), job.cpu().minus(before), rounds * steps);
+    out.accept(OverheadReport.single("CPU time on shared cores, ms", shared.millis()));
+    return shared;
   }
 
-  private void takeTurns(Job baseline, Job job, int steps, OverheadReport report)
+  private List<Round> takeTurns(Job baseline, Job job, int steps)
       throws IOException, InterruptedException {
     var turns = new Turns(baseline, job);
     out.accept(
@@ -131,30 +156,31 @@ public record OverheadBench(
     while (rounds.size() < 2 || turns.elapsedSeconds() < seconds) {
       rounds.add(turns.round(2, steps));
     }
-    report.steps(rounds).forEach(out);
-    report.memory("peak host memory, GB", baseline.peak(), job.peak()).forEach(out);
-    if (candidate == Contender.MUSTER) {
-      out.accept(OverheadReport.services("master + agent + command, % of a core", rounds));
-      out.accept(
-          OverheadReport.services("  in the second half", OverheadReport.secondHalf(rounds)));
-    }
+    out.accept(OverheadReport.stepsOfOnePair(rounds));
     out.accept(
         format("  %d rounds of %d steps each; %s", rounds.size(), 2 * steps, turns.disturbance()));
+    return rounds;
   }
 
   /** Returns the seconds of a step. */
   private double warmUp(Job baseline, Job job) throws IOException, InterruptedException {
     var steps = new ArrayList<Double>();
-    while (job.step() < WARM_UP_STEPS || steps.size() * Median.of(steps) < WARM_UP_SECONDS) {
+    do {
       steps.addAll(baseline.train(1));
       job.train(1);
-    }
+    } while (job.step() < WARM_UP_STEPS || steps.size() * Median.of(steps) < WARM_UP_SECONDS);
+    settle(job);
+    steps.addAll(baseline.train(job.step() - baseline.step()));
+    return Collections.min(steps);
+  }
+
+  /** Trains a step before and after each wait, which would otherwise look like a hang. */
+  private void settle(Job job) throws IOException, InterruptedException {
     for (int attempt = 0; attempt < 4; attempt++) {
-      boolean isReady = Testbed.settle(candidate, job);
       job.train(1);
-      steps.addAll(baseline.train(1));
-      if (isReady) {
-        return Collections.min(steps);
+      if (Testbed.settle(candidate, job)) {
+        job.train(1);
+        return;
       }
     }
     throw new IOException("it has no spare, or never gets idle; see " + job.folder());

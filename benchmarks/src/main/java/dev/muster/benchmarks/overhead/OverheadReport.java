@@ -15,11 +15,16 @@ final class OverheadReport {
   private static final double SERVICES_PERCENT = 1;
 
   /** One figure of both jobs. */
-  record Pair(double baseline, double candidate) {
-    /** Returns the milliseconds for each step, from two totals in seconds. */
-    Pair millisSince(Pair before, int steps) {
-      return new Pair(
-          1e3 * (baseline - before.baseline) / steps, 1e3 * (candidate - before.candidate) / steps);
+  record Pair(double baseline, double candidate) {}
+
+  /** The CPU time of two jobs that trained so many steps at the same time. */
+  record SharedCores(Cpu baseline, Cpu candidate, int steps) {
+    Pair millis() {
+      return new Pair(1e3 * baseline.all() / steps, 1e3 * candidate.all() / steps);
+    }
+
+    Pair millisWithoutServices() {
+      return new Pair(millis().baseline(), 1e3 * (candidate.all() - candidate.services()) / steps);
     }
   }
 
@@ -38,25 +43,38 @@ final class OverheadReport {
     return ROW.formatted("", "torchrun", candidate, "ratio [95 %]", "median", "limit");
   }
 
-  List<String> steps(List<Round> rounds) {
-    var charged =
-        rounds.stream()
-            .map(round -> perStep(round, round.baselineSeconds(), round.candidateSeconds()))
-            .toList();
+  /** It has no verdict, because its interval omits what differs between two starts of a job. */
+  static String stepsOfOnePair(List<Round> rounds) {
+    return row("mean step, ms", charged(rounds), NO_LIMIT);
+  }
+
+  /** Takes the rounds of each pair of jobs as one sample. */
+  List<String> steps(List<List<Round>> pairs) {
+    var rounds = sums(pairs);
     var medians = new Pair(medianMs(rounds, Round::baseline), medianMs(rounds, Round::candidate));
     return List.of(
-        row("mean step, ms", charged, stepLimit),
-        row("  in the second half", secondHalf(charged), NO_LIMIT),
+        row("mean step, ms", charged(rounds), stepLimit),
+        row("  in the second half", charged(secondHalves(pairs)), NO_LIMIT),
         row("  by the clock alone", perStep(rounds, Side::seconds), NO_LIMIT),
         single("median step, ms", medians),
         row("CPU time a step, ms", perStep(rounds, Side::cpuSeconds), NO_LIMIT));
   }
 
-  String sharedCores(List<Pair> millis) {
-    return row("CPU time on shared cores, ms", millis, stepLimit);
+  List<String> sharedCores(List<SharedCores> pairs) {
+    var all = pairs.stream().map(SharedCores::millis).toList();
+    var python = pairs.stream().map(SharedCores::millisWithoutServices).toList();
+    return List.of(
+        row("CPU time on shared cores, ms", all, stepLimit),
+        row("  without the JVMs", python, NO_LIMIT));
   }
 
-  static String services(String name, List<Round> rounds) {
+  static List<String> services(List<List<Round>> pairs) {
+    return List.of(
+        services("master + agent + command, % of a core", sums(pairs)),
+        services("  in the second half", secondHalves(pairs)));
+  }
+
+  private static String services(String name, List<Round> rounds) {
     var training =
         Ratio.of(
             rounds,
@@ -94,8 +112,18 @@ final class OverheadReport {
   }
 
   /** Shows whether a cost belongs to the start of a run, such as compiling in a JVM. */
-  static <T> List<T> secondHalf(List<T> rounds) {
-    return rounds.subList(rounds.size() / 2, rounds.size());
+  private static List<Round> secondHalves(List<List<Round>> pairs) {
+    return sums(pairs.stream().map(each -> each.subList(each.size() / 2, each.size())).toList());
+  }
+
+  private static List<Round> sums(List<List<Round>> pairs) {
+    return pairs.stream().map(rounds -> rounds.stream().reduce(Round::plus).orElseThrow()).toList();
+  }
+
+  private static List<Pair> charged(List<Round> rounds) {
+    return rounds.stream()
+        .map(round -> perStep(round, round.baselineSeconds(), round.candidateSeconds()))
+        .toList();
   }
 
   static String single(String name, Pair pair) {

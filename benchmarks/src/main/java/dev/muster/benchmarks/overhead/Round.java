@@ -36,6 +36,10 @@ record Round(Side baseline, Side candidate, int cores) {
     return Ratio.of(rounds, Round::candidateSeconds, Round::baselineSeconds);
   }
 
+  Round plus(Round other) {
+    return new Round(baseline.plus(other.baseline), candidate.plus(other.candidate), cores);
+  }
+
   double candidateSeconds() {
     return candidate.seconds() + movedSeconds();
   }

@@ -3,7 +3,9 @@ package dev.muster.benchmarks.overhead;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.muster.benchmarks.overhead.OverheadReport.Pair;
+import dev.muster.benchmarks.overhead.OverheadReport.SharedCores;
 import dev.muster.benchmarks.overhead.Round.Side;
+import java.util.Collections;
 import java.util.List;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
@@ -20,15 +22,15 @@ class OverheadReportTest {
   @Test
   void chargesWorkDuringTheOthersTurnToTheJobThatDidIt() {
     var round = new Round(side(1.125, Cpu.NONE), side(1, new Cpu(0.5, 0.45)), 2);
-    var rounds = List.of(round, round);
+    var rounds = List.of(List.of(round), List.of(round));
     assertThat(squeezed(new OverheadReport(Workload.TRAINER).steps(rounds)))
         .containsExactly(
             "mean step, ms 1000.00 1125.00 1.125 1.125 1.01: missed",
-            "in the second half 1000.00 1125.00 1.125",
+            "in the second half 1000.00 1125.00 1.125 1.125",
             "by the clock alone 1125.00 1000.00 0.889 0.889",
             "median step, ms 1125.00 1000.00 0.889",
             "CPU time a step, ms 2000.00 2250.00 1.125 1.125");
-    assertThat(OverheadReport.services("JVMs", rounds))
+    assertThat(OverheadReport.services(rounds).getFirst())
         .endsWith("0.000 in its turns, 20.000 between them; 1.0: missed");
   }
 
@@ -36,7 +38,8 @@ class OverheadReportTest {
   void smallTensorsHaveTheirOwnLimitAndOnlyForSteps() {
     var report = new OverheadReport(Workload.SMALL_LIGHTNING);
     var round = new Round(side(1, Cpu.NONE), side(1.02, Cpu.NONE), 2);
-    assertThat(report.steps(List.of(round, round)).getFirst()).endsWith("1.03: met");
+    assertThat(report.steps(List.of(List.of(round), List.of(round))).getFirst())
+        .endsWith("1.03: met");
     assertThat(report.firstStep("s", List.of(new Pair(10, 20)))).endsWith("2.000");
   }
 
@@ -44,9 +47,30 @@ class OverheadReportTest {
   void earlyCostCountsInTheMeanButNotInTheSecondHalf() {
     var rounds =
         Stream.of(2, 1).map(seconds -> new Round(side(1, Cpu.NONE), side(seconds, Cpu.NONE), 2));
-    var lines = squeezed(new OverheadReport(Workload.LOOP).steps(rounds.toList()));
+    var lines = squeezed(new OverheadReport(Workload.LOOP).steps(List.of(rounds.toList())));
     assertThat(lines.get(0)).startsWith("mean step, ms 1000.00 1500.00");
     assertThat(lines.get(1)).isEqualTo("in the second half 1000.00 1000.00 1.000");
+  }
+
+  @Test
+  void steadyRoundsDecideNothingIfStartsDifferOrThereIsOnlyOne() {
+    var report = new OverheadReport(Workload.LOOP);
+    var pairs =
+        Stream.of(1.0, 1.04)
+            .map(seconds -> new Round(side(1, Cpu.NONE), side(seconds, Cpu.NONE), 2))
+            .map(round -> Collections.nCopies(100, round))
+            .toList();
+    assertThat(report.steps(pairs).getFirst()).endsWith("undecided");
+    assertThat(report.steps(pairs.subList(0, 1)).getFirst()).endsWith("undecided");
+  }
+
+  @Test
+  void judgesSharedCoresWithTheJvms() {
+    var pair = new SharedCores(new Cpu(100, 0), new Cpu(102, 1.5), 100);
+    assertThat(squeezed(new OverheadReport(Workload.LOOP).sharedCores(List.of(pair, pair))))
+        .satisfiesExactly(
+            all -> assertThat(all).contains("1000.00 1020.00").endsWith("missed"),
+            python -> assertThat(python).contains("1000.00 1005.00").endsWith("1.005"));
   }
 
   @Test
