@@ -117,7 +117,6 @@ public final class Agent implements Core<AgentEvent> {
       }
       case AgentEvent.RoundKnown e -> {
         history.roundKnown(e.round());
-        pace.ofNamedRun();
         link.awaitRound(fx);
       }
       case AgentEvent.LinkUp _ -> linkUp(fx);

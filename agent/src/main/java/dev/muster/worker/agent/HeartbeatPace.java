@@ -15,7 +15,6 @@ final class HeartbeatPace {
   private static final int PER_LEASE_MIN = 10;
 
   private final boolean loopback;
-  private boolean named; // its link takes a late answer for the loss of a master
   private long generation;
   private long beats; // in that generation
 
@@ -23,15 +22,11 @@ final class HeartbeatPace {
     this.loopback = settings.door().startsWith("127.");
   }
 
-  void ofNamedRun() {
-    named = true;
-  }
-
   /** Counts a heartbeat, and returns the time until the next. */
   long nextNs(ToAgent.Welcome terms, LocalGroup group) {
     beats = group.active() && group.generation().number() == generation ? beats + 1 : 0;
     generation = group.generation().number();
-    boolean alone = loopback && !named && group.members().size() == group.worldSize();
+    boolean alone = loopback && group.members().size() == group.worldSize();
     boolean calm = alone && terms.job().worker().script() && beats >= CALM_AFTER_BEATS;
     long stretchedNs = STRETCH * terms.beatNs();
     return calm && stretchedNs <= terms.leaseNs() / PER_LEASE_MIN ? stretchedNs : terms.beatNs();

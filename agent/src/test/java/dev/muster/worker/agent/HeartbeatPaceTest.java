@@ -37,11 +37,8 @@ class HeartbeatPaceTest {
   }
 
   @Test
-  void givenOtherHostsOrShortLeaseOrNamedRun_whenItsGroupLasts_thenAllAreSent() {
+  void givenOtherHostsOrShortLease_whenItsGroupLasts_thenAllAreSent() {
     assertThat(beatsInOneMinute(at("192.0.2.1:1"), 1, LEASE_NS)).isEqualTo(120);
     assertThat(beatsInOneMinute(at("127.0.0.1:1"), 1, LEASE_NS / 2)).isEqualTo(120);
-    var named = at("127.0.0.1:1");
-    named.ofNamedRun();
-    assertThat(beatsInOneMinute(named, 1, LEASE_NS)).isEqualTo(120);
   }
 }

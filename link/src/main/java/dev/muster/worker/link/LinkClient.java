@@ -104,6 +104,8 @@ public final class LinkClient implements Transport {
     synchronized (lock) {
       registered |= message instanceof ToMaster.Register;
       if (current != null && registered && to.equals(PeerId.MASTER)) {
+        current.answered &=
+            !(message instanceof ToMaster.Beat || message instanceof ToMaster.Register);
         current.link.send(message);
       }
     }
@@ -246,6 +248,7 @@ public final class LinkClient implements Transport {
     private boolean mayStandBy; // its master has offered that since the registration
     private volatile String successor = ""; // named on a standby link since this one was heard
     private boolean leads; // it has given orders
+    private boolean answered; // the last heartbeat, so it has no reason to speak
     private volatile long heardNs = System.nanoTime();
     private volatile int questions; // about its host, since the master was heard
 
@@ -294,6 +297,9 @@ public final class LinkClient implements Transport {
         var left = limits.doubt().minusNanos(System.nanoTime() - heardNs);
         if (left.isPositive()) {
           doubtLater(of, left);
+        } else if (answered) {
+          heardNs = System.nanoTime();
+          doubtLater(of, limits.doubt());
         } else if (link.proved() && standby.ready() > 0) {
           doubtLater(of, limits.doubt());
           followSuccessor();
@@ -343,6 +349,7 @@ public final class LinkClient implements Transport {
           }
         } else if (message instanceof ToAgent order) {
           leads = true;
+          answered |= order instanceof ToAgent.Lease;
           handler.received(order);
         } else {
           from.close("not a command from the master: actual=" + message.getClass().getSimpleName());

@@ -174,6 +174,30 @@ class LinkTest {
   }
 
   @Test
+  void givenAnAnsweredHeartbeat_whenTheMasterIsSilent_thenTheAgentStaysUntilItMissesAnAnswer()
+      throws Exception {
+    links.bind(0, LinkFixture.LIMITS);
+    var doubting =
+        new LinkLimits(
+            Duration.ofSeconds(20), Duration.ofSeconds(60), Duration.ofMillis(400), 64, 1 << 20, 8);
+    var agent = links.agent("n0", doubting);
+    expect(agent.told, "up");
+    agent.register(1);
+    expect(links.atMaster, "n0 Register");
+    links.server.send(PeerId.agent(agent.node), new ToAgent.Lease(1, Generation.NONE));
+    expect(agent.told, "Lease");
+
+    var unanswered = links.agent("n1", doubting); // it starts later, and has the same patience
+    expect(unanswered.told, "up");
+    expect(unanswered.told, "down");
+    expect(unanswered.told, "up");
+    assertThat(agent.told).isEmpty();
+
+    agent.client.send(PeerId.MASTER, new ToMaster.Beat(List.of()));
+    expect(agent.told, "down the master's host is reachable, but the master does not respond");
+  }
+
+  @Test
   void givenLinksThatBothEndsCloseAtOnce_whenTheServerCloses_thenItDoesSoCleanlyEveryTime()
       throws Exception {
     for (int i = 0; i < 20; i++) {
