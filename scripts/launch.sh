@@ -63,7 +63,8 @@ prepare_drills() {
 # As JavaCommand.SMALL, EARLY_JIT and QUIET, which say why.
 small="-XX:+UseSerialGC -Xms64m -XX:NewSize=8m -XX:+UnlockDiagnosticVMOptions -XX:ArchiveRelocationMode=0"
 small="$small -XX:-BytecodeVerificationRemote -Djdk.reflect.useNativeAccessorOnly=true"
-early_jit="-XX:TieredStopAtLevel=1 -XX:Tier3InvocationThreshold=32 -XX:Tier0InvokeNotifyFreqLog=5"
+thresholds="-XX:Tier3InvocationThreshold=32 -XX:Tier0InvokeNotifyFreqLog=5"
+early_jit="-XX:TieredStopAtLevel=1 $thresholds"
 small="$small -XX:+IgnoreUnrecognizedVMOptions -XX:AsyncDeflationInterval=60000 -XX:ServiceThreadCleanupInterval=60000"
 
 # Replaces this shell by the command.
@@ -92,7 +93,7 @@ launch() {
     prepare_drills
     exit 0 ;;
   master | agent) # lives long, small
-    tiers=
+    tiers=$thresholds
     [ "$1" = agent ] || tiers=$early_jit # agents encrypt: only the full compiler does that fast
     # shellcheck disable=SC2086
     set -- $small $tiers -Xmx256m -Dmuster.log.level=INFO @"$home/scripts/service.options" -cp "$classpath" dev.muster.cli.MusterCommand "$@" ;;

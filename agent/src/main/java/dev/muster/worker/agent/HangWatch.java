@@ -24,7 +24,7 @@ final class HangWatch {
 
   private static final long MIN_INTERVAL_NS = 20_000_000L;
   private static final long MAX_INTERVAL_NS = 200_000_000L;
-  private static final long SCRIPT_INTERVAL_NS = 1_000_000_000L;
+  private static final long SCRIPT_INTERVAL_NS = 2_000_000_000L;
   private static final int WARM_UP_FACTOR = 5;
 
   private final MasterLink link;
@@ -63,7 +63,7 @@ final class HangWatch {
 
   long intervalNs() {
     long floorNs = job.hang().floorNs();
-    return job.worker().script() && floorNs >= 60 * SCRIPT_INTERVAL_NS
+    return job.worker().script() && floorNs >= 30 * SCRIPT_INTERVAL_NS
         ? SCRIPT_INTERVAL_NS
         : Math.clamp(floorNs / 20, MIN_INTERVAL_NS, MAX_INTERVAL_NS);
   }

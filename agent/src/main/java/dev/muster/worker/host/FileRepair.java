@@ -25,6 +25,11 @@ final class FileRepair implements AutoCloseable {
   private static final long EVERY_MS = 1_000;
   private static final int CHECKS_PER_COPY = 10;
 
+  /** Shared memory is checked every time. Folders cost more, and their repair can wait. */
+  private static final int CALM_AFTER_TICKS = 30;
+
+  private static final int CALM_TICKS_PER_CHECK = 5;
+
   /** A master that uses the same run folder goes first: it also recognizes a rename. */
   private static final int CHECKS_LEFT_TO_MASTER = 6;
 
@@ -37,6 +42,7 @@ final class FileRepair implements AutoCloseable {
       Executors.newSingleThreadScheduledExecutor(
           Thread.ofPlatform().daemon().name("agent-files").factory());
   private final FolderWatch watch = FolderWatch.inherited();
+  private long ticks;
   private long checks;
   private int checksWithoutFolder;
   private boolean hadLogs;
@@ -62,6 +68,10 @@ final class FileRepair implements AutoCloseable {
 
   private void check() {
     sharedMemory();
+    boolean calm = ++ticks > CALM_AFTER_TICKS && checksWithoutFolder == 0;
+    if (calm && ticks % CALM_TICKS_PER_CHECK != 0) {
+      return;
+    }
     try {
       if (runFolderChanged() || checksWithoutFolder > 0) {
         runFolder();

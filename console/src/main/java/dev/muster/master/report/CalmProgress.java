@@ -18,9 +18,14 @@ final class CalmProgress {
       changedNs = nowNs;
     }
     last = next;
-    boolean due = nowNs - changedNs < CALM_AFTER_NS || nowNs - writtenNs >= PAUSE_NS;
+    boolean due = !isCalm(nowNs) || nowNs - writtenNs >= PAUSE_NS;
     writtenNs = due ? nowNs : writtenNs;
     return due;
+  }
+
+  /** Returns whether only figures have changed for a while. */
+  boolean isCalm(long nowNs) {
+    return nowNs - changedNs >= CALM_AFTER_NS;
   }
 
   private boolean hasNews(Progress next) {

@@ -26,6 +26,7 @@ public final class RunFolderOutlet implements RunReport.Outlet {
   private static final long SETTLE_NS = 300_000_000L;
 
   private static final long REMEMBER_NS = 1_000_000_000L;
+  private static final long CALM_REMEMBER_NS = 10 * REMEMBER_NS;
   private static final long LARGE_BYTES = 1 << 16;
   private static final long PAUSE_NS = 900_000_000L; // between two that are large
 
@@ -88,7 +89,8 @@ public final class RunFolderOutlet implements RunReport.Outlet {
       report(text);
     }
     missingSinceNs = null;
-    if (!missing.isEmpty() || nowNs - rememberedNs >= REMEMBER_NS) {
+    long everyNs = calm != null && calm.isCalm(nowNs) ? CALM_REMEMBER_NS : REMEMBER_NS;
+    if (!missing.isEmpty() || nowNs - rememberedNs >= everyNs) {
       rememberedNs = nowNs;
       repair.remember();
     }
