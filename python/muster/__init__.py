@@ -15,10 +15,11 @@
     muster.elastic(train)
 """
 
-from ._tensors.garbage_collection import while_importing as _while_importing
+from ._tensors import garbage_collection as _collector
 
-with _while_importing():
+with _collector.while_importing():
     from . import _aliases, checkpoint, deepspeed, optim
+    from ._agent.script import is_worker as _is_worker
     from ._data.dataset import Samples
     from ._state.perrank import PerRank
     from ._state.plain import PlainState
@@ -31,3 +32,4 @@ with _while_importing():
 __all__ = ["GroupEnded", "Part", "PerRank", "PlainState", "Run", "Samples", "checkpoint", "deepspeed", "elastic", "optim", "stateless", "step", "training_loop"]
 
 _aliases.install()
+_collector.begin_loading(_is_worker)

@@ -24,7 +24,11 @@ def test_full_collections_are_rare_only_while_loading() -> None:
 
 def test_training_gets_the_usual_thresholds_back() -> None:
     before = gc.get_threshold()
-    begin_loading()
+    begin_loading(lambda: False)
+    with while_importing():
+        begin_loading(lambda: pytest.fail("the preload parent must not ask"))
+    assert gc.get_threshold() == before
+    begin_loading(lambda: True)
     assert gc.get_threshold()[2] == before[2] * RARER
     keep()
     gc.unfreeze()

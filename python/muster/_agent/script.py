@@ -107,6 +107,11 @@ def in_groups() -> bool:
     return "MUSTER_SOCKET" in os.environ and not started_by_muster()
 
 
+def is_worker() -> bool:
+    """As `in_groups`, but not in a child process, which inherits the variables."""
+    return in_groups() and os.getsid(0) == os.getpid()
+
+
 def connected() -> Any:
     global _script
     _script = _script or Script()

@@ -16,13 +16,11 @@ def main() -> None:
     try:
         with FALLBACK.guarding() if script.in_groups() else contextlib.nullcontext():
             program = Program(sys.argv[1:])
-            if not script.in_groups():
-                program.run()
-            elif program.calls_elastic():
-                garbage_collection.begin_loading()
-                program.run()
-            else:
+            if script.in_groups() and not program.calls_elastic():
+                garbage_collection.end_loading()  # the prelude has its own
                 Session().run(program)
+            else:
+                program.run()
     except Exception as error:  # noqa: BLE001 - of the script
         report(error)
         sys.exit(1)

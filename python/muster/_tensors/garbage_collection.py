@@ -5,11 +5,11 @@ from __future__ import annotations
 import atexit
 import contextlib
 import gc
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 
 RARER = 30
 
-_until_kept = contextlib.ExitStack()
+_loading = contextlib.ExitStack()
 
 
 @contextlib.contextmanager
@@ -48,16 +48,22 @@ def while_loading() -> Iterator[None]:
             gc.set_threshold(young, middle, old)
 
 
-def begin_loading() -> None:
-    """As `while_loading`, until `keep`."""
-    _until_kept.enter_context(while_loading())
+def begin_loading(is_worker: Callable[[], bool]) -> None:
+    """As `while_loading`, until `keep`, which only a worker calls. The preload parent has no collector, and must not read a rank's
+    variables."""
+    if gc.isenabled() and is_worker():
+        _loading.enter_context(while_loading())
+
+
+def end_loading() -> None:
+    _loading.close()
 
 
 def keep() -> None:
     """What is there now stays, PyTorch above all: a collection does not look at it any more, which would take
     140 ms of a processor whenever a group ends. The interpreter's last collection does, so that destructors run and
     nanobind reports no leaks."""
-    _until_kept.close()
+    end_loading()
     gc.collect(1)  # what has just become garbage
     gc.freeze()
     atexit.unregister(gc.unfreeze)
