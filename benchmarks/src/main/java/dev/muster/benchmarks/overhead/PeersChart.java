@@ -133,9 +133,20 @@ final class PeersChart {
               result.hasEqualWeights() ? "" : ", other weights");
       var box = place(x, mark(result), LETTER * label.length(), taken);
       taken.add(box);
+      connect(x, y, box);
       add(
           "<text x='%.1f' y='%.1f' font-weight='bold' fill='%s'>%s</text>",
           box.left() + box.width() / 2, box.middle() + 4, colour, label);
+    }
+  }
+
+  /** Draws a dotted line to a label that found no room beside its point. */
+  private void connect(double x, double y, Box label) {
+    double distance = label.middle() - y;
+    if (Math.abs(distance) > 1.5 * LINE) {
+      add(
+          "<path d='M%.1f %.1fV%.1f' stroke='%s' stroke-dasharray='2'/>",
+          x, y, label.middle() - Math.copySign(LINE / 2.0, distance), INK);
     }
   }
 

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.within;
 
 import dev.muster.benchmarks.overhead.Round.Side;
 import java.io.StringReader;
+import java.util.Collections;
 import java.util.List;
 import javax.xml.xpath.XPathExpressionException;
 import javax.xml.xpath.XPathFactory;
@@ -50,6 +51,13 @@ class PeersChartTest {
             List.of(result(Contender.TORCHFT, 1.2, 6, true), result(Contender.NVRX, 1.2, 6, true)));
     assertThat(number(svg, "//*[.='torchft 6.0 s']/@y"))
         .isNotCloseTo(number(svg, "//*[.='NVRx 6.0 s']/@y"), within(13.0));
+  }
+
+  @Test
+  void onlyDistantLabelsAreConnectedToTheirPoints() {
+    var point = result(Contender.NVRX, 1.2, 6, true);
+    assertThat(PeersChart.svg(List.of(point))).doesNotContain("dasharray");
+    assertThat(PeersChart.svg(Collections.nCopies(8, point))).contains("dasharray");
   }
 
   @Test
