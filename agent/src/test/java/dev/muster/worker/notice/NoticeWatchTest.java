@@ -20,9 +20,12 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** The clouds' metadata services are a mock on loopback. */
+@Tag("slow")
+@Tag("gate")
 class NoticeWatchTest {
   private static final NodeId NODE = new NodeId("gpu7");
   private static final InstantSource NOON =

@@ -5,12 +5,15 @@ import static org.assertj.core.api.Assertions.assertThat;
 import dev.muster.cli.build.Releases;
 import java.nio.file.Path;
 import java.util.zip.ZipFile;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 
 /** The commands, keys, exit codes, beans, routes and metrics of each release are still there. */
+@Tag("slow")
+@Tag("gate")
 class ReleasedSurfaceTest {
   @ParameterizedTest
   @EnumSource(Surface.class)

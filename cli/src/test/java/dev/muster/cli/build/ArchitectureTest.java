@@ -28,11 +28,14 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Set;
 import java.util.stream.Stream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** What the modules may know of each other, and what a core may not touch. */
+@Tag("slow")
+@Tag("gate")
 class ArchitectureTest {
   private static final JavaClasses MUSTER =
       new ClassFileImporter()

@@ -9,11 +9,14 @@ import dev.muster.simulator.cluster.ClusterListener;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.stream.LongStream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
 
 /** The master's remedies for faults that end no process. */
+@Tag("slow")
+@Tag("gate")
 class SilentFaultsTest {
   private final List<String> topics = new ArrayList<>();
   private final List<Observation> anomalies = new ArrayList<>();

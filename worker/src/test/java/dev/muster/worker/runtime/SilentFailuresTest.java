@@ -28,12 +28,15 @@ import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Consumer;
 import java.util.stream.IntStream;
 import org.assertj.core.groups.Tuple;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** The checks in worker threads, with the test as their master. */
+@Tag("slow")
+@Tag("gate")
 class SilentFailuresTest {
   private static final int STEPS = 150;
   private static final Glitch NONE = (_, _) -> {};
