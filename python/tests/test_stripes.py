@@ -111,3 +111,19 @@ def test_a_rank_that_dies_before_the_assignment_does_not_cost_the_reserved_buffe
         own.saver.finish()
 
     assert ranks(2, work) == [0, 9]
+
+
+def test_a_failed_assignment_gives_no_snapshot_while_gpus_may_still_write_into_it(tmp_path):
+    def work(rank):
+        own = Rank(tmp_path, rank, hosts=(0, 0))
+        own.commit(2)
+        if rank:
+            os._exit(9)
+        mock.patch("muster._saving.saver.on_gpu", return_value=True).start()
+        mock.patch.object(Buffer, "register").start()
+        with pytest.raises(RuntimeError, match="peer|pipe"):
+            own.commit(3)
+        assert len(own.snapshots) == 1
+        own.saver.finish()
+
+    assert ranks(2, work) == [0, 9]

@@ -47,8 +47,10 @@ class Writer:
             replicated, self._replicated = self._replicated, None
             try:
                 assigned = self._stripes.assign(run.step, target, found, replicated)
-            except RuntimeError as error:  # the buffer has given up its former snapshot; other ranks can only write the same bytes
-                self._group_error, stages = error, False
+            except RuntimeError as error:
+                if stages:  # another rank's GPU may be copying its stripe while the script changes it
+                    raise
+                self._group_error = error  # the buffer has given up its former snapshot; other ranks can only write the same bytes
         if stages and self._begin_copy(target, found, run, assigned):
             return True
         if assigned and isinstance(target, Buffer):
