@@ -12,11 +12,12 @@ import torch
 from muster._checks import gradient_norms
 from muster._overhead import dict_versions
 from muster._overhead.budget import BOOKKEEPING, CHECKS, TRAINING, Budget, budget, charged
+from muster._overhead.identities import are_same
 from muster._state import rollback
 from muster._state.layers import LayerCache
 from muster._state.state import State
-from muster._walk import nodes
-from muster._walk.graph import Roots
+from muster._walk import copies, nodes
+from muster._walk.graph import Graph, Roots
 from muster._walk.ownership import PACKAGE
 from muster._walk.script_state import ScriptState
 from muster._walk.sweep import Sweep
@@ -70,6 +71,15 @@ def test_the_checks_continue_if_bookkeeping_alone_exceeds_the_budget():
     assert Simulated(0.01, 5).train(10_000)[CHECKS] == pytest.approx(0.002, rel=0.05)
 
 
+def test_the_thread_that_samples_the_steps_is_paid_from_the_budget():
+    job = Simulated(0.01, 0)
+    job.budget.sampler_ns = 60_000 * MS  # as a spare
+    for _ in range(10_000):
+        job.budget.sampler_ns += MS // 5
+        shares = job.train(1)
+    assert (shares[BOOKKEEPING], shares[CHECKS]) == pytest.approx((0.002, 0.003), rel=0.05)
+
+
 def test_a_pause_pays_for_no_check():
     job = Simulated(0.01, 0)
     job.train(10)
@@ -89,15 +99,16 @@ def stack(layers):
     return model, torch.optim.SGD(model.parameters(), 0.1)
 
 
-def lines_in_a_step(folder, layers):
+def lines_in_a_step(folder, model, in_tail=lambda model, step: None):
     """Of Muster's Python, with the walk and a tail."""
-    model, optimizer = stack(layers)
+    optimizer = torch.optim.SGD(model.parameters(), 0.1)
     agent = mock.MagicMock(folder=str(folder), welcome={}, checks={}, **{"over.return_value": False})
     form = {"rank": 0, "localRank": 0, "worldSize": 1, "generation": 1, "startStep": 0, "sourceRank": 0, "needState": []}
     run, script, lines = muster.Run(form, agent, mock.MagicMock()), ScriptState(), []
     script.attach(run, [optimizer])
     run.restore(model=model, optimizer=optimizer)
-    script.watch(lambda: Roots({"model": model}, [model], [optimizer], loop=__name__))
+    with mock.patch("muster._walk.graph.is_scripts", return_value=False):  # the other tests' modules are no part of the script
+        script.watch(lambda: Roots({"model": model}, [model], [optimizer], loop=__name__))
 
     def trace(frame, event, _):
         if not frame.f_code.co_filename.startswith(PACKAGE):
@@ -108,20 +119,97 @@ def lines_in_a_step(folder, layers):
     for step in range(6):
         sys.settrace(trace if step == 5 else None)
         run.begin_step()
-        model.train()(torch.ones(2)).sum().backward()
+        model.train()(torch.ones(2, 2)).sum().backward()
         optimizer.step()
         run.commit_step(tail=True)
+        in_tail(model, step)
     sys.settrace(None)
     run.leaves()
+    assert not script.has_failed
     assert agent.page.overhead.call_args.args[0] > agent.page.overhead.call_args_list[0].args[0] > 0
     return collections.Counter(lines)
 
 
-def test_a_step_runs_no_more_python_for_a_hundred_times_the_tensors(tmp_path, any_python, rare_checks):
-    with mock.patch("muster._walk.graph.is_scripts", return_value=False):  # the other tests' modules are no part of the script
-        few, many = lines_in_a_step(tmp_path, 3), lines_in_a_step(tmp_path, 300)
+@pytest.mark.parametrize("evaluated", [None, 2])
+@pytest.mark.parametrize("layer", [torch.nn.Linear(2, 2), torch.nn.BatchNorm1d(2)], ids=["linear", "batch norm"])
+def test_a_step_runs_no_more_python_for_a_hundred_times_the_tensors(tmp_path, any_python, rare_checks, layer, evaluated):
+    models = [torch.nn.Sequential(*map(copy.deepcopy, [layer] * count)) for count in (3, 300)]
+    with mock.patch("muster._overhead.identities.FEW", 1):  # both take the same branch
+        few, many = (lines_in_a_step(tmp_path, model, lambda model, step: model.train(step != evaluated)) for model in models)
     assert sum(few.values()) > 100
     assert sum((many - few).values()) < 30, (many - few).most_common(5)
+
+
+def test_a_list_of_losses_costs_few_lines_late_in_a_run(tmp_path, rare_checks):
+    def lines(length):
+        model = stack(1)[0]
+        model.losses = []
+        return sum(lines_in_a_step(tmp_path, model, lambda model, step: model.losses.extend([0.5] * (1 if step else length))).values())
+
+    assert lines(51_200) - lines(1024) < 10_000
+
+
+@pytest.mark.parametrize("length", [1023, 1024, 1025, 2048, 3000])
+def test_the_copy_of_a_growing_list_has_its_replaced_entries_and_large_tensors(length):
+    losses, copier, slot = [0.0] * (length - 3), copies.Copier({}), ("losses", "")
+    for at in (length - 4, 500, 0):
+        losses[at], losses[at - 70] = -0.0, torch.full((1 << 18,), float(at))
+        losses.append({"step": at})
+        copied = copier.copy({slot: nodes.Content(losses)})
+        raw, *large = copied.large[slot,]
+        assert repr(copies.values_of((slot,), raw, {}, large)) == repr([losses])
+        assert copied.entries == copies.Copier({}).copy({slot: nodes.Content(losses)}).entries
+
+
+@pytest.mark.parametrize("length", [1, 63, 64, 5000])
+def test_lists_are_the_same_only_with_the_very_same_entries(length):
+    entries = [[] for _ in range(length)]
+    assert are_same(entries, list(entries))
+    assert not any(are_same(entries, other) for other in ([[], *entries[1:]], [*entries[:-1], []], entries[:-1], [*entries, None]))
+
+
+def test_a_sweep_finds_each_change_of_a_layers_attributes(any_python):
+    draws, model = random.Random(0), stack(200)[0]
+    changes = (
+        lambda layer: setattr(layer, "in_features", 2.0),
+        lambda layer: setattr(layer, "calls", 1),
+        lambda layer: vars(layer).pop("out_features", None),
+        lambda layer: setattr(layer, "renamed", vars(layer).pop("out_features", None)),
+        lambda layer: model.train(not model.training),
+    )
+    found = {path: node for path, node in Graph(Roots({"model": model}, [model], loop=__name__)).nodes.items() if path.startswith("<m")}
+    sweep = Sweep(found)
+    for _ in range(100):
+        assert {path for path, _ in sweep.changes()} == {path for path, node in found.items() if node.changes(False)}
+        draws.choice(changes)(draws.choice(model))
+    assert len(sweep.changes()) > 50
+
+
+@pytest.mark.parametrize("seed", range(20))
+def test_buffers_are_put_back_whatever_became_of_them_in_earlier_steps(seed):
+    draws, layer = random.Random(seed), torch.nn.Module()
+
+    def drawn():
+        dtype = draws.choice([torch.float32, torch.float32, torch.int64, torch.bfloat16])
+        return torch.full(draws.choice([(), (0,), (1,), (3,), (2, 2)]), draws.randrange(1 << 40), dtype=dtype)
+
+    def values():
+        return [(id(each), each.dtype, each.tolist()) for each in layer.buffers()]
+
+    for number in range(30):
+        layer.register_buffer(f"b{number}", drawn() if number else None)
+    undo = rollback.Rollback([layer], [])
+    for _ in range(10):
+        draws.choice(list(layer.buffers())).data = drawn()
+        if draws.random() < 0.5:
+            setattr(layer, f"b{draws.randrange(30)}", drawn())
+        before = values()
+        undo.take()
+        for each in layer.buffers():
+            each.data.zero_()
+        draws.choice(list(layer.buffers())).resize_(7)
+        setattr(layer, f"b{draws.randrange(30)}", drawn())
+        assert undo.put_back() and values() == before
 
 
 class Plain:
@@ -137,6 +225,7 @@ CHANGES = (
     lambda each: each.update(c=object()),
     lambda each: each.setdefault("d", object()),
     lambda each: each.pop("a", None),
+    lambda each: each and each.update(renamed=each.popitem()[1]),
     lambda each: each.clear(),
     lambda each: each and isinstance(each, collections.OrderedDict) and each.move_to_end(next(iter(each))),
 )

@@ -7,6 +7,7 @@ import threading
 import time
 
 from .._data.samplelog import SampleLog
+from .._overhead.budget import budget
 from ..preload import muster_ending, muster_stack
 from .link import Link
 from .page import ControlPage, Phase
@@ -242,6 +243,7 @@ class Agent:
     def _watch(self):
         while True:
             pause = self._phases.look()
+            budget.sampler_ns = time.thread_time_ns()
             deadline = self.page.lease_deadline_ns()
             if deadline and time.monotonic_ns() > deadline:
                 fence("the lease ran out")

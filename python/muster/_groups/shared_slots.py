@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import ctypes
 import mmap
 import os
 import secrets
@@ -11,6 +12,7 @@ import torch
 import torch.distributed as dist
 
 ALIGNMENT = 64  # bytes
+MFD_CLOEXEC = 1
 
 
 class SharedSlots:
@@ -30,9 +32,9 @@ class SharedSlots:
         """While the peer calls `accept`; None, on both, if they cannot share memory."""
         slots, address, accepted = None, [0, 0, 0, 0], torch.zeros(1)
         with contextlib.ExitStack() as files:
-            with contextlib.suppress(OSError, AttributeError):  # some builds of Python lack memfd_create
+            with contextlib.suppress(OSError, AttributeError):  # glibc has memfd_create from 2.27 on
                 token = secrets.randbits(63)
-                descriptor = os.memfd_create(_name(token))
+                descriptor = _anonymous_file(_name(token))
                 files.callback(os.close, descriptor)
                 os.posix_fallocate(descriptor, 0, _file_bytes(slot_bytes))  # a write without room ends the process
                 slots, address = cls(descriptor, slot_bytes), [os.getpid(), descriptor, token, _network()]
@@ -53,6 +55,14 @@ class SharedSlots:
                     slots = cls(file.fileno(), slot_bytes)
         dist.send(torch.tensor([float(slots is not None)]), peer)
         return slots
+
+
+def _anonymous_file(name: str) -> int:
+    """Conda's builds of Python lack `os.memfd_create`."""
+    descriptor: int = ctypes.CDLL(None, use_errno=True).memfd_create(name.encode(), MFD_CLOEXEC)
+    if descriptor < 0:
+        raise OSError(ctypes.get_errno(), "memfd_create has failed")
+    return descriptor
 
 
 def _name(token: int) -> str:

@@ -29,11 +29,12 @@ class Budget:
     spent_ns: by account
     step_ns: the median of the recent steps, so that a pause or an evaluation pays for no checks
     trained_ns: advances by `step_ns` in each step
+    sampler_ns: the CPU time of the thread that samples the steps. It holds the interpreter meanwhile, so this counts as bookkeeping
     """
 
     def __init__(self, now_ns: Callable[[], int] = time.monotonic_ns) -> None:
         self.spent_ns = [0, 0, 0, 0]
-        self.step_ns = self.trained_ns = 0
+        self.step_ns = self.trained_ns = self.sampler_ns = self._charged_sampler_ns = 0
         self._now_ns, self._account, self._since_ns = now_ns, TRAINING, now_ns()
         self.restart(DEFAULT, is_sharded=False)
 
@@ -62,6 +63,9 @@ class Budget:
 
     def committed(self) -> None:
         self.switch(self._account)
+        sampled_ns = self.sampler_ns - self._charged_sampler_ns
+        self._charged_sampler_ns += sampled_ns
+        self.spent_ns[BOOKKEEPING] += sampled_ns if self._at_commit else 0
         before, self._at_commit = self._at_commit, (self._since_ns, self.spent_ns[BOOKKEEPING])
         if before:
             self._steps_ns.append(self._at_commit[0] - before[0])

@@ -87,7 +87,7 @@ def _names_in(code: Any) -> Iterator[str]:
 def _instances_have(owner: type, name: str) -> bool:
     """An attribute that is declared, or that a method assigns."""
     for base in owner.__mro__:
-        if name in vars(base).get("__annotations__", ()):
+        if name in _declared(base):
             return True
         for code in _methods(base):
             if name in code.co_consts and {"setattr", "__setattr__"} & set(code.co_names):
@@ -95,6 +95,14 @@ def _instances_have(owner: type, name: str) -> bool:
             if name in code.co_names and any(i.opname == "STORE_ATTR" and i.argval == name for i in dis.get_instructions(code)):
                 return True
     return False
+
+
+def _declared(owner: type) -> Any:
+    """From Python 3.14 on, annotations are evaluated on demand, and may name what only a type checker imports."""
+    if sys.version_info < (3, 14):
+        return vars(owner).get("__annotations__", ())
+    lazy = importlib.import_module("annotationlib")
+    return lazy.get_annotations(owner, format=lazy.Format.FORWARDREF)
 
 
 def _methods(owner: type) -> Iterator[CodeType]:

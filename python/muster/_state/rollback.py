@@ -21,9 +21,9 @@ from .._overhead.budget import CHECKS, budget, charged
 from .._tensors.memory import has_size
 from .._tensors.parts import DTensor, stored
 from .added_groups import truncate
+from .buffer_copies import BufferCopies, BufferGroups
 from .layers import LayerCache
 
-SMALL_BYTES = 1 << 20
 CHECKED_STEPS = 2
 CHECKSUM_SHARE = 0.3  # of the budget for checks
 SAMPLED = 16  # version counters that an ordinary step compares
@@ -42,6 +42,7 @@ class _Point:
             for each in optimizers
         ]
         self.buffers: list[tuple[dict[str, Any], dict[str, Any]]] = []
+        self.small_buffers = BufferCopies([], [])
         self.copies: list[tuple[torch.Tensor, torch.Tensor]] = []
         self.extra_states: list[tuple[torch.nn.Module, Any]] = []
 
@@ -54,7 +55,7 @@ class _Point:
         for buffers, before in self.buffers:
             for name, buffer in before.items():
                 buffers[name] = buffer
-        for tensor, before in self.copies:
+        for tensor, before in (*self.small_buffers.pairs(), *self.copies):
             if tensor.shape == before.shape:
                 tensor.copy_(before)
             else:
@@ -75,7 +76,7 @@ class _Point:
                     group[key] = group[key].copy_(value) if torch.is_tensor(group.get(key)) and torch.is_tensor(value) else value
 
     def drop_tensors(self) -> None:
-        self.buffers, self.copies, self.extra_states = [], [], []
+        self.buffers, self.small_buffers, self.copies, self.extra_states = [], BufferCopies([], []), [], []
 
 
 class Rollback:
@@ -83,7 +84,7 @@ class Rollback:
 
     def __init__(self, modules: list[torch.nn.Module], optimizers: list[torch.optim.Optimizer]) -> None:
         self._layers = list({layer: None for module in modules for layer in module.modules()})
-        self._cache = LayerCache(self._layers)
+        self._cache, self._buffers = LayerCache(self._layers), BufferGroups()
         self._extras = [layer for layer in self._layers if type(layer).get_extra_state is not torch.nn.Module.get_extra_state]
         self._optimizers = optimizers
         trained = {p: None for optimizer in optimizers for group in optimizer.param_groups for p in group["params"]}
@@ -108,8 +109,8 @@ class Rollback:
         """A step begins."""
         self._before_tail = None
         self.take_settings()  # frees the former copies first
-        buffers = [b for of in self._cache.buffers() for b in of.values() if b is not None]
-        large = [b for b in buffers if b.numel() * b.element_size() > SMALL_BYTES]
+        self._take_buffers()
+        large = self._buffers.large
         parameters = _stored(self._parameters) if self._has_shards else self._parameters
         self._watched = [*parameters, *map(stored, large)] if large else parameters
         before, self._versions = self._versions, _versions(self._watched)
@@ -133,11 +134,14 @@ class Rollback:
         """Only training modes and hyperparameters are put back until the next `take`."""
         self._point, self._forgotten = _Point(self._cache, self._optimizers), False
 
+    def _take_buffers(self) -> None:
+        by_layer = self._cache.buffers()
+        self._buffers.update(by_layer)
+        self._point.buffers, self._point.small_buffers = list(zip(by_layer, map(dict, by_layer))), self._buffers.copies()
+
     def _take_copies(self) -> None:
         point = self._point
-        point.buffers = [(of, dict(of)) for of in self._cache.buffers()]
-        small = [b for _, of in point.buffers for b in of.values() if b is not None and b.numel() * b.element_size() <= SMALL_BYTES]
-        point.copies = [(t, t.clone()) for t in small + [self._watched[i] for i in self.moving if i < len(self._watched)]]
+        point.copies = [(self._watched[i], self._watched[i].clone()) for i in self.moving if i < len(self._watched)]
         point.extra_states = [(layer, copy.deepcopy(layer.get_extra_state())) for layer in self._extras]
 
     @torch.no_grad()
@@ -154,6 +158,7 @@ class Rollback:
             return False
         self._versions, self._before_tail = versions, self._point
         self.take_settings()
+        self._take_buffers()
         self._take_copies()
         return True
 
@@ -247,7 +252,7 @@ class Rollback:
 
     def forget(self) -> None:
         """Nothing is put back until the next `take`."""
-        self._watched, self._forgotten = [], True
+        self._watched, self._buffers, self._forgotten = [], BufferGroups(), True
         self._point.drop_tensors()
 
 

@@ -3,6 +3,8 @@ ranks those of rank 0, so a new rank 0 must not take a survivor's."""
 
 from __future__ import annotations
 
+import itertools
+from operator import attrgetter, itemgetter
 from typing import Any
 
 import torch
@@ -11,6 +13,7 @@ from .._data.batch_norms import is_norm
 from .perrank import GUESSED_BYTES_MAX, Kind, Own
 
 NAME = "muster.running_statistics"
+BUFFERS = ("running_mean", "running_var")
 
 
 def as_own(layers: list[torch.nn.Module]) -> dict[str, Own]:
@@ -19,6 +22,15 @@ def as_own(layers: list[torch.nn.Module]) -> dict[str, Own]:
     statistics = _Statistics([layer for layer in norms if type(layer.running_mean) is torch.Tensor])
     size = sum(tensor.numel() * tensor.element_size() for tensor in statistics.tensors())
     return {NAME: Own(statistics, Kind.BOUND, _first, True, statistics)} if 0 < size <= GUESSED_BYTES_MAX else {}
+
+
+def tensors_of(layers: list[Any]) -> list[Any]:
+    """The mean and the variance of each. They are read several times in a step, and `Module.__getattr__` is slow."""
+    try:
+        pairs = list(map(itemgetter(*BUFFERS), map(attrgetter("_buffers"), layers)))
+    except (AttributeError, KeyError):
+        pairs = list(map(attrgetter(*BUFFERS), layers))
+    return list(itertools.chain.from_iterable(pairs))
 
 
 def _first(states: list[Any]) -> Any:
@@ -32,11 +44,14 @@ class _Statistics:
         self._layers = layers
 
     def tensors(self) -> list[torch.Tensor]:
-        return [tensor for layer in self._layers for tensor in (layer.running_mean, layer.running_var)]
+        return tensors_of(self._layers)
 
     def state_dict(self) -> torch.Tensor:
         tensors = self.tensors()
-        return torch.cat([tensor.to(tensors[0].device) for tensor in tensors])
+        try:
+            return torch.cat(tensors)
+        except RuntimeError:  # they are on several devices
+            return torch.cat([tensor.to(tensors[0].device) for tensor in tensors])
 
     @torch.no_grad()
     def load_state_dict(self, state: torch.Tensor) -> None:

@@ -16,11 +16,11 @@ import sys
 import types
 import zlib
 from collections.abc import Collection, Mapping
-from operator import is_
 from typing import Any, Dict, List, NamedTuple, Tuple
 
 import torch
 
+from .._overhead.identities import are_same
 from .._state import records
 from . import arrays
 from .nodes import UNCOPYABLE, Content, Gone
@@ -32,6 +32,7 @@ RECORD_BYTES_MAX = 2 << 20  # of all of them
 OBJECTS_MAX = 20_000  # in a small copy
 LARGE_BYTES_MAX, LARGE_OBJECTS_MAX = 32 << 20, 500_000  # in a large one, beside its arrays
 CHUNK = 64  # entries of a long list, which are pickled once
+BLOCK = 16 * CHUNK  # entries whose chunks are then kept as one
 LARGE = b"L"  # begins a fingerprint, and no pickle
 
 Slots = Tuple[Slot, ...]  # several if they share a new object
@@ -199,18 +200,19 @@ class _Writer(records._Pickler):
         return "array", len(self.arrays) - 1, type(array) is torch.nn.Parameter
 
     def _chunks(self, entries: list[Any]) -> tuple[Any, ...]:
-        """A list that grows in each step costs only its new entries."""
+        """Of a list that grows in each step, only the new entries are pickled."""
         copier, found = self._copier, []
         if len(entries) > LARGE_OBJECTS_MAX:
             raise pickle.PicklingError("it is too long")
-        for start in range(0, len(entries), CHUNK):
-            key, part = (id(entries), start), entries[start : start + CHUNK]
+        blocked = (len(entries) - 1) // BLOCK * BLOCK
+        for start in (*range(0, blocked, BLOCK), *range(blocked, len(entries), CHUNK)):
+            key, part = (id(entries), start), entries[start : start + (BLOCK if start < blocked else CHUNK)]
             chunk = copier.used.get(key) or copier.chunks.get(key)
-            if chunk is None or len(chunk.entries) != len(part) or not all(map(is_, chunk.entries, part)):
+            if chunk is None or not are_same(chunk.entries, part):
                 writer = _Writer(copier, VALUE_BYTES_MAX)
-                chunk = _Chunk(part, writer.dumps(part), writer.arrays)
-                self.count += writer.count // CHUNK
-            if len(part) == CHUNK:
+                chunk = _Chunk(part, writer.dumps(Content(part) if start < blocked else part), writer.arrays)
+                self.count += writer.count if start < blocked else writer.count // CHUNK
+            if len(part) >= CHUNK:
                 copier.used[key] = chunk
             found.append((chunk.pickled, len(self.arrays)))
             self.arrays += chunk.arrays

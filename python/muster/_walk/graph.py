@@ -268,7 +268,8 @@ class Graph:
         if issubclass(kind, torch.nn.Module):
             untracked |= OF_LAYERS - (set() if id(value) in self._layers else {"training", "_modules", "_parameters", "_buffers"})
             self._add_layer(path, value, values)
-        self._add_attributes(path, values, lambda key: key not in untracked).assigned = self._assigned
+        node = self._add_attributes(path, values, lambda key: key not in untracked)
+        node.assigned, node.fixed = self._assigned, OF_LAYERS if id(value) in self._layers else ()
         given = [key for key in sorted(foreign & values.keys()) if key not in ignored and _is_given(values[key])]
         self._waiting += [(f"{path}.{key}", values[key], None) for key in given]
 

@@ -29,10 +29,12 @@ class Node:
     """How a sweep learns that it has changed; with none of these, it is asked each time.
 
     watched: a container whose references change whenever the node does
+    fixed: keys that this container always has, and whose values do not count
     is_quiet: it is usually data, and so is asked in turn with the like of it, or when `versioned` or `sized` shows a change
     """
 
     watched: Any = None
+    fixed: Collection[str] = ()
     is_quiet = False
     versioned: Any = None  # a tensor
     sized: Any = None  # a container

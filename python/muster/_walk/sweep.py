@@ -7,16 +7,19 @@ rest, which are compared with the former list. Of the *quiet* ones, each sweep c
 from __future__ import annotations
 
 import gc
+import itertools
 from collections.abc import Mapping
-from operator import attrgetter, is_
+from operator import attrgetter
 from typing import Any, Tuple
 
 from .._overhead.dict_versions import DictVersions, has_version
-from .nodes import Node
+from .._overhead.identities import are_same
+from .nodes import Gone, Node
 
 Slot = Tuple[str, Any]  # a node's path, and a key
 
 QUIET_ASKED = 32  # in each sweep
+LISTED_MAX = 1024  # entries; a list that has outgrown its baseline answers at once
 
 
 class Sweep:
@@ -56,15 +59,16 @@ class Sweep:
             self._warm.update(dict.fromkeys([*self._groups[0].take_moved(), *self._groups[1].take_moved(deep, everywhere)]))
         for path, before in self._warm.items():
             node = self._nodes[path]
-            now = None if node.watched is None else gc.get_referents(node.watched)
-            if now is None or before is None or not _are_same(now, before):
+            is_asked = node.watched is None or (type(node.watched) is list and len(node.watched) > LISTED_MAX)
+            now = None if is_asked else _references(node)
+            if now is None or before is None or not are_same(now, before):
                 self._warm[path], self._changes[path] = now, node.changes(deep)
         return {(path, key): value for path, changes in self._changes.items() if changes for key, value in changes.items()}
 
 
 class _Cold:
     def __init__(self, nodes: Mapping[str, Node]) -> None:
-        self._nodes = {path: (node.watched, gc.get_referents(node.watched)) for path, node in nodes.items()}
+        self._nodes = {path: (node, _references(node)) for path, node in nodes.items()}
         self._versioned = [path for path, node in nodes.items() if has_version(node.watched)]
         self._versions = DictVersions([nodes[path].watched for path in self._versioned])
         self._listed = [path for path, node in nodes.items() if not has_version(node.watched)]
@@ -72,22 +76,32 @@ class _Cold:
 
     def _note(self) -> None:
         self._listed = [path for path in self._listed if path in self._nodes]
-        watched = [self._nodes[path][0] for path in self._listed]
-        self._empty, self._filled = [each for each in watched if not len(each)], list(filter(len, watched))
-        self._references = gc.get_referents(*self._filled)
-        self._sizes = list(map(len, self._filled))  # an entry that moves to the next container leaves the references as they were
+        nodes = [self._nodes[path][0] for path in self._listed]
+        self._watched = [node.watched for node in nodes]
+        self._sizes = list(map(len, self._watched))  # an entry that moves to the next container leaves the references as they were
+        whole = [node.watched for node in nodes if len(node.watched) and not node.fixed]
+        self._dicts = [each for each in whole if issubclass(type(each), dict)]
+        self._others = [each for each in whole if type(each) is not dict]
+        entries = [(node.watched, key) for node in nodes if node.fixed for key in list(node.watched) if key not in node.fixed]
+        self._holders, self._keys = [each for each, _ in entries], [key for _, key in entries]
+        self._references = self._listed_references()
+
+    def _listed_references(self) -> list[Any]:
+        references = gc.get_referents(*self._others)
+        references += itertools.chain.from_iterable([*map(dict.keys, self._dicts), *map(dict.values, self._dicts)])
+        references += map(dict.get, self._holders, self._keys, itertools.repeat(Gone))
+        return references
 
     def take_moved(self) -> list[str]:
         moved = self._take([self._versioned[at] for at in self._versions.take_changed()])
-        is_resized = any(map(len, self._empty)) or list(map(len, self._filled)) != self._sizes
-        if is_resized or not _are_same(gc.get_referents(*self._filled), self._references):
+        if list(map(len, self._watched)) != self._sizes or not are_same(self._listed_references(), self._references):
             moved += self._take(self._listed)
             self._note()
         return moved
 
     def _take(self, paths: list[str]) -> list[str]:
         nodes = self._nodes
-        moved = [path for path in paths if path in nodes and not _are_same(gc.get_referents(nodes[path][0]), nodes[path][1])]
+        moved = [path for path in paths if path in nodes and not are_same(_references(nodes[path][0]), nodes[path][1])]
         for path in moved:
             del nodes[path]
         return moved
@@ -121,5 +135,11 @@ class _Quiet:
         return list(moved)
 
 
-def _are_same(one: list[Any], other: list[Any]) -> bool:
-    return len(one) == len(other) and all(map(is_, one, other))
+def _references(node: Node) -> list[Any]:
+    """`get_referents` omits the keys of a dict if they are strings, and in Python 3.13.5 all values of an object's `vars`."""
+    watched = node.watched
+    if node.fixed:  # with these, one evaluation would make every layer warm
+        keys = list(itertools.filterfalse(node.fixed.__contains__, list(watched)))
+        return [*keys, *map(watched.get, keys)]
+    entries = [*dict.keys(watched), *dict.values(watched)] if issubclass(type(watched), dict) else []
+    return entries if type(watched) is dict else entries + gc.get_referents(watched)

@@ -6,6 +6,7 @@ from typing import Any
 
 import torch
 
+from ..._state.running_statistics import tensors_of
 from . import values
 
 
@@ -20,8 +21,7 @@ class Buffers:
         self._norms = [each for each in norms if counts and each.track_running_stats and not isinstance(each, torch.nn.SyncBatchNorm)]
 
     def _statistics(self) -> list[torch.Tensor]:
-        tensors = [tensor for layer in self._norms for tensor in (layer.running_mean, layer.running_var)]
-        return [tensor for tensor in tensors if type(tensor) is torch.Tensor]
+        return [tensor for tensor in tensors_of(self._norms) if type(tensor) is torch.Tensor]
 
     def state(self) -> dict[str, Any]:
         statistics = self._statistics()
