@@ -4,6 +4,7 @@ import collections
 import functools
 import itertools
 import random
+import sys
 import types
 
 import torch
@@ -83,6 +84,8 @@ class SlotsAndClass(Habit):
 class OwnGenerators(Habit):
     def __init__(self, model):
         self.python, self.torch, self.turns = random.Random(1), torch.Generator().manual_seed(1), itertools.cycle([0.5, 1.0, 1.5])
+        if sys.version_info >= (3, 14):  # which cannot copy the iterators of itertools
+            self.turns = iter([0.5, 1.0, 1.5] * 100)
 
     def forward(self, model, step, rank):
         return self.python.random() + float(torch.rand(1, generator=self.torch)) + next(self.turns)

@@ -161,6 +161,36 @@ def test_the_copy_of_a_growing_list_has_its_replaced_entries_and_large_tensors(l
         assert copied.entries == copies.Copier({}).copy({slot: nodes.Content(losses)}).entries
 
 
+@pytest.mark.parametrize("seed", range(5))
+def test_tensors_that_are_read_together_are_copied_as_each_alone(seed, monkeypatch):
+    monkeypatch.setattr(copies, "VALUE_BYTES_MAX", 1000)
+    draws, copier = random.Random(seed), copies.Copier({})
+
+    def drawn():
+        shape = draws.choice([(), (0,), (7,), (3, 5), (40, 50), (9000,)])
+        dtype = draws.choice([torch.float32, torch.bfloat16, torch.int64, torch.bool, torch.complex64])
+        tensor = torch.randint(99, shape, generator=torch.Generator().manual_seed(draws.randrange(99))).to(dtype)
+        return tensor.t() if draws.random() < 0.2 else tensor
+
+    tensors = [drawn() for _ in range(30)]
+    changes = (lambda each: each.data.zero_(), lambda each: each.fill_(1), lambda each: setattr(each, "data", drawn()), torch.Tensor.t_, id)
+    for _ in range(40):
+        draws.choice(changes)(draws.choice(tensors))
+        together = copier.copy({(str(at), ""): each.detach() for at, each in enumerate(tensors)})
+        for at, each in enumerate(tensors):
+            slots = ((str(at), ""),)
+            raw, *large = together.large.get(slots, [together.entries[slots]])
+            assert torch.equal(copies.values_of(slots, raw, {}, large)[0], each)
+            assert [together.entries[slots]] == list(copies.Copier({}).copy({("", "alone"): each.detach()}).entries.values())
+
+
+def test_beside_an_average_of_the_model_the_record_stays_small_and_has_the_ranks_own_values():
+    changes = {(f"average[{at}]", ""): torch.ones(4096) for at in range(300)}
+    copied = copies.Copier({}).copy({**changes, ("totals", ""): torch.ones(4000), ("weights.", "last"): [0.5] * 9000})
+    assert all(path.startswith("average") for ((path, _),) in copied.large)
+    assert sum(map(len, copied.entries.values())) < copies.RECORD_BYTES_MAX / 4
+
+
 @pytest.mark.parametrize("length", [1, 63, 64, 5000])
 def test_lists_are_the_same_only_with_the_very_same_entries(length):
     entries = [[] for _ in range(length)]

@@ -2,6 +2,7 @@
 the script's objects anew."""
 
 import contextlib
+import itertools
 import logging
 import os
 import random
@@ -15,7 +16,7 @@ import pytest
 import torch
 import torch.distributed as dist
 from muster._state.rankplan import LostError
-from muster._walk import arrays, late_changes
+from muster._walk import arrays, late_changes, nodes
 from muster._walk.graph import Graph, Roots
 from muster._walk.script_state import ScriptState
 from muster._walk.sweep import QUIET_ASKED, Sweep
@@ -350,6 +351,16 @@ def test_a_loop_restores_an_iterator_beyond_the_end_that_its_list_has_in_a_new_p
     assert (next(turns), next(turns)) == (1, 2)
     (restored,) = recorder([1]).loads(former.dumps([{"turns": turns}]), torch.device("cpu"))
     assert list(restored["turns"]) == [3]
+
+
+@pytest.mark.parametrize(("kind", "arguments"), [("count", ()), ("repeat", (1, 9)), ("cycle", ("ab",)), ("product", ("abc", "de"))])
+def test_an_iterator_that_python_cannot_copy_is_seen_to_move(kind, arguments):
+    iterator = getattr(itertools, kind)(*arguments)
+    for _ in range(5):
+        node = nodes.OpaqueIterator(iterator)
+        assert node.changes(False) == {}
+        next(iterator)
+        assert node.changes(False) == {"": nodes.UNCOPYABLE}
 
 
 def test_a_sweep_asks_few_of_many_samples_and_still_finds_each_change():

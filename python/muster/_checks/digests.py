@@ -51,7 +51,7 @@ def checksum(tensor: torch.Tensor) -> torch.Tensor | None:
 
 def _digest(tensor: torch.Tensor) -> Digest | None:
     size = size_of(tensor)
-    if size <= CRC_BYTES_MAX and tensor.device.type == "cpu" and tensor.data_ptr() and not tensor.is_quantized:
+    if size <= CRC_BYTES_MAX and tensor.is_cpu and tensor.data_ptr() and not tensor.is_quantized:
         dense = tensor if tensor.is_contiguous() else tensor.detach().contiguous()
         return zlib.crc32(ctypes.string_at(dense.data_ptr(), size))
     if tensor.is_cuda:

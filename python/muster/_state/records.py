@@ -56,11 +56,16 @@ class _Pickler(pickle.Pickler):
     def reducer_override(self, value: Any) -> Any:
         if type(value) not in (torch.Tensor, torch.nn.Parameter) or value.layout != torch.strided:
             return NotImplemented
-        raw = value if value.device.type == "cpu" else readback.read(value)
+        raw = value if value.is_cpu else readback.read(value)
         if not raw.is_contiguous() or raw.is_conj() or raw.is_neg() or raw.is_quantized:
             raw = as_bytes(raw)
         content = bytes((ctypes.c_char * size_of(raw)).from_address(raw.data_ptr())) if raw.numel() else b""
-        return _tensor, (content, str(value.dtype)[len("torch.") :], tuple(value.shape), value.is_cuda)
+        return _tensor, (content, *described(value))
+
+
+def described(tensor: torch.Tensor) -> tuple[str, tuple[int, ...], bool]:
+    """The arguments of `_tensor` that follow the content."""
+    return str(tensor.dtype)[len("torch.") :], tuple(tensor.shape), tensor.is_cuda
 
 
 def _tensor(content: bytes, dtype: str, shape: tuple[int, ...], on_gpu: bool) -> torch.Tensor:

@@ -37,8 +37,8 @@ class Defaults:
         if self._device.type == "cuda":
             own["cuda"] = bytes_of(torch.cuda.get_rng_state(self._device))
         if (slow, own) != self._states:
-            state = {name: _Call(pickle.loads, pickled) for name, pickled in slow.items()}
-            state.update({name: _Call(records._tensor, raw, "uint8", (len(raw),), False) for name, raw in own.items()})
+            state = {name: Call(pickle.loads, pickled) for name, pickled in slow.items()}
+            state.update({name: Call(records._tensor, raw, "uint8", (len(raw),), False) for name, raw in own.items()})
             self._states, self._pickled = (slow, own), pickle.dumps(state, protocol=4)
         return self._pickled
 
@@ -51,7 +51,7 @@ class Defaults:
             torch.cuda.set_rng_state(state["cuda"], self._device)
 
 
-class _Call:
+class Call:
     """Is unpickled as the result of this call."""
 
     def __init__(self, function: Any, *arguments: Any) -> None:
@@ -73,12 +73,12 @@ def slow_defaults() -> dict[str, bytes]:
     """The pickled states of the default generators of Python and NumPy. Reading one takes long and most steps draw from
     neither, so it is read only if the generator's memory has changed."""
     python: Any = random.getstate.__self__  # type: ignore[attr-defined]
-    states = {"python": _pickled("python", (_memory(python), python.gauss_next), random.getstate)}
+    states = {"python": _pickled("python", (memory_of(python), python.gauss_next), random.getstate)}
     numpy = sys.modules.get("numpy.random")
     if numpy:
         legacy = numpy.get_state.__self__
         bits = getattr(legacy, "_bit_generator", None)
-        memory = (_memory(legacy), _memory(bits)) if type(bits) is numpy.MT19937 else object()
+        memory = (memory_of(legacy), memory_of(bits)) if type(bits) is numpy.MT19937 else object()
         states["numpy"] = _pickled("numpy", memory, lambda: legacy.get_state(legacy=False))
     return states
 
@@ -89,7 +89,7 @@ def _pickled(name: str, memory: Any, read: Any) -> bytes:
     return _known[name][1]
 
 
-def _memory(value: Any) -> bytes:
+def memory_of(value: Any) -> bytes:
     """The fields of an object that is implemented in C, without its reference count."""
     return ctypes.string_at(id(value) + object.__basicsize__, type(value).__basicsize__ - object.__basicsize__)
 

@@ -20,7 +20,7 @@ def has_size(tensor: torch.Tensor | None) -> bool:
 
 def size_of(tensor: torch.Tensor) -> int:
     """In bytes."""
-    return int(tensor.numel() * tensor.element_size()) if has_size(tensor) else 0
+    return int(tensor.numel() * tensor.element_size()) if type(tensor) is torch.Tensor or has_size(tensor) else 0
 
 
 def is_same(one: torch.Tensor, other: torch.Tensor) -> bool:

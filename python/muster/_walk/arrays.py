@@ -44,13 +44,17 @@ def version_of(array: Any) -> int:
 
 
 def _is_quick(array: Any) -> bool:
-    return not torch.is_tensor(array) or (array.device.type == "cpu" and array.is_contiguous() and array.element_size() in FORMATS)
+    return not torch.is_tensor(array) or (array.is_cpu and array.is_contiguous() and array.element_size() in FORMATS)
+
+
+def sampling_stride(elements: int) -> int:
+    return 1 if elements <= WHOLE_ELEMENTS_MAX else elements // SAMPLES | 1
 
 
 def fingerprint(array: Any) -> int:
     """Of all elements of a small array, and of samples of a large one. It depends neither on the device nor on the layout."""
     count = array.numel() if torch.is_tensor(array) else array.size
-    stride = 1 if count <= WHOLE_ELEMENTS_MAX else count // SAMPLES | 1
+    stride = sampling_stride(count)
     if not torch.is_tensor(array):
         return zlib.crc32(array.flat[::stride].tobytes())
     if not count:

@@ -26,9 +26,10 @@ from . import arrays
 from .nodes import UNCOPYABLE, Content, Gone
 from .ownership import PLAIN, Owner, is_scripts, owner_of
 from .sweep import Slot
+from .tensor_batch import TensorBatch, layouts_of
 
 VALUE_BYTES_MAX = 512 << 10  # of a small copy
-RECORD_BYTES_MAX = 2 << 20  # of all of them
+RECORD_BYTES_MAX = 2 << 20  # of all tensors that change in place, and again of all other small copies
 OBJECTS_MAX = 20_000  # in a small copy
 LARGE_BYTES_MAX, LARGE_OBJECTS_MAX = 32 << 20, 500_000  # in a large one, beside its arrays
 CHUNK = 64  # entries of a long list, which are pickled once
@@ -68,28 +69,45 @@ class Copier:
         self.used: dict[tuple[int, int], _Chunk] = {}
         self._held: dict[Any, tuple[Any, Any, Any]] = {}  # large arrays: each with its stamp, and its value at that time
         self._hopeless: set[Slot] = set()  # trying again would take long
+        self._batch = TensorBatch([], 0, 0)
+        self._one_array = _Writer(self, 0).dumps(torch.zeros(1, device="cpu"))  # the pickle of any large tensor
 
     def copy(self, changes: Mapping[Slot, Any], reused: Mapping[Slots, bytes] | None = None, deep: bool = False) -> Copy:
         """reused: entries whose large copies are not made anew; if given, no array is held
         deep: old entries of long lists are pickled again"""
-        if not (changes or self._held or self.used):
+        if not (changes or self._held or self.used or self._batch.tensors):
             return Copy({}, {}, [])
         kept = {slots: entry for slots, entry in (reused or {}).items() if entry.startswith(LARGE) and slots[0] in changes}
-        skipped = {slot for slots in kept for slot in slots}
+        held: dict[Any, Any] = {}
+        found, room = Copy(kept, {}, []), RECORD_BYTES_MAX
+        self._copy_tensors(changes, found, held if reused is None else None)
+        skipped = {slot for slots in found.entries for slot in slots}
         self.chunks, self.used = {} if deep else self.used, {}
         pickled, uncopied = self._pickled({slot: value for slot, value in changes.items() if slot not in skipped})
-        found, room = Copy(kept, {}, uncopied), RECORD_BYTES_MAX
-        held: dict[Any, Any] = {}
+        found.uncopied.extend(uncopied)
         for slots, (raw, writer) in pickled.items():
             if writer and (writer.arrays or writer.count > OBJECTS_MAX or len(raw) > min(VALUE_BYTES_MAX, room)):
-                values = [self._hold(each, held) for each in writer.arrays] if reused is None else writer.arrays
-                found.large[slots] = [raw, *values]
-                raw = fingerprint(found.large[slots])
+                stamped = [(each, (arrays.version_of(each), arrays.fingerprint(each))) for each in writer.arrays]
+                found.large[slots] = [raw, *([self._hold(*each, held) for each in stamped] if reused is None else writer.arrays)]
+                raw = _fingerprint(raw, [stamp[1] for _, stamp in stamped])
             found.entries[slots] = raw
             room -= len(raw)
         self.used = {**self.chunks, **self.used} if reused is not None else self.used
         self._held = held if reused is None else self._held
         return found
+
+    def _copy_tensors(self, changes: Mapping[Slot, Any], found: Copy, held: dict[Any, Any] | None) -> None:
+        """Adds those of the baseline that have changed in place."""
+        slots = sorted(slot for slot, value in changes.items() if type(value) is torch.Tensor and slot[1] == "")
+        tensors = [changes[slot] for slot in slots]
+        if layouts_of(tensors) != self._batch.layouts:
+            self._batch = TensorBatch(tensors, VALUE_BYTES_MAX, RECORD_BYTES_MAX)
+        self._batch.read()
+        found.entries.update({(slots[at],): raw for at, raw in self._batch.pickles.items()})
+        for at, stamp in self._batch.stamps.items():
+            if (slots[at],) not in found.entries:
+                found.large[slots[at],] = [self._one_array, tensors[at] if held is None else self._hold(tensors[at], stamp, held)]
+                found.entries[slots[at],] = _fingerprint(self._one_array, [stamp[1]])
 
     def _pickled(self, changes: Mapping[Slot, Any]) -> tuple[dict[Slots, tuple[bytes, _Writer | None]], list[Slot]]:
         pickled: dict[Slots, tuple[bytes, _Writer | None]] = {}
@@ -121,16 +139,20 @@ class Copier:
             pickled[slots] = writer.dumps(tuple(changes[slot] for slot in slots)), writer
         return pickled, uncopied
 
-    def _hold(self, array: Any, held: dict[Any, Any]) -> Any:
+    def _hold(self, array: Any, stamp: tuple[int, int], held: dict[Any, Any]) -> Any:
         """An array is cloned only once it has been seen to change in place."""
         key = array.data_ptr() if torch.is_tensor(array) else array.ctypes.data, tuple(array.shape), array.dtype
-        stamp, before = (arrays.version_of(array), arrays.fingerprint(array)), self._held.get(key)
+        before = self._held.get(key)
         held[key] = array, stamp, array if before is None else before[2] if before[1] == stamp else arrays.clone(array)
         return held[key][2]
 
 
 def fingerprint(large: list[Any]) -> bytes:
-    return LARGE + b"%08x" % zlib.crc32(repr([arrays.fingerprint(each) for each in large[1:]]).encode(), zlib.crc32(large[0]))
+    return _fingerprint(large[0], [arrays.fingerprint(each) for each in large[1:]])
+
+
+def _fingerprint(raw: bytes, of_arrays: list[int]) -> bytes:
+    return LARGE + b"%08x" % zlib.crc32(repr(of_arrays).encode(), zlib.crc32(raw))
 
 
 class _Output(io.BytesIO):

@@ -251,7 +251,9 @@ def _shadow(value: Any, depth: int) -> Any:
     frame = value.gi_frame if kind is types.GeneratorType else None
     attributes = attributes_of(value)
     parts: Iterable[Any] = gc.get_referents(value) if attributes is None else list(attributes.values())
-    left = length_hint(value) if kind.__module__ == "builtins" else None
+    left: Any = length_hint(value) if kind.__module__ == "builtins" else None
+    if kind.__module__ == "itertools":  # Python 3.14 cannot copy these. Their position is a C field, or a tuple that they refill.
+        left = rng.memory_of(value), [list(map(id, each[:SAMPLES])) for each in parts if type(each) is tuple]
     return frame and frame.f_lasti, left, [_shadow(each, depth - 1) for each in parts]
 
 

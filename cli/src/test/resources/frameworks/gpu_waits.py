@@ -58,6 +58,7 @@ class Model(torch.nn.Module):
     def __init__(self):
         super().__init__()
         self.layers = torch.nn.Sequential(*(torch.nn.Linear(WIDTH, WIDTH) for _ in range(LAYERS)))
+        self.layers.extend(torch.nn.BatchNorm1d(WIDTH) for _ in range(10 * ("norms" in sys.argv)))
 
     def forward(self, x):
         waits.append(0)
@@ -73,11 +74,16 @@ def with_trainer(**sharding):
 
     class Steps(transformers.TrainerCallback):
         def on_step_end(self, args, state, control, **_):
+            for mean, weight in zip(average, model.parameters()):
+                mean.data.lerp_(weight.data, 0.1)
             probe.step(state.global_step)
 
     quiet = {"save_strategy": "no", "logging_strategy": "no", "report_to": "none"}
     arguments = transformers.TrainingArguments("out", max_steps=STEPS, **quiet, **sharding)
+    average = [weight.detach().to(arguments.device) for weight in model.parameters() if "average" in sys.argv]
     transformers.Trainer(model, arguments, train_dataset=[{"x": row} for row in rows], callbacks=[Steps()]).train()
+    for mean, weight in zip(average, model.parameters()):
+        weight.data.add_(mean)
 
 
 def with_lightning():

@@ -69,6 +69,13 @@ class GpuWaitsTest {
     assertAddedWaits(counting(layout), 0);
   }
 
+  @ParameterizedTest
+  @CsvSource({"average, 2", "norms, 3"})
+  void givenManyTensorsOfTheRanksOwn_whenAStepIsMade_thenEachRecordWaitsOnce(
+      String state, int added) {
+    assertAddedWaits(counting("trainer", state), added);
+  }
+
   @Test
   void givenTrainerOnTwoHosts_whenAStepIsMade_thenMusterAddsNoWait() {
     assertAddedWaits(onTwoHosts("trainer"), 0);

@@ -1,0 +1,77 @@
+"""Reads many tensors at once, such as a moving average of the weights. One by one, each would wait for the GPU."""
+
+from __future__ import annotations
+
+import ctypes
+import pickle
+import zlib
+from operator import attrgetter
+from typing import Any
+
+import torch
+
+from .._state import records
+from .._state.rng import Call
+from .._state.rollback import as_integers
+from .._tensors.memory import size_of
+from .arrays import sampling_stride
+
+CROWDED_SHARE = 1 / 8  # of the room, if not all fit into it. Most are then a copy of the model, which other ranks have too.
+
+
+def layouts_of(tensors: list[torch.Tensor]) -> Any:
+    """A batch is valid while these stay equal."""
+    return [list(map(read, tensors)) for read in (torch.Tensor.data_ptr, torch.Tensor.stride, attrgetter("shape", "dtype"))]
+
+
+class TensorBatch:
+    """All results are by the position of the tensor. It leaves out those that have no flat view.
+
+    tensor_bytes_max, room: for one tensor that is read whole, and for all of them; the smallest come first
+
+    pickles: of those
+    stamps: the versions and fingerprints of the others
+    """
+
+    def __init__(self, tensors: list[torch.Tensor], tensor_bytes_max: int, room: int) -> None:
+        self.tensors, self.layouts = tensors, layouts_of(tensors)
+        self.pickles: dict[int, bytes] = {}
+        self.stamps: dict[int, tuple[int, int]] = {}
+        self._whole: dict[int, tuple[Any, ...]] = {}  # with their arguments of `records._tensor`
+        self._views: dict[Any, dict[int, torch.Tensor]] = {}  # by device and type
+        self._sizes: dict[int, int] = {}
+        self._sampled: dict[int, torch.Tensor] = {}
+        self._seen: Any = None
+        if sum(size for size in map(size_of, tensors) if size <= tensor_bytes_max) > room:
+            room = int(room * CROWDED_SHARE)
+        for at, tensor in sorted(enumerate(tensors), key=lambda each: size_of(each[1])):
+            is_flat = tensor.is_contiguous() and tensor.numel() and not (tensor.is_complex() or tensor.is_neg() or tensor.is_inference())
+            view = as_integers(tensor.view(-1)) if is_flat else None
+            if view is None:
+                continue
+            if size_of(tensor) <= min(tensor_bytes_max, room):
+                room -= size_of(tensor)
+                self._whole[at] = records.described(tensor)
+            else:
+                self._sampled[at], view = tensor, view[:: sampling_stride(len(view))]
+            self._views.setdefault((view.device, view.dtype), {})[at], self._sizes[at] = view, size_of(view)
+
+    def read(self) -> None:
+        """Waits once for each device and element size."""
+        contents = [_content(torch.cat(list(views.values())).cpu()) for views in self._views.values()]
+        versions = dict(zip(self._sampled, map(attrgetter("_version"), self._sampled.values())))
+        if (contents, versions) == self._seen:
+            return
+        for views, content in zip(self._views.values(), contents):
+            end = 0
+            for at in views:
+                begin, end = end, end + self._sizes[at]
+                if at in self._whole:
+                    self.pickles[at] = pickle.dumps(Call(records._tensor, content[begin:end], *self._whole[at]), protocol=4)
+                else:
+                    self.stamps[at] = versions[at], zlib.crc32(content[begin:end])
+        self._seen = contents, versions
+
+
+def _content(tensor: torch.Tensor) -> bytes:
+    return ctypes.string_at(tensor.data_ptr(), size_of(tensor))
