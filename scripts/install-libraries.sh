@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # install-libraries.sh SET…: installs sets of Python libraries for the tests from PyPI, each into ~/.cache/muster-ci/SET.
 # A set is a file in scripts/libraries. It also sees the packages of the sets after "# Extends:", in that order and behind its own,
-# so that they share one copy of PyTorch and of its byte code.
+# so that they share one copy of PyTorch and of its byte code. A set with "# Python:" gets that version from conda-forge.
 set -euo pipefail
 sets=$(cd "$(dirname "${BASH_SOURCE[0]}")/libraries" && pwd)
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/muster-ci
@@ -29,11 +29,15 @@ PYTHON
 }
 
 install() {
-  local file=$sets/$1.txt venv=$cache/$1 bases base
+  local file=$sets/$1.txt venv=$cache/$1 bases base version
   [ -f "$file" ] || { echo "no set of libraries is named $1; there are: $(cd "$sets" && echo *.txt | sed 's/\.txt//g')" >&2; exit 2; }
   bases=$(sed -n 's/^# Extends: //p' "$file")
   for base in $bases; do install "$base"; done
-  if ! grep -q '==' "$file"; then
+  version=$(sed -n 's/^# Python: //p' "$file")
+  if [ -n "$version" ]; then
+    [ -x "$venv/bin/python" ] || micromamba create -q -y -p "$venv" -c conda-forge "python=$version"
+    uv pip install --python "$venv/bin/python" --no-deps --requirement "$file"
+  elif ! grep -q '==' "$file"; then
     [ -x "$venv/bin/python" ] || uv venv --clear --python "$python" "$venv"
     uv pip install --python "$venv/bin/python" --upgrade --requirement "$file"
   elif cmp -s "$file" "$venv/installed.txt"; then

@@ -13,6 +13,8 @@ import org.junit.jupiter.api.Assumptions;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** The tests of the package in python/, under pytest. */
 @Timeout(Await.TEST_SECONDS)
@@ -92,6 +94,14 @@ class PythonClientTest {
         "not slow",
         "--ignore=tests/test_preload.py",
         "--ignore=tests/test_wheel.py");
+  }
+
+  @ParameterizedTest
+  @ValueSource(strings = {"python-3.12", "python-3.13", "python-3.14"})
+  @Tag("pythons")
+  void givenLaterPython_whenTheQuickTestsAndThoseOfTheWalkRun_thenAllPass(String set)
+      throws Exception {
+    pytest(Libraries.python(set), "tests", "-k", "not slow or test_walk", REPORT + set + ".xml");
   }
 
   private static void pytest(String python, String... flags) throws Exception {
