@@ -86,6 +86,7 @@ WAITING: dict[str, Callable[[], object]] = {
     "rename above": lambda: os.rename("out", "done"),
     "rotate": lambda: shutil.rmtree("out/step-1"),
     "upload": lambda: subprocess.run(["true"], check=True),
+    "search": lambda: list(Path().rglob(".metadata")),
     "unknown pointer": lambda: Path("out/newest.json").write_text("2"),
     "unknown link": lambda: os.symlink("step-2", "out/best"),
     "mark as done": lambda: Path("out/step-2/DONE").touch(),

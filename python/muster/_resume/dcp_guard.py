@@ -45,6 +45,8 @@ class Guard:
         self._patches = Patches()
         self._watch(os, "stat lstat access chmod chown", self._reads)
         self._watch(os, "listdir scandir", self._lists)
+        if sys.version_info[:2] == (3, 13):  # its pathlib keeps a reference of its own to `scandir`
+            self._watch(Path, "glob", self._globs)
         self._watch(os, "remove unlink rmdir", self._changes)
         self._watch(os, "rename replace link", self._moves)
         self._watch(os, "symlink", lambda src, dst, *_, **named: self._changes(dst, named.get("dir_fd")))
@@ -103,6 +105,10 @@ class Guard:
     def _lists(self, path: Any = None) -> bool:
         named = f"/proc/self/fd/{path}" if isinstance(path, int) else os.fsdecode(path or ".")
         return Path(os.path.realpath(named)) in self._near
+
+    def _globs(self, path: Path, pattern: Any, **_: Any) -> bool:
+        descends = "/" in str(pattern) or "**" in str(pattern)
+        return self._lists(path) or (descends and Path(os.path.realpath(path)) in self._folder.parents)
 
     def _changes(self, path: Any, dir_fd: int | None = None) -> bool:
         """Older checkpoints are beside this one, and must outlast it. The script's own files within it share its fate."""
