@@ -184,11 +184,18 @@ def test_tensors_that_are_read_together_are_copied_as_each_alone(seed, monkeypat
             assert [together.entries[slots]] == list(copies.Copier({}).copy({("", "alone"): each.detach()}).entries.values())
 
 
-def test_beside_an_average_of_the_model_the_record_stays_small_and_has_the_ranks_own_values():
+def test_beside_an_average_of_the_model_the_record_has_the_ranks_own_values():
     changes = {(f"average[{at}]", ""): torch.ones(4096) for at in range(300)}
-    copied = copies.Copier({}).copy({**changes, ("totals", ""): torch.ones(4000), ("weights.", "last"): [0.5] * 9000})
-    assert all(path.startswith("average") for ((path, _),) in copied.large)
-    assert sum(map(len, copied.entries.values())) < copies.RECORD_BYTES_MAX / 4
+    copied = copies.Copier({}).copy({**changes, ("weights.", "last"): [0.5] * 9000})
+    assert copied.large and all(path.startswith("average") for ((path, _),) in copied.large)
+
+
+def test_a_write_between_the_samples_is_copied_also_through_a_new_tensor_on_the_same_memory():
+    table, copier, slot = torch.zeros(1 << 18), copies.Copier({}), ("table", "")
+    for number in range(6):
+        table = table.data if number == 3 else table
+        table[1] = number
+        assert copier.copy({slot: table.detach()}).large[slot,][1][1] == number
 
 
 @pytest.mark.parametrize("length", [1, 63, 64, 5000])

@@ -102,7 +102,7 @@ class Copier:
         tensors = [changes[slot] for slot in slots]
         if layouts_of(tensors) != self._batch.layouts:
             self._batch = TensorBatch(tensors, VALUE_BYTES_MAX, RECORD_BYTES_MAX)
-        self._batch.read()
+        self._batch.read(tensors)
         found.entries.update({(slots[at],): raw for at, raw in self._batch.pickles.items()})
         for at, stamp in self._batch.stamps.items():
             if (slots[at],) not in found.entries:

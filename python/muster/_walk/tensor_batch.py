@@ -16,8 +16,6 @@ from .._state.rollback import as_integers
 from .._tensors.memory import size_of
 from .arrays import sampling_stride
 
-CROWDED_SHARE = 1 / 8  # of the room, if not all fit into it. Most are then a copy of the model, which other ranks have too.
-
 
 def layouts_of(tensors: list[torch.Tensor]) -> Any:
     """A batch is valid while these stay equal."""
@@ -27,7 +25,7 @@ def layouts_of(tensors: list[torch.Tensor]) -> Any:
 class TensorBatch:
     """All results are by the position of the tensor. It leaves out those that have no flat view.
 
-    tensor_bytes_max, room: for one tensor that is read whole, and for all of them; the smallest come first
+    tensor_bytes_max, room: for one tensor that is read whole, and for all of them
 
     pickles: of those
     stamps: the versions and fingerprints of the others
@@ -40,11 +38,9 @@ class TensorBatch:
         self._whole: dict[int, tuple[Any, ...]] = {}  # with their arguments of `records._tensor`
         self._views: dict[Any, dict[int, torch.Tensor]] = {}  # by device and type
         self._sizes: dict[int, int] = {}
-        self._sampled: dict[int, torch.Tensor] = {}
+        self._sampled: list[int] = []
         self._seen: Any = None
-        if sum(size for size in map(size_of, tensors) if size <= tensor_bytes_max) > room:
-            room = int(room * CROWDED_SHARE)
-        for at, tensor in sorted(enumerate(tensors), key=lambda each: size_of(each[1])):
+        for at, tensor in enumerate(tensors):
             is_flat = tensor.is_contiguous() and tensor.numel() and not (tensor.is_complex() or tensor.is_neg() or tensor.is_inference())
             view = as_integers(tensor.view(-1)) if is_flat else None
             if view is None:
@@ -53,13 +49,16 @@ class TensorBatch:
                 room -= size_of(tensor)
                 self._whole[at] = records.described(tensor)
             else:
-                self._sampled[at], view = tensor, view[:: sampling_stride(len(view))]
+                self._sampled.append(at)
+                view = view[:: sampling_stride(len(view))]
             self._views.setdefault((view.device, view.dtype), {})[at], self._sizes[at] = view, size_of(view)
 
-    def read(self) -> None:
-        """Waits once for each device and element size."""
+    def read(self, tensors: list[torch.Tensor]) -> None:
+        """Waits once for each device and element size.
+
+        tensors: with the same layouts; they may have other version counters"""
         contents = [_content(torch.cat(list(views.values())).cpu()) for views in self._views.values()]
-        versions = dict(zip(self._sampled, map(attrgetter("_version"), self._sampled.values())))
+        versions = {at: tensors[at]._version for at in self._sampled}
         if (contents, versions) == self._seen:
             return
         for views, content in zip(self._views.values(), contents):
