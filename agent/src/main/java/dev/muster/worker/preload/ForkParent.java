@@ -1,6 +1,7 @@
 package dev.muster.worker.preload;
 
 import dev.muster.protocol.Exit;
+import dev.muster.worker.os.ProcessStat;
 import dev.muster.worker.process.AdoptedProcess;
 import dev.muster.worker.process.LaunchSpec;
 import dev.muster.worker.process.LowPriority;
@@ -292,6 +293,11 @@ final class ForkParent implements AutoCloseable {
 
   double seconds() {
     return (System.nanoTime() - startedNs) / 1e9;
+  }
+
+  /** How long it has waited for a core so far. */
+  long starvedMs() {
+    return ProcessStat.starvedNs(pid()) / 1_000_000;
   }
 
   synchronized long pid() {

@@ -44,7 +44,7 @@ public final class PreloadingLauncher implements WorkerLauncher {
   private static final long RARE_LOOK_MS = 5_000;
   private static final long SETTLE_MS = 2_000; // the ranks of a restart have been forked by then
   private static final long YIELD_MS = 20_000; // of the two minutes that a spare has to start
-  private static final double LOADING_SECONDS_MIN = 30;
+  static final double LOADING_SECONDS_MIN = 30;
   private static final double LOADING_SECONDS_MAX = 90;
   private static final double LOADING_TIMES = 5;
   private static final long BIRTH_SECONDS = 10;
@@ -66,6 +66,7 @@ public final class PreloadingLauncher implements WorkerLauncher {
   private final ProcessLauncher processes;
   private final Places places;
   private final Consumer<String> notes;
+  private final double loadingSecondsMin;
   private final ScheduledExecutorService desk =
       Executors.newSingleThreadScheduledExecutor(
           Thread.ofPlatform().daemon().name("preload").factory());
@@ -101,6 +102,16 @@ public final class PreloadingLauncher implements WorkerLauncher {
       Places places,
       Map<String, String> environment,
       Consumer<String> notes) {
+    this(processes, places, environment, notes, LOADING_SECONDS_MIN);
+  }
+
+  PreloadingLauncher(
+      ProcessLauncher processes,
+      Places places,
+      Map<String, String> environment,
+      Consumer<String> notes,
+      double loadingSecondsMin) {
+    this.loadingSecondsMin = loadingSecondsMin;
     this.processes = processes;
     this.places = places;
     this.known = new ImportTracker(ImportProfileCache.ofUser(environment), places.files);
@@ -196,10 +207,23 @@ public final class PreloadingLauncher implements WorkerLauncher {
       return;
     }
     parent.hurry();
+    limitWait(start, patienceMs());
+  }
+
+  /** The parent's waits for a core do not count, because a new process would have them too. */
+  private void limitWait(Start start, long leftMs) {
+    var awaited = parent;
+    long starvedBeforeMs = awaited.starvedMs();
     later(
-        patienceMs(),
+        leftMs,
         () -> {
-          if (waiting.contains(start)) {
+          if (!waiting.contains(start)) {
+            return;
+          }
+          long starvedMs = awaited == parent ? awaited.starvedMs() - starvedBeforeMs : 0;
+          if (starvedMs > LOOK_MS) {
+            limitWait(start, starvedMs);
+          } else {
             failed("it has not imported all within " + patienceMs() / 1000 + " s");
           }
         });
@@ -208,7 +232,7 @@ public final class PreloadingLauncher implements WorkerLauncher {
   /** For which a rank waits at most until a parent has imported all. */
   private long patienceMs() {
     double seconds = known.learnt().seconds() * LOADING_TIMES;
-    return (long) (Math.clamp(seconds, LOADING_SECONDS_MIN, LOADING_SECONDS_MAX) * 1000);
+    return (long) (Math.clamp(seconds, loadingSecondsMin, LOADING_SECONDS_MAX) * 1000);
   }
 
   /** Why nothing is ever forked for this command here; empty: it can be. */

@@ -93,11 +93,15 @@ class PreloadingLauncherTest {
   }
 
   private PreloadingLauncher launcher() {
+    return launcher(PreloadingLauncher.LOADING_SECONDS_MIN);
+  }
+
+  private PreloadingLauncher launcher(double loadingSecondsMin) {
     var hook = Path.of("../python/muster/preload").toAbsolutePath().normalize();
     var places = new PreloadingLauncher.Places(hook, folder.resolve("s"), folder.resolve("n0"));
     var cache = Map.of("XDG_CACHE_HOME", folder.resolve("cache").toString());
-    var launcher =
-        new PreloadingLauncher(new ProcessLauncher(output, null), places, cache, notes::add);
+    var processes = new ProcessLauncher(output, null);
+    var launcher = new PreloadingLauncher(processes, places, cache, notes::add, loadingSecondsMin);
     launchers.add(launcher);
     return launcher;
   }
@@ -239,6 +243,45 @@ class PreloadingLauncherTest {
       assertThat(start(launcher).printed()).isEqualTo("True [] %d\nonce".formatted(i));
     }
     assertThat(notes).singleElement().asString().contains("without a parent", "SIGKILL");
+  }
+
+  @Test
+  void givenABusyHost_whenTheParentWaitsLongForACore_thenItIsKept() throws Exception {
+    var onOneCore = "import os, time\nos.sched_setaffinity(0, [min(os.sched_getaffinity(0))])\n";
+    var launcher = launcher(4);
+    start(launcher).printed();
+    var loop = onOneCore + "os.setsid(); print(flush=True)\nwhile time.process_time() < 9: pass\n";
+    var loops = new ArrayList<Process>();
+    try {
+      for (int i = 0; i < 7; i++) {
+        loops.add(new ProcessBuilder("python3", "-c", loop).start());
+        loops.getLast().getInputStream().read();
+      }
+      Files.writeString(
+          libraries.resolve("library.py"),
+          onOneCore
+              + "loaded_by = os.readlink('/proc/self')\n"
+              + "while time.process_time() < 1: pass\n");
+      assertThat(start(launcher).printed()).isEqualTo("False [] 1");
+    } finally {
+      loops.forEach(Process::destroyForcibly);
+    }
+  }
+
+  @Test
+  void givenAParentThatHangs_whenItsTimeIsOver_thenTheRankStartsWithoutIt() throws Exception {
+    var library =
+        """
+        import os, time
+        loaded_by = os.readlink('/proc/self')
+        if os.path.exists('HANGS'): os.remove('HANGS'); time.sleep(999)
+        """;
+    var hangs = folder.resolve("hangs");
+    Files.writeString(libraries.resolve("library.py"), library.replace("HANGS", "" + hangs));
+    var launcher = launcher(2);
+    start(launcher).printed();
+    Files.createFile(hangs);
+    assertThat(start(launcher).printed()).isEqualTo("True [] 1");
   }
 
   @Test
