@@ -4,7 +4,9 @@ import dev.muster.protocol.job.JobSpecException;
 import dev.muster.protocol.job.UserFolders;
 import dev.muster.protocol.run.RunFolder;
 import dev.muster.protocol.run.StoredJob;
+import dev.muster.worker.checkpoint.storage.Storages;
 import dev.muster.worker.link.LinkLimits;
+import dev.muster.worker.link.OwnAddress;
 import java.io.File;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -99,6 +101,15 @@ public final class JavaCommand {
    */
   public static List<String> encryptingService(String... arguments) {
     return service(java(SPEAKS), arguments);
+  }
+
+  /**
+   * Returns the command of a named run's agent. One that sends no state to another host or to an
+   * object store encrypts little, and the full compiler would only take time from its ranks.
+   */
+  static List<String> agent(String host, String checkpoints, String... arguments) {
+    boolean local = OwnAddress.isLoopback(host) && !Storages.remote(checkpoints);
+    return local ? service(arguments) : encryptingService(arguments);
   }
 
   private static List<String> service(List<String> command, String... arguments) {

@@ -5,6 +5,7 @@ import dev.muster.cli.rendezvous.Membership;
 import dev.muster.cli.rendezvous.NodeAddress;
 import dev.muster.cli.rendezvous.NodeStatus;
 import dev.muster.cli.rendezvous.Outcome;
+import dev.muster.cli.rendezvous.Rendezvous;
 import dev.muster.protocol.job.NodeLine;
 import dev.muster.protocol.run.FolderWatch;
 import dev.muster.protocol.run.MasterAddresses;
@@ -28,6 +29,7 @@ final class NodeProcesses {
   private final NodeFolder files;
   private final RunFolder folder;
   private final NodeAddress own;
+  private final String checkpoints;
   private final Consumer<String> say;
   private final Runnable onExit;
   private final RestartLimit masterLimit;
@@ -50,7 +52,7 @@ final class NodeProcesses {
    */
   NodeProcesses(
       NodeFolder files,
-      NodeAddress own,
+      Rendezvous rendezvous,
       Membership first,
       int restarts,
       Consumer<String> say,
@@ -58,7 +60,8 @@ final class NodeProcesses {
       throws IOException, InterruptedException {
     this.files = files;
     this.folder = files.folder();
-    this.own = own;
+    this.own = rendezvous.own();
+    this.checkpoints = rendezvous.store().place();
     this.say = say;
     this.onExit = onExit;
     this.masterLimit = new RestartLimit(restarts);
@@ -75,7 +78,9 @@ final class NodeProcesses {
     var job = files.job();
     int ranks = job.ranksPerAgent() > 0 ? job.ranksPerAgent() : job.job().workers();
     var command =
-        JavaCommand.encryptingService(
+        JavaCommand.agent(
+            own.host(),
+            checkpoints,
             "agent",
             "--follow",
             "--run-dir",

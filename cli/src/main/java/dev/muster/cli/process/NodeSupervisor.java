@@ -161,8 +161,7 @@ public final class NodeSupervisor {
     if (processes == null) {
       files.prepare(place.record());
       console.open(place, rendezvous.own());
-      processes =
-          new NodeProcesses(files, rendezvous.own(), place, restarts, console::say, this::wake);
+      processes = new NodeProcesses(files, rendezvous, place, restarts, console::say, this::wake);
     }
     console.follow(place);
     processes.supervise(place, phase == Phase.PRESENT);

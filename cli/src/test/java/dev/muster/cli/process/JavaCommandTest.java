@@ -22,6 +22,14 @@ class JavaCommandTest {
   }
 
   @Test
+  void givenAnAgent_whenItMaySendStateOverTheNetwork_thenOnlyThenItGetsTheFullCompiler() {
+    var quick = "-XX:TieredStopAtLevel=1";
+    assertThat(JavaCommand.agent("127.0.0.1", "/shared/llama", "agent")).contains(quick);
+    assertThat(JavaCommand.agent("127.0.0.1", "s3://bucket/llama", "agent")).doesNotContain(quick);
+    assertThat(JavaCommand.agent("192.0.2.1", "/shared/llama", "agent")).doesNotContain(quick);
+  }
+
+  @Test
   void givenNoneKept_whenStarted_thenTheClassesOfTheJdkAreUsed() {
     assertThat(JavaCommand.archive(target.resolve("muster.jar").toString(), null)).isEmpty();
     assertThat(JavaCommand.archive("muster.jar", null)).isEmpty();
