@@ -39,6 +39,22 @@ class PlainState:
         return PlainState(lambda: {name: getattr(owner, name) for name in names}, assign)
 
 
+class ReplacedTuple(PlainState):
+    """A named tuple that is replaced whenever a value in it changes, and so is pickled only once. It is stored as a plain tuple."""
+
+    def __init__(self, get: Callable[[], tuple[Any, ...]], set: Callable[[Any], Any]) -> None:
+        super().__init__(lambda: tuple(get()), set)
+        self._get = get
+        self._last: tuple[Any, bytes] = None, b""
+
+    def pickled(self) -> bytes:
+        """As `records.dumps(self.state_dict())`."""
+        value = self._get()
+        if value is not self._last[0]:
+            self._last = value, records.dumps(tuple(value))
+        return self._last[1]
+
+
 class PlainCopy:
     """Stands in for a shared `PlainState` with its values at the last commit. A framework that is entered again resets its
     own objects before Muster reads the former state, so that is never read from them."""

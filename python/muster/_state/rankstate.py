@@ -18,7 +18,7 @@ from .._groups.reductions import differ, sets_agree
 from .._groups.spread import distinct, gather, spread, spread_object
 from . import later, rankplan, records, rng, running_statistics, tail, validation, zero
 from .perrank import Kind, Own, is_large, taken_as_shared
-from .plain import PlainState
+from .plain import PlainState, ReplacedTuple
 from .rankplan import LostError, Wanted
 from .records import Record, RecordFiles
 
@@ -327,10 +327,11 @@ class RankState:
         for name in names:
             if name in self._large or (name == later.NAME and not self.later):
                 continue
-            if name == RANDOM:
-                values[name] = self._own[name].value.pickled()
+            value = self._own[name].value
+            if type(value) in (rng.Defaults, ReplacedTuple):
+                values[name] = value.pickled()
                 continue
-            state = self._own[name].value.state_dict()
+            state = value.state_dict()
             if self._own[name].kind is Kind.GUESSED and is_large(state):
                 self._large.add(name)
                 self._run.say(taken_as_shared(name))

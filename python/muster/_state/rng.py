@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ctypes
+import functools
 import importlib
 import pickle
 import random
@@ -73,12 +74,12 @@ def slow_defaults() -> dict[str, bytes]:
     """The pickled states of the default generators of Python and NumPy. Reading one takes long and most steps draw from
     neither, so it is read only if the generator's memory has changed."""
     python: Any = random.getstate.__self__  # type: ignore[attr-defined]
-    states = {"python": _pickled("python", (memory_of(python), python.gauss_next), random.getstate)}
+    states = {"python": _pickled("python", (_lasting_memory(python).raw, python.gauss_next), random.getstate)}
     numpy = sys.modules.get("numpy.random")
     if numpy:
         legacy = numpy.get_state.__self__
         bits = getattr(legacy, "_bit_generator", None)
-        memory = (memory_of(legacy), memory_of(bits)) if type(bits) is numpy.MT19937 else object()
+        memory = (_lasting_memory(legacy).raw, _lasting_memory(bits).raw) if type(bits) is numpy.MT19937 else object()
         states["numpy"] = _pickled("numpy", memory, lambda: legacy.get_state(legacy=False))
     return states
 
@@ -91,7 +92,14 @@ def _pickled(name: str, memory: Any, read: Any) -> bytes:
 
 def memory_of(value: Any) -> bytes:
     """The fields of an object that is implemented in C, without its reference count."""
-    return ctypes.string_at(id(value) + object.__basicsize__, type(value).__basicsize__ - object.__basicsize__)
+    return bytes(_memory(value))
+
+
+def _memory(value: Any) -> Any:
+    return (ctypes.c_char * (type(value).__basicsize__ - object.__basicsize__)).from_address(id(value) + object.__basicsize__)
+
+
+_lasting_memory = functools.lru_cache(maxsize=8)(_memory)  # the cache keeps the object alive
 
 
 def is_generator(value: Any) -> bool:

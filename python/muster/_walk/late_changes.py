@@ -7,11 +7,12 @@ from __future__ import annotations
 
 import zlib
 from collections.abc import Mapping, Sequence
-from typing import Dict, NamedTuple, Tuple
+from typing import Dict, NamedTuple, Optional, Tuple
 
 from .copies import Slots
 
 History = Dict[Slots, Tuple[int, int]]  # checksums of each entry before and after its last late change
+Sums = Dict[Slots, Tuple[Optional[bytes], int]]  # entries with their checksums
 
 
 class Committed(NamedTuple):
@@ -25,10 +26,17 @@ class Committed(NamedTuple):
     changed: dict[Slots, tuple[int, bytes | None]]
 
 
-def between(before: Mapping[Slots, bytes], after: Mapping[Slots, bytes]) -> History:
-    """The late changes of one step."""
-    moved = [slots for slots in {**before, **after} if before.get(slots) != after.get(slots)]
-    return {slots: (_sum(before.get(slots)), _sum(after.get(slots))) for slots in moved}
+def between(before: Mapping[Slots, bytes], after: Mapping[Slots, bytes], known: Sums | None = None) -> History:
+    """The late changes of one step.
+
+    known: spares the checksums of entries that are still as the last step has left them"""
+    changes = {}
+    for slots in {**before, **after}:
+        first, last = before.get(slots), after.get(slots)
+        if first != last:
+            entry, checksum = (known or {}).get(slots, (None, _sum(None)))
+            changes[slots] = checksum if entry == first else _sum(first), _sum(last)
+    return changes
 
 
 def complete(entries: Mapping[Slots, bytes], history: History, others: Sequence[Committed]) -> tuple[dict[Slots, bytes], list[Slots]]:

@@ -16,7 +16,7 @@ import torch
 from .._groups.spread import gather
 from .._overhead.budget import budget
 from .._state.perrank import PerRank
-from .._state.plain import PlainState
+from .._state.plain import PlainState, ReplacedTuple
 from .._state.rankplan import LostError
 from .._state.validation import SCRIPT, SCRIPT_LARGE
 from . import copies, late_changes
@@ -87,6 +87,7 @@ class ScriptState:
         self._optimizers: list[torch.optim.Optimizer] = []
         self._record = EMPTY
         self._large: Large = {}
+        self._sums: late_changes.Sums = {}
         self._files: dict[Slot, Any] = {}
         self._pinned: dict[Slots, bytes] = {}  # the first values of what is always recorded, such as an iterator
         self._has_resumed = self._has_warned = False
@@ -117,7 +118,7 @@ class ScriptState:
         self._run, run.script_state, self._deep_step = run, self, run.step
         self._optimizers = [] if run.sharded else list(optimizers)
         self._large, self._is_saved, self._lost, self._commits, self._has_resumed = {}, False, set(), 0, False
-        record = PerRank(PlainState(lambda: tuple(self._record), self._set), self._resized, early=True)
+        record = PerRank(ReplacedTuple(lambda: self._record, self._set), self._resized, early=True)
         run.register(**{SCRIPT: record, SCRIPT_LARGE: PlainState(lambda: self._large, lambda large: setattr(self, "_large", large))})
 
     def _set(self, fields: tuple[Any, ...]) -> None:
@@ -306,7 +307,8 @@ class ScriptState:
             deep = self._commits <= 2 or budget.trained_ns >= self._deep_due
             copy = self._copier.copy(self._changes(deep), deep=deep)
             self._deep_due = budget.due_ns(time.monotonic_ns() - began, DEEP_SHARE) if deep else self._deep_due
-            changed = late_changes.between(before.entries, copy.entries) if before.is_open else {}
+            changed = late_changes.between(before.entries, copy.entries, self._sums) if before.is_open else {}
+            self._sums = {slots: (copy.entries.get(slots), last) for slots, (_, last) in changed.items()}
             self._large = copy.large
             self._note(copy, is_open=False, history={**before.history, **changed}, earlier=before.history, changed=changed)
 
