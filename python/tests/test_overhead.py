@@ -2,6 +2,7 @@
 
 import collections
 import copy
+import pickle
 import random
 import sys
 from unittest import mock
@@ -16,11 +17,12 @@ from muster._overhead.identities import are_same
 from muster._state import rollback
 from muster._state.layers import LayerCache
 from muster._state.state import State
-from muster._walk import copies, nodes
+from muster._walk import arrays, copies, late_changes, nodes
 from muster._walk.graph import Graph, Roots
 from muster._walk.ownership import PACKAGE
 from muster._walk.script_state import ScriptState
 from muster._walk.sweep import Sweep
+from muster._walk.tensor_batch import TensorBatch
 
 MS = 1_000_000
 
@@ -182,6 +184,26 @@ def test_tensors_that_are_read_together_are_copied_as_each_alone(seed, monkeypat
             raw, *large = together.large.get(slots, [together.entries[slots]])
             assert torch.equal(copies.values_of(slots, raw, {}, large)[0], each)
             assert [together.entries[slots]] == list(copies.Copier({}).copy({("", "alone"): each.detach()}).entries.values())
+
+
+def test_an_average_in_channels_last_is_read_with_the_others():
+    average = [torch.randn(size, 4, 3, 3).to(memory_format=torch.channels_last) for size in (2, 9000)]
+    batch = TensorBatch(average, 1000, 1000)
+    batch.read(average)
+    assert torch.equal(pickle.loads(batch.pickles[0]), average[0])
+    assert batch.stamps[1][1] == arrays.fingerprint(average[1].contiguous())
+
+
+@pytest.mark.parametrize("seed", range(5))
+def test_known_checksums_change_no_late_change(seed):
+    draws, known = random.Random(seed), {}
+    after = {}
+    for _ in range(200):
+        before = after if draws.random() < 0.5 else {**after, draws.choice("abc"): draws.choice([b"", b"1", b"2"])}
+        after = {name: draws.choice([b"", b"1", b"2"]) for name in draws.sample("abc", draws.randrange(4))}
+        changed = late_changes.between(before, after, known)
+        assert changed == late_changes.between(before, after)
+        known = {name: (after.get(name), last) for name, (_, last) in changed.items()}
 
 
 def test_beside_an_average_of_the_model_the_record_has_the_ranks_own_values():

@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import contextlib
 import ctypes
-import io
+import math
 import os
 import pickle
 import struct
 import time
+import types
 import zlib
+from collections.abc import Mapping
 from typing import Any, NamedTuple
 
 import torch
@@ -51,11 +53,23 @@ class Record(NamedTuple):
 
 
 class _Pickler(pickle.Pickler):
-    """Equal tensors give equal bytes; PyTorch's own format contains their addresses."""
+    """Equal tensors give equal bytes; PyTorch's own format contains their addresses.
+
+    root: what is being pickled. The first of its tensors that has to wait for a GPU brings the others along
+    entries_max: of a list whose entries this pickler gets to see
+    """
+
+    root: Any = None
+    entries_max = math.inf
+    _on_host: Mapping[int, tuple[torch.Tensor, bytes]] = types.MappingProxyType({})
 
     def reducer_override(self, value: Any) -> Any:
         if type(value) not in (torch.Tensor, torch.nn.Parameter) or value.layout != torch.strided:
             return NotImplemented
+        if self.root is not None and value.is_cuda and not readback.is_queued(value):
+            self._on_host, self.root = readback.read_together(self.root, self.entries_max), None
+        if id(value) in self._on_host:
+            return _tensor, (self._on_host[id(value)][1], *described(value))
         raw = value if value.is_cpu else readback.read(value)
         if not raw.is_contiguous() or raw.is_conj() or raw.is_neg() or raw.is_quantized:
             raw = as_bytes(raw)
@@ -86,11 +100,12 @@ def dumps(state: Any) -> bytes:
 
 
 def _dumps(state: Any, memo: bool) -> bytes:
-    out = io.BytesIO()
-    pickler = _Pickler(out, protocol=4)
+    frames: list[bytes] = []  # a BytesIO would copy a large state each time that it grows
+    pickler = _Pickler(types.SimpleNamespace(write=frames.append), protocol=4)
+    pickler.root = state
     pickler.fast = not memo  # with a memo the bytes depend on which equal strings are one object
     pickler.dump(state)
-    return out.getvalue()
+    return b"".join(frames)
 
 
 def encode(record: Record) -> bytes:

@@ -5,6 +5,8 @@
 
 from __future__ import annotations
 
+import collections
+import ctypes
 import weakref
 from typing import Any, NamedTuple
 
@@ -14,6 +16,9 @@ from .._overhead.budget import TRAINING, charged
 from .memory import is_same, size_of
 
 BYTES_MAX = 1 << 20
+JOINED_BYTES_MAX = 16 << 10  # of each tensor in `read_together`; the copy of a larger one takes longer than the wait
+CONTAINERS = (list, tuple, dict, collections.deque)
+DEPTH_MAX = 6
 
 
 class Reading:
@@ -57,6 +62,52 @@ def read(tensor: torch.Tensor) -> torch.Tensor:
     """As `tensor.cpu()`. After `begin`, it waits only for that copy, unless the tensor has changed since."""
     copy = _copy_of(tensor)
     return tensor.cpu() if copy is None else copy.reading.get()
+
+
+def is_queued(tensor: torch.Tensor) -> bool:
+    """Whether `read` finds a copy."""
+    return _copy_of(tensor) is not None
+
+
+def read_together(value: Any, entries_max: float) -> dict[int, tuple[torch.Tensor, bytes]]:
+    """The small GPU tensors in nested containers, such as a list of losses, each with its bytes. It waits once for each device.
+
+    entries_max: of a list that is searched
+    Returns them by their `id`."""
+    by_device: dict[torch.device, list[torch.Tensor]] = {}
+    for tensor in filter(_can_join, _tensors_in(value, entries_max)):
+        by_device.setdefault(tensor.device, []).append(tensor)
+    found = {}
+    for tensors in (each for each in by_device.values() if len(each) > 1):
+        joined = torch.cat([tensor.detach().as_strided([tensor.numel()], [1]).view(torch.uint8) for tensor in tensors]).cpu()
+        address = joined.data_ptr()
+        for tensor in tensors:
+            found[id(tensor)] = tensor, ctypes.string_at(address, size_of(tensor))
+            address += size_of(tensor)
+    return found
+
+
+def _tensors_in(value: Any, entries_max: float) -> list[torch.Tensor]:
+    seen: set[int] = set()
+    level, found = [value], []
+    for _ in range(DEPTH_MAX):
+        new = {id(each): each for each in level if issubclass(type(each), (torch.Tensor, *CONTAINERS)) and id(each) not in seen}
+        seen.update(new)
+        level = []
+        for each in new.values():
+            kind: Any = next((kind for kind in CONTAINERS if issubclass(type(each), kind)), None)
+            if kind is None:
+                found.append(each)
+            elif kind is not list or kind.__len__(each) <= entries_max:
+                level += dict.values(each) if kind is dict else kind.__iter__(each)
+    return found
+
+
+def _can_join(tensor: torch.Tensor) -> bool:
+    if type(tensor) is not torch.Tensor or not tensor.is_cuda or tensor.layout != torch.strided or tensor.is_nested:
+        return False
+    is_plain = tensor.is_contiguous() and not (tensor.is_conj() or tensor.is_neg() or tensor.is_quantized)
+    return is_plain and 0 < size_of(tensor) <= JOINED_BYTES_MAX and bool(tensor.data_ptr())
 
 
 def _can_copy(tensor: torch.Tensor) -> bool:

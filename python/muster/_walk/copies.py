@@ -167,6 +167,8 @@ class _Writer(records._Pickler):
     new: the mutable objects that it has copied, by address
     """
 
+    entries_max = CHUNK
+
     def __init__(self, copier: Copier, room: int) -> None:
         self._out = _Output()
         super().__init__(self._out, protocol=4)
@@ -177,6 +179,7 @@ class _Writer(records._Pickler):
         self.count = 0
 
     def dumps(self, value: Any) -> bytes:
+        self.root = value.entries if type(value) is Content else value
         self.dump(value)
         return self._out.getvalue()
 

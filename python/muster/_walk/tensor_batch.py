@@ -23,7 +23,7 @@ def layouts_of(tensors: list[torch.Tensor]) -> Any:
 
 
 class TensorBatch:
-    """All results are by the position of the tensor. It leaves out those that have no flat view.
+    """All results are by the position of the tensor. It leaves out those whose elements cannot be viewed as integers.
 
     tensor_bytes_max, room: for one tensor that is read whole, and for all of them
 
@@ -37,27 +37,34 @@ class TensorBatch:
         self.stamps: dict[int, tuple[int, int]] = {}
         self._whole: dict[int, tuple[Any, ...]] = {}  # with their arguments of `records._tensor`
         self._views: dict[Any, dict[int, torch.Tensor]] = {}  # by device and type
+        self._positions: dict[int, torch.Tensor] = {}  # of the elements that are read, for a tensor that has no flat view
         self._sizes: dict[int, int] = {}
         self._sampled: list[int] = []
         self._seen: Any = None
         for at, tensor in enumerate(tensors):
-            is_flat = tensor.is_contiguous() and tensor.numel() and not (tensor.is_complex() or tensor.is_neg() or tensor.is_inference())
-            view = as_integers(tensor.view(-1)) if is_flat else None
+            is_plain = tensor.numel() and not (tensor.is_complex() or tensor.is_neg() or tensor.is_inference())
+            view = as_integers(tensor) if is_plain else None
             if view is None:
                 continue
+            stride = 1
             if size_of(tensor) <= min(tensor_bytes_max, room):
                 room -= size_of(tensor)
                 self._whole[at] = records.described(tensor)
             else:
                 self._sampled.append(at)
-                view = view[:: sampling_stride(len(view))]
-            self._views.setdefault((view.device, view.dtype), {})[at], self._sizes[at] = view, size_of(view)
+                stride = sampling_stride(view.numel())
+            self._sizes[at] = len(range(0, view.numel(), stride)) * view.element_size()
+            if view.is_contiguous():
+                view = view.view(-1)[::stride]
+            else:  # such as `channels_last`
+                self._positions[at] = torch.arange(0, view.numel(), stride, device=view.device)
+            self._views.setdefault((view.device, view.dtype), {})[at] = view
 
     def read(self, tensors: list[torch.Tensor]) -> None:
         """Waits once for each device and element size.
 
         tensors: with the same layouts; they may have other version counters"""
-        contents = [_content(torch.cat(list(views.values())).cpu()) for views in self._views.values()]
+        contents = [_content(torch.cat(self._flat(views)).cpu()) for views in self._views.values()]
         versions = {at: tensors[at]._version for at in self._sampled}
         if (contents, versions) == self._seen:
             return
@@ -70,6 +77,10 @@ class TensorBatch:
                 else:
                     self.stamps[at] = versions[at], zlib.crc32(content[begin:end])
         self._seen = contents, versions
+
+    def _flat(self, views: dict[int, torch.Tensor]) -> list[torch.Tensor]:
+        taken = {at: views[at].take(positions) for at, positions in self._positions.items() if at in views}
+        return list({**views, **taken}.values())
 
 
 def _content(tensor: torch.Tensor) -> bytes:

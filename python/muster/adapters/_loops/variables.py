@@ -72,7 +72,9 @@ class Recorder:
 
     def _dumps(self, values: Any) -> bytes:
         out = io.BytesIO()
-        _Writer(out, self._inventory, self._derive).dump(values)
+        writer = _Writer(out, self._inventory, self._derive)
+        writer.root = values
+        writer.dump(values)
         return out.getvalue()
 
     def culprit(self, values: list[dict[str, Any]]) -> str:

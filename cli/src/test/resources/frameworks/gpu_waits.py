@@ -66,7 +66,10 @@ class Model(torch.nn.Module):
             warnings.simplefilter("always")
             warnings.showwarning = warned
             torch.cuda.set_sync_debug_mode("warn")
-        return {"loss": (self.layers(x) - x).square().mean()}
+        loss = (self.layers(x) - x).square().mean()
+        if "losses" in sys.argv:
+            losses.extend({"loss": loss.detach() + part} for part in range(40))
+        return {"loss": loss}
 
 
 def with_trainer(**sharding):
@@ -81,6 +84,8 @@ def with_trainer(**sharding):
     quiet = {"save_strategy": "no", "logging_strategy": "no", "report_to": "none"}
     arguments = transformers.TrainingArguments("out", max_steps=STEPS, **quiet, **sharding)
     average = [weight.detach().to(arguments.device) for weight in model.parameters() if "average" in sys.argv]
+    if "strided" in sys.argv:
+        average[:] = [mean.t().contiguous().t() for mean in average]
     transformers.Trainer(model, arguments, train_dataset=[{"x": row} for row in rows], callbacks=[Steps()]).train()
     for mean, weight in zip(average, model.parameters()):
         weight.data.add_(mean)
@@ -114,13 +119,13 @@ def done():
     torch.cuda.set_sync_debug_mode("default")
     steps = waits[WARM_STEPS + 1 : -1]
     probe.append(os.environ["WAITS"], "muster" if "MUSTER_RUN_ID" in os.environ else "torchrun", statistics.median_high(steps), max(steps))
-    probe.done(model)
+    probe.done(model, [each["loss"].item() for each in losses])
 
 
 # The counts are state that changes within the update, so a rank that is lost there costs a rollback.
 warned = None if "uncounted" in sys.argv else SlowGpu().warned
 torch.manual_seed(0)
-model, rows = Model(), torch.randn(1024, WIDTH)
+model, rows, losses = Model(), torch.randn(1024, WIDTH), []
 if __name__ == "__main__":
     {"trainer": with_trainer, "fsdp": with_fsdp, "lightning": with_lightning}[sys.argv[1]]()
     done()

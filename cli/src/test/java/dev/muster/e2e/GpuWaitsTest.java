@@ -70,10 +70,27 @@ class GpuWaitsTest {
   }
 
   @ParameterizedTest
-  @CsvSource({"average, 2", "norms, 3"})
+  @CsvSource({"average, 2", "average strided, 2", "norms, 3"})
   void givenManyTensorsOfTheRanksOwn_whenAStepIsMade_thenEachRecordWaitsOnce(
       String state, int added) {
-    assertAddedWaits(counting("trainer", state), added);
+    assertAddedWaits(counting(("trainer " + state).split(" ")), added);
+  }
+
+  /** The script adds 40 in each step, so one of the list's chunks or blocks is often complete. */
+  @Test
+  void givenListOfLossTensors_whenItGrows_thenItsEntriesAreReadTogether() {
+    var runs = counting("trainer", "losses");
+    runs.assertSameAsTorchrun(runs.elastic());
+    int plain = most(runs, "torchrun", 1);
+    assertThat(most(runs, "muster", 1)).isLessThanOrEqualTo(plain + 4);
+    assertThat(most(runs, "muster", 2)).isLessThanOrEqualTo(plain + 2 * ADDED_WAITS_MAX);
+  }
+
+  @Test
+  void givenListOfLossTensors_whenOneRankIsKilled_thenItsSuccessorHasTheList() {
+    var runs = counting("trainer", "losses", "uncounted");
+    runs.assertSameAsTorchrun(runs.elastic("1@step=28"));
+    assertThat(runs.processesOf(0)).hasSize(1);
   }
 
   @Test
