@@ -81,6 +81,7 @@ class Run:
         self.state = State({})
         self.own = None  # the state of this rank alone
         self.script_state = None  # of the script's own objects, under an adapter
+        self.running_statistics = running_statistics.Statistics([])  # those that are part of `own`
         self.before_steps = lambda: None
         self.step_down: Any = None  # restarts the script as a whole, given the reason; under an adapter
         self.is_new_start = False  # the state is from before the user has started the run again
@@ -195,7 +196,9 @@ class Run:
         if self._former:
             self.state.follows(self._former.state)
         if not self.sharded and any(each.early for each in given.own.values()):  # other scripts do not pay for this
-            given.own.update(running_statistics.as_own(self.state.layers()))
+            statistics = running_statistics.as_own(self.state.layers())
+            if statistics:
+                given.own[running_statistics.NAME], self.running_statistics = statistics, statistics.value
         own = RankState(self, self._agent, given.own) if self._agent else None
         try:
             self._restorer.prepare(self._former, own)
@@ -293,6 +296,7 @@ class Run:
     def leaves(self):
         """The training function was cut short: which step does this process hold?"""
         self.left = True
+        self.running_statistics = running_statistics.Statistics([])  # it would keep the model's memory in the next group
         if self.script_state:
             self.script_state.leaves()
         self._reporter.loss.leaves()
@@ -553,6 +557,7 @@ class Run:
             self.script_state.compare_optimizers()
         self._gate.before_commit()
         self._in_step = False
+        self.running_statistics.step_ends()
         self.state.ends()
         self._refresh_cached()
         if self._cached and completion.unchecked():

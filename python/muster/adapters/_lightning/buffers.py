@@ -6,33 +6,31 @@ from typing import Any
 
 import torch
 
-from ..._state.running_statistics import tensors_of
+from ..._state.running_statistics import Statistics
 from . import values
 
 
-class Buffers:
+class Buffers(Statistics):
     """Of this rank, with the model as the strategy has wrapped it. DDP gives the buffers of rank 0 to the others before each
     batch, which then change them. FSDP, and DDP without `broadcast_buffers`, leave each rank its own."""
 
     def __init__(self, trainer: Any) -> None:
-        self._layers = layers = dict(trainer.lightning_module.named_modules())
+        self._by_name = layers = dict(trainer.lightning_module.named_modules())
         norms = [each for each in layers.values() if isinstance(each, torch.nn.modules.batchnorm._NormBase)]
         counts = not getattr(trainer.model, "broadcast_buffers", False) or trainer.is_global_zero
-        self._norms = [each for each in norms if counts and each.track_running_stats and not isinstance(each, torch.nn.SyncBatchNorm)]
+        super().__init__([each for each in norms if counts and each.track_running_stats and not isinstance(each, torch.nn.SyncBatchNorm)])
 
-    def _statistics(self) -> list[torch.Tensor]:
-        return [tensor for tensor in tensors_of(self._norms) if type(tensor) is torch.Tensor]
+    def tensors(self) -> list[torch.Tensor]:
+        """Those of a lazy layer count once it has run."""
+        return [tensor for tensor in super().tensors() if type(tensor) is torch.Tensor]
 
     def state(self) -> dict[str, Any]:
-        statistics = self._statistics()
-        return {"statistics": torch.cat(statistics) if statistics else None}
+        return {"statistics": self.state_dict() if self._layers else None}
 
     def load(self, state: dict[str, Any]) -> None:
-        statistics = self._statistics()
-        if statistics and state["statistics"] is not None:
-            for tensor, saved in zip(statistics, state["statistics"].split([len(each) for each in statistics])):
-                tensor.copy_(saved)
+        if self.tensors() and state["statistics"] is not None:
+            self.load_state_dict(state["statistics"])
         for name, packed in state.get("buffers", {}).items():  # a state from before the script's objects were walked has others too
             layer, _, key = name.rpartition(".")
-            if layer in self._layers:
-                setattr(self._layers[layer], key, values.unpack(packed))
+            if layer in self._by_name:
+                setattr(self._by_name[layer], key, values.unpack(packed))

@@ -40,7 +40,7 @@ class OwnState:
 
     def look(self) -> None:
         """Finds the buffers, which the strategy may have moved or wrapped."""
-        self._buffers = Buffers(self._trainer)
+        self.buffers = Buffers(self._trainer)
 
     def roots(self) -> Roots:
         trainer, module = self._trainer, self._trainer.lightning_module
@@ -62,7 +62,7 @@ class OwnState:
             "metrics": self._metrics.state(),
             "attributes": {each.label: each.state() for each in self._attributes},
             "datamodule": self._datamodule.state_dict() if self._datamodule else None,
-            **self._buffers.state(),
+            **self.buffers.state(),
             "outputs": None if self.outputs is None else {name: self._output(name, value) for name, value in outputs},
         }
 
@@ -88,7 +88,7 @@ class OwnState:
         for label in state["attributes"].keys() & self._owners.keys() - {each.label for each in self._attributes}:
             Attributes(label, self._owners[label], MANAGED, self._packer).load(state["attributes"][label])
         self.script.load()
-        self._buffers.load(state)
+        self.buffers.load(state)
         lost = self._metrics.load(state["metrics"]) + self._load_outputs(state["outputs"])
         if state.get("gained"):
             self._metrics.empty()

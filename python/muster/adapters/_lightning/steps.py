@@ -85,6 +85,7 @@ class Steps:
         """The outputs have to be in the record that is written during the backward pass."""
         result = plain(*arguments)
         if self._run.device.type == "cuda":
+            self._own.buffers.read_ahead()
             for tensor in (*step_tensors(self._trainer), *([] if result.loss is None else [result.loss])):
                 readback.begin(tensor)
         if self._wants_batch:
@@ -110,6 +111,7 @@ class Steps:
             return
         if self._wants_batch and not self._automatic:
             self._own.outputs = outputs
+        self._own.buffers.step_ends()
         run.report(self._mean_loss(self._losses), self._count * self._batches.samples() * run.world_size)
         run.commit_step(tail=True)
         self._own.pin()

@@ -58,6 +58,8 @@ class Framework:
         self.loss = arguments[0].detach() if arguments and arguments[0].numel() == 1 else None
         if self.loss is not None and self.run and self.run.skipping.acts:
             self.losses.append(self.loss)
+        if self.run:
+            self.run.running_statistics.read_ahead()
         return plain(*arguments, **named)
 
     def log_once(self, plain: Callable[..., Any], *arguments: Any, **named: Any) -> None:

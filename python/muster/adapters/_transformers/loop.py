@@ -103,7 +103,7 @@ class TrainingLoop:
         patches.wrap(trainer, "_evaluate", self._evaluate)
         patches.wrap(trainer, "_save_checkpoint", self._save_checkpoint)
         patches.wrap(trainer.accelerator, "prepare", self._prepare)
-        patches.wrap(trainer.accelerator, "backward", self._sums.backward)
+        patches.wrap(trainer.accelerator, "backward", self._backward)
         patches.wrap(sys.modules[Trainer.__module__], "speed_metrics", self._speed_metrics)
         for event in ("on_train_begin", "on_epoch_begin", "on_step_end", "on_epoch_end", "on_log", "on_train_end"):
             patches.wrap(trainer.callback_handler, event, getattr(self, f"_{event}"))
@@ -278,6 +278,10 @@ class TrainingLoop:
         if not self._in_tail:
             self._run.begin_step()
         return plain(*arguments, **named)
+
+    def _backward(self, plain: Method, *arguments: Any, **named: Any) -> Any:
+        self._run.running_statistics.read_ahead()
+        return self._sums.backward(plain, *arguments, **named)
 
     def _on_step_end(self, _: Method, args: Any, state: Any, control: Any) -> Any:
         """Waits for the call that follows at once, which has the gradient norm."""

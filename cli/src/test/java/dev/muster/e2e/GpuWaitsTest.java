@@ -70,8 +70,8 @@ class GpuWaitsTest {
   }
 
   @ParameterizedTest
-  @CsvSource({"average, 2", "average strided, 2", "norms, 3"})
-  void givenManyTensorsOfTheRanksOwn_whenAStepIsMade_thenEachRecordWaitsOnce(
+  @CsvSource({"average, 2", "average strided, 2", "norms, 1"})
+  void givenManyTensorsOfTheRanksOwn_whenAStepIsMade_thenTheyShareTheirWaits(
       String state, int added) {
     assertAddedWaits(counting(("trainer " + state).split(" ")), added);
   }
@@ -94,6 +94,13 @@ class GpuWaitsTest {
   }
 
   @Test
+  void givenBatchNorms_whenTheFirstRankIsKilled_thenItsSuccessorHasItsStatistics() {
+    var runs = counting("trainer", "norms", "uncounted");
+    var run = runs.elastic("0@step=19");
+    assertThat(runs.assertSameAsTorchrun(run).recoveries().getFirst().stepsRedone()).isLessThan(2);
+  }
+
+  @Test
   void givenTrainerOnTwoHosts_whenAStepIsMade_thenMusterAddsNoWait() {
     assertAddedWaits(onTwoHosts("trainer"), 0);
   }
@@ -105,9 +112,9 @@ class GpuWaitsTest {
 
   /** Under torchrun, Lightning waits twice for a broadcast that says whether SIGTERM has come. */
   @ParameterizedTest
-  @CsvSource({"fused, -2", "unfused, -1"})
-  void givenLightning_whenAStepIsMade_thenItWaitsLess(String optimizer, int added) {
-    assertAddedWaits(counting("lightning", optimizer), added);
+  @CsvSource({"fused, -2", "unfused, -1", "norms, 0"})
+  void givenLightning_whenAStepIsMade_thenItWaitsNoMore(String variant, int added) {
+    assertAddedWaits(counting("lightning", variant), added);
   }
 
   @Test
