@@ -85,6 +85,7 @@ class Steps:
         """The outputs have to be in the record that is written during the backward pass."""
         result = plain(*arguments)
         if self._run.device.type == "cuda":
+            self._run.running_statistics.read_ahead()
             self._own.buffers.read_ahead()
             for tensor in (*step_tensors(self._trainer), *([] if result.loss is None else [result.loss])):
                 readback.begin(tensor)

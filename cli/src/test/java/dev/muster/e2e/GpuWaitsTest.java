@@ -112,9 +112,15 @@ class GpuWaitsTest {
 
   /** Under torchrun, Lightning waits twice for a broadcast that says whether SIGTERM has come. */
   @ParameterizedTest
-  @CsvSource({"fused, -2", "unfused, -1", "norms, 0"})
-  void givenLightning_whenAStepIsMade_thenItWaitsNoMore(String variant, int added) {
-    assertAddedWaits(counting("lightning", variant), added);
+  @CsvSource({"fused, -2", "unfused, -1"})
+  void givenLightning_whenAStepIsMade_thenItWaitsLess(String optimizer, int added) {
+    assertAddedWaits(counting("lightning", optimizer), added);
+  }
+
+  /** Rank 0 has the statistics twice in the records of the commit and of the tail. */
+  @Test
+  void givenLightningWithBatchNorms_whenAStepIsMade_thenNoRecordBeforeTheUpdateWaits() {
+    assertAddedWaits(counting("lightning", "norms"), 2);
   }
 
   @Test
