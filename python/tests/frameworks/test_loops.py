@@ -20,6 +20,7 @@ import torch
 import torch.distributed as dist
 from accelerate.state import AcceleratorState, GradientState
 from muster._agent import script
+from muster._state.running_statistics import Statistics
 from muster.adapters._loops import variables
 from muster.adapters._loops.rewriting import rewrite
 
@@ -150,6 +151,7 @@ class Session:
     device = torch.device("cpu")
     tail_pending, _in_step, sharded, is_new_start = False, True, False, False
     skipping = mock.Mock(acts=False, budget=0)
+    running_statistics = Statistics([])
     step_down = None
 
     def __init__(self, survives: bool = True) -> None:
