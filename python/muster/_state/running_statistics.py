@@ -3,7 +3,9 @@ ranks those of rank 0, so a new rank 0 must not take a survivor's."""
 
 from __future__ import annotations
 
+import contextlib
 import itertools
+from collections.abc import Iterator
 from operator import attrgetter, itemgetter
 from typing import Any, NamedTuple
 
@@ -62,6 +64,17 @@ class Statistics:
 
     def tensors(self) -> list[torch.Tensor]:
         return _buffers_of(self._layers, BUFFERS)
+
+    def includes(self, other: Statistics) -> bool:
+        return set(other._layers) <= set(self._layers)
+
+    @contextlib.contextmanager
+    def kept(self) -> Iterator[None]:
+        """Undoes all changes to them."""
+        before = self.state_dict()
+        yield
+        if before is not None:
+            self.load_state_dict(before)
 
     def read_ahead(self) -> None:
         """A backward pass follows. The records until the commit take this copy, and so need not wait for the GPU.

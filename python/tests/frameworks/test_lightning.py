@@ -57,7 +57,7 @@ class Job:
             form = {"rank": self.rank, "localRank": self.rank, "worldSize": size, "generation": generation, "startStep": step}
             agent = mock.MagicMock(folder=".", **{"over.return_value": False})
             run = Run({**form, "sourceRank": 0, "needState": []}, agent, mock.MagicMock(), run)
-            run.say = self.lines.append
+            run.say, self.run = self.lines.append, run
             with contextlib.suppress(*(() if self.ends_in is None else (Killed, RuntimeError))):
                 function(run)
             step = max(0, run.leaves())
@@ -66,7 +66,7 @@ class Job:
     def _export(self, size: int) -> None:
         os.environ.update(RANK=str(self.rank), LOCAL_RANK=str(self.rank), WORLD_SIZE=str(size), LOCAL_WORLD_SIZE=str(size))
 
-    def fit(self, divides: bool = False, **options: Any) -> None:
+    def fit(self, divides: bool = False, model: Any = None, **options: Any) -> None:
         first = self.groups[0][0]
         self._export(first)
         os.environ.update(TORCHELASTIC_RUN_ID="run", MUSTER_RUN_ID="run", MUSTER_SOCKET=os.path.abspath("socket"), GROUP_RANK="0")
@@ -74,7 +74,7 @@ class Job:
         quiet = dict.fromkeys(("logger", "enable_checkpointing", "enable_progress_bar", "enable_model_summary"), False)
         with mock.patch.multiple(adapters, train=self.train, active=lambda: True, first_world_size=lambda: first):
             LightningAdapter(lightning.pytorch).install()
-            lightning.Trainer(accelerator="cpu", max_epochs=1, **quiet, **options).fit(Model(self, divides))
+            lightning.Trainer(accelerator="cpu", max_epochs=1, **quiet, **options).fit(model or Model(self, divides))
 
 
 class Model(lightning.LightningModule):
@@ -95,6 +95,38 @@ class Model(lightning.LightningModule):
 
     def configure_optimizers(self) -> Any:
         return torch.optim.SGD(self.parameters(), lr=0.01)
+
+
+class Normalized(Model):
+    """A recovery calls `on_train_epoch_start` again."""
+
+    def __init__(self, job: Job) -> None:
+        super().__init__(job, divides=False)
+        self.layer = torch.nn.Sequential(torch.nn.BatchNorm1d(1), self.layer)
+
+    def on_train_epoch_start(self) -> None:
+        self.layer[0].reset_running_stats()
+
+    def on_train_batch_start(self, *_: Any) -> None:
+        if self.global_step == 2:
+            mean = self.layer[0].running_mean.numpy().tobytes()
+            self.job.seen.append((mean, records.encode(self.job.run.own._committed).count(mean)))
+
+
+@pytest.mark.parametrize("broadcasts", [False, True])
+def test_running_statistics_are_restored_and_recorded_once_where_ddp_broadcasts_them(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, broadcasts: bool
+) -> None:
+    monkeypatch.chdir(tmp_path)
+
+    def work(rank: int) -> None:
+        job = Job(rank, [(2, 3), (2, None)])
+        job.fit(model=Normalized(job), devices=2, strategy=lightning.pytorch.strategies.DDPStrategy(broadcast_buffers=broadcasts))
+        before, after = (each for each in job.seen if isinstance(each, tuple))
+        assert before[0] == after[0] != bytes(4), job.seen
+        assert before[1] == 1 or not broadcasts, job.seen
+
+    assert ranks(2, work) == [0, 0]
 
 
 @pytest.mark.parametrize("divides", [False, True])

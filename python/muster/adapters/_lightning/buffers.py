@@ -17,15 +17,25 @@ class Buffers(Statistics):
     def __init__(self, trainer: Any) -> None:
         self._by_name = layers = dict(trainer.lightning_module.named_modules())
         norms = [each for each in layers.values() if isinstance(each, torch.nn.modules.batchnorm._NormBase)]
-        counts = not getattr(trainer.model, "broadcast_buffers", False) or trainer.is_global_zero
+        self._is_broadcast = bool(getattr(trainer.model, "broadcast_buffers", False))
+        self._is_recorded = True
+        counts = not self._is_broadcast or trainer.is_global_zero
         super().__init__([each for each in norms if counts and each.track_running_stats and not isinstance(each, torch.nn.SyncBatchNorm)])
 
     def tensors(self) -> list[torch.Tensor]:
         """Those of a lazy layer count once it has run."""
         return [tensor for tensor in super().tensors() if type(tensor) is torch.Tensor]
 
+    def leave_to(self, recorded: Statistics) -> None:
+        """A second copy would wait for the GPU again. Without a broadcast it is needed: after a resize, `recorded` is rank 0's."""
+        self._is_recorded = not (self._is_broadcast and recorded.includes(self))
+
+    def read_ahead(self) -> None:
+        if self._is_recorded:
+            super().read_ahead()
+
     def state(self) -> dict[str, Any]:
-        return {"statistics": self.state_dict() if self._layers else None}
+        return {"statistics": self.state_dict() if self._layers and self._is_recorded else None}
 
     def load(self, state: dict[str, Any]) -> None:
         if self.tensors() and state["statistics"] is not None:

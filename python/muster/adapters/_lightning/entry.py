@@ -61,6 +61,7 @@ class Entry:
             rank=PerRank(self._held("own", self._own_state), lambda states: own_state.resized(states, run), early=True),
         )
         restored, self._restored = self._restored, {}
+        self._own.buffers.leave_to(run.running_statistics)
         self._steps.plan()
         if run.step:
             self._resume(restored["shared"], restored["own"])
@@ -96,11 +97,12 @@ class Entry:
 
     def _resume(self, shared: dict[str, Any], own: dict[str, Any]) -> None:
         run = self._run
-        self._load(shared, own)
-        self._batches.reload(own["reloads"])
-        if not shared["finished"]:
-            self._batches.set_epoch()
-            self._start_epoch_again(shared["repeats_epoch_start"])
+        with run.running_statistics.kept():
+            self._load(shared, own)
+            self._batches.reload(own["reloads"])
+            if not shared["finished"]:
+                self._batches.set_epoch()
+                self._start_epoch_again(shared["repeats_epoch_start"])
         lost = self._load(shared, own)
         if lost:
             run.tuned(f"rank {run.rank} continues without {', '.join(lost)}, which Muster could not record in each step")

@@ -117,10 +117,9 @@ class GpuWaitsTest {
     assertAddedWaits(counting("lightning", optimizer), added);
   }
 
-  /** Rank 0 has the statistics twice in the records of the commit and of the tail. */
   @Test
-  void givenLightningWithBatchNorms_whenAStepIsMade_thenNoRecordBeforeTheUpdateWaits() {
-    assertAddedWaits(counting("lightning", "norms"), 2);
+  void givenLightningWithBatchNorms_whenAStepIsMade_thenItWaitsNoMore() {
+    assertAddedWaits(counting("lightning", "norms"), 0);
   }
 
   @Test
