@@ -104,11 +104,27 @@ def with_lightning():
             self.log("loss", loss)
             return loss
 
+        def on_train_batch_end(self, *_):
+            probe.step(self.global_step)
+
         def configure_optimizers(self):
             return torch.optim.AdamW(self.parameters(), fused="unfused" not in sys.argv or None)
 
     quiet = dict.fromkeys(("logger", "enable_checkpointing", "enable_progress_bar"), False)
     lightning.Trainer(max_steps=STEPS, devices=2, strategy="ddp", **quiet).fit(Module(), torch.utils.data.DataLoader(rows, 8))
+
+
+def with_accelerate():
+    from accelerate import Accelerator
+
+    accelerator = Accelerator()
+    parallel = accelerator.prepare(model)
+    optimizer, loader = accelerator.prepare(torch.optim.AdamW(model.parameters(), fused=True), torch.utils.data.DataLoader(rows[:480], 8))
+    for step, batch in enumerate(loader, 1):
+        accelerator.backward(parallel(batch)["loss"])
+        optimizer.step()
+        optimizer.zero_grad()
+        probe.step(step)
 
 
 def with_fsdp():
@@ -127,5 +143,5 @@ warned = None if "uncounted" in sys.argv else SlowGpu().warned
 torch.manual_seed(0)
 model, rows, losses = Model(), torch.randn(1024, WIDTH), []
 if __name__ == "__main__":
-    {"trainer": with_trainer, "fsdp": with_fsdp, "lightning": with_lightning}[sys.argv[1]]()
+    {"trainer": with_trainer, "fsdp": with_fsdp, "lightning": with_lightning, "accelerate": with_accelerate}[sys.argv[1]]()
     done()

@@ -93,9 +93,10 @@ class GpuWaitsTest {
     assertThat(runs.processesOf(0)).hasSize(1);
   }
 
-  @Test
-  void givenBatchNorms_whenTheFirstRankIsKilled_thenItsSuccessorHasItsStatistics() {
-    var runs = counting("trainer", "norms", "uncounted");
+  @ParameterizedTest
+  @ValueSource(strings = {"trainer", "lightning", "accelerate"})
+  void givenBatchNorms_whenTheFirstRankIsKilled_thenItsSuccessorHasItsStatistics(String framework) {
+    var runs = counting(framework, "norms", "uncounted");
     var run = runs.elastic("0@step=19");
     assertThat(runs.assertSameAsTorchrun(run).recoveries().getFirst().stepsRedone()).isLessThan(2);
   }
@@ -120,6 +121,12 @@ class GpuWaitsTest {
   @Test
   void givenLightningWithBatchNorms_whenAStepIsMade_thenItWaitsNoMore() {
     assertAddedWaits(counting("lightning", "norms"), 0);
+  }
+
+  /** The records of the commit and of the tail read the statistics. */
+  @Test
+  void givenAccelerateWithBatchNorms_whenAStepIsMade_thenNoRecordBeforeTheUpdateWaits() {
+    assertAddedWaits(counting("accelerate", "norms"), 2);
   }
 
   @Test
