@@ -98,14 +98,14 @@ class Model(lightning.LightningModule):
 
 
 class Normalized(Model):
-    """A recovery calls `on_train_epoch_start` again."""
+    """A recovery calls `on_train_epoch_start` again, since no version counter shows its write."""
 
     def __init__(self, job: Job) -> None:
         super().__init__(job, divides=False)
         self.layer = torch.nn.Sequential(torch.nn.BatchNorm1d(1), self.layer)
 
     def on_train_epoch_start(self) -> None:
-        self.layer[0].reset_running_stats()
+        self.layer[0].running_mean.data.zero_()
 
     def on_train_batch_start(self, *_: Any) -> None:
         if self.global_step == 2:
