@@ -115,7 +115,7 @@ install_into() {
   repository "$to/lib" "$to/maven" ln
   cp "$home/scripts/installed.sh" "$to/bin/muster"
   chmod 755 "$to/bin/muster"
-  cp "$home/scripts/launch.sh" "$home/scripts/classes.sh" "$home/scripts/archive.sh" "$home/scripts/service.options" "$home/scripts/prepare.conf" "$to/scripts/"
+  cp "$home/scripts/launch.sh" "$home/scripts/classes.sh" "$home/scripts/archive.sh" "$home/scripts/service.options" "$home/scripts/agent.directives" "$home/scripts/prepare.conf" "$to/scripts/"
   cp "$home/LICENSE" "$home/README.md" "$home/application.conf" "$home/Containerfile" "$to/"
   cp -R "$home/docs" "$to/docs"
   (cd "$home/python" && find . -name tests -prune -o -name packaging -prune -o \( -name '*.py' -o -name py.typed \) -print | tar cf - -T -) |

@@ -105,11 +105,20 @@ public final class JavaCommand {
 
   /**
    * Returns the command of a named run's agent. One that sends no state to another host or to an
-   * object store encrypts little, and the full compiler would only take time from its ranks.
+   * object store encrypts little, and the full compiler would only take time from its ranks. Any
+   * other gets it only for the code that moves a state.
    */
   static List<String> agent(String host, String checkpoints, String... arguments) {
     boolean local = OwnAddress.isLoopback(host) && !Storages.remote(checkpoints);
-    return local ? service(arguments) : encryptingService(arguments);
+    if (local) {
+      return service(arguments);
+    }
+    var command = java(SPEAKS);
+    Optional.ofNullable(System.getProperty("muster.home"))
+        .map(home -> Path.of(home, "scripts", "agent.directives").toAbsolutePath())
+        .filter(Files::isReadable)
+        .ifPresent(file -> command.addAll(directives(file)));
+    return service(command, arguments);
   }
 
   private static List<String> service(List<String> command, String... arguments) {
@@ -158,6 +167,11 @@ public final class JavaCommand {
     } catch (IOException unwritable) {
       return List.of(); // The master reports what is wrong with its folder.
     }
+    return directives(file);
+  }
+
+  /** The JVM confirms the file with a line on its standard output. */
+  private static List<String> directives(Path file) {
     return List.of(
         "-XX:+UnlockDiagnosticVMOptions",
         "-XX:CompilerDirectivesFile=" + file,

@@ -30,6 +30,14 @@ class JavaCommandTest {
   }
 
   @Test
+  void givenAnAgentOfSeveralHosts_whenStarted_thenTheJvmLimitsItsFullCompiler() throws Exception {
+    var agent = JavaCommand.agent("192.0.2.1", "/shared/llama", "--version");
+    var process = new ProcessBuilder(agent).redirectErrorStream(true).start();
+    assertThat(process.inputReader().lines()).contains("2 compiler directives added");
+    assertThat(process.waitFor()).isZero();
+  }
+
+  @Test
   void givenNoneKept_whenStarted_thenTheClassesOfTheJdkAreUsed() {
     assertThat(JavaCommand.archive(target.resolve("muster.jar").toString(), null)).isEmpty();
     assertThat(JavaCommand.archive("muster.jar", null)).isEmpty();
