@@ -18,6 +18,7 @@ import dev.muster.worker.link.LinkIdentity;
 import dev.muster.worker.link.LinkLimits;
 import java.io.IOException;
 import java.io.UncheckedIOException;
+import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.util.List;
 import java.util.Optional;
@@ -59,7 +60,7 @@ final class ScriptedAgent implements AgentLinkHandler, AutoCloseable {
   }
 
   @Override
-  public void up() {
+  public void up(InetAddress master) {
     told.add("up");
     client.send(
         PeerId.MASTER, new ToMaster.Register(NODE, 7, "host", 0, Generation.NONE, List.of()));

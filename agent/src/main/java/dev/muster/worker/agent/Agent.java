@@ -119,7 +119,7 @@ public final class Agent implements Core<AgentEvent> {
         history.roundKnown(e.round());
         link.awaitRound(fx);
       }
-      case AgentEvent.LinkUp _ -> linkUp(fx);
+      case AgentEvent.LinkUp(var master) -> linkUp(master, fx);
       case AgentEvent.LinkRefused e -> stop(0, FAILED, "no link to the master: " + e.reason(), fx);
       case AgentEvent.LinkDown e -> linkDown(e.reason(), fx);
       case AgentEvent.Ordered e -> ordered(e.order(), fx);
@@ -171,8 +171,9 @@ public final class Agent implements Core<AgentEvent> {
     }
   }
 
-  private void linkUp(Effects<AgentEvent> fx) {
+  private void linkUp(String master, Effects<AgentEvent> fx) {
     link.up();
+    pace.linkedTo(master);
     look(Reading.Purpose.REGISTER, fx); // the registration tells the last applied steps
   }
 

@@ -25,8 +25,16 @@ public sealed interface AgentEvent {
   /** A named run has begun this round, to whose masters the next link leads. */
   record RoundKnown(long round) implements AgentEvent {}
 
-  /** Both ends of the link have proved the secret. */
-  record LinkUp() implements AgentEvent {}
+  /**
+   * Both ends of the link have proved the secret.
+   *
+   * @param master its IP address; empty if unknown
+   */
+  record LinkUp(String master) implements AgentEvent {
+    public LinkUp() {
+      this("");
+    }
+  }
 
   /** No link was ever up and none will be: this agent does not belong to the master's run. */
   record LinkRefused(String reason) implements AgentEvent {}

@@ -14,19 +14,25 @@ final class HeartbeatPace {
 
   private static final int PER_LEASE_MIN = 10;
 
-  private final boolean loopback;
+  private final String door;
+  private boolean isMasterLocal;
   private long generation;
   private long beats; // in that generation
 
   HeartbeatPace(AgentSettings settings) {
-    this.loopback = settings.door().startsWith("127.");
+    this.door = settings.door();
+  }
+
+  /** Takes the IP address of the master that the next heartbeats go to. */
+  void linkedTo(String master) {
+    isMasterLocal = door.startsWith("127.") || door.startsWith(master + ":");
   }
 
   /** Counts a heartbeat, and returns the time until the next. */
   long nextNs(ToAgent.Welcome terms, LocalGroup group) {
     beats = group.active() && group.generation().number() == generation ? beats + 1 : 0;
     generation = group.generation().number();
-    boolean alone = loopback && group.members().size() == group.worldSize();
+    boolean alone = isMasterLocal && group.members().size() == group.worldSize();
     boolean calm = alone && terms.job().worker().script() && beats >= CALM_AFTER_BEATS;
     long stretchedNs = STRETCH * terms.beatNs();
     return calm && stretchedNs <= terms.leaseNs() / PER_LEASE_MIN ? stretchedNs : terms.beatNs();

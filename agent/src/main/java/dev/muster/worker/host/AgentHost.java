@@ -14,6 +14,7 @@ import dev.muster.worker.agent.Agent;
 import dev.muster.worker.agent.AgentEvent;
 import dev.muster.worker.agent.AgentSettings;
 import dev.muster.worker.link.AgentLinkHandler;
+import java.net.InetAddress;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Consumer;
 import java.util.function.Function;
@@ -102,8 +103,8 @@ public final class AgentHost {
     }
 
     @Override
-    public void up() {
-      core.tell(new AgentEvent.LinkUp());
+    public void up(InetAddress master) {
+      core.tell(new AgentEvent.LinkUp(master.getHostAddress()));
     }
 
     @Override

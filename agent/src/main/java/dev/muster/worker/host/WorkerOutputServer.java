@@ -9,6 +9,7 @@ import dev.muster.worker.actor.Transport;
 import dev.muster.worker.link.AgentLinkHandler;
 import dev.muster.worker.process.Stacks;
 import java.io.IOException;
+import java.net.InetAddress;
 import java.nio.ByteBuffer;
 import java.nio.channels.FileChannel;
 import java.nio.charset.StandardCharsets;
@@ -102,8 +103,8 @@ final class WorkerOutputServer implements AgentLinkHandler {
   }
 
   @Override
-  public void up() {
-    agent.up();
+  public void up(InetAddress master) {
+    agent.up(master);
   }
 
   @Override

@@ -14,8 +14,11 @@ import org.junit.jupiter.api.Test;
 
 class HeartbeatPaceTest {
   private static HeartbeatPace at(String door) {
-    return new HeartbeatPace(
-        new AgentSettings(NODE, 1, "host", 2, 0, "", List.of(), "", door, NodeLine.NONE));
+    var pace =
+        new HeartbeatPace(
+            new AgentSettings(NODE, 1, "host", 2, 0, "", List.of(), "", door, NodeLine.NONE));
+    pace.linkedTo(door.startsWith("127.") ? "127.0.0.1" : "192.0.2.9");
+    return pace;
   }
 
   private static long beatsInOneMinute(HeartbeatPace pace, long generation, long leaseNs) {
@@ -34,6 +37,15 @@ class HeartbeatPaceTest {
     assertThat(beatsInOneMinute(pace, 1, LEASE_NS)).isEqualTo(60);
     assertThat(beatsInOneMinute(pace, 1, LEASE_NS)).isEqualTo(40);
     assertThat(beatsInOneMinute(pace, 2, LEASE_NS)).isEqualTo(60);
+  }
+
+  @Test
+  void givenOneHostThatOthersMayJoin_whenItHasTheMaster_thenFewerAreSent_untilAnotherLeads() {
+    var pace = at("192.0.2.10:1");
+    pace.linkedTo("192.0.2.10");
+    assertThat(beatsInOneMinute(pace, 1, LEASE_NS)).isEqualTo(60);
+    pace.linkedTo("192.0.2.1");
+    assertThat(beatsInOneMinute(pace, 1, LEASE_NS)).isEqualTo(120);
   }
 
   @Test

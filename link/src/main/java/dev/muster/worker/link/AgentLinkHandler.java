@@ -1,6 +1,7 @@
 package dev.muster.worker.link;
 
 import dev.muster.protocol.message.ToAgent;
+import java.net.InetAddress;
 
 /**
  * The agent's side of its link. Called in order, by several threads, never concurrently; must not
@@ -10,8 +11,8 @@ public interface AgentLinkHandler {
   /** A named run has begun this round, to whose masters the next link leads. */
   default void round(long round) {}
 
-  /** Connected and both ends proved: the agent registers now. */
-  void up();
+  /** Connected to the master at this address, and both ends proved: the agent registers now. */
+  void up(InetAddress master);
 
   void received(ToAgent message);
 

@@ -272,7 +272,7 @@ public final class LinkClient implements Transport {
         failures = 0;
         lastFailure = "";
         registered = false;
-        handler.up();
+        handler.up(target.getAddress());
       }
     }
 
@@ -343,7 +343,7 @@ public final class LinkClient implements Transport {
         } else if (message instanceof ToAgent.Elsewhere(var leader)) {
           if (address.asked(leader)) { // it has begun to lead, and knows nothing of this agent
             handler.down("the master became the leader: address=" + leader);
-            handler.up();
+            handler.up(target.getAddress());
           } else if (address.named(leader)) {
             leaveFor(leader);
           }

@@ -6,6 +6,7 @@ import dev.muster.protocol.message.Message;
 import dev.muster.protocol.message.ToAgent;
 import dev.muster.protocol.message.ToMaster;
 import dev.muster.worker.actor.Transport;
+import java.net.InetAddress;
 import java.util.HashMap;
 import java.util.Map;
 
@@ -33,7 +34,7 @@ public final class LocalLink implements Transport {
   /** Connects an agent and tells it that its link is up; the result is the agent's transport. */
   public synchronized Transport connect(NodeId node, AgentLinkHandler agent) {
     agents.put(PeerId.agent(node), agent);
-    agent.up();
+    agent.up(InetAddress.getLoopbackAddress());
     return (to, message) -> toMaster(node, agent, (ToMaster) message);
   }
 

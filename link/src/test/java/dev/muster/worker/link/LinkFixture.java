@@ -9,6 +9,7 @@ import dev.muster.protocol.RunId;
 import dev.muster.protocol.message.ToAgent;
 import dev.muster.protocol.message.ToMaster;
 import dev.muster.protocol.wire.Secret;
+import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.time.Duration;
 import java.util.List;
@@ -45,7 +46,7 @@ final class LinkFixture implements AutoCloseable {
     }
 
     @Override
-    public void up() {
+    public void up(InetAddress master) {
       told.add("up");
     }
 
