@@ -140,10 +140,14 @@ public final class MasterCluster {
                 current.address(),
                 current.uid(),
                 members.stream().map(MemberState::uid).toList());
-    host.announce(RunJson.bytes(announcement));
     Map<String, Announcement> others;
+    boolean sends;
     synchronized (announcements) {
       others = announcements.recent(nowNs);
+      sends = announcements.sends(nowNs, announcement);
+    }
+    if (sends) {
+      host.announce(RunJson.bytes(announcement));
     }
     if (current != null) {
       var acting = current;
