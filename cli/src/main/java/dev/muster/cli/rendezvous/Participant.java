@@ -64,6 +64,7 @@ final class Participant {
   private List<NodeAddress> lost = List.of(); // the holders that were gone at the last look
   private Membership membership;
   private boolean following; // the last look found nothing to do
+  private boolean holdersStay; // all have answered the last probe, and none is leaving
   private volatile Reading reading; // null before the first record
   private boolean relied; // the last look left the storage to the holders
   private long auditedNs;
@@ -94,6 +95,11 @@ final class Participant {
   /** Returns whether this node holds a seat and has found no other living node. */
   boolean lonely() {
     return others != null && others.isEmpty();
+  }
+
+  /** Returns whether the last look found a leader, and every seat with a holder that stays. */
+  boolean isCalm() {
+    return following && holdersStay && membership.led();
   }
 
   /** Returns what this node tells those that probe it. Any thread. */
@@ -300,6 +306,11 @@ final class Participant {
         summons.incrementAndGet();
       }
     }
+    holdersStay =
+        record.round().holders().size() == record.round().size()
+            && answers.values().stream()
+                .allMatch(
+                    probe -> probe.kind() == Probe.Kind.ANSWERED && probe.phase() == Phase.PRESENT);
     return answers;
   }
 

@@ -120,11 +120,7 @@ public final class Rendezvous {
   private void look() {
     try {
       while (last == null && status.phase() != Phase.LEFT) {
-        if (step()) {
-          LockSupport.parkNanos(PROPOSED_NS);
-        } else {
-          LockSupport.parkNanos(isUrgent() ? heartbeatNs * 2 / 5 : heartbeatNs * 2);
-        }
+        LockSupport.parkNanos(step() ? PROPOSED_NS : pauseNs());
       }
     } catch (RuntimeException e) {
       broken = e;
@@ -133,14 +129,19 @@ public final class Rendezvous {
   }
 
   /**
-   * Returns whether this node may have to replace a master soon. A lone master watches no other.
+   * Is short if this node may have to replace a master soon. A lone master watches no other. One of
+   * several need not hurry while all answer, since a holder's silence counts from its last answer.
    */
-  private boolean isUrgent() {
+  private long pauseNs() {
+    long urgentNs = heartbeatNs * 2 / 5;
     if (membership == null || status.phase() != Phase.PRESENT) {
-      return true;
+      return urgentNs;
     }
     boolean seated = !membership.seat().isEmpty();
-    return membership.record().round().size() == 1 ? !seated || !membership.led() : seated;
+    if (membership.record().round().size() == 1) {
+      return seated && membership.led() ? heartbeatNs * 2 : urgentNs;
+    }
+    return !seated ? heartbeatNs * 2 : participant.isCalm() ? heartbeatNs : urgentNs;
   }
 
   /** Returns whether the next look is due at once. */

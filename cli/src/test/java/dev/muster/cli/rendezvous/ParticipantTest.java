@@ -55,6 +55,22 @@ class ParticipantTest {
 
   @ParameterizedTest
   @MethodSource("seeds")
+  void givenThreeHolders_whenOneIsLost_thenTheOthersHurryUntilItsSeatIsRefilled(long seed)
+      throws IOException {
+    var run = running(seed, 3);
+    assertThat(run.living()).allMatch(node -> node.participant.isCalm());
+    run.holder("m" + seed % 3).die(seed % 2 == 0 ? Probe.Kind.REFUSED : Probe.Kind.SILENT);
+    for (int seconds : new int[] {2, 10}) {
+      run.run(seconds);
+      assertThat(run.living()).noneMatch(node -> node.participant.isCalm());
+    }
+    run.start("n3", 1);
+    run.run(8);
+    assertThat(run.living()).allMatch(node -> node.participant.isCalm());
+  }
+
+  @ParameterizedTest
+  @MethodSource("seeds")
   void givenAllNodesKilled_whenRequeued_thenOneNewRoundBeginsWithinSeconds(long seed)
       throws IOException {
     boolean sameHosts = seed % 2 == 0;

@@ -58,6 +58,7 @@ final class SimulatedNodes {
     private RunRecord proposal;
     private final Announcer announcer;
     private long seatedSince;
+    private long lookedAt;
 
     private Node(String name, Applicant.Expected expected) {
       var address = new NodeAddress(name, "process" + nodes.size(), launch, name, 1, 2);
@@ -126,9 +127,10 @@ final class SimulatedNodes {
       if (round() > 0 && tick % TICKS_PER_HEARTBEAT == 0) {
         announcer.beat(place(), status(), participant.summons());
       }
-      if (random.nextBoolean()) {
+      if (random.nextBoolean() || participant.isCalm() && tick - lookedAt < TICKS_PER_HEARTBEAT) {
         return;
       }
+      lookedAt = tick;
       if (proposal != null) {
         var next = proposal;
         proposal = null;
