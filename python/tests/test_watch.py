@@ -1,4 +1,5 @@
 """What a thread is at."""
+import random
 import sys
 import threading
 import time
@@ -11,7 +12,7 @@ import torch
 
 import muster
 from muster._agent.page import Phase
-from muster._agent.watch import Activity, PhaseWatch, activity_in
+from muster._agent.watch import Activity, PhaseWatch, activity_in, look_seconds
 
 
 class ActivityTest(unittest.TestCase):
@@ -138,6 +139,16 @@ class PaceTest(unittest.TestCase):
 
     def test_so_is_one_with_a_short_hang_timeout(self):
         self.assertGreater(self.looks_in_a_minute("train.py", 2), 880)
+
+    def test_in_between_the_looks_are_just_enough_that_no_healthy_rank_seems_slow(self):
+        """The master compares ten seconds, and names a rank that works 1.5 times as long as another twice in a row."""
+        draws = random.Random(0)
+        for share, most in ((0.2, 43), (0.3, 73), (0.4, 113)):
+            looks = round(10 / look_seconds(share))
+            works = [[sum(draws.random() > share for _ in range(looks)) for _ in range(2)] for _ in range(2000)]
+            slow = [one > 1.5 * other for one, other in works]
+            self.assertLessEqual(looks, most)
+            self.assertNotIn((True, True), zip(slow, slow[1:]))
 
 
 if __name__ == "__main__":

@@ -17,7 +17,7 @@ from .pending import collective_pending
 # samples give that well enough unless a rank waits much. Odd numbers, so that looks do not fall in step with training.
 LOOK_SECONDS = 0.065
 CALM_LOOK_SECONDS = 0.237
-WAITING_SHARE_MAX = 0.2
+CALM_WAITING_SHARE = 0.2
 LOOKS_AVERAGED = 30
 LOOKS_PER_HANG = 60
 
@@ -99,7 +99,7 @@ class PhaseWatch:
             self._page.spent(activity, now_ns - self._looked_ns)
             self._waiting_share += ((activity == Activity.WAIT) - self._waiting_share) / LOOKS_AVERAGED
         self._looked_ns = now_ns
-        return LOOK_SECONDS if self._waiting_share > WAITING_SHARE_MAX else self._calm_seconds
+        return min(self._calm_seconds, look_seconds(self._waiting_share))
 
     def _note_moves(self, frame, activity):
         place = frame and (frame.f_code, frame.f_lasti)
@@ -129,6 +129,12 @@ class PhaseWatch:
         """Within the backward pass that is waiting for the gradients of others."""
         with open(self._state, "rb", buffering=0) as file:
             return file.read(64).rpartition(b") ")[2].startswith(b"S")
+
+
+def look_seconds(waiting_share: float) -> float:
+    """The interval that gives the time without waits as precisely as a calm rank's. Its relative variance grows with these odds."""
+    odds, calm_odds = (share / max(1e-9, 1 - share) for share in (max(waiting_share, CALM_WAITING_SHARE), CALM_WAITING_SHARE))
+    return max(LOOK_SECONDS, CALM_LOOK_SECONDS * calm_odds / odds)
 
 
 def _calls_wait(frame: Optional[FrameType]) -> bool:
