@@ -27,10 +27,12 @@ from muster._walk.tensor_batch import TensorBatch
 MS = 1_000_000
 
 
-@pytest.fixture(params=["as this Python can", "without versions"])
+@pytest.fixture(params=["as this Python can", "without versions", "without NumPy"])
 def any_python(request, monkeypatch):
     if request.param == "without versions":
         monkeypatch.setattr(dict_versions, "_works", lambda: False)
+    if request.param == "without NumPy":
+        monkeypatch.setattr(dict_versions, "_is_readable", lambda: False)
 
 
 @pytest.fixture
@@ -302,6 +304,17 @@ def test_a_sweep_finds_what_asking_every_node_finds(seed, any_python):
         draws.choice(owners).assign(object())
         draws.choice(CHANGES)(draws.choice(dicts))
         draws.choice(lists).append(1)
+
+
+def test_without_versions_a_sweep_still_touches_no_empty_dict(monkeypatch):
+    monkeypatch.setattr(dict_versions, "_works", lambda: False)
+    model = stack(50)[0]
+    sweep = Sweep(Graph(Roots({"model": model}, [model], loop=__name__)).nodes)
+    sweep.changes()
+    touched = set(map(id, sweep._groups[0]._watched))
+    assert not touched & {id(each) for layer in model for each in (layer._modules, layer._forward_hooks)}
+    model[7].register_forward_hook(stack)
+    assert [path for path, _ in sweep.changes() if path.startswith("<m")] == ["<model>.7._forward_hooks"]
 
 
 def test_the_cache_follows_modes_and_buffers(any_python):

@@ -1,6 +1,7 @@
 """Tells which of many dicts have changed, without a look at their entries.
 
 Up to 3.12, CPython gives a dict a new version with each change (PEP 509). NumPy reads the versions of all dicts in one call.
+Later releases have none, but most dicts of a model are empty, and for those the number of entries serves as well.
 """
 
 from __future__ import annotations
@@ -12,13 +13,16 @@ import sys
 from typing import Any
 
 WORD_BYTES = 8
-VERSION_OFFSET = object.__basicsize__ + WORD_BYTES  # it follows the number of entries
+SIZE_OFFSET = object.__basicsize__
+VERSION_OFFSET = SIZE_OFFSET + WORD_BYTES
 
 
 def has_version(container: Any) -> bool:
     """Whether `DictVersions` shows the next change. That of an OrderedDict's order leaves its version as it was."""
     kind = type(container)
-    return (kind is dict or (kind is collections.OrderedDict and len(container) < 2)) and _works()
+    if not _is_readable() or not (kind is dict or kind is collections.OrderedDict):
+        return False
+    return (kind is dict or len(container) < 2) if _works() else not container
 
 
 class DictVersions:
@@ -27,7 +31,8 @@ class DictVersions:
     def __init__(self, dicts: list[Any]) -> None:
         self._dicts = list(dicts)  # keeps their memory allocated
         if dicts:
-            numpy, addresses = sys.modules["numpy"], [id(each) + VERSION_OFFSET for each in dicts]
+            offset = VERSION_OFFSET if _works() else SIZE_OFFSET
+            numpy, addresses = sys.modules["numpy"], [id(each) + offset for each in dicts]
             lowest = min(addresses)
             span = (ctypes.c_char * (max(addresses) - lowest + WORD_BYTES)).from_address(lowest)
             self._words = numpy.frombuffer(span, numpy.uint64)  # only those at `_places` may be read
@@ -45,7 +50,14 @@ class DictVersions:
         return [] if before.tobytes() == self._versions.tobytes() else list((before != self._versions).nonzero()[0].tolist())
 
 
-@functools.lru_cache(maxsize=None)
 def _works() -> bool:
-    """From 3.13 on, an attribute can be assigned past its object's dict. PyTorch has imported NumPy, if that is installed."""
-    return sys.implementation.name == "cpython" and sys.version_info < (3, 13) and sys.maxsize > 1 << 32 and bool(sys.modules.get("numpy"))
+    """From 3.13 on, an attribute can be assigned past its object's dict."""
+    return sys.version_info < (3, 13)
+
+
+@functools.lru_cache(maxsize=None)
+def _is_readable() -> bool:
+    """PyTorch has imported NumPy, if that is installed."""
+    if sys.implementation.name != "cpython" or sys.maxsize <= 1 << 32 or not sys.modules.get("numpy"):
+        return False
+    return all(ctypes.c_ssize_t.from_address(id(each) + SIZE_OFFSET).value == len(each) for each in ({}, dict.fromkeys("abc")))
