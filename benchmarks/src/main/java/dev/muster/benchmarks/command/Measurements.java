@@ -32,6 +32,7 @@ public final class Measurements implements BenchModule {
         StartCommand.class,
         OverheadCommand.class,
         PeersCommand.class,
+        BackgroundCommand.class,
         TorchrunCommand.class,
         ScriptKillsCommand.class,
         FrameworksCommand.class,
