@@ -257,7 +257,10 @@ public final class Agent implements Core<AgentEvent> {
         fx.perform(new AgentAction.TryPeers(trial, others));
       }
       case ToAgent.TryNode o -> fx.perform(new AgentAction.TryNode(o.trial(), o.partner()));
-      case ToAgent.Knock o -> fx.perform(new AgentAction.Knock(o.number(), o.door()));
+      case ToAgent.Knock o -> {
+        pace.probesOthers();
+        fx.perform(new AgentAction.Knock(o.number(), o.door()));
+      }
       case ToAgent.Kill o -> kill(o, fx);
       case ToAgent.BarGpus o -> gpus.bar(o.uuids(), fx);
       case ToAgent.DiscardStates _, ToAgent.RecordDoubts _ -> {} // the host records them

@@ -16,6 +16,7 @@ final class HeartbeatPace {
 
   private final String door;
   private boolean isMasterLocal;
+  private boolean hasWitnesses;
   private long generation;
   private long beats; // in that generation
 
@@ -28,11 +29,19 @@ final class HeartbeatPace {
     isMasterLocal = door.startsWith("127.") || door.startsWith(master + ":");
   }
 
+  /**
+   * This node was asked to probe another host. That host would probe this one after each late
+   * heartbeat, and a single lost probe could then end the group.
+   */
+  void probesOthers() {
+    hasWitnesses = true;
+  }
+
   /** Counts a heartbeat, and returns the time until the next. */
   long nextNs(ToAgent.Welcome terms, LocalGroup group) {
     beats = group.active() && group.generation().number() == generation ? beats + 1 : 0;
     generation = group.generation().number();
-    boolean alone = isMasterLocal && group.members().size() == group.worldSize();
+    boolean alone = isMasterLocal && !hasWitnesses && group.members().size() == group.worldSize();
     boolean calm = alone && terms.job().worker().script() && beats >= CALM_AFTER_BEATS;
     long stretchedNs = STRETCH * terms.beatNs();
     return calm && stretchedNs <= terms.leaseNs() / PER_LEASE_MIN ? stretchedNs : terms.beatNs();

@@ -49,6 +49,14 @@ class HeartbeatPaceTest {
   }
 
   @Test
+  void givenAllRanksOnTheMastersHost_whenAnotherHostWaits_thenAllAreSent() {
+    var pace = at("192.0.2.10:1");
+    pace.linkedTo("192.0.2.10");
+    pace.probesOthers();
+    assertThat(beatsInOneMinute(pace, 1, LEASE_NS)).isEqualTo(120);
+  }
+
+  @Test
   void givenOtherHostsOrShortLease_whenItsGroupLasts_thenAllAreSent() {
     assertThat(beatsInOneMinute(at("192.0.2.1:1"), 1, LEASE_NS)).isEqualTo(120);
     assertThat(beatsInOneMinute(at("127.0.0.1:1"), 1, LEASE_NS / 2)).isEqualTo(120);
