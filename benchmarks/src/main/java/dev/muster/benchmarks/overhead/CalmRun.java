@@ -73,9 +73,8 @@ public final class CalmRun implements AutoCloseable {
   /** Returns, by node, the seconds that its command, master, agent and warden have taken. */
   public Map<String, Double> cpuSeconds() {
     var seconds = new TreeMap<String, Double>();
-    commands.forEach(
-        (host, command) ->
-            seconds.put(host, Procfs.cpu(command.descendants().toList()).services()));
+    commands.forEach((host, command) ->
+        seconds.put(host, Procfs.cpu(command.descendants().toList()).services()));
     return seconds;
   }
 
