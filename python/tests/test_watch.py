@@ -148,6 +148,7 @@ class PaceTest(unittest.TestCase):
             works = [[sum(draws.random() > share for _ in range(looks)) for _ in range(2)] for _ in range(2000)]
             slow = [one > 1.5 * other for one, other in works]
             self.assertLessEqual(looks, most)
+            self.assertLess(sum(slow), 5)
             self.assertNotIn((True, True), zip(slow, slow[1:]))
 
 
