@@ -54,7 +54,7 @@ def test_a_queued_update_happens_once_or_leaves_no_trace(earlier_steps: int, ski
     conclude = mock.Mock(side_effect=muster.GroupEnded if refuses else None)
     updates = Updates([optimizer], lambda _: Condition(torch.tensor(float(skips)), lambda: bool(skips), conclude), mock.Mock())
     closure = mock.Mock()
-    with contextlib.suppress(muster.GroupEnded):
+    with contextlib.suppress(muster.GroupEnded), mock.patch.object(FusedUpdate, "is_skippable", return_value=True):
         optimizer.step(closure)
     assert state_of(optimizer) == state_of(expected)
     assert (updates.begun, closure.call_count, hasattr(optimizer, "found_inf")) == (not refuses, 1, bool(overflows))

@@ -62,7 +62,7 @@ class UpdateGate:
         """Called by all ranks before the first update of a step, or at its commit if it has none. Returns when this rank may update,
         or at once with the condition under which its GPU may.
 
-        is_skippable: the GPU can skip the update"""
+        is_skippable: the update can be queued at once, because the GPU can skip it or it can be undone"""
         run = self._run
         is_shared = self._agreement is not None and dist.get_backend() == "nccl"
         veto = self._veto() if updates and (is_shared or (is_skippable and not self._agreement)) else None

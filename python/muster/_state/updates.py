@@ -6,7 +6,7 @@ import copy
 import functools
 import types
 from collections.abc import Callable
-from typing import Any
+from typing import Any, Union
 
 import torch
 
@@ -15,16 +15,19 @@ from .._tensors.memory import size_of
 from .._tensors.parts import DTensor, Part, like, local, stored
 from .fused_update import Condition, FusedUpdate
 from .sharded_optimizer import as_whole, is_elementwise, zeros
+from .split_update import SplitUpdate
 from .zero import is_zero
 
 # `settle` makes gradients for this many shares of the parameters, one share after the other.
 SHARES = 8
 SHARE_BYTES_MIN = 16 << 20
 
+Queued = Union[FusedUpdate, SplitUpdate]
+
 
 class Updates:
     """
-    before: called ahead of each update; what it raises prevents it. Told that the GPU can skip the update, it may return a condition
+    before: called ahead of each update; what it raises prevents it. Told that the update can be taken back, it may return a condition
     undone: called when an update that had begun was undone
 
     dropped: the optimizers see no gradients in this step. Their `step` still runs, with its hooks, its closure and its collectives
@@ -56,7 +59,7 @@ class Updates:
 
     def _watch(self, optimizer: Any) -> None:
         plain = optimizer.step
-        fused = FusedUpdate(optimizer, plain)
+        ways: list[Queued] = [FusedUpdate(optimizer, plain), SplitUpdate(optimizer, plain)]
 
         @functools.wraps(plain)
         def step(_: Any, *arguments: Any, **named: Any) -> Any:
@@ -66,19 +69,22 @@ class Updates:
                 try:
                     result = update(*arguments, **named)
                 finally:
-                    condition = fused.lift()
-                if condition:
-                    self._conclude(condition, fused, plain)
+                    conditions = [way.lift() for way in ways]
+                for way, condition in zip(ways, conditions):
+                    if condition and self._holds(condition, way):
+                        way.finish(plain)
+                    elif condition:
+                        plain()
                 return result
             finally:
                 self._show_gradients()
 
         def update(*arguments: Any, **named: Any) -> Any:
             if arguments and callable(arguments[0]):
-                return self._with_closure(lambda c: plain(c, *arguments[1:], **named), arguments[0], fused)
+                return self._with_closure(lambda c: plain(c, *arguments[1:], **named), arguments[0], ways)
             if callable(named.get("closure")):
-                return self._with_closure(lambda c: plain(*arguments, **{**named, "closure": c}), named["closure"], fused)
-            self._begin(fused)
+                return self._with_closure(lambda c: plain(*arguments, **{**named, "closure": c}), named["closure"], ways)
+            self._begin(ways)
             if arguments or named:
                 return plain(*arguments, **named)
             with as_whole(optimizer):
@@ -88,25 +94,33 @@ class Updates:
         optimizer.step = types.MethodType(step, optimizer)  # schedulers look for a method there
         self._wrapped.append((optimizer, optimizer.step, replaced))
 
-    def _begin(self, fused: FusedUpdate) -> None:
-        condition = self._before(fused.is_skippable())
+    def _begin(self, ways: list[Queued]) -> None:
+        way = next((each for each in ways if each.is_skippable()), None)
+        condition = self._before(way is not None)
         self.begun = True
-        if condition:
-            fused.impose(condition)
+        if way and condition:
+            way.impose(condition)
         self._hide_gradients()
 
     @charged(BOOKKEEPING)
-    def _conclude(self, condition: Condition, fused: FusedUpdate, step: Callable[[], Any]) -> None:
-        """The GPU skips an update on a mere doubt, which the host may then dismiss."""
+    def _holds(self, condition: Condition, way: Queued) -> bool:
+        """Raises if the step must not update. False: the update was taken back on a mere doubt, which the host has dismissed."""
         has_skipped = condition.has_skipped()
         if has_skipped:
-            fused.drop_new_states()
-            self._undone()
-            self.begun = False
-        condition.conclude()
-        if has_skipped:
-            self.begun = True
-            step()
+            self._undo(way)
+        try:
+            condition.conclude()
+        except BaseException:
+            if self.begun and way.is_undoable:
+                self._undo(way)
+            raise
+        self.begun = True
+        return not has_skipped
+
+    def _undo(self, way: Queued) -> None:
+        way.undo()
+        self._undone()
+        self.begun = False
 
     def _hide_gradients(self) -> None:
         for parameter in (p for optimizer in self._optimizers for p in parameters_of(optimizer)) if self.dropped else ():
@@ -119,7 +133,7 @@ class Updates:
             parameter, gradient = self._hidden.popitem()
             parameter.grad = gradient
 
-    def _with_closure(self, step: Callable[[Any], Any], closure: Callable[..., Any], fused: FusedUpdate) -> Any:
+    def _with_closure(self, step: Callable[[Any], Any], closure: Callable[..., Any], ways: list[Queued]) -> Any:
         """The closure runs forward and backward: the update begins when it has returned."""
         calls, undo = 0, None
 
@@ -131,7 +145,7 @@ class Updates:
             loss = closure(*arguments, **named)
             if calls == 1:
                 undo = _backup(self._optimizers) if self.repeats and not self.begun else None
-                self._begin(fused)
+                self._begin(ways)
             else:
                 self._hide_gradients()
             return loss
@@ -145,7 +159,7 @@ class Updates:
                 self.begun = False
             raise
         if not calls:
-            self._begin(fused)
+            self._begin(ways)
         return result
 
 

@@ -22,7 +22,9 @@ class SlowGpu:
         self.wrap(torch.cuda.Event, "record", self.record)
         self.wrap(torch.cuda.Event, "query", lambda plain, event: getattr(event, "number", 0) <= self.finished and plain(event))
         self.wrap(torch.cuda.Event, "synchronize", self.synchronize)
+        self.wrap(torch.cuda.Stream, "query", lambda plain, stream: False)
         self.wrap(torch, "_fused_adamw_", self.work)
+        self.wrap(torch, "_foreach_addcdiv_", self.work)
         self.wrap(torch.autograd, "backward", self.work)
 
     @staticmethod

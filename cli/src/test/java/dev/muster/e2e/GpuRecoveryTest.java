@@ -16,6 +16,7 @@ import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /**
@@ -148,15 +149,22 @@ class GpuRecoveryTest {
   }
 
   /**
-   * The GPU skips the update after an abort, a wrong gradient and both spikes. The first spike is
-   * replayed; at the second the host only repeats the update.
+   * The update is skipped or undone after an abort, a wrong gradient and both spikes. The first
+   * spike is replayed; at the second the host only repeats the update.
    */
   @ParameterizedTest
-  @ValueSource(strings = {"--nnodes 1", "--nnodes 2 --apart"})
-  void givenAQueuedUpdate_whenItsGradientsAreInvalid_thenTheSurvivorKeepsItsState(String flags) {
+  @CsvSource({
+    "--fused, --nnodes 1",
+    "--fused, --nnodes 2 --apart",
+    "--split --layers 6, --nnodes 1",
+    "--split --layers 6, --nnodes 2 --apart"
+  })
+  void givenAQueuedUpdate_whenItsGradientsAreInvalid_thenTheSurvivorKeepsItsState(
+      String update, String flags) {
     muster.environment("NCCL_MULTI_RANK_GPU_ENABLE", "1");
     var options =
-        "--fused --mirrored --steps 32 --death-in-reduction 3 --death-before-update 6"
+        update
+            + " --mirrored --steps 32 --death-in-reduction 3 --death-before-update 6"
             + " --spikes 17 18 --wrong-gradient 28";
     var run = gpus.train(2, options, flags.split(" "));
     gpus.assertDeaths(run, 2, "death-in-reduction", "death-before-update", "wrong-gradient");

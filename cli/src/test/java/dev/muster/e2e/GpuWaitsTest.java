@@ -107,15 +107,20 @@ class GpuWaitsTest {
   }
 
   @Test
-  void givenAnUnfusedOptimizerOnTwoHosts_whenAStepIsMade_thenAllChecksShareOneWait() {
-    assertAddedWaits(onTwoHosts("loop", "unfused"), 1);
+  void givenUnfusedAdamOnTwoHosts_whenAStepIsMade_thenMusterAddsNoWait() {
+    assertAddedWaits(onTwoHosts("loop", "unfused"), 0);
+  }
+
+  @Test
+  void givenAnotherOptimizerOnTwoHosts_whenAStepIsMade_thenAllChecksShareOneWait() {
+    assertAddedWaits(onTwoHosts("loop", "unfused", "sgd"), 1);
   }
 
   /** Under torchrun, Lightning waits twice for a broadcast that says whether SIGTERM has come. */
   @ParameterizedTest
-  @CsvSource({"fused, -2", "unfused, -1"})
-  void givenLightning_whenAStepIsMade_thenItWaitsLess(String optimizer, int added) {
-    assertAddedWaits(counting("lightning", optimizer), added);
+  @ValueSource(strings = {"fused", "unfused"})
+  void givenLightning_whenAStepIsMade_thenItWaitsLess(String optimizer) {
+    assertAddedWaits(counting("lightning", optimizer), -2);
   }
 
   @Test
