@@ -64,12 +64,22 @@ final class OverheadCommand extends TestbedCommand {
       description = "Compare torchrun with itself, to see the error of the method.")
   private boolean control;
 
+  @Option(
+      names = "--default-heap",
+      description =
+          "Run torchrun with glibc's default heap settings. Otherwise it gets Muster's, which"
+              + " avoid page faults on CPUs.")
+  private boolean defaultHeap;
+
   @Override
   protected boolean measure() throws IOException, InterruptedException {
     if (seconds < 1 || pairs < 1) {
       throw UserError.usage("--seconds and --pairs must be at least 1");
     }
     var testbed = openTestbed();
+    if (defaultHeap) {
+      testbed.keepDefaultHeap();
+    }
     var candidate = control ? Contender.BASELINE : Contender.MUSTER;
     var bench = new OverheadBench(testbed, candidate, seconds, sharedSeconds, pairs, this::say);
     boolean good = true;

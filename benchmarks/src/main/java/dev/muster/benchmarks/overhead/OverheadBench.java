@@ -40,11 +40,15 @@ public record OverheadBench(
   /**
    * What one pair of jobs gave.
    *
-   * @param shared null if they did not train at the same time
+   * @param shared the totals while they trained at the same time; null if they did not
    * @param home the candidate's folder
    */
   private record Trial(
-      Pair start, List<Round> turns, SharedCores shared, boolean hasEqualWeights, Path home) {}
+      Pair start,
+      List<Round> turns,
+      List<SharedCores> shared,
+      boolean hasEqualWeights,
+      Path home) {}
 
   /** Prints the figures as they come, and returns whether the final weights were equal. */
   public boolean measure(Workload workload) throws IOException, InterruptedException {
@@ -126,23 +130,20 @@ public record OverheadBench(
   }
 
   /** The kernel alternates the jobs within milliseconds, so both see the same speed of a core. */
-  private SharedCores shareCores(Job baseline, Job job, int steps)
+  private List<SharedCores> shareCores(Job baseline, Job job, int steps)
       throws IOException, InterruptedException {
     baseline.pin();
     job.pin();
-    var baselineBefore = baseline.cpu();
-    var before = job.cpu();
-    int rounds = 0;
+    var totals = new ArrayList<>(List.of(new SharedCores(baseline.cpu(), job.cpu(), job.step())));
     long beganNs = System.nanoTime();
-    while (rounds % 2 == 1 || System.nanoTime() - beganNs < sharedSeconds * 1e9) {
-      boolean leads = rounds++ % 2 == 0;
-      (leads ? job : baseline).trainBeside(leads ? baseline : job, steps);
+    while (System.nanoTime() - beganNs < sharedSeconds * 1e9) {
+      job.trainBeside(baseline, steps);
+      baseline.trainBeside(job, steps);
+      totals.add(new SharedCores(baseline.cpu(), job.cpu(), job.step()));
     }
-    var shared =
-        new SharedCores(
-            baseline.cpu().minus(baselineBefore), job.cpu().minus(before), rounds * steps);
-    out.accept(OverheadReport.single("CPU time on shared cores, ms", shared.millis()));
-    return shared;
+    var whole = OverheadReport.since(0, totals);
+    out.accept(OverheadReport.single("CPU time on shared cores, ms", whole.millis()));
+    return totals;
   }
 
   private List<Round> takeTurns(Job baseline, Job job, int steps)

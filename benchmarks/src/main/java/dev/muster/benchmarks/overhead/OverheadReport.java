@@ -19,6 +19,13 @@ final class OverheadReport {
 
   /** The CPU time of two jobs that trained so many steps at the same time. */
   record SharedCores(Cpu baseline, Cpu candidate, int steps) {
+    SharedCores minus(SharedCores earlier) {
+      return new SharedCores(
+          baseline.minus(earlier.baseline),
+          candidate.minus(earlier.candidate),
+          steps - earlier.steps);
+    }
+
     Pair millis() {
       return new Pair(1e3 * baseline.all() / steps, 1e3 * candidate.all() / steps);
     }
@@ -60,12 +67,20 @@ final class OverheadReport {
         row("CPU time a step, ms", perStep(rounds, Side::cpuSeconds), NO_LIMIT));
   }
 
-  List<String> sharedCores(List<SharedCores> pairs) {
-    var all = pairs.stream().map(SharedCores::millis).toList();
-    var python = pairs.stream().map(SharedCores::millisWithoutServices).toList();
+  /** Takes, for each pair of jobs, the totals before the first round and after each. */
+  List<String> sharedCores(List<List<SharedCores>> pairs) {
+    var whole = pairs.stream().map(totals -> since(0, totals)).toList();
+    var late = pairs.stream().map(totals -> since((totals.size() - 1) / 2, totals).millis());
+    var python = whole.stream().map(SharedCores::millisWithoutServices).toList();
+    var all = whole.stream().map(SharedCores::millis).toList();
     return List.of(
         row("CPU time on shared cores, ms", all, stepLimit),
+        row("  in the second half", late.toList(), NO_LIMIT),
         row("  without the JVMs", python, NO_LIMIT));
+  }
+
+  static SharedCores since(int round, List<SharedCores> totals) {
+    return totals.getLast().minus(totals.get(round));
   }
 
   static List<String> services(List<List<Round>> pairs) {

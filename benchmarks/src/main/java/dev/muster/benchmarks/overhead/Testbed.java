@@ -56,6 +56,7 @@ public final class Testbed {
   private final String muster;
   private final Path folder;
   private final Path scripts;
+  private Map<String, String> othersHeap = UNTRIMMED_HEAP;
   private int jobs;
 
   /** Writes the scripts into the folder, which also gets the files of all jobs. */
@@ -67,6 +68,11 @@ public final class Testbed {
     for (var name : SCRIPTS) {
       Resources.copy(Testbed.class, name, scripts);
     }
+  }
+
+  /** Lets the systems other than Muster run with glibc's defaults, as their users do. */
+  public void keepDefaultHeap() {
+    othersHeap = Map.of();
   }
 
   /** Returns whether this user may create the namespaces of a job. */
@@ -138,7 +144,7 @@ public final class Testbed {
     variables.put(
         "BENCH_SAVE_EVERY", "" + (contender.needsCheckpoints(workload) ? Contender.SAVE_EVERY : 0));
     if (contender != Contender.MUSTER) {
-      variables.putAll(UNTRIMMED_HEAP);
+      variables.putAll(othersHeap);
     }
     if (contender.needsPackages()) {
       var packages = PeerPackages.install(contender, python).toString();

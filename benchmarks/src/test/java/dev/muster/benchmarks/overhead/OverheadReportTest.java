@@ -66,10 +66,15 @@ class OverheadReportTest {
 
   @Test
   void judgesSharedCoresWithTheJvms() {
-    var pair = new SharedCores(new Cpu(100, 0), new Cpu(102, 1.5), 100);
+    var pair =
+        List.of(
+            new SharedCores(new Cpu(10, 0), new Cpu(20, 5), 10),
+            new SharedCores(new Cpu(60, 0), new Cpu(71.5, 6), 60),
+            new SharedCores(new Cpu(110, 0), new Cpu(122, 6.5), 110));
     assertThat(squeezed(new OverheadReport(Workload.LOOP).sharedCores(List.of(pair, pair))))
         .satisfiesExactly(
             all -> assertThat(all).contains("1000.00 1020.00").endsWith("missed"),
+            late -> assertThat(late).contains("1000.00 1010.00"),
             python -> assertThat(python).contains("1000.00 1005.00").endsWith("1.005"));
   }
 
