@@ -12,7 +12,8 @@ import torch
 
 import muster
 from muster._agent.page import Phase
-from muster._agent.watch import Activity, PhaseWatch, activity_in, look_seconds
+from muster._agent.sampling import look_seconds
+from muster._agent.watch import Activity, PhaseWatch, activity_in
 
 
 class ActivityTest(unittest.TestCase):
@@ -125,17 +126,19 @@ class PhaseTest(unittest.TestCase):
 class PaceTest(unittest.TestCase):
     def looks_in_a_minute(self, file, hang_seconds):
         page = types.SimpleNamespace(step=lambda: 7, in_tail=False, progressed=int, seen=lambda phase: True, spent=lambda *_: None)
-        watch = PhaseWatch(page, threading.get_ident(), threading.get_native_id(), hang_seconds)
-        look, pauses = compile("watch.look()", file, "eval"), []
-        while sum(pauses) < 60:
-            pauses.append(eval(look, {"watch": watch}))
+        look, pauses = compile("watch.look()", file, "eval"), [0.1]
+        page.step_ns = lambda: 10**9
+        with mock.patch("time.monotonic_ns", lambda: int(sum(pauses) * 1e9)):
+            watch = PhaseWatch(page, threading.get_ident(), threading.get_native_id(), hang_seconds)
+            while sum(pauses) < 60:
+                pauses.append(eval(look, {"watch": watch}))
         return len(pauses)
 
     def test_a_rank_that_computes_is_looked_at_seldom(self):
-        self.assertLess(self.looks_in_a_minute("train.py", 60), 260)
+        self.assertLess(self.looks_in_a_minute("train.py", 60), 165)
 
     def test_a_rank_that_waits_for_a_straggler_is_looked_at_often(self):
-        self.assertGreater(self.looks_in_a_minute("/torch/distributed/c10d.py", 60), 880)
+        self.assertGreater(self.looks_in_a_minute("/torch/distributed/c10d.py", 60), 560)  # 460 in the first half
 
     def test_so_is_one_with_a_short_hang_timeout(self):
         self.assertGreater(self.looks_in_a_minute("train.py", 2), 880)

@@ -82,6 +82,10 @@ class ControlPage:
         """Applied last."""
         return self._longs[17]
 
+    def step_ns(self) -> int:
+        """The duration of that step."""
+        return self._longs[23]
+
     def entered(self, generation, step):
         self._longs[16] = generation
         self._longs[17] = step

@@ -12,13 +12,8 @@ from typing import Optional, Set
 
 from .page import Phase
 from .pending import collective_pending
+from .sampling import LOOK_SECONDS, Sampling
 
-# Each look takes the interpreter from the training thread. The master compares the time that ranks do not wait, and few
-# samples give that well enough unless a rank waits much. Odd numbers, so that looks do not fall in step with training.
-LOOK_SECONDS = 0.065
-CALM_LOOK_SECONDS = 0.237
-CALM_WAITING_SHARE = 0.2
-LOOKS_AVERAGED = 30
 LOOKS_PER_HANG = 60
 
 HOST_BARRIER = "/muster/_groups/host_barrier.py"
@@ -71,8 +66,8 @@ class PhaseWatch:
     and is found at once; those that wait for it say WAITING and are spared."""
 
     def __init__(self, page, thread_id, native_id, hang_seconds=0.0):
-        self._calm_seconds = min(CALM_LOOK_SECONDS, max(LOOK_SECONDS, hang_seconds / LOOKS_PER_HANG))
-        self._waiting_share = 0.0
+        self._longest_pause = max(LOOK_SECONDS, hang_seconds / LOOKS_PER_HANG)
+        self._sampling = Sampling(len(Activity), Activity.WAIT)
         self._page = page
         self._thread_id = thread_id
         self._state = f"/proc/self/task/{native_id}/stat"
@@ -95,11 +90,11 @@ class PhaseWatch:
         if self._page.in_tail and not waits and self._works():
             self._page.progressed()
         if self._page.seen(Phase.WAITING if waits else Phase.COMPUTING):
-            activity = self._refined(activity)
-            self._page.spent(activity, now_ns - self._looked_ns)
-            self._waiting_share += ((activity == Activity.WAIT) - self._waiting_share) / LOOKS_AVERAGED
+            self._sampling.stepped(self._step, self._page.step_ns())
+            for each, seconds in self._sampling.spent(self._refined(activity), (now_ns - self._looked_ns) / 1e9):
+                self._page.spent(each, int(seconds * 1e9))
         self._looked_ns = now_ns
-        return min(self._calm_seconds, look_seconds(self._waiting_share))
+        return min(self._longest_pause, self._sampling.pause_seconds())
 
     def _note_moves(self, frame, activity):
         place = frame and (frame.f_code, frame.f_lasti)
@@ -129,12 +124,6 @@ class PhaseWatch:
         """Within the backward pass that is waiting for the gradients of others."""
         with open(self._state, "rb", buffering=0) as file:
             return file.read(64).rpartition(b") ")[2].startswith(b"S")
-
-
-def look_seconds(waiting_share: float) -> float:
-    """The interval that gives the time without waits as precisely as a calm rank's. Its relative variance grows with these odds."""
-    odds, calm_odds = (share / max(1e-9, 1 - share) for share in (max(waiting_share, CALM_WAITING_SHARE), CALM_WAITING_SHARE))
-    return max(LOOK_SECONDS, CALM_LOOK_SECONDS * calm_odds / odds)
 
 
 def _calls_wait(frame: Optional[FrameType]) -> bool:
