@@ -102,6 +102,23 @@ final class Participant {
     return following && holdersStay && membership.led();
   }
 
+  /**
+   * Returns the time until the next look. It is short if this node may have to replace a master
+   * soon. A lone master watches no other. One of several need not hurry while all answer, since a
+   * holder's silence counts from its last answer.
+   */
+  long pauseNs(NodeStatus status) {
+    long urgentNs = heartbeatNs * 2 / 5;
+    if (membership == null || status.phase() != Phase.PRESENT) {
+      return urgentNs;
+    }
+    boolean seated = !membership.seat().isEmpty();
+    if (membership.record().round().size() == 1) {
+      return seated && membership.led() ? heartbeatNs * 2 : urgentNs;
+    }
+    return !seated ? heartbeatNs * 2 : isCalm() ? heartbeatNs : urgentNs;
+  }
+
   /** Returns what this node tells those that probe it. Any thread. */
   Bulletin bulletin(long nowNs) {
     var last = reading;

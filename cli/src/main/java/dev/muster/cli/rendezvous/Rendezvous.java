@@ -120,28 +120,12 @@ public final class Rendezvous {
   private void look() {
     try {
       while (last == null && status.phase() != Phase.LEFT) {
-        LockSupport.parkNanos(step() ? PROPOSED_NS : pauseNs());
+        LockSupport.parkNanos(step() ? PROPOSED_NS : participant.pauseNs(status));
       }
     } catch (RuntimeException e) {
       broken = e;
     }
     onChange.run();
-  }
-
-  /**
-   * Is short if this node may have to replace a master soon. A lone master watches no other. One of
-   * several need not hurry while all answer, since a holder's silence counts from its last answer.
-   */
-  private long pauseNs() {
-    long urgentNs = heartbeatNs * 2 / 5;
-    if (membership == null || status.phase() != Phase.PRESENT) {
-      return urgentNs;
-    }
-    boolean seated = !membership.seat().isEmpty();
-    if (membership.record().round().size() == 1) {
-      return seated && membership.led() ? heartbeatNs * 2 : urgentNs;
-    }
-    return !seated ? heartbeatNs * 2 : participant.isCalm() ? heartbeatNs : urgentNs;
   }
 
   /** Returns whether the next look is due at once. */

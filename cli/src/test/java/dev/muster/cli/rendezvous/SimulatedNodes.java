@@ -58,7 +58,7 @@ final class SimulatedNodes {
     private RunRecord proposal;
     private final Announcer announcer;
     private long seatedSince;
-    private long lookedAt;
+    private long dueAt;
 
     private Node(String name, Applicant.Expected expected) {
       var address = new NodeAddress(name, "process" + nodes.size(), launch, name, 1, 2);
@@ -127,10 +127,9 @@ final class SimulatedNodes {
       if (round() > 0 && tick % TICKS_PER_HEARTBEAT == 0) {
         announcer.beat(place(), status(), participant.summons());
       }
-      if (random.nextBoolean() || participant.isCalm() && tick - lookedAt < TICKS_PER_HEARTBEAT) {
+      if (random.nextBoolean() || tick < dueAt) {
         return;
       }
-      lookedAt = tick;
       if (proposal != null) {
         var next = proposal;
         proposal = null;
@@ -139,6 +138,9 @@ final class SimulatedNodes {
       }
       var before = round() + seat();
       last = participant.look(nowNs(), status());
+      // The random delay above adds a tick on average.
+      long pause = participant.pauseNs(status()) / TICK_NS - 1;
+      dueAt = last instanceof Decision.Propose ? tick : tick + pause;
       if (!before.equals(round() + seat())) {
         seatedSince = tick;
         requireOnlyHolder();
