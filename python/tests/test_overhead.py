@@ -65,14 +65,14 @@ class Simulated:
         return [each / self.now for each in self.budget.spent_ns]
 
 
-@pytest.mark.parametrize(("fraction", "is_sharded", "both"), [(0.01, False, 0.005), (0.04, False, 0.02), (0.04, True, 0.008)])
+@pytest.mark.parametrize(("fraction", "is_sharded", "both"), [(0.01, False, 0.0035), (0.04, False, 0.014), (0.04, True, 0.008)])
 def test_the_checks_take_what_bookkeeping_and_snapshots_leave(fraction, is_sharded, both):
     shares = Simulated(fraction, 0.1, is_sharded).train(10_000)
     assert shares[BOOKKEEPING] + shares[CHECKS] == pytest.approx(both, rel=0.06)
 
 
 def test_the_checks_continue_if_bookkeeping_alone_exceeds_the_budget():
-    assert Simulated(0.01, 5).train(10_000)[CHECKS] == pytest.approx(0.002, rel=0.05)
+    assert Simulated(0.01, 5).train(10_000)[CHECKS] == pytest.approx(0.0014, rel=0.05)
 
 
 def test_the_thread_that_samples_the_steps_is_paid_from_the_budget():
@@ -81,7 +81,7 @@ def test_the_thread_that_samples_the_steps_is_paid_from_the_budget():
     for _ in range(10_000):
         job.budget.sampler_ns += MS // 5
         shares = job.train(1)
-    assert (shares[BOOKKEEPING], shares[CHECKS]) == pytest.approx((0.002, 0.003), rel=0.05)
+    assert (shares[BOOKKEEPING], shares[CHECKS]) == pytest.approx((0.002, 0.0015), rel=0.05)
 
 
 def test_a_pause_pays_for_no_check():
@@ -89,7 +89,7 @@ def test_a_pause_pays_for_no_check():
     job.train(10)
     job.spend(TRAINING, 3_600_000)
     job.train(10)
-    assert (job.budget.spent_ns[CHECKS], job.budget.stride(30 * MS, 1)) == (30 * MS, 61)
+    assert (job.budget.spent_ns[CHECKS], job.budget.stride(30 * MS, 1)) == (30 * MS, 86)
 
 
 def test_an_interrupted_check_is_charged_no_further():

@@ -1,7 +1,8 @@
 """Measures the time that Muster takes from training, and paces the checks to fit `--overhead-budget`.
 
 Bookkeeping keeps a recovery exact, so it runs in every step whatever it costs. The agent paces the snapshots. The checks divide
-what these two leave.
+what these two leave. Unless the state is sharded, a third of the budget is kept for what a rank cannot time: Muster's other
+processes, and the caches that its code displaces.
 """
 
 from __future__ import annotations
@@ -13,7 +14,7 @@ from collections.abc import Callable
 from typing import Any, TypeVar
 
 DEFAULT = 0.01
-BESIDE_SNAPSHOTS, BESIDE_SHARDED_SNAPSHOTS = 0.5, 0.2  # of the budget
+BESIDE_SNAPSHOTS, BESIDE_SHARDED_SNAPSHOTS = 0.35, 0.2  # of the budget
 CHECKS_MIN = 0.4  # of that, also if bookkeeping takes all of it
 RECENT_STEPS = 8
 DEVICE_BYTES_PER_NS = 1000  # that a GPU is assumed to read; timing its kernels would wait for them

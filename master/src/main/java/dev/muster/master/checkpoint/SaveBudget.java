@@ -20,14 +20,14 @@ public record SaveBudget(double snapshots, double rounds) {
   private static final int STEPS_MAX = 1 << 20;
 
   /**
-   * Gives saving half of the overhead budget, or 80 % if the state is sharded.
+   * Gives saving 30 % of the overhead budget, or 80 % if the state is sharded.
    *
    * @param copied whether snapshots are also sent to peers
    */
   public static SaveBudget of(double overhead, boolean sharded, boolean copied) {
     return sharded
         ? new SaveBudget(overhead * (copied ? 0.6 : 0.7), overhead * 0.1)
-        : new SaveBudget(overhead * 0.3, overhead * 0.2);
+        : new SaveBudget(overhead * 0.2, overhead * 0.1);
   }
 
   /**

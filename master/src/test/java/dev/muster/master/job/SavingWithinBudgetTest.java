@@ -52,7 +52,7 @@ class SavingWithinBudgetTest {
   @Test
   void givenLargeState_whenItsCostIsEstimated_thenTheFirstSnapshotAndCheckpointWait() {
     starts(Checkpoint.AUTO);
-    assertThat(intervalAt(3 * SECOND / 2)).isEqualTo(256);
+    assertThat(intervalAt(SECOND)).isEqualTo(256);
     trainsUntil(490);
     assertThat(job.persists()).isEmpty();
     trainsUntil(511);
@@ -65,7 +65,7 @@ class SavingWithinBudgetTest {
   void givenRequestedCheckpoint_whenItsSnapshotIsDropped_thenAnotherIsRequested() {
     starts(Checkpoint.AUTO);
     trainsUntil(6);
-    assertThat(intervalAt(SECOND / 5)).isEqualTo(64);
+    assertThat(intervalAt(SECOND / 10)).isEqualTo(32);
     trainsUntil(63);
     assertThat(job.persists()).extracting(ToAgent.Persist::step).containsExactly(8L, 64L);
   }
