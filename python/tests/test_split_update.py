@@ -74,6 +74,15 @@ def test_a_split_update_gives_the_bits_of_a_whole_one_or_leaves_no_trace(stream,
     assert updates.begun != refuses and optimizer.param_groups is groups
 
 
+def test_a_dropped_update_changes_neither_part(stream):
+    optimizer = adam()
+    before = state_of(optimizer)
+    updates = Updates([optimizer], lambda _: Condition(None, bool, bool), mock.Mock())
+    updates.dropped = True
+    optimizer.step()
+    assert state_of(optimizer) == before
+
+
 def test_an_error_in_the_first_part_leaves_the_parameter_groups_whole(stream):
     optimizer = adam()
     groups = optimizer.param_groups

@@ -98,9 +98,9 @@ class Updates:
         way = next((each for each in ways if each.is_skippable()), None)
         condition = self._before(way is not None)
         self.begun = True
+        self._hide_gradients()  # first: a split leaves the optimizer only some of its parameters
         if way and condition:
             way.impose(condition)
-        self._hide_gradients()
 
     @charged(BOOKKEEPING)
     def _holds(self, condition: Condition, way: Queued) -> bool:
