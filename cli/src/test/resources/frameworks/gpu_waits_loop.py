@@ -8,8 +8,8 @@ from gpu_waits import STEPS, done, model, rows
 
 
 def train(run):
-    kind = torch.optim.SGD if "sgd" in sys.argv else torch.optim.AdamW
-    optimizer = kind(model.to(run.device).parameters(), fused="unfused" not in sys.argv or None)
+    kernels = {"foreach": False} if "single" in sys.argv else {"fused": "unfused" not in sys.argv or None}
+    optimizer = torch.optim.AdamW(model.to(run.device).parameters(), **kernels)
     run.restore(model=model, optimizer=optimizer)
     parallel, batches = torch.nn.parallel.DistributedDataParallel(model), rows.to(run.device).split(8)
     for step in run.steps(STEPS):

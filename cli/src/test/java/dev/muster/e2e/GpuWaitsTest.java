@@ -112,8 +112,8 @@ class GpuWaitsTest {
   }
 
   @Test
-  void givenAnotherOptimizerOnTwoHosts_whenAStepIsMade_thenAllChecksShareOneWait() {
-    assertAddedWaits(onTwoHosts("loop", "unfused", "sgd"), 1);
+  void givenAnUpdateThatCannotBeQueuedOnTwoHosts_whenAStepIsMade_thenAllChecksShareOneWait() {
+    assertAddedWaits(onTwoHosts("loop", "single"), 1);
   }
 
   /** Under torchrun, Lightning waits twice for a broadcast that says whether SIGTERM has come. */
