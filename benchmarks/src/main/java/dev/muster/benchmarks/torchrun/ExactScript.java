@@ -49,6 +49,8 @@ public final class ExactScript implements AutoCloseable {
     var script = Resources.copy(ExactScript.class, name, Files.createDirectories(scratch));
     var run = scratch.resolve("run").toAbsolutePath();
     var launch = Launch.muster("run", "--elastic", "--run-dir", run, "--nproc-per-node", ranks);
+    // Several kills may fall between two snapshots of a shard.
+    launch.with("-Dmuster.job.max-kills-without-progress=0");
     launch.with(script).with(arguments).python(python);
     var log = scratch.resolve("launcher.log");
     return new ExactScript(launch.start(log), new RunFolder(run), log);
