@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import pickle
 import random
 import tempfile
@@ -13,7 +14,7 @@ from unittest import mock
 import muster
 import pytest
 import torch
-from muster._state import perrank, rankplan, records, rng, validation
+from muster._state import perrank, rankplan, record_files, records, rng, validation
 from muster._state.perrank import Kind
 from muster._state.rankplan import LostError, Wanted
 from muster._state.records import Record
@@ -79,14 +80,43 @@ class RecordTest(unittest.TestCase):
 
     def test_a_torn_record_leaves_the_one_before_it(self) -> None:
         with tempfile.TemporaryDirectory() as folder:
-            files = records.RecordFiles(folder)
+            files = record_files.RecordFiles(folder)
             for value in (b"first", b"second", b"third"):
                 files.write(record(0, value, committed=False))
             self.assertEqual({"x": b"third"}, rankplan.newest(files.read(), 5)[0].values)
             with open(f"{folder}/rank-0-open1", "r+b") as file:
-                file.seek(records.HEADER.size + 20)
+                file.seek(record_files.HEADER.size + 20)
                 file.write(b"torn")
             self.assertEqual({"x": b"second"}, rankplan.newest(files.read(), 5)[0].values)
+
+    def test_a_record_is_written_to_the_file_that_has_replaced_an_open_one(self) -> None:
+        with tempfile.TemporaryDirectory() as folder, mock.patch("time.monotonic_ns", return_value=1):
+            files = record_files.RecordFiles(folder)
+            files.write(record(0, b"first"))
+            files.replace(record(0, b"second"))
+            files.write(record(0, b"third"))
+            self.assertEqual([{"x": b"third"}], [each.values for each in files.read()])
+
+    def test_a_deleted_file_is_soon_made_again(self) -> None:
+        with tempfile.TemporaryDirectory() as folder, mock.patch("time.monotonic_ns", return_value=1) as clock:
+            files = record_files.RecordFiles(folder)
+            files.write(record(0, b"first"))
+            os.unlink(f"{folder}/rank-0-1")
+            clock.return_value += record_files.OPEN_NS
+            files.write(record(0, b"second"))
+            self.assertEqual([{"x": b"second"}], [each.values for each in files.read()])
+
+    def test_the_files_of_a_former_group_are_closed(self) -> None:
+        with tempfile.TemporaryDirectory() as folder:
+            files = record_files.RecordFiles(folder)
+            files.write(record(0, b"first"))
+            self.assertEqual(1, open_files_in(folder))
+            del files
+            self.assertEqual(0, open_files_in(folder))
+
+
+def open_files_in(folder: str) -> int:
+    return sum(os.path.realpath(f"/proc/self/fd/{name}").startswith(os.path.realpath(folder)) for name in os.listdir("/proc/self/fd"))
 
 
 class Broken:

@@ -20,7 +20,8 @@ from . import later, rankplan, records, rng, running_statistics, tail, validatio
 from .perrank import Kind, Own, is_large, taken_as_shared
 from .plain import PlainState, ReplacedTuple
 from .rankplan import LostError, Wanted
-from .records import Record, RecordFiles
+from .record_files import RecordFiles
+from .records import Record
 
 RANDOM = "muster.random"
 

@@ -1,16 +1,11 @@
-"""Records of the state that belongs to one rank, in files in the host's shared memory, which outlive the rank."""
+"""Records of the state that belongs to one rank, and their encoding."""
 
 from __future__ import annotations
 
-import contextlib
 import ctypes
 import math
-import os
 import pickle
-import struct
-import time
 import types
-import zlib
 from collections.abc import Mapping
 from typing import Any, NamedTuple
 
@@ -24,10 +19,7 @@ from .._tensors.tensors import as_bytes
 # Followed by the rank: the name of a record among the tensors of a snapshot or checkpoint.
 TENSOR = "muster.rank."
 
-COMMITS_KEPT = 2  # ranks that train together are at most one step apart
-SNAPSHOTS_KEPT = 4
 SHRINKS_BY_MAX = 256
-HEADER = struct.Struct("<qqI")  # of a file: when it was written, and the size and checksum of its record
 
 
 class Record(NamedTuple):
@@ -136,86 +128,3 @@ def take_from(found: dict[str, Any]) -> list[Record]:
     """Removes the records from the tensors of a snapshot."""
     tensors = [found.pop(name) for name in list(found) if name.startswith(TENSOR)]
     return [decode(bytes((ctypes.c_char * each.numel()).from_address(each.data_ptr()))) for each in tensors]
-
-
-class RecordFiles:
-    """The records of the ranks of one host.
-
-    Those of each step are written in place, which takes a tenth of the time of replacing a file. A checksum tells a record
-    that is torn or being written, and the one before it is in another file.
-    """
-
-    def __init__(self, folder: str) -> None:
-        self._prefix = os.path.join(folder, "rank-")
-        self._notes = 0
-
-    def write(self, record: Record) -> None:
-        self._notes += not record.committed
-        _write(self._path(record, record.step % COMMITS_KEPT if record.committed else f"open{self._notes % 2}"), record)
-
-    def write_after_tail(self, record: Record) -> None:
-        """The record of the commit stays, since another rank may not get to the end of the tail."""
-        _write(self._path(record, f"done{record.step % COMMITS_KEPT}"), record)
-
-    def write_mirrored(self, record: Record) -> None:
-        """Of a rank on another host."""
-        _write(self._path(record, f"mirrored{record.step % COMMITS_KEPT}"), record)
-
-    def write_handed(self, record: Record) -> None:
-        """Of a rank whose node is drained."""
-        _write(self._path(record, "handed"), record)
-
-    def replace(self, record: Record) -> None:
-        """For a committed record whose file may hold the only other record of the same step."""
-        self._replace(record, record.step % COMMITS_KEPT)
-
-    def pin(self, record: Record, snapshot: int) -> None:
-        """Keeps a record as long as its snapshot, of which another host's copy may be the one that is read."""
-        self._replace(record, f"saved{snapshot % SNAPSHOTS_KEPT}")
-
-    def _replace(self, record: Record, slot: int | str) -> None:
-        unfinished = f"{self._prefix}new-{os.getpid()}"
-        _write(unfinished, record)
-        with contextlib.suppress(OSError):
-            os.replace(unfinished, self._path(record, slot))
-
-    def _path(self, record: Record, slot: int | str) -> str:
-        return f"{self._prefix}{record.rank}-{slot}"
-
-    def committed(self, rank: int, step: int, tail: bool) -> Record | None:
-        """The record in the slot of this step, which may be of another one.
-
-        tail: the one from before the step's tail is wanted"""
-        _, record = _read(f"{self._prefix}{rank}-{step % COMMITS_KEPT}")
-        return _read(f"{self._prefix}{rank}-done{step % COMMITS_KEPT}")[1] if record and record.tail and not tail else record
-
-    def read(self, rank: int | None = None) -> list[Record]:
-        """All records of one rank, or of all, in the order in which they were written."""
-        folder, prefix = os.path.split(self._prefix if rank is None else f"{self._prefix}{rank}-")
-        try:
-            names = [name for name in os.listdir(folder) if name.startswith(prefix) and "-new-" not in name]
-        except OSError:
-            return []
-        found = sorted((_read(os.path.join(folder, name)) for name in names), key=lambda each: each[0])
-        return [record for _, record in found if record]
-
-
-def _write(path: str, record: Record) -> None:
-    content = encode(record)
-    with contextlib.suppress(OSError):  # a recovery reports the record as missing
-        file = os.open(path, os.O_WRONLY | os.O_CREAT, 0o600)
-        try:
-            os.writev(file, [HEADER.pack(time.monotonic_ns(), len(content), zlib.crc32(content)), content])
-        finally:
-            os.close(file)
-
-
-def _read(path: str) -> tuple[int, Record | None]:
-    """When it was written, and the record."""
-    try:
-        with open(path, "rb") as file:
-            written, size, checksum = HEADER.unpack(file.read(HEADER.size))
-            content = file.read()[:size]
-    except (OSError, struct.error):
-        return 0, None
-    return written, decode(content) if size and len(content) == size and zlib.crc32(content) == checksum else None
