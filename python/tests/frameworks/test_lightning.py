@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import os
+import pickle
 import sys
 from pathlib import Path
 from typing import Any
@@ -178,6 +179,21 @@ def test_a_resumed_run_overwrites_only_its_own_checkpoints(tmp_path: Path, monke
         assert [callback.file_exists(path, trainer) for path in (own, foreign)] == [False, True]
 
 
+def test_counters_are_stored_as_lightning_had_them_when_they_were_read() -> None:
+    trainer = lightning.Trainer(accelerator="cpu", logger=False)
+    fit, counters = trainer.fit_loop, Counters(trainer)
+    counters.state()
+    fit.epoch_loop.batch_progress.increment_by(7, is_last_batch=True)
+    fit.epoch_loop._batches_that_stepped = 5
+    expected = fit.state_dict()
+    with mock.patch.object(type(fit.epoch_progress), "state_dict", side_effect=AssertionError("a deep copy")):
+        state = counters.state()
+    fit.epoch_loop.batch_progress.increment_by(1)
+    stored = records.dumps(state)
+    assert pickle.loads(stored)["fit_loop"] == expected
+    assert b"muster" not in stored
+
+
 def test_counters_that_lightning_no_longer_reads_stop_the_run() -> None:
     trainer = lightning.Trainer(accelerator="cpu", logger=False)
     trainer.fit_loop.epoch_progress.increment_by(3)
@@ -186,6 +202,7 @@ def test_counters_that_lightning_no_longer_reads_stop_the_run() -> None:
     Counters(resumed).load(state)
     assert (resumed.current_epoch, resumed.fit_loop.restarting) == (3, False)
 
+    state = pickle.loads(pickle.dumps(state))
     state["fit_loop"]["former_name"] = state["fit_loop"].pop("epoch_progress")
     with pytest.raises(StateError, match=r"reads the saved step, epoch and batch \(0, 3, -1\) as \(0, 0, -1\)"):
         Counters(lightning.Trainer(accelerator="cpu", logger=False)).load(state)

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import collections
 import functools
+from collections.abc import Callable, Iterator
+from operator import attrgetter
 from typing import Any
 
 from ..._state.validation import StateError
@@ -17,7 +19,7 @@ class Counters:
         fit, checkpoints = trainer.fit_loop, trainer._checkpoint_connector
         epoch, validation = fit.epoch_loop, fit.epoch_loop.val_loop
         self._loops = fit, epoch, validation, epoch.automatic_optimization, epoch.manual_optimization
-        self._sources: dict[str, tuple[Any, str]] | None = None  # by key of `state_dict`; empty if that has to be called
+        self._read: Callable[[], Any] | None = None
         self._fields = {
             "should_stop": (trainer, "should_stop"),
             "ckpt_path": (checkpoints, "_ckpt_path"),
@@ -38,9 +40,8 @@ class Counters:
         fit = self._trainer.fit_loop
         loaders, fit._combined_loader = fit._combined_loader, None
         try:
-            if self._sources is None:
-                self._sources = _sources(fit)
-            return _read(self._sources) or fit.state_dict()
+            self._read = self._read or _reader(fit)
+            return self._read()
         finally:
             fit._combined_loader = loaders
 
@@ -49,7 +50,8 @@ class Counters:
 
     def load(self, state: dict[str, Any]) -> None:
         state = state if "fit_loop" in state else _from_lists(state)
-        self._trainer.fit_loop.load_state_dict(state["fit_loop"])
+        loops = state["fit_loop"]
+        self._trainer.fit_loop.load_state_dict(loops.nested() if isinstance(loops, _FlatState) else loops)
         if state.get("position", self._position()) != self._position():  # Lightning ignores the keys that it does not know
             raise StateError(
                 f"this version of Lightning reads the saved step, epoch and batch {state['position']} as {self._position()}, "
@@ -62,24 +64,50 @@ class Counters:
         self._loops[2]._seen_batches_per_dataloader = collections.defaultdict(int, state["validated"])
 
 
-def _sources(fit: Any) -> dict[str, tuple[Any, str]]:
+class _FlatState:
+    """The values of the loops' `state_dict`, which is built only to be loaded or pickled.
+
+    paths: of the values; a key of that dict, followed by the keys within its entry
+    """
+
+    def __init__(self, paths: list[tuple[str, ...]], values: list[Any]) -> None:
+        self._paths, self._values = paths, values
+
+    def nested(self) -> dict[str, Any]:
+        state: dict[str, Any] = {}
+        for (*outer, name), value in zip(self._paths, self._values):
+            functools.reduce(lambda entries, key: entries.setdefault(key, {}), outer, state)[name] = value
+        return state
+
+    def __reduce__(self) -> Any:
+        return dict, (self.nested(),)
+
+
+def _reader(fit: Any) -> Callable[[], Any]:
     """Lightning's `state_dict` makes a deep copy of each counter, which is slow for a call in each step. Its keys say where the
     counters are. They are read from there if that gives the same state."""
-    expected = fit.state_dict()
+    expected, plain = fit.state_dict(), fit.state_dict
+    own = [key for key in expected if key.rpartition(".")[2] == "state_dict"]
+    counters = [path for key in expected if key not in own for path in _leaves((key,), expected[key])]
+    paths = [*counters, *((key,) for key in own)]
     try:
-        sources = {key: (functools.reduce(getattr, key.split(".")[:-1], fit), key.split(".")[-1]) for key in expected}
-        return sources if _read(sources) == expected else {}
+        counts = attrgetter(*map(".".join, counters))
+        loops = [functools.reduce(getattr, key.split(".")[:-1], fit) for key in own]
+
+        def read() -> _FlatState:
+            return _FlatState(paths, [*counts(fit), *(loop.on_save_checkpoint() for loop in loops)])
+
+        return read if read().nested() == expected else plain
     except (AttributeError, TypeError):
-        return {}
+        return plain  # type: ignore[no-any-return]
 
 
-def _read(sources: dict[str, tuple[Any, str]]) -> dict[str, Any]:
-    items = sources.items()
-    return {key: loop.on_save_checkpoint() if name == "state_dict" else _as_dict(getattr(loop, name)) for key, (loop, name) in items}
-
-
-def _as_dict(progress: Any) -> dict[str, Any]:
-    return {name: _as_dict(value) if hasattr(value, "state_dict") else value for name, value in vars(progress).items()}
+def _leaves(path: tuple[str, ...], value: Any) -> Iterator[tuple[str, ...]]:
+    if not isinstance(value, dict):
+        yield path
+        return
+    for key, inner in value.items():
+        yield from _leaves((*path, key), inner)
 
 
 def _from_lists(state: dict[str, Any]) -> dict[str, Any]:
