@@ -377,6 +377,25 @@ def test_a_sweep_asks_few_of_many_samples_and_still_finds_each_change():
     assert ("<data>[497]['x']", "") in sweep.changes(deep=True)
 
 
+def test_a_sweep_asks_no_object_whose_ignored_attributes_alone_have_changed():
+    class Holder:
+        def __init__(self):
+            super().__init__()
+            self.turn = self.count = 0
+
+    holder = Holder()
+    graph = Graph(Roots({"holder": holder}, ignored={"holder": ["turn"]}, loop=__name__))
+    sweep = Sweep({path: node for path, node in graph.nodes.items() if "older>" in path})
+    for holder.turn in range(2):
+        assert sweep.changes() == {}
+    holder.turn += 1
+    with mock.patch.object(nodes.Attributes, "changes", side_effect=AssertionError("it was asked")):
+        assert sweep.changes() == {}
+    del holder.turn
+    holder.count, holder.new = 1, 2
+    assert sweep.changes() == {("<holder>.", "count"): 1, ("<holder>.", "new"): 2}
+
+
 def test_a_new_process_writes_to_the_folder_of_the_one_that_it_replaces(tmp_path):
     class Output(habits.Habit):
         def __init__(self, model):

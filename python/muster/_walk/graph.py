@@ -186,7 +186,7 @@ class Graph:
         elif kind is types.FunctionType:
             self._add_function(path, value)
         elif kind is types.CellType:
-            self._add_attributes(path, lambda: dict(zip(["cell_contents"], gc.get_referents(value))), lambda key: True, _setter(value))
+            self._add_cell(path, value)
         elif kind in (types.MethodType, functools.partial, property, staticmethod, classmethod):
             parts = ("__self__", "__func__", "func", "args", "keywords", "fget", "fset")
             self._waiting += [(f"{path}.{name}", getattr(value, name), None) for name in parts if hasattr(value, name)]
@@ -200,6 +200,11 @@ class Graph:
         wired = [(key, node.read()[key]) for key, each in node.base.items() if each is nodes.WIRING]
         self._waiting += [(f"{path}.{key}", each, None) for key, each in wired if not _holds_handles(each)]
         return node
+
+    def _add_cell(self, path: str, cell: Any) -> None:
+        node = self._add_attributes(path, lambda: dict(zip(["cell_contents"], gc.get_referents(cell))), lambda key: True, _setter(cell))
+        if path.endswith("<__class__>"):  # each method that calls `super()` has it, and it never changes
+            node.watched = ()
 
     def _add_container(self, path: str, container: Any) -> None:
         kind = nodes.builtin_of(container)
@@ -269,7 +274,7 @@ class Graph:
             untracked |= OF_LAYERS - (set() if id(value) in self._layers else {"training", "_modules", "_parameters", "_buffers"})
             self._add_layer(path, value, values)
         node = self._add_attributes(path, values, lambda key: key not in untracked)
-        node.assigned, node.fixed = self._assigned, OF_LAYERS if id(value) in self._layers else ()
+        node.assigned, node.ignored, node.fixed = self._assigned, untracked, OF_LAYERS if id(value) in self._layers else ()
         given = [key for key in sorted(foreign & values.keys()) if key not in ignored and _is_given(values[key])]
         self._waiting += [(f"{path}.{key}", values[key], None) for key in given]
 

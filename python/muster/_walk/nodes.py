@@ -30,11 +30,13 @@ class Node:
 
     watched: a container whose references change whenever the node does
     fixed: keys that this container always has, and whose values do not count
+    ignored: all its keys whose values do not count
     is_quiet: it is usually data, and so is asked in turn with the like of it, or when `versioned` or `sized` shows a change
     """
 
     watched: Any = None
     fixed: Collection[str] = ()
+    ignored: Collection[str] = ()
     is_quiet = False
     versioned: Any = None  # a tensor
     sized: Any = None  # a container

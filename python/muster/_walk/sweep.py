@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import gc
 import itertools
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from operator import attrgetter
 from typing import Any, Tuple
 
@@ -60,15 +60,15 @@ class Sweep:
         for path, before in self._warm.items():
             node = self._nodes[path]
             is_asked = node.watched is None or (type(node.watched) is list and len(node.watched) > LISTED_MAX)
-            now = None if is_asked else _references(node)
-            if now is None or before is None or not are_same(now, before):
+            now = None if is_asked else _references(node, node.ignored)
+            if deep or now is None or before is None or not are_same(now, before):
                 self._warm[path], self._changes[path] = now, node.changes(deep)
         return {(path, key): value for path, changes in self._changes.items() if changes for key, value in changes.items()}
 
 
 class _Cold:
     def __init__(self, nodes: Mapping[str, Node]) -> None:
-        self._nodes = {path: (node, _references(node)) for path, node in nodes.items()}
+        self._nodes = {path: (node, _references(node, node.fixed)) for path, node in nodes.items()}
         self._versioned = [path for path, node in nodes.items() if has_version(node.watched)]
         self._versions = DictVersions([nodes[path].watched for path in self._versioned])
         self._listed = [path for path, node in nodes.items() if not has_version(node.watched)]
@@ -101,7 +101,8 @@ class _Cold:
 
     def _take(self, paths: list[str]) -> list[str]:
         nodes = self._nodes
-        moved = [path for path in paths if path in nodes and not are_same(_references(nodes[path][0]), nodes[path][1])]
+        known = [(path, *nodes[path]) for path in paths if path in nodes]
+        moved = [path for path, node, before in known if not are_same(_references(node, node.fixed), before)]
         for path in moved:
             del nodes[path]
         return moved
@@ -135,11 +136,11 @@ class _Quiet:
         return list(moved)
 
 
-def _references(node: Node) -> list[Any]:
+def _references(node: Node, ignored: Collection[str]) -> list[Any]:
     """`get_referents` omits the keys of a dict if they are strings, and in Python 3.13.5 all values of an object's `vars`."""
     watched = node.watched
-    if node.fixed:  # with these, one evaluation would make every layer warm
-        keys = list(itertools.filterfalse(node.fixed.__contains__, list(watched)))
+    if ignored:  # with these, one evaluation would make every layer warm
+        keys = list(itertools.filterfalse(ignored.__contains__, list(watched)))
         return [*keys, *map(watched.get, keys)]
     entries = [*dict.keys(watched), *dict.values(watched)] if issubclass(type(watched), dict) else []
     return entries if type(watched) is dict else entries + gc.get_referents(watched)
