@@ -71,6 +71,11 @@ final class OverheadCommand extends TestbedCommand {
               + " avoid page faults on CPUs.")
   private boolean defaultHeap;
 
+  @Option(
+      names = "--only-starts",
+      description = "Measure only the time to the first step, so that many pairs take little time.")
+  private boolean onlyStarts;
+
   @Override
   protected boolean measure() throws IOException, InterruptedException {
     if (seconds < 1 || pairs < 1) {
@@ -85,7 +90,11 @@ final class OverheadCommand extends TestbedCommand {
     boolean good = true;
     for (var workload : workloads) {
       try {
-        good &= bench.measure(workload);
+        if (onlyStarts) {
+          bench.measureStarts(workload);
+        } else {
+          good &= bench.measure(workload);
+        }
       } catch (IOException failure) {
         say("  FAILED: " + failure.getMessage());
         good = false;

@@ -27,6 +27,7 @@ public record OverheadBench(
     int sharedSeconds,
     int pairs,
     Consumer<String> out) {
+  private static final String FIRST_STEP = "first step of a new script, s";
   private static final double TURN_SECONDS = 0.5;
 
   /** The job that is behind has the cores to itself at the end of a round. */
@@ -52,8 +53,7 @@ public record OverheadBench(
 
   /** Prints the figures as they come, and returns whether the final weights were equal. */
   public boolean measure(Workload workload) throws IOException, InterruptedException {
-    out.accept("\n" + workload + ": " + workload.model.description());
-    out.accept(OverheadReport.heading(candidate == Contender.MUSTER ? "Muster" : "control"));
+    printHeading(workload);
     var report = new OverheadReport(workload);
     var trials = new ArrayList<Trial>();
     var repeated = new ArrayList<Pair>();
@@ -74,12 +74,38 @@ public record OverheadBench(
       report.sharedCores(trials.stream().map(Trial::shared).toList()).forEach(out);
     }
     var starts = trials.stream().map(Trial::start).toList();
-    out.accept(report.firstStep("first step of a new script, s", starts));
+    out.accept(report.firstStep(FIRST_STEP, starts));
     if (candidate == Contender.MUSTER) {
       out.accept(report.firstStep("  of one that ran before", repeated));
       OverheadReport.services(turns).forEach(out);
     }
     return trials.stream().allMatch(Trial::hasEqualWeights);
+  }
+
+  /** Prints the time to the first step alone, which needs many more pairs than a step's. */
+  public void measureStarts(Workload workload) throws IOException, InterruptedException {
+    printHeading(workload);
+    var starts = new ArrayList<Pair>();
+    for (int pair = 1; pair <= pairs; pair++) {
+      boolean isBaselineFirst = pair % 2 == 1;
+      double one = firstStep(isBaselineFirst ? Contender.BASELINE : candidate, workload);
+      double other = firstStep(isBaselineFirst ? candidate : Contender.BASELINE, workload);
+      starts.add(isBaselineFirst ? new Pair(one, other) : new Pair(other, one));
+      out.accept(OverheadReport.single("pair " + pair + ", s", starts.getLast()));
+    }
+    out.accept(new OverheadReport(workload).firstStep(FIRST_STEP, starts));
+  }
+
+  private double firstStep(Contender contender, Workload workload)
+      throws IOException, InterruptedException {
+    try (var job = testbed.start(contender, workload)) {
+      return job.firstStep();
+    }
+  }
+
+  private void printHeading(Workload workload) {
+    out.accept("\n" + workload + ": " + workload.model.description());
+    out.accept(OverheadReport.heading(candidate == Contender.MUSTER ? "Muster" : "control"));
   }
 
   /** Only in this order can the candidate's memory be told from the host's. */
