@@ -9,7 +9,7 @@ from typing import Any
 from unittest import mock
 
 import torch
-from muster._state import rollback
+from muster._state import rollback, unseen_updates
 from muster._state.state import State
 
 
@@ -62,6 +62,20 @@ class UndoTest(unittest.TestCase):
                 change()
                 self.assertEqual(4, self.state.held(4))
                 self.assertEqual(before, self.values())
+
+    def test_after_an_update_through_a_method_that_was_bound_earlier_no_state_is_held(self) -> None:
+        optimizer = torch.optim.Adam(self.model["student"].parameters(), lr=0.1)
+        bound = optimizer.step
+        said: list[str] = []
+        self.state = State({"model": self.model, "optimizer": optimizer}, say=said.append)
+        for _ in range(4):
+            self.state.begins()
+            bound(self.closure)
+            self.state.ends()
+        self.state.begins()
+        bound(self.closure)
+        self.assertEqual(-1, self.state.held(4))
+        self.assertEqual([unseen_updates.WARNING], said)
 
     def test_after_a_change_that_was_never_seen_before_no_state_is_held(self) -> None:
         changes: list[Callable[[], Any]] = [

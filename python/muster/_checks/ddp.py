@@ -8,7 +8,6 @@ import weakref
 from collections.abc import Callable
 from typing import Any
 
-import torch
 import torch.distributed as dist
 from torch.nn.parallel import DistributedDataParallel
 
@@ -66,10 +65,3 @@ def compiles_backward(found: list[Any]) -> bool:
     """Whether compiled autograd is in use, which would trace hooks."""
     configured = getattr(sys.modules.get("torch._dynamo.config"), "compiled_autograd", False)
     return bool(configured) or any(getattr(wrapper, "_use_python_reducer", False) for wrapper in found)
-
-
-def uncompiled(function: Callable[..., Any]) -> Callable[..., Any]:
-    """Keeps `torch.compile` out of a function that runs within the script's step."""
-    compiler: Any = sys.modules.get("torch._dynamo")  # a script that compiles has imported it, which takes seconds
-    disabled: Callable[..., Any] = getattr(torch, "compiler", compiler).disable(function) if compiler else function
-    return disabled

@@ -19,6 +19,7 @@ from torch.autograd import Variable
 from torch.utils.hooks import unserializable_hook
 
 from .._overhead.budget import CHECKS, budget, charged
+from .._patching.compiler import uncompiled
 from .._tensors import readback
 from .._tensors.memory import size_of
 from . import ddp
@@ -107,8 +108,8 @@ class GradientNorms:
         self._is_small = len(measured) <= CPU_TENSORS_MAX and sum(p.numel() for p in measured) <= CPU_ELEMENTS_MAX
         self._measurements = self._measured_ns = 0
         self._is_open = False
-        self._before_reduction, self._after_reduction = ddp.uncompiled(self._measure_local), ddp.uncompiled(self._measure_reduced)
-        self._on_gradient = ddp.uncompiled(self._gradient_is_computed)
+        self._before_reduction, self._after_reduction = uncompiled(self._measure_local), uncompiled(self._measure_reduced)
+        self._on_gradient = uncompiled(self._gradient_is_computed)
         for module in self._modules:
             self._hook_all(module)
 

@@ -9,6 +9,7 @@ from typing import Any, NamedTuple
 import torch
 
 from .._groups.spread import gather, spread_object
+from .._patching.compiler import uncompiled
 from .._private_names.torch import RECOMPUTATION
 from .._state.collective_state_dict import collectives
 from .._state.rollback import checksum
@@ -55,7 +56,7 @@ class Recomputation:
             self._patched = ddp.wrappers() if RECOMPUTATION.works else []
             self._objection = None if self._patched else RECOMPUTATION.obstacle or "the model is not wrapped in DDP"
             for wrapper in self._patched:
-                vars(wrapper)[FORWARD] = ddp.uncompiled(self._recorder(wrapper))
+                vars(wrapper)[FORWARD] = uncompiled(self._recorder(wrapper))
 
     def close(self) -> None:
         """Lets go of the wrappers, which must not outlive their group."""

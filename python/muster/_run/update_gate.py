@@ -13,6 +13,7 @@ from .._groups.ballot import Ballot, Outcome
 from .._groups.spread import gather
 from .._groups.update_barrier import Agreement
 from .._overhead.budget import BOOKKEEPING, charged
+from .._patching.compiler import uncompiled
 from .._state.fused_update import Condition
 from .._state.zero import is_zero
 
@@ -47,7 +48,7 @@ class UpdateGate:
         if run.own and run.world_size > 1 and not self._agreement:
             for optimizer in run.state.optimizers:
                 trained = [p for group in optimizer.param_groups for p in group["params"] if p.requires_grad]
-                hook = unserializable_hook(lambda _: self._note_own(backward=True))
+                hook = unserializable_hook(uncompiled(lambda _: self._note_own(backward=True)))
                 self._hooks += [p.register_hook(hook) for p in trained[:1] if p.is_leaf]
 
     @charged(BOOKKEEPING)

@@ -21,7 +21,7 @@ from .._tensors.memory import size_of
 from .._tensors.parts import Part, like, local
 from .._tensors.skeleton import REST, join, leaves, pack, split, unpack
 from .._tensors.tensors import as_bytes
-from . import added_groups, hyperparameters, validation, zero
+from . import added_groups, hyperparameters, unseen_updates, validation, zero
 from .collective_state_dict import Cached
 from .fused_update import Condition
 from .loading import adopt_from, loads_in_place, write
@@ -75,6 +75,7 @@ class State:
         self._notes: dict[str, Any] = {}
         self.plain = {name: o for name, o in objects.items() if isinstance(o, PlainCopy)}
         self._initial = {name: plain.value for name, plain in self.plain.items()}  # when this process first registered them
+        self._has_warned = False
         self._known: set[str] = set()  # of these, those from a former entry
         self.stage = Stage.DONE
         self._before_tail: tuple[dict[str, Any], dict[str, Any]] = {}, {}  # notes, and plain values
@@ -115,6 +116,7 @@ class State:
         for plain in self.plain.values():
             plain.refresh()
         self._updates.begun = self._updates.dropped = False
+        self._updates.unseen.step_begins()
 
     def tail_ends(self) -> None:
         """An interruption goes back to here from now on, and `undo_tail` further."""
@@ -164,6 +166,9 @@ class State:
         """A step. One without an update may have changed parameters by hand."""
         if not self._updates.begun:
             self._rollback.learn()
+        if not self._has_warned and self._updates.unseen.has_happened():
+            self._has_warned = True
+            self._say(unseen_updates.WARNING)
         if self._updates.dropped:
             self._rollback.put_back_tensors()
 
@@ -172,12 +177,14 @@ class State:
         if self.stage is Stage.UNDOABLE and not self._rollback.is_untouched():
             self.stage = Stage.DONE
         self._rollback.forget()
+        self._updates.unseen.forget()
 
     def held(self, committed: int) -> int:
         """The step these objects are of after training was cut short. -1, none: updates had begun,
         and nobody knows whether all that belongs to the step was done; or a change cannot be undone."""
+        has_updated = self._updates.begun or self._updates.unseen.has_happened()
         self._updates.close()
-        if self._updates.begun or not self._rollback.put_back():
+        if has_updated or not self._rollback.put_back():
             self._updates.begun = True
             return -1
         self._put_back_notes()

@@ -11,11 +11,13 @@ from typing import Any, Union
 import torch
 
 from .._overhead.budget import BOOKKEEPING, charged
+from .._patching.compiler import compiler_probe, uncompiled
 from .._tensors.memory import size_of
 from .._tensors.parts import DTensor, Part, like, local, stored
 from .fused_update import Condition, FusedUpdate
 from .sharded_optimizer import as_whole, is_elementwise, zeros
 from .split_update import SplitUpdate
+from .unseen_updates import UnseenUpdates
 from .zero import is_zero
 
 # `settle` makes gradients for this many shares of the parameters, one share after the other.
@@ -40,6 +42,7 @@ class Updates:
         self._before: Any = before  # None once closed
         self._optimizers = optimizers
         self.begun = self.dropped = False
+        self.unseen = UnseenUpdates(optimizers)
         self._hidden: dict[torch.Tensor, Any] = {}  # the gradients of a dropped update
         self.repeats = any(isinstance(optimizer, torch.optim.LBFGS) for optimizer in optimizers)
         self._wrapped: list[tuple[Any, Any, Any]] = []  # optimizers with Muster's `step` and the attribute that it replaced
@@ -50,6 +53,7 @@ class Updates:
         """Optimizers may outlive the entry into the training function."""
         self._before = None
         self._undone, self._optimizers = lambda: None, []  # the wrappers of one that does must not keep a model alive
+        self.unseen = UnseenUpdates([])
         wrapped, self._wrapped = self._wrapped, []
         for optimizer, wrapper, replaced in reversed(wrapped):
             if vars(optimizer).get("step") is wrapper:  # otherwise a scheduler has wrapped it in turn, and it only passes calls on
@@ -60,14 +64,32 @@ class Updates:
     def _watch(self, optimizer: Any) -> None:
         plain = optimizer.step
         ways: list[Queued] = [FusedUpdate(optimizer, plain), SplitUpdate(optimizer, plain)]
+        begin_queued, show_gradients = functools.partial(self._begin, ways), uncompiled(self._show_gradients)
+        is_within_compiled = compiler_probe()
+
+        @uncompiled
+        def begin_compiled() -> None:
+            self.unseen.seen(optimizer)
+            self._begin([])
 
         @functools.wraps(plain)
         def step(_: Any, *arguments: Any, **named: Any) -> Any:
             if self._before is None:
                 return plain(*arguments, **named)
+            return (compiled if is_within_compiled() else eager)(*arguments, **named)
+
+        def compiled(*arguments: Any, **named: Any) -> Any:
+            """The compiler gets the update as the script has written it. A part of one would have other kernels, and other bits."""
+            try:
+                return update(begin_compiled, plain, arguments, named)
+            finally:
+                show_gradients()
+
+        def eager(*arguments: Any, **named: Any) -> Any:
+            self.unseen.seen(optimizer)
             try:
                 try:
-                    result = update(*arguments, **named)
+                    result = update(begin_queued, plain if arguments or named else on_own_parts, arguments, named)
                 finally:
                     conditions = [way.lift() for way in ways]
                 for way, condition in zip(ways, conditions):
@@ -79,16 +101,17 @@ class Updates:
             finally:
                 self._show_gradients()
 
-        def update(*arguments: Any, **named: Any) -> Any:
-            if arguments and callable(arguments[0]):
-                return self._with_closure(lambda c: plain(c, *arguments[1:], **named), arguments[0], ways)
-            if callable(named.get("closure")):
-                return self._with_closure(lambda c: plain(*arguments, **{**named, "closure": c}), named["closure"], ways)
-            self._begin(ways)
-            if arguments or named:
-                return plain(*arguments, **named)
+        def on_own_parts() -> Any:
             with as_whole(optimizer):
                 return plain()
+
+        def update(begin: Callable[[], None], call: Any, arguments: tuple[Any, ...], named: dict[str, Any]) -> Any:
+            if arguments and callable(arguments[0]):
+                return self._with_closure(lambda c: call(c, *arguments[1:], **named), arguments[0], begin)
+            if callable(named.get("closure")):
+                return self._with_closure(lambda c: call(*arguments, **{**named, "closure": c}), named["closure"], begin)
+            begin()
+            return call(*arguments, **named)
 
         replaced = vars(optimizer).get("step")
         optimizer.step = types.MethodType(step, optimizer)  # schedulers look for a method there
@@ -133,7 +156,7 @@ class Updates:
             parameter, gradient = self._hidden.popitem()
             parameter.grad = gradient
 
-    def _with_closure(self, step: Callable[[Any], Any], closure: Callable[..., Any], ways: list[Queued]) -> Any:
+    def _with_closure(self, step: Callable[[Any], Any], closure: Callable[..., Any], begin: Callable[[], None]) -> Any:
         """The closure runs forward and backward: the update begins when it has returned."""
         calls, undo = 0, None
 
@@ -145,7 +168,7 @@ class Updates:
             loss = closure(*arguments, **named)
             if calls == 1:
                 undo = _backup(self._optimizers) if self.repeats and not self.begun else None
-                self._begin(ways)
+                begin()
             else:
                 self._hide_gradients()
             return loss
@@ -159,7 +182,7 @@ class Updates:
                 self.begun = False
             raise
         if not calls:
-            self._begin(ways)
+            begin()
         return result
 
 
