@@ -77,6 +77,17 @@ class UndoTest(unittest.TestCase):
         self.assertEqual(-1, self.state.held(4))
         self.assertEqual([unseen_updates.WARNING], said)
 
+    def test_an_update_of_a_state_that_two_optimizers_share_is_no_unseen_one(self) -> None:
+        inner, outer = (torch.optim.Adam(self.model["student"].parameters(), lr=0.1) for _ in range(2))
+        outer.state, say = inner.state, mock.Mock()
+        state = State({"model": self.model, "inner": inner, "outer": outer}, say=say)
+        state.begins()
+        inner.step(self.closure)
+        state.ends()
+        state.begins()
+        self.assertEqual(1, state.held(1))
+        say.assert_not_called()
+
     def test_after_a_change_that_was_never_seen_before_no_state_is_held(self) -> None:
         changes: list[Callable[[], Any]] = [
             lambda: self.model["teacher"].weight.data.mul_(0.9),

@@ -166,7 +166,7 @@ class State:
         """A step. One without an update may have changed parameters by hand."""
         if not self._updates.begun:
             self._rollback.learn()
-        if not self._has_warned and self._updates.unseen.has_happened():
+        if not (self._updates.begun or self._has_warned) and self._updates.unseen.has_happened():
             self._has_warned = True
             self._say(unseen_updates.WARNING)
         if self._updates.dropped:
