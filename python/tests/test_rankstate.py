@@ -90,19 +90,18 @@ class RecordTest(unittest.TestCase):
             self.assertEqual({"x": b"second"}, rankplan.newest(files.read(), 5)[0].values)
 
     def test_a_record_is_written_to_the_file_that_has_replaced_an_open_one(self) -> None:
-        with tempfile.TemporaryDirectory() as folder, mock.patch("time.monotonic_ns", return_value=1):
+        with tempfile.TemporaryDirectory() as folder:
             files = record_files.RecordFiles(folder)
             files.write(record(0, b"first"))
             files.replace(record(0, b"second"))
             files.write(record(0, b"third"))
             self.assertEqual([{"x": b"third"}], [each.values for each in files.read()])
 
-    def test_a_deleted_file_is_soon_made_again(self) -> None:
-        with tempfile.TemporaryDirectory() as folder, mock.patch("time.monotonic_ns", return_value=1) as clock:
+    def test_a_deleted_file_is_made_again(self) -> None:
+        with tempfile.TemporaryDirectory() as folder:
             files = record_files.RecordFiles(folder)
             files.write(record(0, b"first"))
             os.unlink(f"{folder}/rank-0-1")
-            clock.return_value += record_files.OPEN_NS
             files.write(record(0, b"second"))
             self.assertEqual([{"x": b"second"}], [each.values for each in files.read()])
 

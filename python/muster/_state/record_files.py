@@ -14,7 +14,6 @@ from .records import Record, decode, encode
 COMMITS_KEPT = 2  # ranks that train together are at most one step apart
 SNAPSHOTS_KEPT = 4
 HEADER = struct.Struct("<qqI")  # of a file: when it was written, and the size and checksum of its record
-OPEN_NS = 2_000_000_000  # that a file stays open; a record goes into a deleted file for no longer
 
 
 class RecordFiles:
@@ -28,7 +27,6 @@ class RecordFiles:
         self._prefix = os.path.join(folder, "rank-")
         self._notes = 0
         self._open: dict[str, int] = {}  # by path; opening a file takes as long as writing it
-        self._opened_ns = 0
         weakref.finalize(self, _close, self._open).atexit = False  # type: ignore[misc]
 
     def write(self, record: Record) -> None:
@@ -63,14 +61,13 @@ class RecordFiles:
             os.replace(unfinished, self._path(record, slot))
 
     def _write(self, path: str, record: Record) -> None:
-        content, now_ns = encode(record), time.monotonic_ns()
-        if now_ns - self._opened_ns > OPEN_NS:
-            _close(self._open)
-            self._opened_ns = now_ns
+        content = encode(record)
         try:
+            if path in self._open and not os.fstat(self._open[path]).st_nlink:  # it was deleted
+                _close(self._open)
             if path not in self._open:
                 self._open[path] = os.open(path, os.O_WRONLY | os.O_CREAT, 0o600)
-            os.pwritev(self._open[path], [HEADER.pack(now_ns, len(content), zlib.crc32(content)), content], 0)
+            os.pwritev(self._open[path], [HEADER.pack(time.monotonic_ns(), len(content), zlib.crc32(content)), content], 0)
         except OSError:  # a recovery reports the record as missing
             _close(self._open)
 
