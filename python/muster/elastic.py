@@ -26,6 +26,7 @@ from ._groups import completion
 from ._groups.groups import ProcessGroup, default_backend, forget_meshes
 from ._groups.hang_detection import GpuStuckWatch, StuckWatch
 from ._groups.store_client import locate, own_endpoint
+from ._overhead.frame_stack import reserves_frame_stack
 from ._private_names.torch import OF_WORKERS, RECOVERY
 from ._restart import ladder, own_errors
 from ._restart.fallback import FALLBACK, exit_at_once, retire
@@ -69,6 +70,7 @@ CALM_SECONDS = 0.1
 DOUBT_SECONDS = 0.5
 
 
+@reserves_frame_stack
 def elastic(train: Callable[[Run], Any], backend: Optional[str] = None, sharded: bool = False) -> None:
     """Run a training function, and recover in place when a rank fails.
 

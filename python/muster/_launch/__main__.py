@@ -6,12 +6,14 @@ import contextlib
 import sys
 
 from .._agent import script
+from .._overhead.frame_stack import reserves_frame_stack
 from .._restart.fallback import FALLBACK
 from .._tensors import garbage_collection
 from .program import Program, report
 from .session import Session
 
 
+@reserves_frame_stack
 def main() -> None:
     try:
         with FALLBACK.guarding() if script.in_groups() else contextlib.nullcontext():

@@ -13,6 +13,7 @@ from collections.abc import Iterator, Mapping
 from types import ModuleType
 from typing import Any, Callable, NoReturn
 
+from .._overhead.frame_stack import reserves_frame_stack
 from .._patching import Patches
 from .._private_names import lightning as private
 from . import lightning_resume, progress, rank, saves, stop
@@ -31,6 +32,7 @@ def attach(module: ModuleType, follow: Callable[..., Any]) -> None:
         _follow_epochs(package)
 
     @around(module.Trainer, "fit")
+    @reserves_frame_stack
     def fit(original: Callable[..., Any], trainer: Any, *arguments: Any, **named: Any) -> Any:
         if Training.current:
             return original(trainer, *arguments, **named)

@@ -13,6 +13,7 @@ from typing import Any, Callable, NoReturn
 
 import torch.distributed as dist
 
+from .._overhead.frame_stack import reserves_frame_stack
 from .._patching import Patches
 from .._private_names import missing
 from .._private_names.transformers import RESTARTS
@@ -31,6 +32,7 @@ def attach(module: ModuleType, follow: Callable[..., Any]) -> None:
     callback.lacking = missing("transformers", RESTARTS)
 
     @around(module.Trainer, "train")
+    @reserves_frame_stack
     def train(original: Callable[..., Any], trainer: Any, resume_from_checkpoint: Any = None, *arguments: Any, **named: Any) -> Any:
         if Training.current:
             return original(trainer, resume_from_checkpoint, *arguments, **named)
