@@ -1,42 +1,28 @@
-"""Muster's frames lie below the script's, and must not make a call of the script cost a page fault."""
+"""Muster's frames lie below the script's, and must not make its calls cost page faults."""
 
-import os
-import subprocess
 import sys
 
-import pytest
-from muster._walk.ownership import PACKAGE
-
-CALLS = 200
-SCRIPT = f"""
-import resource
-
-def layer():
-    a = b = c = d = e = f = g = h = i = j = k = l = m = n = o = p = q = r = s = t = None
-
-def faults():
-    return resource.getrusage(resource.RUSAGE_THREAD).ru_minflt
-
-def most_faults(depth):
-    before = faults()
-    for _ in range({CALLS}):
-        layer()
-    return max(faults() - before, most_faults(depth - 1) if depth else 0)
-
-def train(run=None):
-    print(most_faults(500))
-"""
+import muster
+import torch.distributed as dist
+from call_faults import assert_calls_do_not_fault
+from muster._launch.__main__ import main
+from processes import ranks
 
 
-@pytest.mark.parametrize(
-    ("launcher", "entry"),
-    [(["-m", "muster._launch"], "train()"), ([], "import muster; muster.elastic(train, 'gloo')")],
-    ids=["unchanged script", "muster.elastic"],
-)
-def test_a_call_at_any_depth_faults_no_page_in(tmp_path, launcher, entry):
-    script = tmp_path / "train.py"
-    script.write_text(SCRIPT + entry)
-    environment = {**os.environ, "PYTHONPATH": os.path.dirname(os.path.normpath(PACKAGE))}
-    done = subprocess.run([sys.executable, *launcher, str(script)], env=environment, capture_output=True, text=True, check=False)
-    assert done.returncode == 0, done.stderr
-    assert int(done.stdout) < CALLS // 2
+def test_calls_at_any_depth_of_an_unchanged_script_do_not_fault(tmp_path):
+    (tmp_path / "train.py").write_text("import call_faults, os; call_faults.assert_calls_do_not_fault(); os.remove(__file__)")
+
+    def work(_):
+        sys.argv[1:] = [str(tmp_path / "train.py")]
+        main()
+
+    assert ranks(1, work) == [0]
+    assert not (tmp_path / "train.py").exists()
+
+
+def test_calls_at_any_depth_of_a_training_function_do_not_fault():
+    def work(_):
+        dist.destroy_process_group()
+        muster.elastic(lambda run: assert_calls_do_not_fault(), "gloo")
+
+    assert ranks(1, work) == [0]

@@ -17,6 +17,7 @@ import pytest
 import torch
 from accelerate import Accelerator
 from accelerate.utils import ProjectConfiguration
+from call_faults import assert_calls_do_not_fault
 from lightning.fabric import Fabric
 from muster._agent import page, script
 from muster._private_names import lightning as lightning_names
@@ -222,6 +223,21 @@ def test_lightning_is_saved_at_a_stop_and_resumes_also_without_private_names(
     errors = capfd.readouterr().err
     assert f"stopped after step 5, which is saved in {os.path.abspath('out/last-5.ckpt' if renamed else 'out/last.ckpt')}" in errors
     assert ("has no Trainer._gone" in errors, "skipped the 3 batches" in errors) == (renamed, not renamed)
+
+
+def test_calls_at_any_depth_of_trainer_and_lightning_do_not_fault() -> None:
+    class InTrainer(TrainerCallback):
+        def on_step_end(self, *_: object, **__: object) -> None:
+            assert_calls_do_not_fault()
+            os._exit(7)
+
+    class InLightning(Fitted):
+        on_train_batch_end = InTrainer.on_step_end
+
+    def fit() -> None:
+        lightning.Trainer(accelerator="cpu", max_epochs=1, logger=False).fit(InLightning(0), torch.utils.data.DataLoader(DATA))
+
+    assert (rank(lambda: trainer(InTrainer()).train()), rank(fit)) == (7, 7)
 
 
 def test_fabric_without_a_private_name_trains_and_says_what_is_lacking(
