@@ -10,7 +10,7 @@ import sys
 from collections.abc import Callable
 from typing import Any, TypeVar
 
-Function = TypeVar("Function", bound=Callable[..., Any])
+Function = TypeVar("Function", bound="Callable[..., Any]")
 
 # CPython doubles a chunk until the frame fits, so 256 KiB remain for what this frame calls. Untouched pages take no memory.
 FRAME_SLOTS = 1 << 15
