@@ -175,7 +175,7 @@ class GradientCheck:
         history = self._history
         is_suspect = history.is_suspect(norm, norms.slices)
         if is_suspect and history.last is None and self._was_aborted():
-            self._leave()
+            self._run.await_remedy()
         if is_suspect and self.can_replay and norms.is_averaged and history.may_replay(step, norm):
             self._replay(step, norm)
         if is_suspect and (history.last is None or (history.last < norm == math.inf)):
@@ -196,12 +196,6 @@ class GradientCheck:
         if self._run.rank == 0 or not self._agent.wait_for_end(self._run.generation, LOWEST_RANK_SECONDS):
             text = f"the gradient norm of step {step} is {self._describe(norm)}"
             self._send("step-suspect", step, [], step - 1, text, **self._evidence(norm))
-        self._leave()
-
-    def _leave(self) -> None:
-        """Raises `GroupEnded`."""
-        for each in self._run.state.objects.values():  # A scaler that outlives the group would refuse to unscale again.
-            getattr(each, "_per_optimizer_states", {}).clear()
         self._run.await_remedy()
 
     def _report_own(self, norms: GradientNorms, step: int, norm: float) -> None:
@@ -293,7 +287,7 @@ class GradientCheck:
             self._send("device-wrong", step, vote.ranks, self._history.sound_step or 0, text, **evidence)
         if vote.ranks:
             self._history.replayed = 0
-            self._leave()
+            self._run.await_remedy()
 
     def _send(self, kind: str, step: int, ranks: list[int], sound_step: int, text: str, **evidence: str) -> None:
         fields = {"step": step, "kind": kind, "ranks": ranks, "soundStep": sound_step, "text": text, "evidence": evidence}

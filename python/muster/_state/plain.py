@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import copy
+import io
 import pickle
-from typing import Any, Callable
+from typing import Any, Callable, NoReturn
 
 import torch
 
-from . import records, validation
+from . import records, rng, validation
 
 
 class PlainState:
@@ -96,6 +97,21 @@ def refill(current: Any, value: Any) -> Any:
     else:
         return value
     return current
+
+
+class _BuiltInsPickler(pickle.Pickler):
+    def reducer_override(self, value: Any) -> NoReturn:
+        raise pickle.PicklingError
+
+
+def frozen(value: Any) -> Any:
+    """Returns what `copy.deepcopy` turns into the present value. Built-in types are pickled, which is many times faster than a copy."""
+    out = io.BytesIO()
+    try:
+        _BuiltInsPickler(out, protocol=4).dump(value)
+    except pickle.PicklingError:
+        return copy.deepcopy(value)
+    return rng.Call(pickle.loads, out.getvalue())
 
 
 def _copied(value: Any) -> Any:

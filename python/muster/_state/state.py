@@ -21,11 +21,11 @@ from .._tensors.memory import size_of
 from .._tensors.parts import Part, like, local
 from .._tensors.skeleton import REST, join, leaves, pack, split, unpack
 from .._tensors.tensors import as_bytes
-from . import added_groups, hyperparameters, unseen_updates, validation, zero
+from . import added_groups, hyperparameters, scalers, unseen_updates, validation, zero
 from .collective_state_dict import Cached
 from .fused_update import Condition
 from .loading import adopt_from, loads_in_place, write
-from .plain import PlainCopy
+from .plain import PlainCopy, frozen
 from .rollback import NoRollback, Rollback, checksum
 from .tail import Stage
 from .updates import Updates, borrow_state, parameters_of, settle
@@ -100,7 +100,7 @@ class State:
             plain.apply()
         self.stage = Stage.PENDING if tail else Stage.DONE
         self._rollback.take_settings()
-        self._notes = {name: copy.deepcopy(other.state_dict()) for name, other in self._others.items()}
+        self._notes = {name: _note_of(other) for name, other in self._others.items()}
 
     def begins(self, tail: bool = False) -> None:
         """A step, or the tail of the last one: what changes without an update, such as running means, can be put back."""
@@ -112,7 +112,7 @@ class State:
             self._before_tail = {**self._notes, **cached}, {name: plain.value for name, plain in self.plain.items()}
 
     def _take_notes(self) -> None:
-        self._notes = {name: copy.deepcopy(other.state_dict()) for name, other in self._others.items()}
+        self._notes = {name: _note_of(other) for name, other in self._others.items()}
         for plain in self.plain.values():
             plain.refresh()
         self._updates.begun = self._updates.dropped = False
@@ -184,6 +184,7 @@ class State:
         and nobody knows whether all that belongs to the step was done; or a change cannot be undone."""
         has_updated = self._updates.begun or self._updates.unseen.has_happened()
         self._updates.close()
+        scalers.abandon_step(self._others.values(), self.optimizers)
         if has_updated or not self._rollback.put_back():
             self._updates.begun = True
             return -1
@@ -436,6 +437,11 @@ class State:
         if self._rank is not None:
             hashed = hashlib.blake2b("".join(gather(hashed.hexdigest())).encode(), digest_size=16)
         return hashed.hexdigest()
+
+
+def _note_of(other: Any) -> Any:
+    """What `copy.deepcopy` turns into its present state."""
+    return scalers.DeferredState(other) if scalers.is_scaling(other) else frozen(other.state_dict())
 
 
 def _tensor(value: Any) -> Any:

@@ -16,7 +16,7 @@ import torch
 from torch.utils.data import Dataset, Sampler
 
 from .._data.batch_norms import is_norm
-from .._state import rng
+from .._state import rng, scalers
 from . import arrays, nodes
 from .nodes import Attributes, Gone, Node, attributes_of
 from .ownership import (
@@ -86,6 +86,7 @@ class Graph:
         held = [*trained, *(tensor for model in roots.models for tensor in (*model.parameters(), *model.buffers()))]
         self._held = {tensor.data_ptr() for tensor in held if arrays.is_array(tensor)}
         self._optimizers = set(map(id, roots.optimizers))
+        self._lent = scalers.LENT if any(map(scalers.is_scaling, roots.restored)) else ()
         self._waiting: collections.deque[tuple[str, Any, Any]] = collections.deque()
         self._assigned: set[str] = set()
         self._copied = self._summed = self._references = self._arrays = 0
@@ -269,7 +270,7 @@ class Graph:
         foreign = framework_attributes(kind)
         untracked = {*ignored, *foreign, *(OF_SAMPLERS if issubclass(kind, Sampler) else ())}
         if id(value) in self._optimizers:
-            untracked |= {*OF_OPTIMIZERS, *(key for key in values if key.endswith("_hooks"))}
+            untracked |= {*OF_OPTIMIZERS, *self._lent, *(key for key in values if key.endswith("_hooks"))}
         if issubclass(kind, torch.nn.Module):
             untracked |= OF_LAYERS - (set() if id(value) in self._layers else {"training", "_modules", "_parameters", "_buffers"})
             self._add_layer(path, value, values)

@@ -8,6 +8,7 @@ from typing import Any
 
 import torch
 
+from ..._state import scalers
 from ..._state.collective_state_dict import collectives
 from ..._state.layers import LayerCache, trainable
 from .package import Package
@@ -54,9 +55,14 @@ class Plugins:
     def state(self) -> dict[str, Any]:
         return {
             "callbacks": {key: callback.state_dict() for key, callback in self._callbacks.items()},
-            "precision": self._trainer.precision_plugin.state_dict(),
+            "precision": self._precision(),
             "extras": self._extras() if self._hooked else {},
         }
+
+    def _precision(self) -> Any:
+        plugin = self._trainer.precision_plugin
+        is_scaled = self._package.owns(plugin) and scalers.is_scaling(getattr(plugin, "scaler", None))
+        return scalers.DeferredState(plugin) if is_scaled else plugin.state_dict()
 
     def why_unsupported(self) -> str | None:
         """Called by all ranks, before the first step."""
@@ -81,8 +87,9 @@ class Plugins:
                 if isinstance(callback, self._package.root.callbacks.ModelCheckpoint) and same_run:
                     callback.dirpath = state["callbacks"][key]["dirpath"]  # a script may name it after the time
                 callback.load_state_dict(copy.deepcopy(state["callbacks"][key]))
-        if state["precision"]:
-            trainer.precision_plugin.load_state_dict(state["precision"])
+        precision = copy.deepcopy(state["precision"])
+        if precision:
+            trainer.precision_plugin.load_state_dict(precision)
 
     def _checkpoint(self) -> dict[str, Any]:
         trainer = self._trainer

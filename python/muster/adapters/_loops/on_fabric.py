@@ -87,11 +87,6 @@ class OnFabric(Framework):
                 source.loader._device = run.device
             _rebind(source.loader, run)
 
-    def leave(self) -> None:
-        super().leave()
-        if self._scaler is not None:
-            self._scaler._per_optimizer_states.clear()  # or it refuses to unscale the gradients of the repeated step
-
 
 def _rebind(part: Any, run: Run) -> None:
     """Fabric has given the rank to the loader's sampler, and to the function that seeds its workers."""
