@@ -1,6 +1,7 @@
 """What an ordinary step costs, as counts and under a clock of the test's own."""
 
 import collections
+import contextlib
 import copy
 import pickle
 import random
@@ -16,6 +17,9 @@ from muster._overhead.budget import BOOKKEEPING, CHECKS, TRAINING, Budget, budge
 from muster._overhead.identities import are_same
 from muster._state import rollback
 from muster._state.layers import LayerCache
+from muster._state.plain import frozen
+from muster._state.rankstate import RANDOM
+from muster._state.record_files import RecordFiles
 from muster._state.state import State
 from muster._walk import arrays, copies, late_changes, nodes
 from muster._walk.graph import Graph, Roots
@@ -23,6 +27,7 @@ from muster._walk.ownership import PACKAGE
 from muster._walk.script_state import ScriptState
 from muster._walk.sweep import Sweep
 from muster._walk.tensor_batch import TensorBatch
+from processes import ranks
 
 MS = 1_000_000
 
@@ -373,3 +378,44 @@ def test_between_two_measurements_only_the_first_gradient_is_read():
         sum(weights).backward()
         read.append(round(norms.end() ** 2))
     assert read == [33, 1, 1, 32, 1, 1]
+
+
+def notes_by_step(folder, rank, reduces_itself):
+    """The backward passes, of three in each step, in which a rank has written a record."""
+    model, optimizer = stack(2)
+    agent = mock.MagicMock(folder=str(folder), welcome={}, checks={"gradients": "true"}, **{"over.return_value": False})
+    form = {"rank": rank, "localRank": rank, "worldSize": 2, "generation": 1, "startStep": 0, "sourceRank": 0, "needState": []}
+    run, found = muster.Run(form, agent, mock.MagicMock()), []
+    run.restore(model=model, optimizer=optimizer)
+    parallel = torch.nn.parallel.DistributedDataParallel(model)
+    for _ in run.steps(3):
+        found.append([])
+        for number in range(3):
+            with parallel.no_sync() if reduces_itself or number < 2 else contextlib.nullcontext():
+                parallel(torch.rand(2, 2)).sum().backward()
+            newest = RecordFiles(str(folder)).read(rank)[-1]
+            if torch.equal(pickle.loads(newest.values[RANDOM])["torch"], torch.get_rng_state()):
+                found[-1].append(number)
+        for parameter in model.parameters() if reduces_itself else ():
+            torch.distributed.all_reduce(parameter.grad)
+        optimizer.step()
+    return found
+
+
+@pytest.mark.parametrize(("reduces_itself", "later"), [(False, [2]), (True, [0, 1, 2])])
+def test_a_backward_pass_writes_a_record_only_if_it_may_be_the_steps_last(tmp_path, reduces_itself, later):
+    def work(rank):
+        assert notes_by_step(tmp_path, rank, reduces_itself) == [[0, 1, 2], later, later]
+
+    assert ranks(2, work) == [0, 0]
+
+
+def test_a_frozen_value_is_not_changed_with_the_original():
+    shared = [1.5]
+    for other in ("text", torch.ones(1), Plain):
+        state = {"one": shared, "same": shared, "other": [other]}
+        kept = frozen(state)
+        shared.append(2)
+        thawed = copy.deepcopy(kept)
+        assert thawed == {"one": shared[:-1], "same": shared[:-1], "other": [other]}
+        assert thawed["one"] is thawed["same"]

@@ -61,6 +61,12 @@ def accumulates(wrapper: Any) -> bool:
     return not (wrapper.require_backward_grad_sync or wrapper.require_forward_param_sync)
 
 
+def all_accumulate() -> bool:
+    """Whether no wrapper will reduce the gradients of this backward pass."""
+    found = wrappers()
+    return bool(found) and all(map(accumulates, found))
+
+
 def compiles_backward(found: list[Any]) -> bool:
     """Whether compiled autograd is in use, which would trace hooks."""
     configured = getattr(sys.modules.get("torch._dynamo.config"), "compiled_autograd", False)

@@ -8,6 +8,7 @@ import torch
 import torch.distributed as dist
 from torch.utils.hooks import unserializable_hook
 
+from .._checks import ddp
 from .._groups import completion
 from .._groups.ballot import Ballot, Outcome
 from .._groups.spread import gather
@@ -27,6 +28,7 @@ class UpdateGate:
         self._agreement = self._new_agreement() if in_parts or self._spans_hosts else None
         self._communicates_late = False  # after a step's first update began: ZeRO's broadcast, another optimizer's gradients
         self._has_agreed = False  # in this group, so NCCL has connected to all peers
+        self._has_reduced = False  # in a backward pass, and not only by the script's own collectives
         self._hooks: list[Any] = []
 
     def agree_on_updates(self) -> None:
@@ -48,14 +50,21 @@ class UpdateGate:
         if run.own and run.world_size > 1 and not self._agreement:
             for optimizer in run.state.optimizers:
                 trained = [p for group in optimizer.param_groups for p in group["params"] if p.requires_grad]
-                hook = unserializable_hook(uncompiled(lambda _: self._note_own(backward=True)))
+                hook = unserializable_hook(uncompiled(lambda _: self._in_backward()))
                 self._hooks += [p.register_hook(hook) for p in trained[:1] if p.is_leaf]
+
+    def _in_backward(self) -> None:
+        """A pass that only accumulates needs no record, because the others wait for a later one."""
+        accumulates = ddp.all_accumulate()
+        if not (accumulates and self._has_reduced):
+            self._has_reduced = not accumulates
+            self._note_own(backward=True)
 
     @charged(BOOKKEEPING)
     def _note_own(self, backward: bool = False) -> None:
         run = self._run
         if run.own and run._in_step and not run.gradients.is_recomputing:
-            if run.script_state and (backward or self._agreement or not self._hooks):
+            if run.script_state and (backward or not run.own.has_noted_backward()):
                 run.script_state.before_update()
             run.own.note(backward)
 

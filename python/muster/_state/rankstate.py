@@ -251,6 +251,10 @@ class RankState:
         if backward:
             self._last_backward = record
 
+    def has_noted_backward(self) -> bool:
+        """In this step."""
+        return self._last_backward is not None
+
     def mirror(self) -> bool:
         """Called by all ranks after the last `note` of a step, and before they agree to update. A record that is final by then
         makes up for a lost host; the snapshots of a sharded state are copied to other hosts anyway.
