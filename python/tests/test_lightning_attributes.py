@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 import pickle
+import random
 from types import SimpleNamespace
 from typing import Any
 
 import torch
 from muster._state import records
 from muster.adapters._lightning.attributes import Attributes
-from muster.adapters._lightning.values import BYTES_MAX, Packer
+from muster.adapters._lightning.small_tensors import SmallTensors
+from muster.adapters._lightning.values import BYTES_MAX, Packer, unpack
 
 
 def build() -> tuple[Any, Attributes, Packer]:
@@ -61,3 +63,26 @@ def test_a_list_that_is_too_large_comes_back_on_a_survivor_and_is_reported_elsew
     record(attributes)
     assert restore(attributes, state) == [] and len(owner.outputs) == 2
     assert restore(build()[1], state) == ["Net.outputs"]
+
+
+def test_small_tensors_are_packed_as_they_are_now_under_each_of_their_names() -> None:
+    draws, small, outside = random.Random(0), SmallTensors(), torch.zeros(3)
+
+    def drawn() -> torch.Tensor:
+        dtype = draws.choice([torch.float32, torch.bfloat16, torch.int64, torch.int32])
+        return torch.full(draws.choice([(), (0,), (1,), (3,), (2, 2)]), draws.randrange(99), dtype=dtype)
+
+    held = [drawn() for _ in range(12)]
+    changes = (
+        lambda: held.__setitem__(draws.randrange(1, 12), drawn()),
+        lambda: held.__setitem__(draws.randrange(1, 12), draws.choice(held[1:]).detach()),
+        lambda: held.__setitem__(draws.randrange(1, 12), draws.choice(held[1:]).t()),
+        lambda: held.__setitem__(0, outside.add_(1).data),
+        lambda: draws.choice(held[1:]).add_(1),
+        lambda: draws.choice(held[1:]).t_(),
+    )
+    for _ in range(500):
+        draws.choice(changes)()
+        packed = small.pack([*held, None, 1.5])
+        expected = {id(each): repr(each) for each in held if each.numel() and each.is_contiguous()}
+        assert {address: repr(unpack(each)) for address, each in packed.items()} == expected

@@ -49,19 +49,20 @@ class _Pickler(pickle.Pickler):
 
     root: what is being pickled. The first of its tensors that has to wait for a GPU brings the others along
     entries_max: of a list whose entries this pickler gets to see
+    on_host: the GPU tensors that have been read
     """
 
     root: Any = None
     entries_max = math.inf
-    _on_host: Mapping[int, tuple[torch.Tensor, bytes]] = types.MappingProxyType({})
+    on_host: Mapping[int, tuple[torch.Tensor, bytes]] = types.MappingProxyType({})
 
     def reducer_override(self, value: Any) -> Any:
         if type(value) not in (torch.Tensor, torch.nn.Parameter) or value.layout != torch.strided:
             return NotImplemented
-        if self.root is not None and value.is_cuda and not readback.is_queued(value):
-            self._on_host, self.root = readback.read_together(self.root, self.entries_max), None
-        if id(value) in self._on_host:
-            return _tensor, (self._on_host[id(value)][1], *described(value))
+        if self.root is not None and value.is_cuda and id(value) not in self.on_host and not readback.is_queued(value):
+            self.on_host, self.root = readback.read_together(self.root, self.entries_max), None
+        if id(value) in self.on_host:
+            return _tensor, (self.on_host[id(value)][1], *described(value))
         raw = value if value.is_cpu else readback.read(value)
         if not raw.is_contiguous() or raw.is_conj() or raw.is_neg() or raw.is_quantized:
             raw = as_bytes(raw)

@@ -8,7 +8,8 @@ from __future__ import annotations
 import collections
 import ctypes
 import weakref
-from typing import Any, NamedTuple
+from collections.abc import Iterable
+from typing import Any, Dict, NamedTuple, Tuple
 
 import torch
 
@@ -16,9 +17,11 @@ from .._overhead.budget import TRAINING, charged
 from .memory import is_same, size_of
 
 BYTES_MAX = 1 << 20
-JOINED_BYTES_MAX = 16 << 10  # of each tensor in `read_together`; the copy of a larger one takes longer than the wait
+JOINED_BYTES_MAX = 16 << 10  # of each tensor in a `JoinedReading`; the copy of a larger one takes longer than the wait
 CONTAINERS = (list, tuple, dict, collections.deque)
 DEPTH_MAX = 6
+
+Contents = Dict[int, Tuple[torch.Tensor, bytes]]  # tensors with their bytes, by their `id`
 
 
 class Reading:
@@ -37,6 +40,31 @@ class Reading:
         if not self.is_done():
             self._done.synchronize()
         return self._on_host
+
+
+class JoinedReading:
+    """Queues one copy from each GPU for many tensors.
+
+    tensors: on a GPU, and each `is_small`"""
+
+    def __init__(self, tensors: Iterable[torch.Tensor]) -> None:
+        by_device: dict[torch.device, list[torch.Tensor]] = {}
+        for tensor in tensors:
+            by_device.setdefault(tensor.device, []).append(tensor)
+        self._parts = [(each, list(map(size_of, each)), Reading(torch.cat(list(map(_bytes_of, each))))) for each in by_device.values()]
+
+    def get(self) -> Contents:
+        found = {}
+        for tensors, sizes, reading in self._parts:
+            address = reading.get().data_ptr()
+            for tensor, size in zip(tensors, sizes):
+                found[id(tensor)] = tensor, ctypes.string_at(address, size)
+                address += size
+        return found
+
+
+def _bytes_of(tensor: torch.Tensor) -> torch.Tensor:
+    return tensor.detach().as_strided([tensor.numel()], [1]).view(torch.uint8)
 
 
 class _Copy(NamedTuple):
@@ -69,22 +97,17 @@ def is_queued(tensor: torch.Tensor) -> bool:
     return _copy_of(tensor) is not None
 
 
-def read_together(value: Any, entries_max: float) -> dict[int, tuple[torch.Tensor, bytes]]:
-    """The small GPU tensors in nested containers, such as a list of losses, each with its bytes. It waits once for each device.
+def read_together(value: Any, entries_max: float) -> Contents:
+    """The small GPU tensors in nested containers, such as a list of losses. It waits once for each device.
 
-    entries_max: of a list that is searched
-    Returns them by their `id`."""
-    by_device: dict[torch.device, list[torch.Tensor]] = {}
-    for tensor in filter(_can_join, _tensors_in(value, entries_max)):
-        by_device.setdefault(tensor.device, []).append(tensor)
-    found = {}
-    for tensors in (each for each in by_device.values() if len(each) > 1):
-        joined = torch.cat([tensor.detach().as_strided([tensor.numel()], [1]).view(torch.uint8) for tensor in tensors]).cpu()
-        address = joined.data_ptr()
-        for tensor in tensors:
-            found[id(tensor)] = tensor, ctypes.string_at(address, size_of(tensor))
-            address += size_of(tensor)
-    return found
+    entries_max: of a list that is searched"""
+    tensors = small_on_gpu(value, entries_max)
+    return JoinedReading(tensors if len(tensors) > 1 else []).get()
+
+
+def small_on_gpu(value: Any, entries_max: float) -> list[torch.Tensor]:
+    """As `read_together` finds them."""
+    return [each for each in _tensors_in(value, entries_max) if is_small(each) and each.is_cuda]
 
 
 def _tensors_in(value: Any, entries_max: float) -> list[torch.Tensor]:
@@ -103,8 +126,9 @@ def _tensors_in(value: Any, entries_max: float) -> list[torch.Tensor]:
     return found
 
 
-def _can_join(tensor: torch.Tensor) -> bool:
-    if type(tensor) is not torch.Tensor or not tensor.is_cuda or tensor.layout != torch.strided or tensor.is_nested:
+def is_small(tensor: Any) -> bool:
+    """Whether it is a plain tensor whose value is the few bytes at its address."""
+    if type(tensor) is not torch.Tensor or not (tensor.is_cuda or tensor.is_cpu) or tensor.layout != torch.strided or tensor.is_nested:
         return False
     is_plain = tensor.is_contiguous() and not (tensor.is_conj() or tensor.is_neg() or tensor.is_quantized)
     return is_plain and 0 < size_of(tensor) <= JOINED_BYTES_MAX and bool(tensor.data_ptr())

@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import os
 import pickle
+import random
 import sys
 from pathlib import Path
 from typing import Any
@@ -14,14 +15,16 @@ import lightning
 import pytest
 import torch
 import torch.distributed as dist
+import torchmetrics
 from lightning.pytorch.cli import SaveConfigCallback
 from muster import Run, adapters, stateless
 from muster._patching import Patches
 from muster._state import records
 from muster._state.validation import StateError
-from muster.adapters._lightning import LightningAdapter
+from muster.adapters._lightning import LightningAdapter, values
 from muster.adapters._lightning.checkpoints import CheckpointFiles
 from muster.adapters._lightning.counters import Counters
+from muster.adapters._lightning.metrics import Metrics
 from muster.adapters._lightning.own_state import OwnState
 from muster.adapters._lightning.package import Package
 from torch.utils.data import DataLoader
@@ -219,3 +222,27 @@ def test_the_record_of_a_rank_names_no_class_of_lightning() -> None:
     assert trainer.should_stop
     assert own.state()["attributes"]["EarlyStopping"]["wait_count"] == 1
     assert b"lightning" not in records.dumps(own.state())
+
+
+def test_metrics_are_pickled_again_after_each_change_and_only_then() -> None:
+    trainer, model, draws = lightning.Trainer(accelerator="cpu", logger=False), Model(Job(0, []), divides=False), random.Random(0)
+    model.mean, model.scores = torchmetrics.MeanMetric(), torchmetrics.CatMetric()
+    trainer.strategy.connect(model)
+    package, results, connector = Package(lightning.pytorch), trainer.fit_loop.epoch_loop._results, trainer._logger_connector
+    changes = (
+        lambda value: results.log("training_step", draws.choice("abc"), value, on_step=True),
+        lambda value: connector._callback_metrics.update(results.metrics(on_step=True)["callback"]),
+        lambda value: connector._progress_bar_metrics.update({draws.choice("abc"): value.item()}),
+        lambda value: connector._logged_metrics.setdefault("nested", {}).update(inner=value),
+        lambda value: setattr(connector, "_current_fx", str(value)),
+        lambda value: results.reset(),
+        lambda value: model.mean.mean_value.add_(value),
+        lambda value: model.scores.value.append(value),
+        model.mean.update,
+    )
+    metrics = Metrics(package, trainer, values.Packer())
+    for _ in range(300):
+        draws.choice(changes)(torch.tensor(draws.random()))
+        pickled = metrics.pickled()
+        assert pickle.loads(records.dumps(pickled)) == Metrics(package, trainer, values.Packer()).state()
+        assert metrics.pickled() is pickled

@@ -28,10 +28,14 @@ class Attributes:
         self._initial = {name: values.copied(value, clone=True) for name, value in own.items()}
         self._generators = {name: rng.Generator(value) for name, value in own.items() if rng.is_generator(value)}
         self._changed: dict[str, None] = {}
+        self._detector = values.ChangeDetector()
+        self._packed: dict[str, Any] | None = None
 
     def state(self) -> dict[str, Any]:
-        state = {name: self._packer.pack((self.label, name), self._values[name]) for name in self._find_changed() if name in self._values}
-        return {**state, **{name: ("generator", generator.state_dict()) for name, generator in self._generators.items()}}
+        if self._detector.has_changed([*self._values, *self._values.values()]) or self._packed is None:
+            names = [name for name in self._find_changed() if name in self._values]
+            self._packed = {name: self._packer.pack((self.label, name), self._values[name]) for name in names}
+        return {**self._packed, **{name: ("generator", generator.state_dict()) for name, generator in self._generators.items()}}
 
     def _find_changed(self) -> dict[str, None]:
         for name, value in self._values.items():
@@ -60,6 +64,7 @@ class Attributes:
 
     def load(self, state: dict[str, Any]) -> None:
         """After `reset`."""
+        self._packed = None
         for name, packed in state.items():
             if name in self._generators:
                 self._generators[name].load_state_dict(packed[1])

@@ -3,23 +3,26 @@
 from __future__ import annotations
 
 import dataclasses
-from typing import Any
+import itertools
+import pickle
+from collections.abc import Hashable
+from operator import attrgetter
+from typing import Any, Callable
 
 import torch
 
+from ..._state import records, rng
 from . import values
 from .package import Package
+from .small_tensors import SmallTensors
 from .values import Packer
 
 RESULT_TENSORS = ("value", "cumulated_batch_size", "_forward_cache", "_computed")
+RESULT_FIELDS = (*RESULT_TENSORS, "is_tensor", "has_reset", "_update_count")
 CONNECTOR = ("_callback_metrics", "_logged_metrics", "_progress_bar_metrics", "_first_loop_iter", "_current_fx")
 JOINS = {"dim_zero_sum": torch.add, "dim_zero_max": torch.maximum, "dim_zero_min": torch.minimum}
 
-
-def step_tensors(trainer: Any) -> list[torch.Tensor]:
-    """Those that `self.log` has changed, among others."""
-    held = [vars(result).get(name) for result in trainer.fit_loop.epoch_loop._results.values() for name in RESULT_TENSORS]
-    return [each for each in held if isinstance(each, torch.Tensor)]
+Pack = Callable[[Any, Any], Any]  # as `Packer.pack`
 
 
 class Metrics:
@@ -34,35 +37,59 @@ class Metrics:
         self._settings: dict[str, tuple[Any, ...]] = {}
         modules = trainer.lightning_module.named_modules()
         self._metrics = {name: module for name, module in modules if isinstance(module, Metric)}
+        self._small, self._detector = SmallTensors(), values.ChangeDetector()
+        self._pickled: Any = None
 
     def objects(self) -> list[Any]:
         return list(self._metrics.values())
 
+    def read_ahead(self) -> None:
+        """A backward pass on a GPU follows, in which a record is written."""
+        for other in self._small.read_ahead(self._held()):
+            if type(other) not in values.SCALARS:
+                values.read_ahead(other)
+
+    def pickled(self) -> Any:
+        """Is unpickled, and deep-copied, as `state`. Most of a step's records find the same one."""
+        if self._detector.has_changed(self._held()) or self._pickled is None:
+            self._pickled = None  # in case of an error
+            self._pickled = rng.Call(pickle.loads, records.dumps(self.state()))
+        return self._pickled
+
+    def _held(self) -> list[Any]:
+        """All names and values of which `state` is made."""
+        held = [*self._results]
+        for result in self._results.values():
+            held += map(vars(result).get, RESULT_FIELDS)
+        for metric in self._metrics.values():
+            held += map(getattr, itertools.repeat(metric), _fields(metric))
+        for value in attrgetter(*CONNECTOR)(self._trainer._logger_connector):
+            held += (*value, *value.values(), None) if isinstance(value, dict) else (value,)
+        return held
+
     def state(self) -> dict[str, Any]:
-        pack, connector = self._packer.pack, self._trainer._logger_connector
+        small, connector = self._small.pack(self._held()), self._trainer._logger_connector
+
+        def pack(key: Hashable, value: Any) -> Any:
+            return small.get(id(value)) or self._packer.pack(key, value)
+
         return {
-            "results": {key: self._result(key, result) for key, result in self._results.items()},
+            "results": {key: self._result(key, result, pack) for key, result in self._results.items()},
             "metrics": {
-                name: {key: pack(("metric", name, key), getattr(metric, key)) for key in (*metric._defaults, "_update_count")}
+                name: {key: pack(("metric", name, key), getattr(metric, key)) for key in _fields(metric)}
                 for name, metric in self._metrics.items()
             },
-            "connector": {name: self._each(name, getattr(connector, name)) for name in CONNECTOR},
+            "connector": {name: _each(name, getattr(connector, name), pack) for name in CONNECTOR},
         }
 
-    def _each(self, name: str, value: Any) -> Any:
-        """Entry by entry, however many there are: most of them change once in an epoch."""
-        if not isinstance(value, dict):
-            return value
-        return "dict", {key: self._packer.pack(("connector", name, key), entry) for key, entry in value.items()}
-
-    def _result(self, key: str, result: Any) -> tuple[Any, ...]:
+    def _result(self, key: str, result: Any, pack: Pack) -> tuple[Any, ...]:
         if key not in self._settings:
             meta, sync = result.meta, result.meta.sync
             fields = {field.name: getattr(meta, field.name) for field in dataclasses.fields(meta) if field.name != "_sync"}
             fields["reduce_fx"] = meta.reduce_fx.__name__
             self._settings[key] = fields, {"_should": sync.should, "_op": sync.op, "rank_zero_only": sync.rank_zero_only}
         held = vars(result)
-        tensors = {name: self._packer.pack((key, name), held[name]) for name in RESULT_TENSORS if torch.is_tensor(held.get(name))}
+        tensors = {name: pack((key, name), held[name]) for name in RESULT_TENSORS if isinstance(held.get(name), torch.Tensor)}
         return self._settings[key], result.is_tensor, result.has_reset, result._update_count, tensors
 
     def load(self, state: dict[str, Any]) -> list[str]:
@@ -124,3 +151,14 @@ class Metrics:
                 vars(result).update({name: torch.zeros_like(getattr(result, name)) for name in result._defaults})
         for metric in self._metrics.values():
             metric.reset()
+
+
+def _fields(metric: Any) -> tuple[str, ...]:
+    return (*metric._defaults, "_update_count")
+
+
+def _each(name: str, value: Any, pack: Pack) -> Any:
+    """Entry by entry, however many there are: most of them change once in an epoch."""
+    if not isinstance(value, dict):
+        return value
+    return "dict", {key: pack(("connector", name, key), entry) for key, entry in value.items()}

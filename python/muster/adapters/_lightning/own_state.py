@@ -56,10 +56,17 @@ class OwnState:
             settings=["trainer"],
         )
 
+    def read_ahead(self) -> None:
+        """A backward pass on a GPU follows. The records until the commit take these copies, and so need not wait for it."""
+        self.buffers.read_ahead()
+        self._metrics.read_ahead()
+        for value in self.outputs.values() if isinstance(self.outputs, dict) else ():
+            values.read_ahead(value)
+
     def state(self) -> dict[str, Any]:
         outputs = self.outputs.items() if isinstance(self.outputs, dict) else ()
         return {
-            "metrics": self._metrics.state(),
+            "metrics": self._metrics.pickled(),
             "attributes": {each.label: each.state() for each in self._attributes},
             "datamodule": self._datamodule.state_dict() if self._datamodule else None,
             **self.buffers.state(),

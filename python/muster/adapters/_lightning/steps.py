@@ -15,7 +15,6 @@ from ..._tensors import readback
 from ...run import Run
 from .batches import Batches
 from .hooks import versions
-from .metrics import step_tensors
 from .own_state import OwnState
 from .package import Package
 
@@ -84,13 +83,13 @@ class Steps:
     def _training_step(self, plain: Callable[..., Any], *arguments: Any) -> Any:
         """The outputs have to be in the record that is written during the backward pass."""
         result = plain(*arguments)
-        if self._run.device.type == "cuda":
-            self._run.running_statistics.read_ahead()
-            self._own.buffers.read_ahead()
-            for tensor in (*step_tensors(self._trainer), *([] if result.loss is None else [result.loss])):
-                readback.begin(tensor)
         if self._wants_batch:
             self._own.outputs = {} if result.loss is None else result.asdict()
+        if self._run.device.type == "cuda":
+            self._run.running_statistics.read_ahead()
+            self._own.read_ahead()
+            if result.loss is not None:
+                readback.begin(result.loss)
         self._ahead = self._losses if result.loss is None else [*self._losses, result.loss]
         return result
 
@@ -122,7 +121,7 @@ class Steps:
     def _mean_loss(self, losses: list[Any]) -> float | None:
         """Lightning has divided each by the number of batches that it accumulates."""
         share = self._trainer.accumulate_grad_batches / len(losses) if losses else 0
-        return sum(float(readback.read(each).mean()) for each in losses) * share if losses else None
+        return sum(float(each.mean() if each.dim() else each) for each in map(readback.read, losses)) * share if losses else None
 
     def _gradient_versions(self) -> list[Any]:
         if self._automatic or len(self._trainer.optimizers) == 1:

@@ -15,8 +15,10 @@ from typing import Any, NamedTuple
 
 import torch
 
+from ..._overhead.identities import are_same
 from ..._state import records
 from ..._state.plain import refill
+from ..._tensors import readback
 
 BYTES_MAX = 512 << 10  # of one value
 BYTES_PER_ENTRY = 64
@@ -25,6 +27,7 @@ NUMBERS_MAX = 4096  # the same for numbers
 PINNED = 3  # a recovery goes back to the last commit or to the end of a tail
 
 SCALARS = (type(None), bool, int, float, str)
+_SCALARS_AND_TENSOR = frozenset((*SCALARS, torch.Tensor))
 SEQUENCES = (list, collections.deque)
 CONTAINERS = (dict, tuple, set, *SEQUENCES)
 
@@ -74,6 +77,13 @@ def size(value: Any, depth: int = 6) -> float:
     return sum(size(entry, depth - 1) for entry in entries)
 
 
+def read_ahead(value: Any) -> None:
+    """Queues the copy from a GPU that `Packer.pack` would wait for: of a tensor, or of the one that a list has gained."""
+    newest = _last(value) if type(value) is list else value
+    if isinstance(newest, torch.Tensor) and size(value) <= BYTES_MAX:
+        readback.begin(newest)
+
+
 def _last(container: Any) -> Any:
     entries = container.values() if isinstance(container, dict) else container
     return next(iter(entries) if isinstance(entries, set) else reversed(entries), None)
@@ -81,6 +91,29 @@ def _last(container: Any) -> Any:
 
 def _is_array(value: Any) -> bool:
     return type(value).__name__ == "ndarray" and not value.dtype.hasobject
+
+
+class ChangeDetector:
+    """For many values that are mostly numbers and tensors, without a call for each of those."""
+
+    def __init__(self) -> None:
+        self._values: list[Any] = []
+        self._tensors: list[torch.Tensor] = []
+        self._others: list[Any] = []
+        self._stamps: Any = None
+        self._stamped: list[Any] = []  # keeps the stamps' addresses in use
+
+    def has_changed(self, values: list[Any]) -> bool:
+        """Since the last call."""
+        if not are_same(values, self._values):
+            self._values, self._stamps = values, None
+            self._tensors = [each for each in values if type(each) is torch.Tensor and not each.is_inference()]
+            self._others = [each for each in values if type(each) not in _SCALARS_AND_TENSOR]
+        before, self._stamps = self._stamps, (list(map(operator.attrgetter("_version"), self._tensors)), list(map(stamp, self._others)))
+        if before == self._stamps:
+            return False
+        self._stamped = list(map(copied, self._others))
+        return True
 
 
 class _Entry(NamedTuple):
