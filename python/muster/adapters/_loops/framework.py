@@ -16,6 +16,7 @@ class Framework:
     loss: of the latest backward pass
     losses: of the step's backward passes, if a spike has a remedy
     logged: how often the script has logged
+    before_backward: called ahead of each backward pass on a GPU
     """
 
     def __init__(self, owner: Any) -> None:
@@ -24,6 +25,7 @@ class Framework:
         self.losses: list[Any] = []
         self.logged = 0
         self.run: Run | None = None
+        self.before_backward: Callable[[], None] = lambda: None
 
     def objection(self) -> str | None:
         """Why this version or set-up cannot recover in place."""
@@ -58,8 +60,9 @@ class Framework:
         self.loss = arguments[0].detach() if arguments and arguments[0].numel() == 1 else None
         if self.loss is not None and self.run and self.run.skipping.acts:
             self.losses.append(self.loss)
-        if self.run:
+        if self.run and self.run.device.type == "cuda":
             self.run.running_statistics.read_ahead()
+            self.before_backward()
         return plain(*arguments, **named)
 
     def log_once(self, plain: Callable[..., Any], *arguments: Any, **named: Any) -> None:

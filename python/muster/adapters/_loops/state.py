@@ -17,6 +17,7 @@ from ..._state.perrank import PerRank, _is_metric
 from ..._state.plain import PlainState
 from ..._state.validation import StateError
 from ..._tensors.memory import size_of
+from ..._tensors.readback import Contents
 from ..._walk.graph import Roots
 from ..._walk.script_state import ScriptState
 from ...run import Run
@@ -113,8 +114,8 @@ class LoopState:
         derived = self.framework.derive(loader)
         return sources.get(id(derived[1][0])) if derived else None
 
-    def record(self, values: list[dict[str, Any]]) -> tuple[int, bytes, bytes]:
-        return int(os.environ["RANK"]), self._origin, self.recorder.dumps(values)
+    def record(self, values: list[dict[str, Any]], on_host: Contents) -> tuple[int, bytes, bytes]:
+        return int(os.environ["RANK"]), self._origin, self.recorder.dumps(values, on_host)
 
     def restore(self, run: Run, current: Any) -> list[dict[str, Any]]:
         """Returns the values of the recorded variables; at step 0 those with which the loop was entered.

@@ -15,6 +15,7 @@ import torch
 
 from ..._state.layers import LayerCache, trainable
 from ..._state.records import _Pickler
+from ..._tensors.readback import Contents
 from ..._walk.nodes import refill
 from . import passes
 from .inventory import SCALARS, Inventory, UnkeepableError, is_array
@@ -60,20 +61,21 @@ class Recorder:
         self._layers = LayerCache(inventory.layers)
         self._fields: dict[str, Any] = {}
 
-    def dumps(self, values: Any) -> bytes:
+    def dumps(self, values: Any, on_host: Contents | None = None) -> bytes:
+        """on_host: the GPU tensors that have been read"""
         inventory = self._inventory
         contents = {key: _contents(each) for key, each in inventory.containers.items()}
         fields = {key: getattr(owner, name, None) for key, (owner, name) in inventory.fields.items()}
         modes = self._layers.modes(), trainable(inventory.parameters)
         try:
-            return self._dumps((values, contents, fields, modes))
+            return self._dumps((values, contents, fields, modes), on_host)
         except Exception as error:  # `__reduce__` may raise anything
             raise UnkeepableError(f"`{self.culprit(values)}` cannot be copied ({error})") from error
 
-    def _dumps(self, values: Any) -> bytes:
+    def _dumps(self, values: Any, on_host: Contents | None = None) -> bytes:
         out = io.BytesIO()
         writer = _Writer(out, self._inventory, self._derive)
-        writer.root = values
+        writer.root, writer.on_host = values, on_host or {}
         writer.dump(values)
         return out.getvalue()
 
