@@ -84,7 +84,7 @@ def with_trainer(**sharding):
             probe.step(state.global_step)
 
     quiet = {"save_strategy": "no", "logging_strategy": "no", "report_to": "none"}
-    arguments = transformers.TrainingArguments("out", max_steps=STEPS, **quiet, **sharding)
+    arguments = transformers.TrainingArguments("out", max_steps=STEPS, fp16="fp16" in sys.argv, **quiet, **sharding)
     average = [weight.detach().to(arguments.device) for weight in model.parameters() if "average" in sys.argv]
     if "strided" in sys.argv:
         average[:] = [mean.t().contiguous().t() for mean in average]
@@ -95,38 +95,60 @@ def with_trainer(**sharding):
 
 def with_lightning():
     import lightning
+    import torchmetrics
 
     class Module(lightning.LightningModule):
         def __init__(self):
             super().__init__()
             self.model = model
+            self.error, self.scores = torchmetrics.MeanSquaredError(), torchmetrics.CatMetric(nan_strategy="disable")
 
         def training_step(self, batch):
             loss = self.model(batch)["loss"]
             self.log("loss", loss)
-            return loss
+            if "metrics" not in sys.argv:
+                return loss
+            self.error(batch * loss.detach(), batch)
+            self.scores.update(loss.detach())
+            self.log_dict({"error": self.error, "once": loss.detach() + 1, "twice": 2 * loss.detach()}, on_epoch=True)
+            return {"loss": loss, "first": batch[0] * loss.detach()}
 
-        def on_train_batch_end(self, *_):
+        def on_train_batch_end(self, outputs, *_):
+            if "late" in sys.argv:
+                self.log_dict({f"late{part}": outputs["loss"] + part for part in range(5)}, on_epoch=True)
             probe.step(self.global_step)
+
+        def on_train_end(self):
+            if "metrics" in sys.argv:
+                logged = self.trainer.callback_metrics
+                losses.extend({"loss": each} for each in (*map(logged.get, sorted(logged)), *self.scores.compute()))
 
         def configure_optimizers(self):
             return torch.optim.AdamW(self.parameters(), fused="unfused" not in sys.argv or None)
 
     quiet = dict.fromkeys(("logger", "enable_checkpointing", "enable_progress_bar"), False)
-    lightning.Trainer(max_steps=STEPS, devices=2, strategy="ddp", **quiet).fit(Module(), torch.utils.data.DataLoader(rows, 8))
+    trainer = lightning.Trainer(max_steps=STEPS, devices=2, strategy="ddp", precision="16-mixed" if "fp16" in sys.argv else 32, **quiet)
+    trainer.fit(Module(), torch.utils.data.DataLoader(rows, 8))
 
 
 def with_accelerate():
     from accelerate import Accelerator
 
-    accelerator = Accelerator()
+    accelerator = Accelerator(mixed_precision="fp16" if "fp16" in sys.argv else "no")
     parallel = accelerator.prepare(model)
     optimizer, loader = accelerator.prepare(torch.optim.AdamW(model.parameters(), fused=True), torch.utils.data.DataLoader(rows[:480], 8))
+    total = 0
     for step, batch in enumerate(loader, 1):
-        accelerator.backward(parallel(batch)["loss"])
+        loss = parallel(batch)["loss"]
+        if "sum" in sys.argv:
+            total += loss.detach()
+        accelerator.backward(loss)
+        if "unseen" in sys.argv and step >= 19:
+            total.data.add_(1)
         optimizer.step()
         optimizer.zero_grad()
         probe.step(step)
+    losses.append({"loss": torch.as_tensor(total)})
 
 
 def with_fsdp():

@@ -123,6 +123,34 @@ class GpuWaitsTest {
     assertAddedWaits(counting("lightning", optimizer), -2);
   }
 
+  /** The record at the end of the tail reads what was logged after the update. */
+  @ParameterizedTest
+  @CsvSource({"metrics, -2", "metrics late, -1"})
+  void givenLightningWithMetrics_whenAStepIsMade_thenItWaitsLess(String logged, int added) {
+    assertAddedWaits(counting(("lightning " + logged).split(" ")), added);
+  }
+
+  @ParameterizedTest
+  @CsvSource({"trainer, 0", "lightning, -2", "accelerate, 0"})
+  void givenGradientScaler_whenAStepIsMade_thenItAddsNoWait(String framework, int added) {
+    assertAddedWaits(counting(framework, "fp16"), added);
+  }
+
+  @Test
+  void givenAccelerateWithSumOfLosses_whenAStepIsMade_thenOnlyTheRecordOfTheTailWaits() {
+    assertAddedWaits(counting("accelerate", "sum"), 1);
+  }
+
+  /** With "unseen", the script writes to the sum through {@code .data} from the kill's step on. */
+  @ParameterizedTest
+  @ValueSource(strings = {"lightning metrics late fp16", "accelerate sum unseen", "trainer fp16"})
+  void givenValuesThatAreReadEarlyOrLate_whenOneRankIsKilled_thenTheyAreExact(String arguments) {
+    var runs = counting((arguments + " uncounted").split(" "));
+    var run = runs.elastic("0@step=19");
+    assertThat(runs.assertSameAsTorchrun(run).recoveries().getFirst().stepsRedone()).isLessThan(2);
+    assertThat(runs.processesOf(1)).hasSize(1);
+  }
+
   @Test
   void givenLightningWithBatchNorms_whenAStepIsMade_thenItWaitsNoMore() {
     assertAddedWaits(counting("lightning", "norms"), 0);
