@@ -11,16 +11,21 @@ from torch.utils.hooks import unserializable_hook
 from .._checks import ddp
 from .._groups import completion
 from .._groups.ballot import Ballot, Outcome
+from .._groups.reductions import highest
 from .._groups.spread import gather
 from .._groups.update_barrier import Agreement
 from .._overhead.budget import BOOKKEEPING, charged
 from .._patching.compiler import uncompiled
 from .._state.fused_update import Condition
 from .._state.zero import is_zero
+from .read_ahead import ReadAhead
 
 
 class UpdateGate:
-    """in_parts: the ranks hold shards of one state"""
+    """in_parts: the ranks hold shards of one state
+
+    read_ahead: an adapter that has asked to `agree_on_updates` may set it, on all ranks
+    """
 
     def __init__(self, run: Any, agent: Any, saver: Any, in_parts: bool) -> None:
         self._run, self._agent, self._saver = run, agent, saver
@@ -30,6 +35,7 @@ class UpdateGate:
         self._has_agreed = False  # in this group, so NCCL has connected to all peers
         self._has_reduced = False  # in a backward pass, and not only by the script's own collectives
         self._hooks: list[Any] = []
+        self.read_ahead: ReadAhead | None = None
 
     def agree_on_updates(self) -> None:
         if self._agent and self._run.world_size > 1 and not self._agreement:
@@ -80,7 +86,7 @@ class UpdateGate:
             completion.arrived()
             run.gradients.judge(updates)
         self._has_agreed = True
-        self._note_own()
+        veto = self._note_before_update(veto)
         if self._saver:
             self._saver.before_update(run)
         if run._in_step:
@@ -99,6 +105,25 @@ class UpdateGate:
         self._conclude(ballot)
         return None
 
+    def _note_before_update(self, veto: torch.Tensor | None) -> torch.Tensor | None:
+        """Returns the veto, which then covers the record too."""
+        try:
+            veto = self.read_ahead.or_stale(veto) if self.read_ahead else veto
+            self._note_own()
+        finally:
+            if self.read_ahead:
+                self.read_ahead.close()
+        return veto
+
+    def _correct_record(self) -> None:
+        """Called by all ranks after a veto."""
+        own = self._run.own
+        if self.read_ahead and highest([int(self.read_ahead.was_stale())])[0]:
+            own.keep_mirrored()
+            own.withdraw_note()
+            self._note_own()
+            own.mirror()
+
     def _veto(self) -> torch.Tensor | None:
         """A boolean on the GPU that is true if the host might refuse the update. None if the host has to look in any case."""
         run = self._run
@@ -115,6 +140,7 @@ class UpdateGate:
         if outcome is Outcome.VETOED:
             completion.arrived()
             run.gradients.judge(updates=True)
+            self._correct_record()
             self._agree_on_host()
             return
         if run.own and not is_refused:

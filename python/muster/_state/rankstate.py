@@ -251,6 +251,10 @@ class RankState:
         if backward:
             self._last_backward = record
 
+    def withdraw_note(self) -> None:
+        """The next one takes the place of the last, on which no rank has updated."""
+        del self._open[-1:]
+
     def has_noted_backward(self) -> bool:
         """In this step."""
         return self._last_backward is not None

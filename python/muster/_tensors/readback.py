@@ -51,7 +51,8 @@ class JoinedReading:
         by_device: dict[torch.device, list[torch.Tensor]] = {}
         for tensor in tensors:
             by_device.setdefault(tensor.device, []).append(tensor)
-        self._parts = [(each, list(map(size_of, each)), Reading(torch.cat(list(map(_bytes_of, each))))) for each in by_device.values()]
+        self._joined = list(map(_join, by_device.values()))
+        self._parts = [(each, list(map(size_of, each)), Reading(joined)) for each, joined in zip(by_device.values(), self._joined)]
 
     def get(self) -> Contents:
         found = {}
@@ -62,9 +63,13 @@ class JoinedReading:
                 address += size
         return found
 
+    def have_changed(self) -> list[torch.Tensor]:
+        """A boolean on each GPU. The tensors must have kept their sizes."""
+        return [(_join(tensors) != joined).any() for (tensors, _, _), joined in zip(self._parts, self._joined)]
 
-def _bytes_of(tensor: torch.Tensor) -> torch.Tensor:
-    return tensor.detach().as_strided([tensor.numel()], [1]).view(torch.uint8)
+
+def _join(tensors: list[torch.Tensor]) -> torch.Tensor:
+    return torch.cat([tensor.detach().as_strided([tensor.numel()], [1]).view(torch.uint8) for tensor in tensors])
 
 
 class _Copy(NamedTuple):

@@ -15,12 +15,12 @@ from typing import Any, NoReturn
 from ... import adapters
 from ..._checks.ddp import all_accumulate
 from ..._overhead.budget import BOOKKEEPING, charged
+from ..._run.read_ahead import ReadAhead
 from ...preload.muster_hooks import when_imported
 from ...run import Run
 from .. import _ddp as ddp
 from . import passes
 from .inventory import UnkeepableError
-from .read_ahead import ReadAhead
 from .rewriting import Plan
 from .state import FABRICS, LoopState
 from .variables import Scope
@@ -57,7 +57,7 @@ class Loop:
         self._is_exhausted = False  # the outermost loop
         self._updated: set[Any] = set()  # optimizers, since the last commit
         self._noted: Any = None  # the record from just before the update
-        self._ahead = ReadAhead()
+        self._ahead: ReadAhead | None = None  # on a GPU
         self._has_warned = False
         if adapters.active():
             _install()
@@ -86,7 +86,9 @@ class Loop:
                 yield True
             return
         self._run, self._point, self._noted, self._updated = run, None, None, set()
-        self._ahead, self._state.framework.before_backward = ReadAhead(), self._read_ahead
+        self._ahead, self._state.framework.before_backward = None, self._read_ahead
+        if run.device.type == "cuda":
+            self._ahead = run._gate.read_ahead = ReadAhead(run.device)
         passes.Pass.source_of = self._state.source_of
         hooks = []
         try:
@@ -234,7 +236,7 @@ class Loop:
 
     @charged(BOOKKEEPING)
     def _read_ahead(self) -> None:
-        if self._run and self._run._in_step and not all_accumulate():
+        if self._ahead and self._run and not all_accumulate():
             self._ahead.begin([*(scope.read() for scope in self._scopes), *self._state.inventory.containers.values()])
 
     def _commit(self, tail: bool) -> None:
@@ -243,7 +245,7 @@ class Loop:
         waiting = [each for each in state.inventory.optimizers if each not in self._updated]
         if any(p.grad is not None for each in waiting for group in each.param_groups for p in group["params"]):
             return
-        if not (self._ahead.was_right() and self._noted and self._plan.direct and len(state.inventory.optimizers) == 1):
+        if not (self._noted and self._plan.direct and len(state.inventory.optimizers) == 1):
             self._noted = self._take()
         run.report(state.framework.loss)
         try:
@@ -272,7 +274,7 @@ class Loop:
         if self._point not in (UPDATE, FETCH, END):
             return f"it was {self._point}"
         try:
-            record = self._state.record([*scopes, own], self._ahead.take() if self._point == UPDATE and not self._updated else {})
+            record = self._state.record([*scopes, own], self._ahead.contents if self._ahead else {})
         except UnkeepableError as problem:
             consequence = "a failure restarts the script as a whole" if self._state.can_step_down(self._run) else "a failure stops the run"
             self._warn(problem, f"until that changes, {consequence}")

@@ -131,12 +131,19 @@ def with_lightning():
     trainer.fit(Module(), torch.utils.data.DataLoader(rows, 8))
 
 
+def after_update(optimizer, *_):
+    """The other rank can commit the step by now."""
+    probe.mark(f"updated={int(next(iter(optimizer.state.values()))['step'])}")
+
+
 def with_accelerate():
     from accelerate import Accelerator
 
     accelerator = Accelerator(mixed_precision="fp16" if "fp16" in sys.argv else "no")
     parallel = accelerator.prepare(model)
     optimizer, loader = accelerator.prepare(torch.optim.AdamW(model.parameters(), fused=True), torch.utils.data.DataLoader(rows[:480], 8))
+    if "unseen" in sys.argv:
+        optimizer.optimizer.register_step_post_hook(after_update)
     total = 0
     for step, batch in enumerate(loader, 1):
         loss = parallel(batch)["loss"]

@@ -141,9 +141,19 @@ class GpuWaitsTest {
     assertAddedWaits(counting("accelerate", "sum"), 1);
   }
 
-  /** With "unseen", the script writes to the sum through {@code .data} from the kill's step on. */
+  /** The script first writes through {@code .data} after the backward pass of the kill's step. */
   @ParameterizedTest
-  @ValueSource(strings = {"lightning metrics late fp16", "accelerate sum unseen", "trainer fp16"})
+  @ValueSource(ints = {1, 2})
+  void givenSumThatChangesAfterItWasRead_whenOneRankDiesInTheUpdate_thenItIsExact(int hosts) {
+    var arguments = "accelerate sum unseen uncounted".split(" ");
+    var runs = hosts == 1 ? counting(arguments) : onTwoHosts(arguments);
+    var run = runs.elastic("0@updated=19");
+    assertThat(runs.assertSameAsTorchrun(run).recoveries().getFirst().stepsRedone()).isLessThan(2);
+    assertThat(runs.processesOf(1)).hasSize(1);
+  }
+
+  @ParameterizedTest
+  @ValueSource(strings = {"lightning metrics late fp16", "accelerate sum", "trainer fp16"})
   void givenValuesThatAreReadEarlyOrLate_whenOneRankIsKilled_thenTheyAreExact(String arguments) {
     var runs = counting((arguments + " uncounted").split(" "));
     var run = runs.elastic("0@step=19");
