@@ -9,7 +9,7 @@ from typing import Any, Callable, NoReturn
 
 import torch
 
-from . import records, rng, validation
+from . import records, validation
 
 
 class PlainState:
@@ -111,7 +111,7 @@ def frozen(value: Any) -> Any:
         _BuiltInsPickler(out, protocol=4).dump(value)
     except pickle.PicklingError:
         return copy.deepcopy(value)
-    return rng.Call(pickle.loads, out.getvalue())
+    return records.Call(pickle.loads, out.getvalue())
 
 
 def _copied(value: Any) -> Any:

@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import ctypes
+import functools
 import math
 import pickle
 import types
 from collections.abc import Mapping
+from operator import ne
 from typing import Any, NamedTuple
 
 import torch
@@ -42,6 +44,16 @@ class Record(NamedTuple):
     values: dict[str, bytes]
     settled: dict[str, bool]
     tail: bool = False
+
+
+class Call:
+    """Is unpickled as the result of this call."""
+
+    def __init__(self, function: Any, *arguments: Any) -> None:
+        self._call = function, arguments
+
+    def __reduce__(self) -> Any:
+        return self._call
 
 
 class _Pickler(pickle.Pickler):
@@ -99,6 +111,16 @@ def _dumps(state: Any, memo: bool) -> bytes:
     pickler.fast = not memo  # with a memo the bytes depend on which equal strings are one object
     pickler.dump(state)
     return b"".join(frames)
+
+
+@functools.lru_cache(maxsize=256)
+def pickle_around(dtype: torch.dtype, shape: torch.Size, is_cuda: bool) -> tuple[bytes, int, bytes]:
+    """Of a tensor that is not empty: its pickle up to the elements, their size, and the rest. Joining these is faster than `dumps`."""
+    like = torch.empty(shape, dtype=dtype, device="cpu")
+    size, kind = size_of(like), (*described(like)[:2], is_cuda)
+    zeros, ones = (_dumps(Call(_tensor, byte * size, *kind), memo=False) for byte in (b"\0", b"\1"))
+    begin = list(map(ne, zeros, ones)).index(True)
+    return zeros[:begin], size, zeros[begin + size :]
 
 
 def encode(record: Record) -> bytes:

@@ -13,6 +13,7 @@ from typing import Any
 import torch
 
 from . import records
+from .records import Call
 
 
 class Defaults:
@@ -50,16 +51,6 @@ class Defaults:
             importlib.import_module("numpy.random").set_state(state["numpy"])
         if "cuda" in state and self._device.type == "cuda":
             torch.cuda.set_rng_state(state["cuda"], self._device)
-
-
-class Call:
-    """Is unpickled as the result of this call."""
-
-    def __init__(self, function: Any, *arguments: Any) -> None:
-        self._call = function, arguments
-
-    def __reduce__(self) -> Any:
-        return self._call
 
 
 def bytes_of(state: torch.Tensor) -> bytes:

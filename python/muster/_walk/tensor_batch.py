@@ -11,7 +11,7 @@ from typing import Any
 import torch
 
 from .._state import records
-from .._state.rng import Call
+from .._state.records import Call
 from .._state.rollback import as_integers
 from .._tensors.memory import size_of
 from .arrays import sampling_stride

@@ -11,7 +11,7 @@ from typing import Any, Callable
 
 import torch
 
-from ..._state import records, rng
+from ..._state import records
 from . import values
 from .package import Package
 from .small_tensors import SmallTensors
@@ -53,7 +53,7 @@ class Metrics:
         """Is unpickled, and deep-copied, as `state`. Most of a step's records find the same one."""
         if self._detector.has_changed(self._held()) or self._pickled is None:
             self._pickled = None  # in case of an error
-            self._pickled = rng.Call(pickle.loads, records.dumps(self.state()))
+            self._pickled = records.Call(pickle.loads, records.dumps(self.state()))
         return self._pickled
 
     def _held(self) -> list[Any]:

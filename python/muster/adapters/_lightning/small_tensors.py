@@ -3,16 +3,13 @@
 from __future__ import annotations
 
 import ctypes
-import functools
-import pickle
-from operator import attrgetter, ne
+from operator import attrgetter
 from typing import Any, Tuple
 
 import torch
 
-from ..._state import records, rng
+from ..._state import records
 from ..._tensors import readback
-from ..._tensors.memory import size_of
 
 Key = Tuple[int, Tuple[int, torch.dtype, torch.Size, bool]]  # differs once a tensor has changed
 
@@ -66,16 +63,6 @@ def _packed(tensors: dict[Key, torch.Tensor], reading: readback.JoinedReading) -
     """reading: of those on a GPU"""
     on_host, packed = reading.get(), {}
     for key, tensor in tensors.items():
-        head, size, tail = _pickle_around(*key[1][1:])
+        head, size, tail = records.pickle_around(*key[1][1:])
         packed[key] = "value", head + (on_host[id(tensor)][1] if key[1][3] else ctypes.string_at(key[0], size)) + tail
     return packed
-
-
-@functools.lru_cache(maxsize=256)
-def _pickle_around(dtype: torch.dtype, shape: torch.Size, is_cuda: bool) -> tuple[bytes, int, bytes]:
-    """The pickle of such a tensor up to its elements, their size, and the rest."""
-    like = torch.empty(shape, dtype=dtype, device="cpu")
-    size, kind = size_of(like), (*records.described(like)[:2], is_cuda)
-    zeros, ones = (pickle.dumps(rng.Call(records._tensor, byte * size, *kind), protocol=4) for byte in (b"\0", b"\1"))
-    begin = list(map(ne, zeros, ones)).index(True)
-    return zeros[:begin], size, zeros[begin + size :]
