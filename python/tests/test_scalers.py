@@ -11,14 +11,15 @@ pytestmark = pytest.mark.skipif(torch.__version__ < "2.4", reason="needs a gradi
 
 
 class Job:
-    def __init__(self, unscales):
+    def __init__(self, unscales, registers=True):
         torch.manual_seed(0)
-        self.model, self.unscales = torch.nn.Linear(2, 2), unscales
+        self.model, self.unscales, self.registers = torch.nn.Linear(2, 2), unscales, registers
         self.optimizer = torch.optim.AdamW(self.model.parameters(), fused=True)
         self.scaler = torch.amp.GradScaler("cpu", init_scale=4.0, growth_interval=2)
 
     def enter(self, before_update=lambda _: None):
-        state = State({"model": self.model, "optimizer": self.optimizer, "scaler": self.scaler}, before_update)
+        scaler = {"scaler": self.scaler} if self.registers else {}
+        state = State({"model": self.model, "optimizer": self.optimizer, **scaler}, before_update)
         state.begins()
         return state
 
@@ -34,9 +35,9 @@ class Job:
         return self.optimizer.state[self.model.weight]["exp_avg"].tolist(), self.model.weight.tolist(), self.scaler.state_dict()
 
 
-@pytest.mark.parametrize("unscales", [False, True])
-def test_an_interrupted_update_is_repeated_with_the_same_scale(unscales):
-    calm, job = Job(unscales), Job(unscales)
+@pytest.mark.parametrize(("unscales", "registers"), [(False, True), (True, True), (False, False)])
+def test_an_interrupted_update_is_repeated_with_the_same_scale(unscales, registers):
+    calm, job = Job(unscales), Job(unscales, registers)
     state = job.enter(mock.Mock(side_effect=muster.GroupEnded))
     with pytest.raises(muster.GroupEnded):
         job.step()
@@ -45,6 +46,16 @@ def test_an_interrupted_update_is_repeated_with_the_same_scale(unscales):
     for each in (calm, job):
         each.step()
     assert job.result() == calm.result()
+
+
+def test_an_optimizer_keeps_a_scale_of_its_own():
+    job = Job(unscales=False)
+    job.optimizer.grad_scale = own = torch.tensor(2.0)
+    state = job.enter(mock.Mock(side_effect=muster.GroupEnded))
+    with pytest.raises(muster.GroupEnded):
+        job.step()
+    state.held(0)
+    assert job.optimizer.grad_scale is own
 
 
 def test_the_scale_is_read_only_when_it_is_put_back():

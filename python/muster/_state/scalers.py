@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import itertools
 from collections.abc import Iterable
 from typing import Any
 
@@ -37,9 +36,20 @@ def _copied(owner: Any) -> Any:
     return same
 
 
-def abandon_step(objects: Iterable[Any], optimizers: list[Any]) -> None:
-    """They may outlive the group. A scaler would refuse to unscale again, and an optimizer would divide by the scale twice."""
+def abandon_step(objects: Iterable[Any]) -> None:
+    """A scaler among them may outlive the group, and would refuse to unscale again."""
     for scaler in (each for each in objects if hasattr(type(each), "unscale_")):
         getattr(scaler, "_per_optimizer_states", {}).clear()
-        for optimizer, name in itertools.product(optimizers, LENT if is_scaling(scaler) else ()):
-            vars(optimizer).pop(name, None)
+
+
+class ScaleAttributes:
+    """Those of an optimizer between two updates. If it kept a scaler's, it would divide by the scale twice in the next group."""
+
+    def __init__(self, optimizer: Any) -> None:
+        self._optimizer = optimizer
+        self._own = {name: value for name, value in vars(optimizer).items() if name in LENT}
+
+    def put_back(self) -> None:
+        for name in LENT:
+            vars(self._optimizer).pop(name, None)
+        vars(self._optimizer).update(self._own)

@@ -184,7 +184,7 @@ class State:
         and nobody knows whether all that belongs to the step was done; or a change cannot be undone."""
         has_updated = self._updates.begun or self._updates.unseen.has_happened()
         self._updates.close()
-        scalers.abandon_step(self._others.values(), self.optimizers)
+        scalers.abandon_step(self._others.values())
         if has_updated or not self._rollback.put_back():
             self._updates.begun = True
             return -1

@@ -15,6 +15,7 @@ from .._patching.compiler import compiler_probe, uncompiled
 from .._tensors.memory import size_of
 from .._tensors.parts import DTensor, Part, like, local, stored
 from .fused_update import Condition, FusedUpdate
+from .scalers import ScaleAttributes
 from .sharded_optimizer import as_whole, is_elementwise, zeros
 from .split_update import SplitUpdate
 from .unseen_updates import UnseenUpdates
@@ -46,6 +47,7 @@ class Updates:
         self._hidden: dict[torch.Tensor, Any] = {}  # the gradients of a dropped update
         self.repeats = any(isinstance(optimizer, torch.optim.LBFGS) for optimizer in optimizers)
         self._wrapped: list[tuple[Any, Any, Any]] = []  # optimizers with Muster's `step` and the attribute that it replaced
+        self._scales = [ScaleAttributes(optimizer) for optimizer in optimizers]
         for optimizer in optimizers:
             self._watch(optimizer)
 
@@ -54,6 +56,8 @@ class Updates:
         self._before = None
         self._undone, self._optimizers = lambda: None, []  # the wrappers of one that does must not keep a model alive
         self.unseen = UnseenUpdates([])
+        while self._scales:
+            self._scales.pop().put_back()
         wrapped, self._wrapped = self._wrapped, []
         for optimizer, wrapper, replaced in reversed(wrapped):
             if vars(optimizer).get("step") is wrapper:  # otherwise a scheduler has wrapped it in turn, and it only passes calls on

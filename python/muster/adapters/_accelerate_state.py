@@ -9,6 +9,7 @@ from typing import Any
 from accelerate.optimizer import AcceleratedOptimizer, patch_optimizer_step
 from accelerate.state import AcceleratorState, PartialState
 
+from .._state import scalers
 from ..run import Run
 
 
@@ -51,7 +52,5 @@ def follow_step(optimizer: Any) -> None:
 def abandon_step(optimizer: Any) -> None:
     """Forgets what an interrupted step has left in the gradient scaler, which would refuse to unscale again."""
     if getattr(optimizer, "scaler", None) is not None:
-        optimizer.scaler._per_optimizer_states.clear()
+        scalers.abandon_step([optimizer.scaler])
         optimizer.optimizer.step, optimizer._accelerate_step_called = optimizer._optimizer_original_step_method, False
-        for name in ("grad_scale", "found_inf"):
-            vars(optimizer.optimizer).pop(name, None)

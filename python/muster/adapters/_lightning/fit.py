@@ -13,6 +13,7 @@ from torch.utils.data import Dataset
 
 from ... import adapters
 from ..._patching import Patches
+from ..._state import scalers
 from ...run import Run
 from .._ddp import FormerWrappers
 from . import devices, support
@@ -178,7 +179,7 @@ class Fit:
         module._current_fx_name = None
         vars(trainer.strategy)["_pl_static_graph_delay_done"] = False
         getattr(trainer.profiler, "current_actions", {}).clear()
-        getattr(trainer.scaler, "_per_optimizer_states", {}).clear()
+        scalers.abandon_step([trainer.scaler])
         if bar:
             self._close(bar)
 
