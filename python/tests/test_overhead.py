@@ -380,10 +380,10 @@ def test_between_two_measurements_only_the_first_gradient_is_read():
     assert read == [33, 1, 1, 32, 1, 1]
 
 
-def notes_by_step(folder, rank, reduces_itself):
+def notes_by_step(folder, rank, reduces_itself, checks):
     """The backward passes, of three in each step, in which a rank has written a record."""
     model, optimizer = stack(2)
-    agent = mock.MagicMock(folder=str(folder), welcome={}, checks={"gradients": "true"}, **{"over.return_value": False})
+    agent = mock.MagicMock(folder=str(folder), welcome={}, checks=checks, **{"over.return_value": False})
     form = {"rank": rank, "localRank": rank, "worldSize": 2, "generation": 1, "startStep": 0, "sourceRank": 0, "needState": []}
     run, found = muster.Run(form, agent, mock.MagicMock()), []
     run.restore(model=model, optimizer=optimizer)
@@ -402,10 +402,11 @@ def notes_by_step(folder, rank, reduces_itself):
     return found
 
 
+@pytest.mark.parametrize("checks", [{"gradients": "true"}, {}], ids=["gradient check", "no checks"])
 @pytest.mark.parametrize(("reduces_itself", "later"), [(False, [2]), (True, [0, 1, 2])])
-def test_a_backward_pass_writes_a_record_only_if_it_may_be_the_steps_last(tmp_path, reduces_itself, later):
+def test_a_backward_pass_writes_a_record_only_if_it_may_be_the_steps_last(tmp_path, reduces_itself, later, checks):
     def work(rank):
-        assert notes_by_step(tmp_path, rank, reduces_itself) == [[0, 1, 2], later, later]
+        assert notes_by_step(tmp_path, rank, reduces_itself, checks) == [[0, 1, 2], later, later]
 
     assert ranks(2, work) == [0, 0]
 

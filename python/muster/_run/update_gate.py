@@ -36,6 +36,8 @@ class UpdateGate:
         self._has_reduced = False  # in a backward pass, and not only by the script's own collectives
         self._hooks: list[Any] = []
         self.read_ahead: ReadAhead | None = None
+        if agent:
+            ddp.watch()
 
     def agree_on_updates(self) -> None:
         if self._agent and self._run.world_size > 1 and not self._agreement:
