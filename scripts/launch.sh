@@ -66,6 +66,7 @@ small="$small -XX:-BytecodeVerificationRemote -Djdk.reflect.useNativeAccessorOnl
 thresholds="-XX:Tier3InvocationThreshold=32 -XX:Tier0InvokeNotifyFreqLog=5"
 early_jit="-XX:TieredStopAtLevel=1 $thresholds"
 small="$small -XX:+IgnoreUnrecognizedVMOptions -XX:AsyncDeflationInterval=60000 -XX:ServiceThreadCleanupInterval=60000"
+small="$small -XX:SweeperThreshold=50"
 
 # Replaces this shell by the command.
 launch() {

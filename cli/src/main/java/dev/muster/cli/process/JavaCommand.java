@@ -59,12 +59,16 @@ public final class JavaCommand {
   private static final List<String> EARLY_JIT =
       List.of("-XX:Tier3InvocationThreshold=32", "-XX:Tier0InvokeNotifyFreqLog=5");
 
-  /** Two threads of the JVM would wake five times a second. */
+  /**
+   * Two threads of the JVM would wake five times a second. Once compiled code fills 15 % of its
+   * cache, a full collection would look for unused code, and enlarge the heap.
+   */
   private static final List<String> QUIET =
       List.of(
           "-XX:+IgnoreUnrecognizedVMOptions", // a later JDK may drop a diagnostic flag
           "-XX:AsyncDeflationInterval=60000",
-          "-XX:ServiceThreadCleanupInterval=60000");
+          "-XX:ServiceThreadCleanupInterval=60000",
+          "-XX:SweeperThreshold=50");
 
   private static final int WORKERS_PER_MIB = 32;
   private static final int FEW_CORES = 4;
