@@ -144,8 +144,12 @@ public record OverheadBench(
     out.accept(OverheadReport.single("first step, s", start));
     double step = warmUp(baseline, job);
     var turns = takeTurns(baseline, job, stepsIn(TURN_SECONDS, step));
+    var alone = turns.stream().reduce(Round::plus).orElseThrow().candidate();
     var shared =
-        sharedSeconds > 0 ? shareCores(baseline, job, stepsIn(SHARED_ROUND_SECONDS, step)) : null;
+        sharedSeconds > 0
+            ? shareCores(
+                baseline, job, stepsIn(SHARED_ROUND_SECONDS, step), Median.of(alone.steps()))
+            : null;
     boolean equal = baseline.weights().equals(job.weights());
     out.accept("  weights after step " + job.step() + ": " + (equal ? "equal" : "DIFFER"));
     return new Trial(start, turns, shared, equal, job.folder());
@@ -156,20 +160,28 @@ public record OverheadBench(
   }
 
   /** The kernel alternates the jobs within milliseconds, so both see the same speed of a core. */
-  private List<SharedCores> shareCores(Job baseline, Job job, int steps)
+  private List<SharedCores> shareCores(Job baseline, Job job, int steps, double stepAlone)
       throws IOException, InterruptedException {
     baseline.pin();
     job.pin();
-    var totals = new ArrayList<>(List.of(new SharedCores(baseline.cpu(), job.cpu(), job.step())));
-    long beganNs = System.nanoTime();
-    while (System.nanoTime() - beganNs < sharedSeconds * 1e9) {
+    var totals = new ArrayList<>(List.of(soFar(baseline, job, stepAlone)));
+    while (OverheadReport.since(0, totals).seconds() < sharedSeconds) {
       job.trainBeside(baseline, steps);
       baseline.trainBeside(job, steps);
-      totals.add(new SharedCores(baseline.cpu(), job.cpu(), job.step()));
+      totals.add(soFar(baseline, job, stepAlone));
     }
     var whole = OverheadReport.since(0, totals);
     out.accept(OverheadReport.single("CPU time on shared cores, ms", whole.millis()));
+    out.accept(
+        format(
+            "  %d steps in %.0f s, alone in %.0f s",
+            whole.steps(), whole.seconds(), whole.secondsAlone()));
     return totals;
+  }
+
+  private static SharedCores soFar(Job baseline, Job job, double stepAlone) {
+    return new SharedCores(
+        baseline.cpu(), job.cpu(), job.step(), System.nanoTime() / 1e9, job.step() * stepAlone);
   }
 
   private List<Round> takeTurns(Job baseline, Job job, int steps)

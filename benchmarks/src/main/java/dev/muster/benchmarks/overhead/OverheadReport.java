@@ -17,21 +17,30 @@ final class OverheadReport {
   /** One figure of both jobs. */
   record Pair(double baseline, double candidate) {}
 
-  /** The CPU time of two jobs that trained so many steps at the same time. */
-  record SharedCores(Cpu baseline, Cpu candidate, int steps) {
+  /**
+   * The CPU time of two jobs that trained so many steps at the same time.
+   *
+   * @param seconds by the clock
+   * @param secondsAlone what those steps take the candidate when it has the cores to itself
+   */
+  record SharedCores(Cpu baseline, Cpu candidate, int steps, double seconds, double secondsAlone) {
     SharedCores minus(SharedCores earlier) {
       return new SharedCores(
           baseline.minus(earlier.baseline),
           candidate.minus(earlier.candidate),
-          steps - earlier.steps);
+          steps - earlier.steps,
+          seconds - earlier.seconds,
+          secondsAlone - earlier.secondsAlone);
     }
 
+    /** The JVMs work by the clock, so they also work while the other job has the cores. */
     Pair millis() {
-      return new Pair(1e3 * baseline.all() / steps, 1e3 * candidate.all() / steps);
+      return millis(Math.min(1, secondsAlone / seconds));
     }
 
-    Pair millisWithoutServices() {
-      return new Pair(millis().baseline(), 1e3 * (candidate.all() - candidate.services()) / steps);
+    private Pair millis(double shareOfServices) {
+      double omitted = (1 - shareOfServices) * candidate.services();
+      return new Pair(1e3 * baseline.all() / steps, 1e3 * (candidate.all() - omitted) / steps);
     }
   }
 
@@ -71,11 +80,13 @@ final class OverheadReport {
   List<String> sharedCores(List<List<SharedCores>> pairs) {
     var whole = pairs.stream().map(totals -> since(0, totals)).toList();
     var late = pairs.stream().map(totals -> since((totals.size() - 1) / 2, totals).millis());
-    var python = whole.stream().map(SharedCores::millisWithoutServices).toList();
+    var upper = whole.stream().map(each -> each.millis(1)).toList();
+    var python = whole.stream().map(each -> each.millis(0)).toList();
     var all = whole.stream().map(SharedCores::millis).toList();
     return List.of(
         row("CPU time on shared cores, ms", all, stepLimit),
         row("  in the second half", late.toList(), NO_LIMIT),
+        row("  with all of the JVMs' time", upper, stepLimit),
         row("  without the JVMs", python, NO_LIMIT));
   }
 

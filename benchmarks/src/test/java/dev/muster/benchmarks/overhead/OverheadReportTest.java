@@ -65,16 +65,17 @@ class OverheadReportTest {
   }
 
   @Test
-  void judgesSharedCoresWithTheJvms() {
+  void chargesTheJvmsOnSharedCoresForTheTimeThatTheStepsTakeAlone() {
     var pair =
         List.of(
-            new SharedCores(new Cpu(10, 0), new Cpu(20, 5), 10),
-            new SharedCores(new Cpu(60, 0), new Cpu(71.5, 6), 60),
-            new SharedCores(new Cpu(110, 0), new Cpu(122, 6.5), 110));
+            new SharedCores(new Cpu(10, 0), new Cpu(20, 5), 10, 500, 6),
+            new SharedCores(new Cpu(60, 0), new Cpu(71.5, 6), 60, 550, 36),
+            new SharedCores(new Cpu(110, 0), new Cpu(122, 6.5), 110, 600, 66));
     assertThat(squeezed(new OverheadReport(Workload.LOOP).sharedCores(List.of(pair, pair))))
         .satisfiesExactly(
-            all -> assertThat(all).contains("1000.00 1020.00").endsWith("missed"),
-            late -> assertThat(late).contains("1000.00 1010.00"),
+            all -> assertThat(all).contains("1000.00 1014.00").endsWith("missed"),
+            late -> assertThat(late).contains("1000.00 1006.00"),
+            upper -> assertThat(upper).contains("1000.00 1020.00").endsWith("missed"),
             python -> assertThat(python).contains("1000.00 1005.00").endsWith("1.005"));
   }
 
