@@ -113,6 +113,9 @@ public final class AnomalyHandler {
       default -> {}
     }
     boolean barred = decision.strike() && !ending.pastLastStep() && strike(found, blamed, fx);
+    if (barred && remedy == Remedy.NONE) {
+      taints.distrustLaterSteps(found, blamed, number, fx);
+    }
     return remedy != Remedy.NONE || barred ? Optional.of(cause(found)) : Optional.empty();
   }
 

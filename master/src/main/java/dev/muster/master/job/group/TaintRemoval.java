@@ -28,9 +28,15 @@ public final class TaintRemoval {
    *
    * @param number in the log
    * @param others the tainted workers that are not blamed
+   * @param isPrecaution no step is known to have followed the sound one
    */
   private record Pending(
-      long number, long step, long soundStep, boolean blames, List<WorkerId> others) {}
+      long number,
+      long step,
+      long soundStep,
+      boolean blames,
+      List<WorkerId> others,
+      boolean isPrecaution) {}
 
   private final JobView job;
   private final Fleet fleet;
@@ -81,6 +87,23 @@ public final class TaintRemoval {
    */
   void rollBack(ToMaster.Anomaly found, List<WorkerId> blamed, long number, Effects<JobEvent> fx) {
     long soundStep = soundStep(found);
+    var others = taintAfter(soundStep, found, blamed, fx);
+    pending.add(new Pending(number, found.step(), soundStep, !blamed.isEmpty(), others, false));
+  }
+
+  /**
+   * The step of the finding is sound, but the ranks train on until the blamed ones are killed.
+   * Their replicas are lost with them, so no comparison could show that they went wrong again.
+   */
+  void distrustLaterSteps(
+      ToMaster.Anomaly found, List<WorkerId> blamed, long number, Effects<JobEvent> fx) {
+    var others = taintAfter(found.step(), found, blamed, fx);
+    pending.add(new Pending(number, found.step(), found.step(), true, others, true));
+  }
+
+  /** Returns the tainted workers that are not blamed. */
+  private List<WorkerId> taintAfter(
+      long soundStep, ToMaster.Anomaly found, List<WorkerId> blamed, Effects<JobEvent> fx) {
     // Replicas differ whatever step they hold, but a wrong gradient harms nothing before its
     // update.
     long heldUpTo =
@@ -90,7 +113,7 @@ public final class TaintRemoval {
     others.forEach(worker -> tainted.taint(worker, heldUpTo));
     others.removeAll(blamed);
     discardAfter(soundStep, found, fx);
-    pending.add(new Pending(number, found.step(), soundStep, !blamed.isEmpty(), others));
+    return others;
   }
 
   private void discardAfter(long soundStep, ToMaster.Anomaly found, Effects<JobEvent> fx) {
@@ -106,6 +129,7 @@ public final class TaintRemoval {
    * @return why the job has to fail instead
    */
   Optional<String> obstacle(List<WorkerId> workers, Effects<JobEvent> fx) {
+    pending.removeIf(each -> each.isPrecaution() && newestHeld(workers) <= each.soundStep());
     if (pending.isEmpty() || hasSoundState(workers)) {
       return Optional.empty();
     }
@@ -119,9 +143,10 @@ public final class TaintRemoval {
             .forEach(tainted::clear);
         if (hasSoundState(workers)) {
           settle("the other ranks' state is taken, since " + unsaved);
+          long last = first.isPrecaution() ? newestHeld(workers) : first.step();
           log.doubt(
               "wrong numbers may have reached all ranks in steps %d to %d, and %s"
-                  .formatted(first.soundStep() + 1, first.step(), unsaved),
+                  .formatted(first.soundStep() + 1, last, unsaved),
               fx);
         }
       }
@@ -135,6 +160,14 @@ public final class TaintRemoval {
       default -> throw new IllegalStateException("unknown fallback");
     }
     return Optional.empty();
+  }
+
+  private long newestHeld(List<WorkerId> workers) {
+    return workers.stream()
+        .flatMap(id -> fleet.worker(id).stream())
+        .mapToLong(worker -> worker.appliedStep())
+        .max()
+        .orElse(TaintedWorkers.NO_STEP);
   }
 
   private boolean hasSoundState(List<WorkerId> workers) {

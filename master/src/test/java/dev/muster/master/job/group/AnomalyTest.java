@@ -326,6 +326,28 @@ class AnomalyTest {
     assertThat(rank(1)).isEqualTo(new WorkerId(A, 3));
     assertThat(job.latestForm().needState()).containsExactly(1);
     assertThat(job.notes()).contains("worker a/1 of node a was wrong twice, at steps 30 and 50");
+    assertThat(finishes().anomalies()).extracting(Anomaly::remedy).containsOnly("");
+  }
+
+  @Test
+  void givenBarredProcess_whenItHasTrainedOnUntilItsKill_thenThoseStepsAreRedone() {
+    trains(false, 50);
+    inMemory(40);
+    finds(DEVICE_WRONG, 30, 30, 1);
+    finds(DEVICE_WRONG, 50, 50, 1);
+    leavesWith(51);
+    assertRolledBackTo(40, Medium.MEMORY);
+    assertThat(finishes().anomalies().getLast().remedy()).isEqualTo("rolled back to step 40");
+  }
+
+  @Test
+  void givenBarredProcessThatHasTrainedOn_whenNothingIsSaved_thenTheResultIsInDoubt() {
+    trains(false, 50);
+    finds(DEVICE_WRONG, 30, 30, 1);
+    finds(DEVICE_WRONG, 5000, 5000, 1);
+    leavesWith(5002);
+    assertThat(job.latestForm().startStep()).isEqualTo(5002);
+    assertThat(job.notes()).contains("steps 5001 to 5002");
   }
 
   @Test
