@@ -123,6 +123,12 @@ class Agent:
     def over(self, generation):
         return self._revoked >= generation or self._stopped is not None
 
+    def stop(self, reason):
+        """As if the agent had ordered it, whose orders may no longer be heard."""
+        with self._news:
+            self._stopped = self._stopped or reason
+            self._news.notify_all()
+
     def is_stopped(self):
         return self._stopped is not None
 

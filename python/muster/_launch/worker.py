@@ -24,7 +24,7 @@ from .._groups import store_client
 from .._groups.groups import ProcessGroup
 from .._groups.sockets import Sockets
 from .._restart import own_errors
-from .._restart.fallback import exit_at_once, retire
+from .._restart.fallback import FALLBACK, exit_at_once, retire
 from .._resume.store_snapshots import NoFilesError, Point, Snapshots
 from .._state import warmup
 from .._state.validation import NEVER_RESTART
@@ -336,6 +336,7 @@ class ScriptWorker(Worker):
             with self.own_calls():
                 self._group.leave()
         RollCall(store_client.connect(self.form, Sockets()), self.form, self.is_over).barrier("end")
+        FALLBACK.script_ended(self._thread_failed_after_end)
         with self._stages:
             self.stage = Stage.OVER
             self.agent.link.send("finished", **result)
@@ -345,8 +346,16 @@ class ScriptWorker(Worker):
             reason = own_errors.explanation(error)
             if not reason:
                 raise
-            self.say(f"after the script had ended, {reason}; the script's own results are not affected", anywhere=True)
+            self._say_failed_after_end(reason)
             self.is_over(None)
+
+    def _thread_failed_after_end(self, reason: str) -> None:
+        """It may be the one that hears the end of the group."""
+        self._say_failed_after_end(reason)
+        self.agent.stop(reason)
+
+    def _say_failed_after_end(self, reason: str) -> None:
+        self.say(f"after the script had ended, {reason}; the script's own results are not affected", anywhere=True)
 
     def _leave_finished(self) -> None:
         self.is_over(None)

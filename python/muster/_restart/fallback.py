@@ -35,6 +35,7 @@ class Fallback:
         self.can_restart_as_whole = self.is_as_whole = False
         self._worker: int | None = None  # the process that is guarded; its forks are not
         self._stepping_down = threading.RLock()
+        self._after_end: Callable[[str], None] | None = None
 
     @contextlib.contextmanager
     def guarding(self) -> Iterator[None]:
@@ -67,11 +68,21 @@ class Fallback:
         elif ladder.blames_recovery(now, ladder.ScriptError(*json.loads(first))):
             self.restart_as_whole(f"each recovery has ended with {own_errors.summary(error)}")
 
+    def script_ended(self, on_error: Callable[[str], None]) -> None:
+        """No new process could help any more, and this one has yet to close the script's files.
+
+        on_error: called instead of stepping down, with the reason"""
+        with self._stepping_down:
+            self._after_end = on_error
+
     def step_down(self, reason: str) -> None:
         """Returns only if there is no rung left."""
         if self._worker != os.getpid():
             return
         with self._stepping_down:
+            if self._after_end:
+                self._after_end(reason)
+                return
             notes = _notes()
             generation, step = (self.page.generation(), self.page.step()) if self.page else (0, 0)
             subject = "setback" if generation else "setback without a rank"

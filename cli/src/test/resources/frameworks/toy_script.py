@@ -80,6 +80,8 @@ def main(habits):
     probe.done(model, [history, len(set(names)), habits, os.environ["LOCAL_WORLD_SIZE"], os.environ["GROUP_RANK"]])
     if "faulty-at-end" in habits and "muster.elastic" in sys.modules:
         sys.modules["muster.elastic"].Worker._tell_left = None
+    if "deaf-at-end" in habits and "muster.elastic" in sys.modules:
+        sys.modules["muster._agent.agent"].Agent._heard = None
 
 
 if __name__ == "__main__":

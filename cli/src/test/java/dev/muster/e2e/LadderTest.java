@@ -6,6 +6,8 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** What cannot recover in place continues from memory, or else as under torchrun. */
 @Timeout(Await.TEST_SECONDS)
@@ -32,9 +34,10 @@ class LadderTest {
         .doesNotContain("Traceback");
   }
 
-  @Test
-  void givenErrorInMustersOwnCode_whenTheScriptHasEnded_thenTheRunSucceedsAndSaysSo() {
-    var runs = toy("faulty-at-end").flags("--max-restarts", "0");
+  @ParameterizedTest
+  @ValueSource(strings = {"faulty-at-end", "deaf-at-end"})
+  void givenErrorInMustersOwnCode_whenTheScriptHasEnded_thenTheRunSucceedsAndSaysSo(String habit) {
+    var runs = toy(habit).flags("--max-restarts", "0");
     var run = runs.elastic();
     runs.assertSameAsTorchrun(run);
     assertThat(run.output()).contains("after the script had ended, Muster's own code has failed");
