@@ -18,7 +18,7 @@ final class Mutations {
           new Mutation(
               "a master that was cut off goes on sending orders",
               "raft/src/main/java/dev/muster/raft/Leadership.java",
-              "return host.nowNs() - aloneUntilNs < 0\n        &&",
+              "return (sole ? !over : host.nowNs() - aloneUntilNs < 0)\n        &&",
               "return"),
           new Mutation(
               "decisions count before most masters have them",
