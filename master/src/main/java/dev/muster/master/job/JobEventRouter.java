@@ -154,7 +154,7 @@ final class JobEventRouter {
             state, fleet, orders, persisting, blame, finish, recoveries, publication, anomalies);
     ending =
         new JobEndDecision(
-            state, heartbeats, status, losses, persisting, salvage, blame, finish, closing);
+            state, heartbeats, status, losses, ledger, persisting, salvage, blame, finish, closing);
 
     var shares = new WorkersPerNode(state, fleet);
     if (config.job().worker().managed()) {

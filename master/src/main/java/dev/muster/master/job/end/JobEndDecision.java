@@ -2,6 +2,7 @@ package dev.muster.master.job.end;
 
 import dev.muster.master.budget.Failure;
 import dev.muster.master.budget.Verdict;
+import dev.muster.master.checkpoint.CheckpointLedger;
 import dev.muster.master.job.saving.CheckpointCommit;
 import dev.muster.master.job.saving.Salvage;
 import dev.muster.master.job.state.BadStepPolicy;
@@ -29,6 +30,7 @@ public final class JobEndDecision {
   private final Heartbeats heartbeats;
   private final StatusLine status;
   private final BadStepPolicy losses;
+  private final CheckpointLedger ledger;
   private final CheckpointCommit persisting;
   private final Salvage salvage;
   private final FailureAccounting blame;
@@ -49,6 +51,7 @@ public final class JobEndDecision {
       Heartbeats heartbeats,
       StatusLine status,
       BadStepPolicy losses,
+      CheckpointLedger ledger,
       CheckpointCommit persisting,
       Salvage salvage,
       FailureAccounting blame,
@@ -58,6 +61,7 @@ public final class JobEndDecision {
     this.heartbeats = heartbeats;
     this.status = status;
     this.losses = losses;
+    this.ledger = ledger;
     this.persisting = persisting;
     this.salvage = salvage;
     this.blame = blame;
@@ -125,6 +129,21 @@ public final class JobEndDecision {
     return state.spec().worker().managed() && state.committedStep() >= state.spec().steps();
   }
 
+  /** Whether the group has ended for wrong numbers, so that its last step is no result. */
+  private boolean awaitsRemedy() {
+    return !state.grouped() && (ledger.discards() || ledger.goesBack());
+  }
+
+  /** Unless rank 0's result stands, the ranks that had finished are needed in the next group. */
+  public void groupEnded() {
+    if (awaitsRemedy()) {
+      finish.forget();
+    }
+    if (!finish.evaluated()) {
+      finish.undo();
+    }
+  }
+
   /**
    * Members of the group are through: rank 0 evaluates, there is nothing more to commit and no
    * group to form.
@@ -167,7 +186,7 @@ public final class JobEndDecision {
 
   /** Below the minimum for too long: the scheduler may try again elsewhere. */
   public void giveUp(String why, Effects<JobEvent> fx) {
-    if (!allCommitted()) {
+    if (!allCommitted() || awaitsRemedy()) {
       requeue(why, fx);
     } else {
       String text = "committed %d steps, without an evaluation: %s";
@@ -247,7 +266,7 @@ public final class JobEndDecision {
 
   /** A rank has made the last step. */
   public void finished(ToMaster.WorkerFinished message, Effects<JobEvent> fx) {
-    boolean awaited = state.isNewest(message.generation()) && !state.ending();
+    boolean awaited = state.isNewest(message.generation()) && !state.ending() && !awaitsRemedy();
     if (awaited && finish.told(message, fx)) {
       considerDone(fx);
     }

@@ -156,11 +156,6 @@ public final class AnomalyHandler {
     return obstacle.isEmpty();
   }
 
-  /** Returns whether committed steps are tainted, and no group has begun to redo them. */
-  boolean awaitsRollback() {
-    return taints.isPending();
-  }
-
   /** The newest group was formed or adopted just now. */
   void formed() {
     firstKnown = firstKnown == null ? job.group().generation() : firstKnown;

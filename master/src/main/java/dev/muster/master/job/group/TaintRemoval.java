@@ -177,10 +177,6 @@ public final class TaintRemoval {
             .anyMatch(worker -> tainted.usable(worker.id, worker.appliedStep()) > 0);
   }
 
-  boolean isPending() {
-    return !pending.isEmpty();
-  }
-
   /** The next group is formed. */
   void formed() {
     settle("rolled back to step " + job.startStep());

@@ -212,15 +212,8 @@ public final class TrainingGroup implements GroupLife {
       }
       case Rendezvous.Decision.Wait _ -> throw new IllegalStateException("waits by itself");
       case Rendezvous.Decision.GiveUp(var reason) ->
-          giveUp("no group: generation=" + state.highest() + " " + reason + fitness.remark(), fx);
-    }
-  }
-
-  private void giveUp(String why, Effects<JobEvent> fx) {
-    if (anomalies.awaitsRollback()) {
-      ending.requeue(why, fx);
-    } else {
-      ending.giveUp(why, fx);
+          ending.giveUp(
+              "no group: generation=" + state.highest() + " " + reason + fitness.remark(), fx);
     }
   }
 
@@ -550,6 +543,7 @@ public final class TrainingGroup implements GroupLife {
   private void stop(Effects<JobEvent> fx) {
     gathering.ends(fx);
     state.enter(Phase.REVOKING);
+    ending.groupEnded();
     checkpoints.stop(fx);
   }
 

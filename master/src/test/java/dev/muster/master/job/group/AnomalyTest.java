@@ -26,6 +26,8 @@ import java.util.Map;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** What a job of three ranks does about wrong numbers. */
 class AnomalyTest {
@@ -348,6 +350,51 @@ class AnomalyTest {
     leavesWith(5002);
     assertThat(job.latestForm().startStep()).isEqualTo(5002);
     assertThat(job.notes()).contains("steps 5001 to 5002");
+  }
+
+  @Test
+  void givenBarredProcessThatHasTrainedOn_whenTheRunIsStoppedAtOnce_thenItResumesBeforeThat() {
+    trains(true, 50);
+    stored(40);
+    finds(DEVICE_WRONG, 30, 30, 1);
+    finds(DEVICE_WRONG, 50, 50, 1);
+    startLaunched();
+    job.stopRequested();
+    stored(52);
+    job.says(A, new ToMaster.LastSaved(A, generation()));
+    assertThat(ends().checkpointStep()).isEqualTo(40);
+    job.reopened();
+    job.registers(A, 2);
+    var listed =
+        List.of(new ToMaster.Stored(generation(), 40), new ToMaster.Stored(generation(), 52));
+    job.says(A, checkpointsListed(A, listed, ""));
+    startLaunched();
+    assertRolledBackTo(40, Medium.STORAGE);
+  }
+
+  @ParameterizedTest
+  @ValueSource(longs = {998, 995}) // a second strike, and a wrong update
+  void givenTaintedLastSteps_whenRankZeroFinishesBeforeItsGroupEnds_thenTheyAreRedone(long sound) {
+    trains(false, 998);
+    inMemory(992);
+    finds(DEVICE_WRONG, 30, 30, 1);
+    finds(DEVICE_WRONG, 998, sound, 1);
+    job.says(A, new ToMaster.WorkerFinished(rank(0), generation(), 1000, 1, "00", List.of()));
+    leavesWith(1000);
+    assertRolledBackTo(992, Medium.MEMORY);
+    assertThat(finishes("01", "01", "01").reason()).isEqualTo("committed 1000 steps");
+  }
+
+  @Test
+  void givenRankZeroThatAloneDiffers_whenItFinishesBeforeItsGroupEnds_thenItIsRepaired() {
+    trains(false, 1000);
+    finds(REPLICAS_DIFFER, 1000, 1000, 0);
+    job.says(A, new ToMaster.WorkerFinished(rank(0), generation(), 1000, 1, "01", List.of()));
+    leavesWith(1000);
+    assertThat(job.latestForm().needState()).as(job.notes()).containsExactly(0);
+    assertThat(generation().number()).isEqualTo(2);
+    assertThat(finishes().parametersDigest()).isEqualTo("00");
+    assertThat(job.notes()).doesNotContain("parameters differ");
   }
 
   @Test

@@ -106,6 +106,60 @@ class LossTest {
     assertThat(job.differentInReplay()).isEmpty();
   }
 
+  private void finishes(WorkerId worker, String digest) {
+    job.says(A, new ToMaster.WorkerFinished(worker, generation(), 1_000, 1.5, digest, List.of()));
+  }
+
+  @Test
+  void givenNaNInTheLastSteps_whenRankZeroFinishesBeforeItsGroupEnds_thenTheJobStillGoesBack() {
+    trains(LossRule.BACK);
+    odd(999, 992, 8);
+    finishes(FIRST, "00");
+    stored(1_000);
+    revoked(1_000);
+    assertThat(job.latestForm().startStep()).as(job.notes()).isEqualTo(250);
+    assertThat(job.differentInReplay()).isEmpty();
+  }
+
+  @Test
+  void givenNaNInTheLastSteps_whenAnotherRankHasFinished_thenTheNextGroupRecoversAsAnyOther() {
+    var second = new WorkerId(A, 1);
+    var saves = savingWithCopies(10, 2, 10 * DrivenJob.SECOND, 60 * DrivenJob.SECOND, 3, 0, "");
+    job = new DrivenJob(DrivenJob.config(2, 2, 0, saves).with(LossRule.BACK));
+    job.registers(A, 1);
+    job.ready(FIRST);
+    job.ready(second);
+    job.trains(250);
+    stored(250);
+    finishes(second, "00");
+    odd(1_000, 993, 8);
+    var survivors =
+        List.of(new ToMaster.Survivor(FIRST, 1_000), new ToMaster.Survivor(second, 1_000));
+    job.says(A, new ToMaster.Revoked(A, generation(), survivors));
+    assertThat(job.latestForm().startStep()).as(job.notes()).isEqualTo(250);
+    job.trains(999);
+    finishes(FIRST, "01");
+    stored(1_000);
+    assertThat(job.shutDown()).as("the second rank is awaited").isEmpty();
+    finishes(second, "01");
+    assertThat(job.notes()).contains("succeeded").doesNotContain("parameters differ");
+    assertThat(job.differentInReplay()).isEmpty();
+  }
+
+  @Test
+  void givenNaNInTheLastSteps_whenNoGroupCanRedoThem_thenTheJobDoesNotSucceed() {
+    trains(LossRule.BACK);
+    odd(1_000, 993, 8);
+    job.says(A, new ToMaster.WorkerExited(FIRST, generation(), Exit.signal(9), 1_000, 0, ""));
+    job.says(A, new ToMaster.Revoked(A, generation(), List.of()));
+    job.says(A, new ToMaster.GpusFailed(A, "GPU 0", 0, List.of()));
+    for (int seconds = 0; seconds < 7200 && job.result() == null; seconds++) {
+      job.beats(A, generation(), 1_000);
+      job.passes(DrivenJob.SECOND);
+    }
+    assertThat(job.result().exitCode()).as(job.notes()).isEqualTo(75);
+  }
+
   @Test
   void givenNothingFromBefore_whenTheJobIsToGoBack_thenItStops() {
     trains(LossRule.BACK);
