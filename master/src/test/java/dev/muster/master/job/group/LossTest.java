@@ -123,7 +123,7 @@ class LossTest {
 
   @Test
   void givenNaNInTheLastSteps_whenAnotherRankHasFinished_thenTheNextGroupRecoversAsAnyOther() {
-    var second = new WorkerId(A, 1);
+    final var second = new WorkerId(A, 1);
     var saves = savingWithCopies(10, 2, 10 * DrivenJob.SECOND, 60 * DrivenJob.SECOND, 3, 0, "");
     job = new DrivenJob(DrivenJob.config(2, 2, 0, saves).with(LossRule.BACK));
     job.registers(A, 1);
