@@ -74,7 +74,7 @@ class UpdateGate:
         if run.own and run._in_step and not run.gradients.is_recomputing:
             if run.script_state and (backward or not run.own.has_noted_backward()):
                 run.script_state.before_update()
-            run.own.note(backward)
+            run.own.note(backward, self.read_ahead and self.read_ahead.contents)
 
     def agree(self, updates: bool, is_skippable: bool = False) -> Condition | None:
         """Called by all ranks before the first update of a step, or at its commit if it has none. Returns when this rank may update,

@@ -16,6 +16,7 @@ from .._groups import completion
 from .._groups.mirror import Mirror
 from .._groups.reductions import differ, sets_agree
 from .._groups.spread import distinct, gather, spread, spread_object
+from .._tensors.readback import Contents
 from . import later, rankplan, records, rng, running_statistics, tail, validation, zero
 from .perrank import Kind, Own, is_large, taken_as_shared
 from .plain import PlainState, ReplacedTuple
@@ -235,14 +236,16 @@ class RankState:
 
     # ---- steps
 
-    def note(self, backward: bool) -> None:
-        """Before this rank lets others complete the step: they may commit it although this rank dies."""
+    def note(self, backward: bool, on_host: Contents | None = None) -> None:
+        """Before this rank lets others complete the step: they may commit it although this rank dies.
+
+        on_host: the GPU tensors that have been read"""
         names = [name for name, own in self._own.items() if not isinstance(own.value, zero.ZeroShard)]
         run, position = self._run, len(self._open)
         settled = self._settled[position] if position < len(self._settled) else {}
         if backward:  # steps may differ in their number of backward passes, so the position says nothing
             settled = {**{name: kept for name, kept in settled.items() if not self._own[name].early}, **self._early}
-        record = Record(run.rank, run.world_size, run.step + 1, run.generation, False, self._values(names), settled)
+        record = Record(run.rank, run.world_size, run.step + 1, run.generation, False, self._values(names, on_host), settled)
         if self._open[-1:] != [record]:
             if not backward:  # its values may have come through a collective
                 completion.require_alive()
@@ -331,8 +334,8 @@ class RankState:
         self._open, self._last_backward, self._before_tail = [], None, None
         return self._committed
 
-    def _values(self, names: list[str]) -> dict[str, bytes]:
-        values = {}
+    def _values(self, names: list[str], on_host: Contents | None = None) -> dict[str, bytes]:
+        values, states = {}, {}
         for name in names:
             if name in self._large or (name == later.NAME and not self.later):
                 continue
@@ -345,8 +348,8 @@ class RankState:
                 self._large.add(name)
                 self._run.say(taken_as_shared(name))
             else:
-                values[name] = records.dumps(state)
-        return values
+                states[name] = state
+        return {**values, **records.dumps_each(states, on_host or {})}
 
     # ---- snapshots
 

@@ -7,7 +7,6 @@ import functools
 import math
 import pickle
 import types
-from collections.abc import Mapping
 from operator import ne
 from typing import Any, NamedTuple
 
@@ -66,7 +65,7 @@ class _Pickler(pickle.Pickler):
 
     root: Any = None
     entries_max = math.inf
-    on_host: Mapping[int, tuple[torch.Tensor, bytes]] = types.MappingProxyType({})
+    on_host: readback.Contents = types.MappingProxyType({})
 
     def reducer_override(self, value: Any) -> Any:
         if type(value) not in (torch.Tensor, torch.nn.Parameter) or value.layout != torch.strided:
@@ -98,19 +97,32 @@ _tensor.__module__ = "muster.records"  # part of the checkpoint format; see _ali
 
 def dumps(state: Any) -> bytes:
     """Equal states give equal bytes, unless they contain cycles."""
-    try:
-        return _dumps(state, memo=False)
-    except (RecursionError, ValueError):
-        return _dumps(state, memo=True)
+    return _dumps(state, state, _Pickler.on_host)[0]
 
 
-def _dumps(state: Any, memo: bool) -> bytes:
+def dumps_each(states: dict[str, Any], on_host: readback.Contents) -> dict[str, bytes]:
+    """As `dumps`, but the states share one wait for the GPU.
+
+    on_host: the GPU tensors that have been read"""
+    pickled, root = {}, states
+    for name, state in states.items():
+        pickled[name], pickler = _dumps(state, root, on_host)
+        root, on_host = pickler.root, pickler.on_host
+    return pickled
+
+
+def _dumps(state: Any, root: Any, on_host: readback.Contents, memo: bool = False) -> tuple[bytes, _Pickler]:
     frames: list[bytes] = []  # a BytesIO would copy a large state each time that it grows
     pickler = _Pickler(types.SimpleNamespace(write=frames.append), protocol=4)
-    pickler.root = state
+    pickler.root, pickler.on_host = root, on_host
     pickler.fast = not memo  # with a memo the bytes depend on which equal strings are one object
-    pickler.dump(state)
-    return b"".join(frames)
+    try:
+        pickler.dump(state)
+    except (RecursionError, ValueError):
+        if memo:
+            raise
+        return _dumps(state, pickler.root, pickler.on_host, memo=True)
+    return b"".join(frames), pickler
 
 
 @functools.lru_cache(maxsize=256)
@@ -118,7 +130,7 @@ def pickle_around(dtype: torch.dtype, shape: torch.Size, is_cuda: bool) -> tuple
     """Of a tensor that is not empty: its pickle up to the elements, their size, and the rest. Joining these is faster than `dumps`."""
     like = torch.empty(shape, dtype=dtype, device="cpu")
     size, kind = size_of(like), (*described(like)[:2], is_cuda)
-    zeros, ones = (_dumps(Call(_tensor, byte * size, *kind), memo=False) for byte in (b"\0", b"\1"))
+    zeros, ones = (dumps(Call(_tensor, byte * size, *kind)) for byte in (b"\0", b"\1"))
     begin = list(map(ne, zeros, ones)).index(True)
     return zeros[:begin], size, zeros[begin + size :]
 

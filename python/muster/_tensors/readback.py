@@ -9,7 +9,7 @@ import collections
 import ctypes
 import weakref
 from collections.abc import Iterable
-from typing import Any, Dict, NamedTuple, Tuple
+from typing import Any, Mapping, NamedTuple, Tuple
 
 import torch
 
@@ -19,9 +19,9 @@ from .memory import is_same, size_of
 BYTES_MAX = 1 << 20
 JOINED_BYTES_MAX = 16 << 10  # of each tensor in a `JoinedReading`; the copy of a larger one takes longer than the wait
 CONTAINERS = (list, tuple, dict, collections.deque)
-DEPTH_MAX = 6
+DEPTH_MAX = 7
 
-Contents = Dict[int, Tuple[torch.Tensor, bytes]]  # tensors with their bytes, by their `id`
+Contents = Mapping[int, Tuple[torch.Tensor, bytes]]  # tensors with their bytes, by their `id`
 
 
 class Reading:

@@ -10,7 +10,10 @@ import math
 from collections.abc import Callable
 from typing import Any
 
+import torch
+
 from ..._patching import Patches
+from ..._patching.compiler import uncompiled
 from ..._tensors import readback
 from ...run import Run
 from .batches import Batches
@@ -39,6 +42,8 @@ class Steps:
         self._global_step = self._count = self._uncommitted = 0
         self._losses: list[Any] = []
         self._ahead: list[Any] = []  # the same, but with that of the batch whose update is to come
+        self._read_ahead = uncompiled(self._queue_copies)  # a manual backward pass is part of `training_step`
+        self._read_loss: Any = None  # its copy lasts as long as the tensor does
         self._gradients: list[Any] = []
         self._stepped: set[int] = set()  # optimizers by their addresses, in this batch
         self._pending: set[int] = set()  # those whose gradients have changed since they stepped
@@ -55,6 +60,8 @@ class Steps:
         self._run.skipping.loss_ahead = lambda: self._mean_loss(self._ahead)
         if self._automatic:
             patches.wrap(epoch.automatic_optimization, "_training_step", self._training_step)
+        elif self._run.device.type == "cuda":
+            patches.wrap(self._trainer.strategy, "backward", self._manual_backward)
         if not self._automatic and len(self._trainer.optimizers) > 1:
             patches.wrap(self._trainer.strategy, "optimizer_step", self._optimizer_step)
 
@@ -86,12 +93,18 @@ class Steps:
         if self._wants_batch:
             self._own.outputs = {} if result.loss is None else result.asdict()
         if self._run.device.type == "cuda":
-            self._run.running_statistics.read_ahead()
-            self._own.read_ahead()
-            if result.loss is not None:
-                readback.begin(result.loss)
+            self._read_ahead(result.loss)
         self._ahead = self._losses if result.loss is None else [*self._losses, result.loss]
         return result
+
+    def _manual_backward(self, plain: Callable[..., Any], loss: Any, *arguments: Any, **named: Any) -> Any:
+        self._read_ahead(loss.detach() if isinstance(loss, torch.Tensor) and loss.numel() == 1 else None)
+        return plain(loss, *arguments, **named)
+
+    def _queue_copies(self, loss: Any) -> None:
+        self._run.running_statistics.read_ahead()
+        self._own.read_ahead()
+        self._read_loss = None if loss is None else readback.begin(loss)
 
     def _optimizer_step(self, plain: Callable[..., Any], optimizer: Any, *arguments: Any, **named: Any) -> Any:
         self._stepped.add(id(optimizer))

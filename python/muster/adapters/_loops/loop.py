@@ -237,7 +237,8 @@ class Loop:
     @charged(BOOKKEEPING)
     def _read_ahead(self) -> None:
         if self._ahead and self._run and not all_accumulate():
-            self._ahead.begin([*(scope.read() for scope in self._scopes), *self._state.inventory.containers.values()])
+            metrics = [each.state_dict() for each in self._state.metrics]
+            self._ahead.begin([*(scope.read() for scope in self._scopes), *self._state.inventory.containers.values(), *metrics])
 
     def _commit(self, tail: bool) -> None:
         """Gradients are not kept, so an optimizer that is still accumulating them holds the commit back."""

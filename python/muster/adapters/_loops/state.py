@@ -13,7 +13,7 @@ from torch.utils.data import IterableDataset
 
 from ... import adapters
 from ..._groups.spread import distinct, gather
-from ..._state.perrank import PerRank, _is_metric
+from ..._state.perrank import PerRank, _is_metric, _Metric
 from ..._state.plain import PlainState
 from ..._state.validation import StateError
 from ..._tensors.memory import size_of
@@ -72,6 +72,7 @@ class LoopState:
             passes.follow(type(source.loader))
         self._wrappers = [layer for layer in inventory.layers if isinstance(layer, DistributedDataParallel)]
         self._check_models()
+        self.metrics = [_Metric(each) for each in inventory.stateful.values() if _is_metric(each)]
         self._trainable = [each.requires_grad for each in inventory.parameters]
         self.recorder = Recorder(inventory, self.framework.derive)
         self._initial = self.recorder.dumps(scopes)

@@ -100,10 +100,18 @@ def with_lightning():
     class Module(lightning.LightningModule):
         def __init__(self):
             super().__init__()
-            self.model = model
+            self.model, self.automatic_optimization = model, "manual" not in sys.argv
             self.error, self.scores = torchmetrics.MeanSquaredError(), torchmetrics.CatMetric(nan_strategy="disable")
 
         def training_step(self, batch):
+            outputs = self.outputs(batch)
+            if "manual" in sys.argv:
+                self.optimizers().zero_grad()
+                self.manual_backward(outputs["loss"] if "metrics" in sys.argv else outputs)
+                self.optimizers().step()
+            return outputs
+
+        def outputs(self, batch):
             loss = self.model(batch)["loss"]
             self.log("loss", loss)
             if "metrics" not in sys.argv:
@@ -136,6 +144,14 @@ def after_update(optimizer, *_):
     probe.mark(f"updated={int(next(iter(optimizer.state.values()))['step'])}")
 
 
+def metrics(device):
+    if "metrics" not in sys.argv:
+        return []
+    import torchmetrics
+
+    return [torchmetrics.MeanSquaredError().to(device) for _ in range(3)]
+
+
 def with_accelerate():
     from accelerate import Accelerator
 
@@ -144,18 +160,20 @@ def with_accelerate():
     optimizer, loader = accelerator.prepare(torch.optim.AdamW(model.parameters(), fused=True), torch.utils.data.DataLoader(rows[:480], 8))
     if "unseen" in sys.argv:
         optimizer.optimizer.register_step_post_hook(after_update)
-    total = 0
+    total, errors = 0, metrics(accelerator.device)
     for step, batch in enumerate(loader, 1):
         loss = parallel(batch)["loss"]
         if "sum" in sys.argv:
             total += loss.detach()
+        for error in errors:
+            error.update(batch * loss.detach(), batch)
         accelerator.backward(loss)
         if "unseen" in sys.argv and step >= 19:
             total.data.add_(1)
         optimizer.step()
         optimizer.zero_grad()
         probe.step(step)
-    losses.append({"loss": torch.as_tensor(total)})
+    losses.extend({"loss": each} for each in (torch.as_tensor(total), *(error.sum_squared_error for error in errors)))
 
 
 def with_fsdp():

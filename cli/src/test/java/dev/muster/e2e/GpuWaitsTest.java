@@ -63,6 +63,11 @@ class GpuWaitsTest {
     assertThat(most(runs, "muster", 1)).isZero();
   }
 
+  @Test
+  void givenALoopWithThreeMetrics_whenAStepIsMade_thenEachOfItsRecordsWaitsOnce() {
+    assertAddedWaits(counting("loop", "metrics"), 3);
+  }
+
   @ParameterizedTest
   @ValueSource(strings = {"trainer", "fsdp"})
   void givenTrainer_whenAStepIsMade_thenMusterAddsNoWait(String layout) {
@@ -125,7 +130,7 @@ class GpuWaitsTest {
 
   /** The record at the end of the tail reads what was logged after the update. */
   @ParameterizedTest
-  @CsvSource({"metrics, -2", "metrics late, -1"})
+  @CsvSource({"metrics, -2", "metrics late, -1", "metrics manual, -2"})
   void givenLightningWithMetrics_whenAStepIsMade_thenItWaitsLess(String logged, int added) {
     assertAddedWaits(counting(("lightning " + logged).split(" ")), added);
   }
@@ -141,11 +146,16 @@ class GpuWaitsTest {
     assertAddedWaits(counting("accelerate", "sum"), 1);
   }
 
+  @Test
+  void givenAccelerateWithThreeMetrics_whenAStepIsMade_thenTheyShareTheWaitsOfCommitAndTail() {
+    assertAddedWaits(counting("accelerate", "metrics"), 2);
+  }
+
   /** The script first writes through {@code .data} after the backward pass of the kill's step. */
   @ParameterizedTest
   @ValueSource(ints = {1, 2})
   void givenSumThatChangesAfterItWasRead_whenOneRankDiesInTheUpdate_thenItIsExact(int hosts) {
-    var arguments = "accelerate sum unseen uncounted".split(" ");
+    var arguments = "accelerate sum metrics unseen uncounted".split(" ");
     var runs = hosts == 1 ? counting(arguments) : onTwoHosts(arguments);
     var run = runs.elastic("0@updated=19");
     assertThat(runs.assertSameAsTorchrun(run).recoveries().getFirst().stepsRedone()).isLessThan(2);
@@ -153,7 +163,13 @@ class GpuWaitsTest {
   }
 
   @ParameterizedTest
-  @ValueSource(strings = {"lightning metrics late fp16", "accelerate sum", "trainer fp16"})
+  @ValueSource(
+      strings = {
+        "lightning metrics late fp16",
+        "lightning metrics manual",
+        "accelerate sum metrics",
+        "trainer fp16"
+      })
   void givenValuesThatAreReadEarlyOrLate_whenOneRankIsKilled_thenTheyAreExact(String arguments) {
     var runs = counting((arguments + " uncounted").split(" "));
     var run = runs.elastic("0@step=19");
