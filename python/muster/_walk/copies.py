@@ -22,6 +22,7 @@ import torch
 
 from .._overhead.identities import are_same
 from .._state import records
+from .._tensors import readback
 from . import arrays
 from .nodes import UNCOPYABLE, Content, Gone
 from .ownership import PLAIN, Owner, is_scripts, owner_of
@@ -114,6 +115,8 @@ class Copier:
         holders: dict[int, Slot] = {}
         sharing: set[Slot] = set()
         uncopied, room = [], RECORD_BYTES_MAX
+        others = tuple(_searched(value) for slot, value in changes.items() if slot not in self._hopeless)
+        on_host = _Writer.on_host
         for slot in sorted(changes, key=str):
             value = changes[slot]
             if type(value) in PLAIN:
@@ -123,7 +126,8 @@ class Copier:
             try:
                 if value is UNCOPYABLE or slot in self._hopeless:
                     raise pickle.PicklingError(slot)
-                pickled[slot,] = writer.dumps(value), writer
+                pickled[slot,] = writer.dumps(value, others, on_host), writer
+                on_host = on_host or writer.on_host
             except _HandleError:
                 continue
             except Exception:  # noqa: BLE001 - the script's `__reduce__` may raise anything
@@ -136,7 +140,7 @@ class Copier:
         if sharing:
             slots, writer = tuple(sorted(sharing, key=str)), _Writer(self, VALUE_BYTES_MAX)
             pickled = {each: copy for each, copy in pickled.items() if each[0] not in sharing}
-            pickled[slots] = writer.dumps(tuple(changes[slot] for slot in slots)), writer
+            pickled[slots] = writer.dumps(tuple(changes[slot] for slot in slots), others, on_host), writer
         return pickled, uncopied
 
     def _hold(self, array: Any, stamp: tuple[int, int], held: dict[Any, Any]) -> Any:
@@ -153,6 +157,11 @@ def fingerprint(large: list[Any]) -> bytes:
 
 def _fingerprint(raw: bytes, of_arrays: list[int]) -> bytes:
     return LARGE + b"%08x" % zlib.crc32(repr(of_arrays).encode(), zlib.crc32(raw))
+
+
+def _searched(value: Any) -> Any:
+    """For GPU tensors."""
+    return value.entries if type(value) is Content else value
 
 
 class _Output(io.BytesIO):
@@ -178,8 +187,9 @@ class _Writer(records._Pickler):
         self.new: dict[int, Any] = {}
         self.count = 0
 
-    def dumps(self, value: Any) -> bytes:
-        self.root = value.entries if type(value) is Content else value
+    def dumps(self, value: Any, others: tuple[Any, ...] = (), on_host: readback.Contents = records._Pickler.on_host) -> bytes:
+        """others: their GPU tensors are read together with those of the value, unless some are `on_host` already"""
+        self.root, self.on_host = [_searched(value), () if on_host else others], on_host
         self.dump(value)
         return self._out.getvalue()
 

@@ -5,6 +5,7 @@ import os
 import statistics
 import sys
 import threading
+import types
 import warnings
 
 import probe
@@ -61,6 +62,7 @@ class Model(torch.nn.Module):
         super().__init__()
         self.layers = torch.nn.Sequential(*(torch.nn.Linear(WIDTH, WIDTH) for _ in range(LAYERS)))
         self.layers.extend(torch.nn.BatchNorm1d(WIDTH) for _ in range(10 * ("norms" in sys.argv)))
+        self.meters = [types.SimpleNamespace(total=0) for _ in range(3 * ("meters" in sys.argv))]
 
     def forward(self, x):
         waits.append(0)
@@ -71,6 +73,8 @@ class Model(torch.nn.Module):
         loss = (self.layers(x) - x).square().mean()
         if "losses" in sys.argv:
             losses.extend({"loss": loss.detach() + part} for part in range(40))
+        for meter in self.meters:
+            meter.total, meter.last = meter.total + loss.detach(), loss.detach() + 1
         return {"loss": loss}
 
 
@@ -184,7 +188,7 @@ def done():
     torch.cuda.set_sync_debug_mode("default")
     steps = waits[WARM_STEPS + 1 : -1]
     probe.append(os.environ["WAITS"], "muster" if "MUSTER_RUN_ID" in os.environ else "torchrun", statistics.median_high(steps), max(steps))
-    probe.done(model, [each["loss"].item() for each in losses])
+    probe.done(model, [each["loss"].item() for each in losses] + [each.total.item() for each in model.meters])
 
 
 # The counts are state that changes within the update, so a rank that is lost there costs a rollback.

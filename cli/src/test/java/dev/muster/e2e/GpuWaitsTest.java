@@ -75,7 +75,7 @@ class GpuWaitsTest {
   }
 
   @ParameterizedTest
-  @CsvSource({"average, 2", "average strided, 2", "norms, 1"})
+  @CsvSource({"average, 2", "average strided, 2", "norms, 1", "meters, 2"})
   void givenManyTensorsOfTheRanksOwn_whenAStepIsMade_thenTheyShareTheirWaits(
       String state, int added) {
     assertAddedWaits(counting(("trainer " + state).split(" ")), added);
@@ -168,7 +168,7 @@ class GpuWaitsTest {
         "lightning metrics late fp16",
         "lightning metrics manual",
         "accelerate sum metrics",
-        "trainer fp16"
+        "trainer meters fp16"
       })
   void givenValuesThatAreReadEarlyOrLate_whenOneRankIsKilled_thenTheyAreExact(String arguments) {
     var runs = counting((arguments + " uncounted").split(" "));
