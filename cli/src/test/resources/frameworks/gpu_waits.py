@@ -172,7 +172,7 @@ def with_accelerate():
         for error in errors:
             error.update(batch * loss.detach(), batch)
         accelerator.backward(loss)
-        if "unseen" in sys.argv and step >= 19:
+        if "unseen" in sys.argv and "sum" in sys.argv and step >= 19:
             total.data.add_(1)
         optimizer.step()
         optimizer.zero_grad()

@@ -128,9 +128,9 @@ class GpuWaitsTest {
     assertAddedWaits(counting("lightning", optimizer), -2);
   }
 
-  /** The record at the end of the tail reads what was logged after the update. */
+  /** A record waits for what was logged, or returned by a manual step, after the update. */
   @ParameterizedTest
-  @CsvSource({"metrics, -2", "metrics late, -1", "metrics manual, -2"})
+  @CsvSource({"metrics, -2", "metrics late, -1", "metrics manual, -1"})
   void givenLightningWithMetrics_whenAStepIsMade_thenItWaitsLess(String logged, int added) {
     assertAddedWaits(counting(("lightning " + logged).split(" ")), added);
   }
@@ -155,11 +155,21 @@ class GpuWaitsTest {
   @ParameterizedTest
   @ValueSource(ints = {1, 2})
   void givenSumThatChangesAfterItWasRead_whenOneRankDiesInTheUpdate_thenItIsExact(int hosts) {
-    var arguments = "accelerate sum metrics unseen uncounted".split(" ");
+    var arguments = "accelerate sum unseen uncounted".split(" ");
     var runs = hosts == 1 ? counting(arguments) : onTwoHosts(arguments);
     var run = runs.elastic("0@updated=19");
     assertThat(runs.assertSameAsTorchrun(run).recoveries().getFirst().stepsRedone()).isLessThan(2);
     assertThat(runs.processesOf(1)).hasSize(1);
+  }
+
+  /** Without snapshots, the recovery relies on the record from before the update. */
+  @Test
+  void givenMetricsThatWereReadAhead_whenOneRankDiesInTheUpdate_thenTheyAreExact() {
+    var runs =
+        counting("accelerate", "metrics", "unseen", "uncounted")
+            .flags("-Dmuster.checkpoint.memory-every=0");
+    var run = runs.elastic("0@updated=19");
+    assertThat(runs.assertSameAsTorchrun(run).recoveries().getFirst().stepsRedone()).isLessThan(2);
   }
 
   @ParameterizedTest
