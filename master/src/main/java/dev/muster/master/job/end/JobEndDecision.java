@@ -187,16 +187,11 @@ public final class JobEndDecision {
   /** Below the minimum for too long: the scheduler may try again elsewhere. */
   public void giveUp(String why, Effects<JobEvent> fx) {
     if (!allCommitted() || awaitsRemedy()) {
-      requeue(why, fx);
+      end(Outcome.failed(ExitCode.REQUEUE, why), FinalStepResults.CHECKPOINT_NS, fx);
     } else {
       String text = "committed %d steps, without an evaluation: %s";
       succeeds(text.formatted(state.committedStep(), why), FinalStepResults.CHECKPOINT_NS, fx);
     }
-  }
-
-  /** Steps remain to be made, or made again, and the scheduler may try that elsewhere. */
-  public void requeue(String why, Effects<JobEvent> fx) {
-    end(Outcome.failed(ExitCode.REQUEUE, why), FinalStepResults.CHECKPOINT_NS, fx);
   }
 
   /**

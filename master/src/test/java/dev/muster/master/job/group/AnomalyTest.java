@@ -134,6 +134,20 @@ class AnomalyTest {
     assertThat(form.skipped()).isEmpty();
   }
 
+  /** Both steps are on storage. */
+  private void assertEndsAndResumesFrom(long sound, long tainted) {
+    job.says(A, new ToMaster.LastSaved(A, generation()));
+    assertThat(ends().checkpointStep()).isEqualTo(sound);
+    job.reopened();
+    job.registers(A, 2);
+    var listed =
+        List.of(
+            new ToMaster.Stored(generation(), sound), new ToMaster.Stored(generation(), tainted));
+    job.says(A, checkpointsListed(A, listed, ""));
+    startLaunched();
+    assertRolledBackTo(sound, Medium.STORAGE);
+  }
+
   private void usesGpus() {
     var gpus =
         IntStream.range(0, 3)
@@ -216,15 +230,7 @@ class AnomalyTest {
     stored(250);
     finds(DEVICE_WRONG, 300, 200, 1);
     job.stopRequested();
-    job.says(A, new ToMaster.LastSaved(A, generation()));
-    assertThat(ends().checkpointStep()).isEqualTo(100);
-    job.reopened();
-    job.registers(A, 2);
-    var listed =
-        List.of(new ToMaster.Stored(generation(), 100), new ToMaster.Stored(generation(), 250));
-    job.says(A, checkpointsListed(A, listed, ""));
-    startLaunched();
-    assertRolledBackTo(100, Medium.STORAGE);
+    assertEndsAndResumesFrom(100, 250);
   }
 
   @Test
@@ -361,15 +367,7 @@ class AnomalyTest {
     startLaunched();
     job.stopRequested();
     stored(52);
-    job.says(A, new ToMaster.LastSaved(A, generation()));
-    assertThat(ends().checkpointStep()).isEqualTo(40);
-    job.reopened();
-    job.registers(A, 2);
-    var listed =
-        List.of(new ToMaster.Stored(generation(), 40), new ToMaster.Stored(generation(), 52));
-    job.says(A, checkpointsListed(A, listed, ""));
-    startLaunched();
-    assertRolledBackTo(40, Medium.STORAGE);
+    assertEndsAndResumesFrom(40, 52);
   }
 
   @ParameterizedTest
