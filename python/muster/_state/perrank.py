@@ -42,6 +42,11 @@ class PerRank:
         self.early = early
 
 
+class Early(PerRank):
+    """An object of a script whose steps commit right after the update. It is sorted as if it were passed by itself. If it belongs to
+    each rank and has not been seen to change in an update, its record from before the update is final."""
+
+
 class Kind(enum.Enum):
     """How the state of each rank is treated where it cannot be restored exactly."""
 
@@ -81,6 +86,8 @@ class Sorted(NamedTuple):
 
 def sort(objects: dict[str, Any], sharded: bool) -> Sorted:
     """Called by all ranks."""
+    early = {name for name, value in objects.items() if isinstance(value, Early)}
+    objects = {name: value.value if name in early else value for name, value in objects.items()}
     found = Sorted({}, {}, [name for name, value in objects.items() if value is None], [], [], [])
     models = [value for value in objects.values() if isinstance(value, torch.nn.Module) and not _is_metric(value)]
     for name, given in objects.items():
@@ -104,6 +111,7 @@ def sort(objects: dict[str, Any], sharded: bool) -> Sorted:
                 found.own[name] = Own(adapted, Kind.GUESSED, given=value)
         else:
             found.own[name] = own._replace(given=value)
+    found.own.update({name: own._replace(early=True) for name, own in found.own.items() if name in early and own.kind is not Kind.BOUND})
     return found
 
 

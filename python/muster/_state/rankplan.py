@@ -107,7 +107,7 @@ class _Object:
         if kind is Kind.LATER and (value is None or settled):
             return None if value is None else rank
         completes = name == validation.SCRIPT  # a record from before the update, by itself
-        if self._want.early and value is not None and (settled is not False or completes):
+        if self._want.early and kind is Kind.BOUND and value is not None and (settled is not False or completes):
             return rank
         if self._want.early and self._want.resizes and record is None and not (rolls_back and rank in self._before):
             self.lost.append(rank)
@@ -119,6 +119,8 @@ class _Object:
                 if not self._compared:
                     self._notes.append(f"rank {rank} recorded no `{name}` and takes another rank's; muster.PerRank prevents that")
                 return None
+        if settled and self._want.early:
+            return rank
         if settled and not rolls_back:
             self._notes.append(f"rank {rank} failed during step {self._step}; `{name}` resumes from its last backward pass")
             return rank

@@ -13,7 +13,7 @@ from torch.utils.data import IterableDataset
 
 from ... import adapters
 from ..._groups.spread import distinct, gather
-from ..._state.perrank import PerRank, _is_metric, _Metric
+from ..._state.perrank import Early, PerRank, _is_metric, _Metric
 from ..._state.plain import PlainState
 from ..._state.validation import StateError
 from ..._tensors.memory import size_of
@@ -136,7 +136,8 @@ class LoopState:
         if not run.step:
             self._script.start_over()
         self._script.attach(run, inventory.optimizers)
-        run.restore(**{"muster.loop": PerRank(loop, lambda others: others[0], early)}, **inventory.stateful, **positions)
+        stateful = {name: Early(each) if early else each for name, each in inventory.stateful.items()}
+        run.restore(**{"muster.loop": PerRank(loop, lambda others: others[0], early)}, **stateful, **positions)
         self.framework.restored()
         self._script.watch(self._roots)
         self._script.revert()

@@ -165,8 +165,9 @@ def with_accelerate():
     if "unseen" in sys.argv:
         optimizer.optimizer.register_step_post_hook(after_update)
     total, errors = 0, metrics(accelerator.device)
+    noise = torch.Generator().manual_seed(accelerator.process_index) if "noise" in sys.argv else None
     for step, batch in enumerate(loader, 1):
-        loss = parallel(batch)["loss"]
+        loss = parallel(batch if noise is None else batch + torch.rand((), generator=noise).item())["loss"]
         if "sum" in sys.argv:
             total += loss.detach()
         for error in errors:

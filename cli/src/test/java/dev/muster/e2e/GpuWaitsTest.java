@@ -173,6 +173,16 @@ class GpuWaitsTest {
   }
 
   @ParameterizedTest
+  @CsvSource({"metrics, 1", "noise, 1", "metrics noise, 2"})
+  void givenMetricsOrAGenerator_whenOneRankDiesInTheUpdate_thenNoSnapshotIsNeeded(
+      String state, int hosts) {
+    var arguments = ("accelerate unseen uncounted " + state).split(" ");
+    var runs = hosts == 1 ? counting(arguments) : onTwoHosts(arguments);
+    var run = runs.flags("-Dmuster.checkpoint.memory-every=8").elastic("0@updated=19");
+    assertThat(runs.assertSameAsTorchrun(run).recoveries().getFirst().stepsRedone()).isLessThan(2);
+  }
+
+  @ParameterizedTest
   @ValueSource(
       strings = {
         "lightning metrics late fp16",
