@@ -6,6 +6,7 @@ import gc
 import os
 import sys
 
+import muster_binaries
 import muster_repairs
 import muster_variables
 from muster_draws import Draws
@@ -60,7 +61,7 @@ class Loading:
         self._patches = Patches()
         self.draws = Draws(self._blame_all, self._repaired.__setitem__)
         self.on_unsafe: Callable[[], None] = lambda: None  # called for the first module that cannot be shared
-        self._binaries = muster_variables.binaries()
+        self._binaries = muster_binaries.mapped()
         self.written: set[str] = set()  # environment variables that imports have changed
         self.skipped: dict[str, str] = {}
         self._first = set(sys.modules)  # whatever else is hidden or changed, each interpreter begins with these
@@ -258,9 +259,9 @@ class Loading:
 
     def _look_at_binaries(self, name: str) -> None:
         """Native code reads the environment unobserved, so a variable counts as read if a new binary contains its name."""
-        before, self._binaries = self._binaries, muster_variables.binaries()
+        before, self._binaries = self._binaries, muster_binaries.mapped()
         variables = [variable for variable in self._varying if variable not in self._watched]
-        variable = muster_variables.named_in(self._binaries - before, variables)
+        variable = muster_binaries.named_in(self._binaries - before, variables)
         if variable:
             self._blame_all([name], self._reads(variable))
 
