@@ -243,6 +243,19 @@ class ParentTest(unittest.TestCase):
         own = [line.split(" ", 2)[2] for line in lines if line.startswith("own ")]
         self.assertEqual(own, [str(script), str(self.own / "helper.py")])
 
+    def test_a_launched_script_outside_the_working_folder_sets_its_own_variables(self) -> None:
+        learnt = self.write(self.folder / "learnt", "")
+        script = self.write(self.own / "train.py", "import os\nos.environ['FIRST'] = '1'\nimport helper")
+        self.write(self.own / "helper.py", "import os\nos.environ['SECOND'] = '1'")
+        launcher = self.folder / "elsewhere" / "launcher.py"
+        launcher.parent.mkdir()
+        self.write(launcher, "import sys\nfrom muster._launch.program import Program\nProgram(sys.argv[1:]).run()")
+        environment = self.agent.environment(f"learn:{learnt}", RANK="0")
+        environment["PYTHONPATH"] += os.pathsep + str(Path(FOLDER).parents[1])
+        subprocess.run([sys.executable, "-m", "launcher", str(script)], env=environment, cwd=launcher.parent, check=True)
+        writers = {words[2]: words[1] for words in map(str.split, learnt.read_text().splitlines()) if words[0] == "variable"}
+        self.assertEqual(("own", "own"), (writers["FIRST"], writers["SECOND"]))
+
     def test_learning_runs_no_code_in_a_step(self) -> None:
         learnt = self.write(self.folder / "learnt", "")
         script = self.write(self.own / "step.py", AUDITED)

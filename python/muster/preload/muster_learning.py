@@ -32,14 +32,22 @@ def place_of(file: str) -> str:
         return ""
 
 
-def writer(frame: Any, homes: tuple[str, ...]) -> str:
+def homes_from(working: str) -> tuple[str, ...]:
+    """The folders of the user's code. Under Muster's launcher, the script becomes `__main__` only when it runs.
+
+    working: the working folder at the start"""
+    script = os.path.abspath(os.path.join(working, getattr(sys.modules.get("__main__"), "__file__", None) or "-"))
+    return tuple(folder + os.sep for folder in (working, os.path.dirname(script), os.path.dirname(os.path.realpath(script))))
+
+
+def writer(frame: Any, working: str) -> str:
     """Whose code changes the environment in this frame: `own`, `library`, or empty for the known libraries."""
     while frame and not place_of(frame.f_code.co_filename):
         frame = frame.f_back
     if not frame or package(str(frame.f_globals.get("__name__"))) in CORE:
         return ""
     file = frame.f_code.co_filename
-    own = file.startswith(homes) or not os.path.isabs(file)
+    own = file.startswith(homes_from(working)) or not os.path.isabs(file)
     return "own" if own and not any(mark in file for mark in LIBRARIES) else "library"
 
 
@@ -86,7 +94,7 @@ def begin(path: str) -> None:
     getpid, open_file, write, close = os.getpid, os.open, os.write, os.close  # also while Python ends
     flags = os.O_WRONLY | os.O_APPEND | os.O_CLOEXEC
 
-    homes = (os.getcwd() + os.sep, os.path.dirname(os.path.abspath(sys.argv[0])) + os.sep)
+    working = os.getcwd()
     original = list(sys.path)
     folders = list(original)
     variables: set[tuple[str, str]] = set()
@@ -112,14 +120,14 @@ def begin(path: str) -> None:
     def putenv(name: Any, value: Any) -> None:
         plain_putenv(name, value)
         if cleared.pop(os.fsencode(name), None) != value:  # Accelerate and `mock.patch.dict` empty the environment and restore it
-            note_variable(os.fsdecode(name), writer(sys._getframe().f_back, homes))
+            note_variable(os.fsdecode(name), writer(sys._getframe().f_back, working))
 
     def unsetenv(name: Any) -> None:
         plain_unsetenv(name)
         if clearing(sys._getframe().f_back):
             cleared[os.fsencode(name)] = os.environb.get(os.fsencode(name))
         else:
-            note_variable(os.fsdecode(name), writer(sys._getframe().f_back, homes))
+            note_variable(os.fsdecode(name), writer(sys._getframe().f_back, working))
 
     def note_import(name: str) -> None:
         nonlocal last

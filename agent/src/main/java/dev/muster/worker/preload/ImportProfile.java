@@ -31,7 +31,7 @@ record ImportProfile(
     Map<String, Long> libraries,
     double seconds,
     boolean complete) {
-  static final int FORMAT = 2;
+  static final int FORMAT = 3;
   static final ImportProfile NOTHING =
       new ImportProfile(FORMAT, List.of(), List.of(), Map.of(), Map.of(), Map.of(), 0, false);
 

@@ -95,7 +95,7 @@ class ImportProfileTest {
       Files.writeString(file, text);
       assertThat(files.read("key").nothing()).as(text).isTrue();
     }
-    Files.writeString(file, "{\"format\":2,\"modules\":[\"a; b\",null,\"ok\"],\"later\":1}");
+    Files.writeString(file, "{\"format\":3,\"modules\":[\"a; b\",null,\"ok\"],\"later\":1}");
     assertThat(files.read("key").modules()).containsExactly("ok");
   }
 
