@@ -150,8 +150,7 @@ class Restorer:
         """Now and then tells the agent which ranks hold the same shard, and so can replace each other. Layers may have got names since."""
         run = self._run
         if self._in_parts and (has_jumped or run.step <= LOOKS_UNTIL and run.step & (run.step - 1) == 0):
-            run.state.compare()
-            self._note_parts(self._numbering.update(run.state.tensors()))
+            self._note_parts(self._numbering.update(run.state.compare()))
 
     def _note_parts(self, parts: list[int]) -> None:
         if self._run.local_rank == 0 and parts != self._parts:  # every agent keeps them for a new master

@@ -274,19 +274,25 @@ class State:
             found[REST] = rest
         else:
             found[_rest_of(self._rank)] = Part(rest, rest.shape, [0])
-            for name in self._lonely & found.keys():
-                whole = found[name] if found[name].dim() else found[name].reshape(1)
-                found[name] = Part(whole, whole.shape, [0] * whole.dim())
+            self._mark_lonely(found)
         return {name: tensor for name, tensor in found.items() if name not in without} if without else found
 
-    def compare(self) -> None:
+    def _mark_lonely(self, found: dict[str, Any]) -> None:
+        for name in self._lonely & found.keys():
+            whole = found[name] if found[name].dim() else found[name].reshape(1)
+            found[name] = Part(whole, whole.shape, [0] * whole.dim())
+
+    def compare(self) -> dict[str, Any]:
         """Called by all ranks of a state in parts, once optimizers have theirs. Whoever is cut short in it
-        keeps what was told before."""
+        keeps what was told before. Returns what `tensors` does from now on."""
         before, self._lonely = self._lonely, set()
         try:
-            before = lonely(self.tensors())
+            found = self.tensors()
+            before = lonely(found)
         finally:
             self._lonely = before
+        self._mark_lonely(found)
+        return found
 
     def of_former(self, former: State) -> dict[str, Any]:
         """All that this rank held before its group ended, as a part of what ranks have now."""

@@ -3,7 +3,9 @@ have them as DTensors; whoever shards by hand says so with `Part`."""
 
 from __future__ import annotations
 
-from typing import Sequence
+import functools
+from collections.abc import Iterable
+from typing import Any, Sequence
 
 import torch
 
@@ -11,7 +13,7 @@ try:
     from torch.distributed.tensor import DTensor
 except ImportError:  # before PyTorch 2.5
 
-    class DTensor:
+    class DTensor:  # type: ignore[no-redef]
         """Nothing is one."""
 
 
@@ -42,11 +44,11 @@ class Part:
         return self.tensor.dtype
 
 
-def is_tensor(value):
+def is_tensor(value: Any) -> bool:
     return isinstance(value, (torch.Tensor, Part))
 
 
-def stored(tensor):
+def stored(tensor: Any) -> Any:
     """The plain tensor in which this rank stores its part."""
     if not isinstance(tensor, DTensor):
         return tensor
@@ -54,33 +56,45 @@ def stored(tensor):
     return tensor.to_local().detach() if own is None else own
 
 
-def local(value):
+def local(value: Any) -> Any:
     """What this rank has of it: a Part, or the whole tensor that all ranks have."""
     if not isinstance(value, DTensor):
         return value
-    own = value.to_local()
-    if all(placement.is_replicate() for placement in value.placements):
+    own, mesh, placements = stored(value).detach(), value.device_mesh, value.placements
+    if all(placement.is_replicate() for placement in placements):
         return own
-    sides = [_side(value, dimension) for dimension in range(value.dim())]
-    if [size for _, size in sides] != list(own.shape):
-        raise ValueError(f"unsupported DTensor sharding: shard={tuple(own.shape)} placements={value.placements} shape={value.shape}")
-    return Part(own, value.shape, [at if own.numel() else 0 for at, _ in sides])
+    cuts = tuple((getattr(each, "dim", None), getattr(each, "split_factor", 1)) for each in placements)
+    offset, sizes = _box(value.shape, tuple(mesh.shape), tuple(mesh.get_coordinate()), cuts)
+    if sizes != own.shape:
+        raise ValueError(f"unsupported DTensor sharding: shard={tuple(own.shape)} placements={placements} shape={value.shape}")
+    return Part(own, value.shape, offset)
 
 
-def _side(value, dimension):
+@functools.lru_cache(maxsize=4096)
+def _box(
+    shape: torch.Size, mesh_shape: tuple[int, ...], coordinate: tuple[int, ...], placements: tuple[tuple[int | None, int], ...]
+) -> tuple[tuple[int, ...], tuple[int, ...]]:
+    """The offset and the shape of this rank's part. Each snapshot asks for thousands, of which few differ.
+
+    placements: the dimension and the split factor of each"""
+    sides = [_side(size, dimension, zip(mesh_shape, coordinate, placements)) for dimension, size in enumerate(shape)]
+    sizes = tuple(size for _, size in sides)
+    return tuple(at if all(sizes) else 0 for at, _ in sides), sizes
+
+
+def _side(size: int, dimension: int, axes: Iterable[tuple[int, int, tuple[int | None, int]]]) -> tuple[int, int]:
     """Where this rank's part begins along a dimension, and how long it is. PyTorch tells that too, but not
     rightly where tensor parallelism and FSDP cut the same dimension into parts that are not equal."""
-    cuts = []  # number of parts, and which one is here; in the order in which they were made
-    mesh = value.device_mesh
-    for parts, here, placement in reversed([*zip(mesh.shape, mesh.get_coordinate(), value.placements)]):
-        if getattr(placement, "dim", None) != dimension:
+    cuts: list[tuple[int, int]] = []  # number of parts, and which one is here; in the order in which they were made
+    for parts, here, (cut_dimension, split_factor) in reversed([*axes]):
+        if cut_dimension != dimension:
             continue
         before, position = 1, 0
-        while before < getattr(placement, "split_factor", 1):  # FSDP cuts what others have cut already
+        while before < split_factor:  # FSDP cuts what others have cut already
             before *= cuts[position][0]
             position += 1
         cuts.insert(position, (parts, here))
-    at, size = 0, value.shape[dimension]
+    at = 0
     for parts, here in cuts:
         most = -(-size // parts)
         begins = min(here * most, size)
@@ -88,7 +102,7 @@ def _side(value, dimension):
     return at, size
 
 
-def like(value, tensor):
+def like(value: Any, tensor: torch.Tensor) -> Any:
     """The same kind of thing as `value`, with these elements."""
     if isinstance(value, Part):
         return Part(tensor, value.shape, value.offset)

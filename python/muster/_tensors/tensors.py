@@ -5,6 +5,7 @@ metadata what it is a part of."""
 from __future__ import annotations
 
 import errno
+import functools
 import itertools
 import json
 import mmap
@@ -82,7 +83,7 @@ class TensorFile:
     @without_collector()
     def layout(self, found: dict[str, Any]) -> Layout:
         """found: by name, each as `split` gives it."""
-        parts = {name: _text(part) for name, part in found.items() if isinstance(part, Part)}
+        parts = {name: _text(part.shape, part.offset) for name, part in found.items() if isinstance(part, Part)}
         tensors = tensors_of(found)
         kinds = [(name, tensor.dtype, tensor.shape) for name, tensor in tensors.items()]
         if self._layout is None or (self._layout.kinds, self._layout.parts) != (kinds, parts):
@@ -205,9 +206,10 @@ class Layout:
             at += size
 
 
-def _text(part: Part) -> str:
+@functools.lru_cache(maxsize=4096)
+def _text(shape: tuple[int, ...], offset: tuple[int, ...]) -> str:
     """As the agent reads it: 1000,512@500,0."""
-    return "@".join(",".join(map(str, numbers)) for numbers in (part.shape, part.offset))
+    return "@".join(",".join(map(str, numbers)) for numbers in (shape, offset))
 
 
 def _type(name: str, tensor: torch.Tensor) -> str:
