@@ -19,6 +19,7 @@ import picocli.CommandLine.Option;
       "",
       "Needs an idle machine, user namespaces, and",
       "  pip install torch transformers accelerate lightning",
+      "The workloads with DeepSpeed also need that package.",
       "Downloads distilgpt2 from Hugging Face.",
       "",
       "Examples:",

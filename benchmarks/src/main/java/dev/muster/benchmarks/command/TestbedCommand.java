@@ -12,7 +12,8 @@ abstract class TestbedCommand extends BenchmarkCommand {
   private static final String VERSIONS =
       """
       import importlib.metadata as m, importlib.util as u
-      names = ['torch', *filter(u.find_spec, ['transformers', 'accelerate', 'lightning'])]
+      optional = ['transformers', 'accelerate', 'lightning', 'deepspeed']
+      names = ['torch', *filter(u.find_spec, optional)]
       print(', '.join(f'{name} {m.version(name)}' for name in names))
       """;
 

@@ -58,7 +58,8 @@ public enum Contender {
   String script(Workload workload) {
     boolean hasOwnLoop =
         workload.isLoop() && (this == MUSTER || this == DLROVER || this == TORCHFT);
-    var script = "\"$BENCH_SCRIPTS\"/" + (hasOwnLoop ? "loop_" + this + ".py" : workload.script);
+    var name = hasOwnLoop ? workload.script.replace(".py", "_" + this + ".py") : workload.script;
+    var script = "\"$BENCH_SCRIPTS\"/" + name;
     return switch (this) {
       // The static rendezvous, on 127.0.0.1, starts fastest.
       case BASELINE -> "\"$PYTHON_EXEC\" -m torch.distributed.run --nproc-per-node 2 " + script;

@@ -40,10 +40,13 @@ public final class Testbed {
           "loop_muster.py",
           "loop_dlrover.py",
           "loop_torchft.py",
+          "fsdp.py",
+          "fsdp_muster.py",
           "nvrx_inprocess.py",
           "with_trainer.py",
           "with_lightning.py",
-          "with_accelerate.py");
+          "with_accelerate.py",
+          "with_deepspeed.py");
 
   /** What Muster sets by mallopt. It saves page faults, which would hide Muster's own cost. */
   private static final Map<String, String> UNTRIMMED_HEAP =

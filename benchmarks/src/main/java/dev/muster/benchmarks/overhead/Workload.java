@@ -10,7 +10,11 @@ public enum Workload {
   SMALL_LIGHTNING("with_lightning.py", Model.NARROW),
   SMALL_ACCELERATE("with_accelerate.py", Model.NARROW),
   MLP_LOOP("loop.py", Model.MLP),
-  MLP_TRAINER("with_trainer.py", Model.MLP);
+  MLP_TRAINER("with_trainer.py", Model.MLP),
+  FSDP("fsdp.py", Model.PRETRAINED),
+  DEEPSPEED("with_deepspeed.py", Model.PRETRAINED),
+  SMALL_FSDP("fsdp.py", Model.NARROW),
+  SMALL_DEEPSPEED("with_deepspeed.py", Model.NARROW);
 
   /** One of {@code workload.py}, whose key names it there. */
   record Model(String key, String description) {
@@ -30,7 +34,7 @@ public enum Workload {
   }
 
   boolean isLoop() {
-    return script.equals("loop.py");
+    return !script.startsWith("with_");
   }
 
   @Override

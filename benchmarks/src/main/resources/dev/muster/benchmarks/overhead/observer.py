@@ -50,5 +50,6 @@ def _pin() -> int:
 def _digest(model: torch.nn.Module) -> str:
     digest = hashlib.sha256()
     for parameter in model.parameters():
-        digest.update(parameter.detach().contiguous().numpy())
+        own = parameter.to_local() if hasattr(parameter, "to_local") else parameter
+        digest.update(own.detach().contiguous().numpy())
     return digest.hexdigest()

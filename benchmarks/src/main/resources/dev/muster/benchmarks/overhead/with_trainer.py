@@ -17,7 +17,7 @@ class Observer(TrainerCallback):
             control.should_training_stop = True
 
 
-def train() -> None:
+def train(use_cpu: bool = True, **options: Any) -> None:
     arguments = TrainingArguments(
         "out",
         max_steps=workload.STEPS,
@@ -28,7 +28,8 @@ def train() -> None:
         save_total_limit=2,
         disable_tqdm=True,
         report_to="none",
-        use_cpu=True,
+        use_cpu=use_cpu,
+        **options,
     )
     checkpoint = get_last_checkpoint("out") if os.path.isdir("out") else None
     Trainer(model, arguments, train_dataset=samples, callbacks=[Observer()]).train(resume_from_checkpoint=checkpoint)

@@ -53,6 +53,17 @@ def _pretrained() -> tuple[Any, torch.Tensor]:
     return AutoModelForCausalLM.from_pretrained(MODEL), torch.tensor(tokens).unfold(0, 64, 64)
 
 
+def sharded(model: Any) -> Any:
+    """Shards a language model in place."""
+    from torch.distributed.device_mesh import init_device_mesh
+    from torch.distributed.fsdp import fully_shard
+
+    mesh = init_device_mesh("cpu", (RANKS,))
+    for layer in (*(model.model.layers if MODEL == "narrow-llama" else model.transformer.h), model):
+        fully_shard(layer, mesh=mesh)
+    return model
+
+
 def optimizer(model: torch.nn.Module) -> torch.optim.Optimizer:
     """Trainer's default."""
     return torch.optim.AdamW(model.parameters(), lr=5e-5, weight_decay=0, fused=True)
