@@ -47,8 +47,8 @@ def writer(frame: Any, working: str) -> str:
     if not frame or package(str(frame.f_globals.get("__name__"))) in CORE:
         return ""
     file = frame.f_code.co_filename
-    own = file.startswith(homes_from(working)) or not os.path.isabs(file)
-    return "own" if own and not any(mark in file for mark in LIBRARIES) else "library"
+    is_installed = any(mark in file for mark in LIBRARIES)
+    return "own" if not is_installed and (not os.path.isabs(file) or file.startswith(homes_from(working))) else "library"
 
 
 def on_module(action: Callable[[Any, Any], None]) -> None:

@@ -136,7 +136,9 @@ class LoopState:
         if not run.step:
             self._script.start_over()
         self._script.attach(run, inventory.optimizers)
-        stateful = {name: Early(each) if early else each for name, each in inventory.stateful.items()}
+        # Another optimizer may draw from the script's generator only now and then, which no earlier step would have shown.
+        is_stock = early and type(inventory.optimizers[0]).__module__.startswith("torch.optim.")
+        stateful = {name: Early(each) if is_stock else each for name, each in inventory.stateful.items()}
         run.restore(**{"muster.loop": PerRank(loop, lambda others: others[0], early)}, **stateful, **positions)
         self.framework.restored()
         self._script.watch(self._roots)
