@@ -44,6 +44,16 @@ class PlanTest(unittest.TestCase):
                 with self.assertRaises(LostError):
                     plan(want, record(0, b"a"), record(1, b"b", committed=False, settled=settled))
 
+    def test_a_first_late_change_on_another_rank_makes_an_uncommitted_record_doubtful(self) -> None:
+        seen = record(0, b"a", settled=False), record(1, b"b", committed=False, settled=True)
+        for want in (Wanted(Kind.DEFAULTS), Wanted(Kind.BOUND, early=True), Wanted(Kind.LOOSE, early=True), Wanted(Kind.LATER)):
+            with self.subTest(want=want), self.assertRaises(LostError):
+                plan(want, *seen)
+        for want in (Wanted(Kind.DEFAULTS), Wanted(Kind.BOUND, early=True)):
+            made = plan(want, *seen, rolls_back=False)
+            self.assertEqual(({"x": [0, 1]}, 1), (made.sources, len(made.notes)))
+        self.assertEqual({"x": [0, 1]}, plan(Wanted(Kind.DEFAULTS), seen[0], record(1, b"b")).sources)
+
     def test_a_loops_objects_are_sorted_as_any_others(self) -> None:
         given = {"model": torch.nn.Linear(1, 1), "noise": torch.Generator()}
         found = perrank.sort({name: perrank.Early(each) for name, each in given.items()}, sharded=False)

@@ -83,6 +83,8 @@ class _Object:
         self._committed = sorted(values[0])
         self._alike = not want.differs and all(len(set(each.values())) <= 1 for each in values)
         self._compared = max(map(len, values)) > 1
+        # Ranks run the same script, so what has surprised one has probably happened on a rank that could not tell.
+        self._surprises = name != validation.SCRIPT and any(r.committed and r.settled.get(name) is False for r in now.values())
         self.lost: list[int] = []
 
     def source(self, rank: int, rolls_back: bool = False) -> int | None:
@@ -94,6 +96,11 @@ class _Object:
             return rank
         value = record.values.get(name) if record else None
         settled = record.settled.get(name) if record else None
+        if self._surprises and value is not None and settled is not False:
+            if rolls_back or kind is Kind.DEFAULTS:
+                settled = False
+            elif self._want.early:
+                self._notes.append(f"rank {rank} failed during step {self._step} and may lack a change of `{name}` in that step")
         if kind is Kind.DEFAULTS:
             if settled is False and rolls_back:
                 raise LostError(f"rank {rank} failed before it had drawn all random numbers of step {self._step}")

@@ -122,7 +122,8 @@ class RankState:
             nodes = hosts if len(offers) == 1 or sets_agree(hosts, run.rank, node) else gather(node)  # a host may have several
             differing = differ([built.get(name, b"") if name in self._own else None for name in objects])
         self._neighbors = [rank for rank, each in enumerate(nodes) if each == nodes[run.rank]]
-        for (name, (kind, resizes, early)), differs in zip(objects.items(), differing):
+        for (name, (kind, resizes, _)), differs in zip(objects.items(), differing):
+            early = all(offer.own[name][2] for offer in distinct(offers) if name in offer.own)
             without = frozenset(rank for rank, offer in enumerate(offers) if name not in offer.own)
             self._wanted[name] = Wanted(kind, differs, resizes, without, early)
             if differs and kind is Kind.GUESSED and not run.step:
@@ -219,7 +220,7 @@ class RankState:
                 self._pending[name] = value
         others = [name for name, own in self._own.items() if name not in values and not isinstance(own.value, DataLoader)]
         self._restored = self._values(list(self._built))
-        self._files.replace(self._commit({**self._values(others), **values}, self._run.step, generation, self.tail_pending))
+        self._files.replace(self._commit({**self._values(others), **values}, self._run.step, generation, self.tail_pending, {}))
 
     def resumes(self) -> None:
         """The next step follows: what the script drew since `restore`, for a loader's seed say, does not count."""
@@ -283,9 +284,14 @@ class RankState:
             self._watch_sources(values)
             values.update({name: self._open[-1].values[name] for name in self._ahead})
         self._settled[: len(self._open)] = [_settled(record, values) for record in self._open]
-        if self._last_backward:
-            self._early = {name: kept for name, kept in _settled(self._last_backward, values).items() if self._own[name].early}
-        self._files.write(self._commit(values, step, self._run.generation, with_tail))
+        surprises = {}
+        if self._open:
+            noted = self._last_backward or self._open[-1]
+            settled = _settled(noted, values) if self._last_backward else self._settled[len(self._open) - 1]
+            surprises = {name: False for name, kept in settled.items() if not kept and noted.settled.get(name, True)}
+            if self._last_backward:
+                self._early = {name: kept for name, kept in settled.items() if self._own[name].early}
+        self._files.write(self._commit(values, step, self._run.generation, with_tail, surprises))
 
     def tail_ends(self) -> None:
         """The tail of the committed step is complete on this rank."""
@@ -328,9 +334,9 @@ class RankState:
                     " a recovery reads records again: pass a StatefulDataLoader to run.restore instead"
                 )
 
-    def _commit(self, values: dict[str, bytes], step: int, generation: int, with_tail: bool) -> Record:
+    def _commit(self, values: dict[str, bytes], step: int, generation: int, with_tail: bool, surprises: dict[str, bool]) -> Record:
         run = self._run
-        self._committed = Record(run.rank, run.world_size, step, generation, True, values, {}, with_tail)
+        self._committed = Record(run.rank, run.world_size, step, generation, True, values, surprises, with_tail)
         self._open, self._last_backward, self._before_tail = [], None, None
         return self._committed
 

@@ -31,7 +31,8 @@ class Record(NamedTuple):
         other ranks complete
     values: pickled, by the name of the object
     settled: of an uncommitted record, by name: whether the object kept this value until the commit in all earlier
-        steps; absent where there was no earlier step
+        steps; absent where there was no earlier step. Of a committed record: False for the objects that failed to do so in this
+        step, for the first time
     tail: the step's tail has yet to run
     """
 
