@@ -180,13 +180,14 @@ class Session:
             self.finished = True
 
     def restore(self, **objects: Any) -> None:
+        self.is_early = objects["muster.loop"].early
         self.objects = {name: each.value if isinstance(each, muster.PerRank) else each for name, each in objects.items()}
         for name, state in self.saved.items():
             self.objects[name].load_state_dict(copy.deepcopy(state))
         for each in self.objects.values():
             if isinstance(each, torch.optim.Optimizer):
                 each.zero_grad()
-                each.register_step_pre_hook(lambda *_: self.objects["muster.loop"].state_dict() and None)
+                each.register_step_pre_hook(muster.stateless(lambda *_: self.objects["muster.loop"].state_dict() and None))
         self.pending = self.random if self.step else self.seed
         if not self.saved:
             self._save()
@@ -270,6 +271,37 @@ def test_a_loop_that_has_ended_is_not_run_again(shape: str) -> None:
     steps = session.step
     assert play(SHAPES[shape], session)[0] == expected
     assert session.step == steps > 0
+
+
+@pytest.mark.parametrize(
+    ("set_up", "is_early"),
+    [
+        ("", True),
+        ("optimizer.register_step_post_hook(muster.stateless(lambda *_: None))", True),
+        ("optimizer.register_step_post_hook(lambda *_: None)", False),
+        ("import functools; optimizer.register_step_pre_hook(functools.partial(lambda *_: None))", False),
+        ("optimizer.step = lambda *_, plain=optimizer.step: plain()", False),
+        ("class Own(torch.optim.SGD):\n def step(self, _=None): super().step()\noptimizer = Own(model.parameters(), lr=0.1)", False),
+    ],
+)
+def test_the_record_before_an_update_is_final_only_if_that_runs_no_code_of_the_script(set_up: str, is_early: bool) -> None:
+    text, session = f"{set_up}{ACCELERATE}for batch in loader:\n {STEP}", Session()
+    assert play(text, session) == play(text, None)
+    assert (session.reason, session.is_early) == ("", is_early)
+
+
+@pytest.mark.parametrize("survives", [True, False])
+def test_what_a_hook_from_within_the_loop_changes_is_kept(survives: bool) -> None:
+    text = ACCELERATE + f"""
+for index, batch in enumerate(loader):
+    if index == 1:
+        optimizer.optimizer.register_step_post_hook(lambda *_: result.append(len(result)))
+    {STEP}
+    if index == 1:
+        mark()
+        break
+"""
+    assert play(text, Session(survives), 0)[0] == play(text, None)[0]
 
 
 def test_the_names_in_stored_checkpoints_stay(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -246,7 +246,7 @@ class Loop:
         waiting = [each for each in state.inventory.optimizers if each not in self._updated]
         if any(p.grad is not None for each in waiting for group in each.param_groups for p in group["params"]):
             return
-        if not (self._noted and self._plan.direct and len(state.inventory.optimizers) == 1):
+        if not (self._noted and state.is_final_before_update()):
             self._noted = self._take()
         run.report(state.framework.loss)
         try:

@@ -124,7 +124,12 @@ def _is_update(call: ast.Call) -> bool:
     owner = name_of(call.func.value).lower()
     if "scaler" in owner:
         return call.func.attr in ("step", "update")
-    return call.func.attr == "step" and "sched" not in owner and any(word in owner for word in ("opt", "adam", "sgd"))
+    return call.func.attr == "step" and is_optimizer_name(owner)
+
+
+def is_optimizer_name(name: str) -> bool:
+    name = name.lower()
+    return "sched" not in name and any(word in name for word in ("opt", "adam", "sgd"))
 
 
 def _calls(script: Script, node: ast.AST, names: set[str]) -> bool:

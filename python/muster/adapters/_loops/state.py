@@ -22,7 +22,7 @@ from ..._walk.graph import Roots
 from ..._walk.script_state import ScriptState
 from ...run import Run
 from .. import _ddp as ddp
-from . import passes
+from . import passes, update_code
 from .framework import Framework
 from .inventory import Inventory, UnkeepableError
 from .rewriting import Plan
@@ -72,6 +72,7 @@ class LoopState:
             passes.follow(type(source.loader))
         self._wrappers = [layer for layer in inventory.layers if isinstance(layer, DistributedDataParallel)]
         self._check_models()
+        self._is_direct = plan.direct and len(inventory.optimizers) == 1 and not update_code.has_own_step(inventory)
         self.metrics = [_Metric(each) for each in inventory.stateful.values() if _is_metric(each)]
         self._trainable = [each.requires_grad for each in inventory.parameters]
         self.recorder = Recorder(inventory, self.framework.derive)
@@ -102,6 +103,10 @@ class LoopState:
         if len(record) > BYTES_MAX:
             raise UnkeepableError(f"`{self.recorder.culprit(scopes)}` is too large to copy in each step")
 
+    def is_final_before_update(self) -> bool:
+        """Whether no code of the script runs between the record before the update and the commit."""
+        return self._is_direct and not update_code.has_own_hook(self.inventory.optimizers[0])
+
     def options(self) -> dict[str, Any]:
         """For `adapters.attempts`. The shard of a stream depends on the rank, so it is not compared."""
         datasets = [source.loader.dataset for source in self.inventory.sources.values()]
@@ -130,7 +135,7 @@ class LoopState:
             ddp.attach(wrapper, run.device)
         self._saved, self.follows_script = None, False
         loop = PlainState(lambda: current() or self._saved, lambda saved: setattr(self, "_saved", saved))
-        early = self._plan.direct and len(inventory.optimizers) == 1
+        early = self.is_final_before_update()
         positions = {f"muster.data{number}": each.position.state(run) for number, each in enumerate(inventory.sources.values())}
         run.agree_on_updates()
         if not run.step:

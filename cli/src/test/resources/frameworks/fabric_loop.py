@@ -54,7 +54,7 @@ def fit(fabric: Fabric) -> tuple[torch.nn.Module, list[Any]]:
     scheduler = torch.optim.lr_scheduler.StepLR(optimizer, 1, 0.7)
     training, held_out = fabric.setup_dataloaders(DataLoader(rows(96), batch_size=4, shuffle=True), DataLoader(rows(24), batch_size=4))
     state = {"model": model, "optimizer": optimizer, "scheduler": scheduler, "step": 0, "epochs": 0}
-    optimizer.optimizer.register_step_post_hook(lambda *_: probe.mark(f"updated={state['step'] + 1}"))
+    optimizer.optimizer.register_step_post_hook(probe.stateless(lambda *_: probe.mark(f"updated={state['step'] + 1}")))
     if os.path.exists("last.ckpt"):
         fabric.load("last.ckpt", state)
     history = []

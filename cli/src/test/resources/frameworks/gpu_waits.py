@@ -163,7 +163,7 @@ def with_accelerate():
     parallel = accelerator.prepare(model)
     optimizer, loader = accelerator.prepare(torch.optim.AdamW(model.parameters(), fused=True), torch.utils.data.DataLoader(rows[:480], 8))
     if "unseen" in sys.argv:
-        optimizer.optimizer.register_step_post_hook(after_update)
+        optimizer.optimizer.register_step_post_hook(probe.stateless(after_update))
     total, errors = 0, metrics(accelerator.device)
     noise = torch.Generator().manual_seed(accelerator.process_index) if "noise" in sys.argv else None
     for step, batch in enumerate(loader, 1):

@@ -62,6 +62,11 @@ def mark(point: str) -> None:
             os.kill(os.getpid(), signal.SIGKILL)
 
 
+def stateless(hook: Any) -> Any:
+    """For a step hook that only calls `mark`. Under torchrun a script has no Muster."""
+    return sys.modules["muster"].stateless(hook) if "muster" in sys.modules else hook
+
+
 def step(number: int) -> None:
     """This step, counted from 1, has made its update."""
     append("steps.log", f"{time.time():.3f}", _rank(), os.getpid(), number)

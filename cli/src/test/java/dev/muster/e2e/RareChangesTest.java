@@ -1,0 +1,44 @@
+package dev.muster.e2e;
+
+import java.nio.file.Path;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.extension.RegisterExtension;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+
+/** A record from before the update is not final if a script changes its state only now and then. */
+@Timeout(Await.TEST_SECONDS)
+@Tag("habits")
+class RareChangesTest {
+  @RegisterExtension final MusterRuns muster = new MusterRuns();
+
+  @Test
+  void givenAFirstDrawAfterAnUpdate_whenARankDiesInThatStep_thenItEndsAsUnderTorchrun() {
+    var runs = new FrameworkRuns(muster, "rare_draw.py");
+    runs.environment("PYTHONPATH", Path.of("..", "python").toAbsolutePath().toString());
+    assertExact(runs, "1@step=10");
+  }
+
+  @ParameterizedTest
+  @CsvSource({"hook, 0@updated=10", "hook, 0@step=10", "wrapper, 0@updated=10"})
+  void givenAFirstChangeWithinAnUpdate_whenARankDiesInThatStep_thenItEndsAsUnderTorchrun(
+      String way, String kill) {
+    assertExact(new FrameworkRuns(muster, "rare_hook.py", way), kill);
+  }
+
+  @ParameterizedTest
+  @CsvSource({"trainer, on_step_end", "lightning, on_before_optimizer_step"})
+  void givenACallbackThatFirstActsInOneStep_whenARankDiesThere_thenItEndsAsUnderTorchrun(
+      String framework, String hook) {
+    assertExact(new FrameworkRuns(muster, "rare_callback.py", framework, hook), "1@hooked=10");
+  }
+
+  private static void assertExact(FrameworkRuns runs, String kill) {
+    var run = runs.withoutSpares().flags("-Dmuster.checkpoint.memory-every=4").elastic(kill);
+
+    runs.assertSameAsTorchrun(run);
+    runs.assertSucceeded(run, 1);
+  }
+}
