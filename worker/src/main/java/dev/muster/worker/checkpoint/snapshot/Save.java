@@ -22,14 +22,13 @@ final class Save {
     this.buffer = buffer;
     this.header = header;
     this.sources = sources;
-    byte[] table = LayoutTable.encode(layout);
+    byte[] table = layout.table();
     MemorySegment.copy(table, 0, buffer.region(), ValueLayout.JAVA_BYTE, 0, table.length);
     this.copy = new CopyJob(layout, sources, buffer.data(header), buffer.sums(header));
   }
 
   static SnapshotBuffer.Header header(SnapshotPoint point, long sequence, SnapshotLayout layout) {
-    long tableBytes = LayoutTable.encode(layout).length;
-    return SnapshotBuffer.Header.of(point, sequence, tableBytes, layout);
+    return SnapshotBuffer.Header.of(point, sequence, layout.table().length, layout);
   }
 
   SnapshotFile file() {

@@ -28,7 +28,6 @@ public final class SharedBuffers {
 
   private final Rotation rotation;
   private SnapshotLayout layout;
-  private byte[] table;
   private SnapshotBuffer.Header header;
   private SnapshotFile file;
   private SnapshotBuffer reserved; // null: none
@@ -46,8 +45,7 @@ public final class SharedBuffers {
     point.require();
     abandon();
     layout = SnapshotLayout.packed(tensors);
-    table = LayoutTable.encode(layout);
-    header = SnapshotBuffer.Header.of(point, rotation.nextSequence(), table.length, layout);
+    header = Save.header(point, rotation.nextSequence(), layout);
     file = rotation.existing(header.bytes()).orElse(null);
     return header.bytes() + SLACK_BYTES;
   }
@@ -112,7 +110,7 @@ public final class SharedBuffers {
         || header.point().step() != step) {
       throw new IllegalStateException("no snapshot buffer is reserved for step " + step);
     }
-    buffer.table(header).copyFrom(MemorySegment.ofArray(table));
+    buffer.table(header).copyFrom(MemorySegment.ofArray(layout.table()));
     var data = buffer.data(header);
     var sums = buffer.sums(header);
     long number = 0;

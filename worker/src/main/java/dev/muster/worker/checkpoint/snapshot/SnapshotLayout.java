@@ -67,6 +67,7 @@ public final class SnapshotLayout {
   private final List<Entry> entries;
   private final List<Block> blocks;
   private final Map<Entry, Integer> firstBlocks = new IdentityHashMap<>();
+  private volatile byte[] table; // null until it is needed
 
   public SnapshotLayout(List<Entry> entries) {
     this.entries = List.copyOf(entries);
@@ -151,6 +152,14 @@ public final class SnapshotLayout {
   /** The tensors in the order of the state they were saved from. */
   public List<Entry> entries() {
     return entries;
+  }
+
+  /** As {@link LayoutTable} encodes it; not to be changed. */
+  byte[] table() {
+    if (table == null) {
+      table = LayoutTable.encode(this);
+    }
+    return table;
   }
 
   List<Block> blocks() {

@@ -4,7 +4,6 @@ import java.util.Arrays;
 import java.util.List;
 import java.util.Optional;
 import java.util.stream.IntStream;
-import java.util.stream.LongStream;
 
 /**
  * A box of a tensor: one side per dimension, counted in elements. A tensor of no dimensions has one
@@ -95,15 +94,21 @@ public record Box(List<Side> sides) {
 
   /** Elements of one row: of the dimensions from this one on. */
   long elements(int fromDimension) {
-    return product(sides.stream().skip(fromDimension).mapToLong(Side::length));
+    return product(sides.stream().skip(fromDimension).mapToLong(Side::length).toArray());
   }
 
   /** A zero anywhere makes the product zero, also where the rest alone would overflow. */
-  static long product(LongStream lengths) {
-    long[] all = lengths.toArray();
-    return Arrays.stream(all).anyMatch(n -> n == 0)
-        ? 0
-        : Arrays.stream(all).reduce(1, Math::multiplyExact);
+  static long product(long[] lengths) {
+    for (long length : lengths) {
+      if (length == 0) {
+        return 0;
+      }
+    }
+    long product = 1;
+    for (long length : lengths) {
+      product = Math.multiplyExact(product, length);
+    }
+    return product;
   }
 
   public boolean isEmpty() {

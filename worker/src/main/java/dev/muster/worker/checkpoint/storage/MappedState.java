@@ -115,14 +115,9 @@ public final class MappedState {
    */
   private static NamedTensor tensor(TensorSpec spec, String part, MemorySegment data)
       throws DamagedCheckpointException {
-    var shape = part == null ? spec.shape() : WholeShape.parse(spec, part).shape();
-    var box = part == null ? Box.whole(shape) : WholeShape.parse(spec, part).box(spec);
+    var whole = part == null ? WholeShape.whole(spec) : WholeShape.parse(spec, part);
     var type = spec.type();
     return new NamedTensor(
-        spec.name(), type.computed(), longs(shape), box.bounds(), data, part == null, type);
-  }
-
-  private static long[] longs(List<Long> shape) {
-    return shape.stream().mapToLong(Long::longValue).toArray();
+        spec.name(), type.computed(), whole.shape(), whole.bounds(spec), data, part == null, type);
   }
 }

@@ -48,7 +48,7 @@ final class SafetensorsParser {
     require(in.nextToken() == JsonToken.START_OBJECT, "expected an object");
     while (in.nextToken() == JsonToken.FIELD_NAME) {
       var name = in.currentName();
-      require(in.nextToken() == JsonToken.START_OBJECT, "expected an object: name=" + name);
+      require(in.nextToken() == JsonToken.START_OBJECT, "expected an object: name=", name);
       if (name.equals(SafetensorsJson.METADATA)) {
         metadata(in);
       } else {
@@ -61,7 +61,7 @@ final class SafetensorsParser {
   private void metadata(JsonParser in) throws IOException {
     while (in.nextToken() == JsonToken.FIELD_NAME) {
       var key = in.currentName();
-      require(in.nextToken() == JsonToken.VALUE_STRING, "metadata is text: key=" + key);
+      require(in.nextToken() == JsonToken.VALUE_STRING, "metadata is text: key=", key);
       metadata.put(key, in.getText());
     }
   }
@@ -82,21 +82,25 @@ final class SafetensorsParser {
     }
     require(
         type != null && shape != null && offsets != null && offsets.size() == 2,
-        "expected dtype, shape and two data_offsets: tensor=" + name);
+        "expected dtype, shape and two data_offsets: tensor=",
+        name);
     tensors.add(placed(new TensorSpec(name, type, shape), offsets.get(0), offsets.get(1)));
   }
 
   private SafetensorsHeader.Placed placed(TensorSpec spec, long from, long to)
       throws DamagedCheckpointException {
     try {
-      require(
-          to - from == spec.sizeBytes() && Math.addExact(from, spec.sizeBytes()) == to,
-          "data_offsets do not fit dtype and shape: tensor="
-              + spec
-              + " expectedBytes="
-              + spec.sizeBytes()
-              + " actualBytes="
-              + (to - from));
+      long bytes = spec.sizeBytes();
+      if (to - from != bytes || Math.addExact(from, bytes) != to) {
+        throw damaged(
+            "data_offsets do not fit dtype and shape: tensor="
+                + spec
+                + " expectedBytes="
+                + bytes
+                + " actualBytes="
+                + (to - from),
+            null);
+      }
     } catch (ArithmeticException e) {
       throw damaged("tensor is larger than any file: tensor=" + spec, e);
     }
@@ -104,7 +108,7 @@ final class SafetensorsParser {
   }
 
   private ElementType type(JsonParser in, String name) throws IOException {
-    require(in.currentToken() == JsonToken.VALUE_STRING, "dtype is text: tensor=" + name);
+    require(in.currentToken() == JsonToken.VALUE_STRING, "dtype is text: tensor=", name);
     try {
       return ElementType.valueOf(in.getText());
     } catch (IllegalArgumentException e) {
@@ -113,20 +117,26 @@ final class SafetensorsParser {
   }
 
   private List<Long> numbers(JsonParser in, String name) throws IOException {
-    require(in.currentToken() == JsonToken.START_ARRAY, "expected numbers: tensor=" + name);
+    require(in.currentToken() == JsonToken.START_ARRAY, "expected numbers: tensor=", name);
     var numbers = new ArrayList<Long>();
     while (in.nextToken() != JsonToken.END_ARRAY) {
       require(
           in.currentToken() == JsonToken.VALUE_NUMBER_INT && in.getLongValue() >= 0,
-          "expected whole numbers from 0 on: tensor=" + name);
+          "expected whole numbers from 0 on: tensor=",
+          name);
       numbers.add(in.getLongValue());
     }
     return numbers;
   }
 
   private void require(boolean holds, String statement) throws DamagedCheckpointException {
+    require(holds, statement, "");
+  }
+
+  private void require(boolean holds, String statement, String subject)
+      throws DamagedCheckpointException {
     if (!holds) {
-      throw damaged(statement, null);
+      throw damaged(statement + subject, null);
     }
   }
 

@@ -10,9 +10,11 @@ import java.util.List;
 public record TensorSpec(String name, ElementType type, List<Long> shape) {
   public TensorSpec {
     shape = List.copyOf(shape);
-    if (shape.stream().anyMatch(n -> n < 0)) {
-      throw new IllegalArgumentException(
-          "negative length in a shape: tensor=" + name + " shape=" + shape);
+    for (long length : shape) {
+      if (length < 0) {
+        throw new IllegalArgumentException(
+            "negative length in a shape: tensor=" + name + " shape=" + shape);
+      }
     }
   }
 
@@ -20,7 +22,15 @@ public record TensorSpec(String name, ElementType type, List<Long> shape) {
    * @throws ArithmeticException more than a long counts
    */
   public long sizeBytes() {
-    long elements = Box.product(shape.stream().mapToLong(Long::longValue));
-    return Math.multiplyExact(elements, type.sizeBytes());
+    return Math.multiplyExact(Box.product(lengths()), type.sizeBytes());
+  }
+
+  /** The shape, without a stream: an agent calls this for each tensor while a rank waits. */
+  long[] lengths() {
+    long[] lengths = new long[shape.size()];
+    for (int d = 0; d < lengths.length; d++) {
+      lengths[d] = shape.get(d);
+    }
+    return lengths;
   }
 }

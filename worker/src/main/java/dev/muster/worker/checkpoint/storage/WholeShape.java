@@ -1,7 +1,6 @@
 package dev.muster.worker.checkpoint.storage;
 
 import java.util.Arrays;
-import java.util.List;
 import java.util.stream.Collectors;
 import java.util.stream.IntStream;
 
@@ -12,24 +11,34 @@ import java.util.stream.IntStream;
  * @param shape of the whole tensor
  * @param offset of the part's first element, per dimension
  */
-record WholeShape(List<Long> shape, List<Long> offset) {
-  private static final String LIST = "\\d{1,18}(,\\d{1,18})*";
+record WholeShape(long[] shape, long[] offset) {
+  private static final int DIGITS_MAX = 18;
 
   static WholeShape of(MappedState.Wanted tensor) {
     var box = tensor.box();
-    var offset = IntStream.range(0, box.dimensions()).mapToObj(d -> box.side(d).from()).toList();
-    return new WholeShape(tensor.shape(), offset);
+    var offset = IntStream.range(0, box.dimensions()).mapToLong(d -> box.side(d).from()).toArray();
+    return new WholeShape(tensor.shape().stream().mapToLong(Long::longValue).toArray(), offset);
+  }
+
+  /** Of a tensor that the file has in full. */
+  static WholeShape whole(TensorSpec tensor) {
+    return new WholeShape(tensor.lengths(), new long[tensor.shape().size()]);
   }
 
   /**
+   * Without a regular expression, since a rank waits while its agent reads one for each tensor.
+   *
    * @param part as the file has it
    * @throws DamagedCheckpointException it is no such text, or the part lies outside
    */
   static WholeShape parse(TensorSpec part, String text) throws DamagedCheckpointException {
-    if (text.matches(LIST + "@" + LIST)) {
-      var lists = text.split("@");
-      var whole = new WholeShape(longs(lists[0]), longs(lists[1]));
-      if (whole.holds(part)) {
+    int at = text.indexOf('@');
+    int dimensions = part.shape().size();
+    if (at >= 0 && dimensions > 0) {
+      var whole = new WholeShape(new long[dimensions], new long[dimensions]);
+      if (read(text, 0, at, whole.shape)
+          && read(text, at + 1, text.length(), whole.offset)
+          && whole.holds(part)) {
         return whole;
       }
     }
@@ -40,28 +49,48 @@ record WholeShape(List<Long> shape, List<Long> offset) {
             + text);
   }
 
+  /** Whether the range has exactly so many numbers, with commas between them. */
+  private static boolean read(String text, int from, int to, long[] numbers) {
+    int index = 0;
+    int digits = 0;
+    for (int at = from; at < to; at++) {
+      char next = text.charAt(at);
+      if (next >= '0' && next <= '9' && digits < DIGITS_MAX) {
+        numbers[index] = 10 * numbers[index] + (next - '0');
+        digits++;
+      } else if (next == ',' && digits > 0 && index + 1 < numbers.length) {
+        index++;
+        digits = 0;
+      } else {
+        return false;
+      }
+    }
+    return digits > 0 && index + 1 == numbers.length;
+  }
+
   private boolean holds(TensorSpec part) {
-    return shape.size() == part.shape().size()
-        && offset.size() == shape.size()
-        && Box.whole(shape).contains(box(part));
+    for (int d = 0; d < shape.length; d++) {
+      if (part.shape().get(d) > shape[d] - offset[d]) {
+        return false;
+      }
+    }
+    return true;
   }
 
-  Box box(TensorSpec part) {
-    return new Box(
-        IntStream.range(0, offset.size())
-            .mapToObj(d -> new Box.Side(offset.get(d), offset.get(d) + part.shape().get(d)))
-            .toList());
-  }
-
-  private static List<Long> longs(String list) {
-    return Arrays.stream(list.split(",")).map(Long::valueOf).toList();
+  /** Returns {@code [from, to)} per dimension. */
+  long[][] bounds(TensorSpec part) {
+    long[][] bounds = new long[offset.length][];
+    for (int d = 0; d < offset.length; d++) {
+      bounds[d] = new long[] {offset[d], offset[d] + part.shape().get(d)};
+    }
+    return bounds;
   }
 
   String text() {
     return text(shape) + "@" + text(offset);
   }
 
-  private static String text(List<Long> list) {
-    return list.stream().map(String::valueOf).collect(Collectors.joining(","));
+  private static String text(long[] list) {
+    return Arrays.stream(list).mapToObj(String::valueOf).collect(Collectors.joining(","));
   }
 }
