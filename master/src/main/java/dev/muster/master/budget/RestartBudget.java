@@ -190,7 +190,8 @@ public record RestartBudget(
                   + repeat.step()
                   + " times="
                   + repeat.times()
-                  + " in a row; look at the first cause before running it again"));
+                  + " in a row; "
+                  + advice(failure)));
     }
     if (failure.kind() != FailureKind.USER_ERROR
         && infrastructureFailures + hangs > limits.infrastructureFailures()) {
@@ -203,6 +204,15 @@ public record RestartBudget(
                   + "; run the job again elsewhere"));
     }
     return Optional.empty();
+  }
+
+  /** A program that exits with 0 leaves no trace that a user could look at. */
+  private static String advice(Failure failure) {
+    return failure.exit().success() && failure.rank() < 0
+        ? "the program ended before it joined the other workers. If a Python script or one of its"
+            + " modules has a call of muster.elastic, each worker has to reach that call; otherwise"
+            + " remove the call, or run without --elastic"
+        : "look at the first cause before running it again";
   }
 
   private String spent(FailureKind kind) {

@@ -102,7 +102,21 @@ final class RestartBudgetTest {
     assertThat(verdict)
         .isInstanceOfSatisfying(
             Verdict.DoNotRequeue.class, end -> assertThat(end.exitCode()).isEqualTo(93));
-    assertThat(verdict.reason()).contains("step=10 times=3");
+    assertThat(verdict.reason()).contains("step=10 times=3", "look at the first cause");
+  }
+
+  @Test
+  void givenWorkersThatSucceedWithoutJoining_whenTheRunEnds_thenItSaysWhatTheyHadToCall() {
+    RestartBudget budget = budget(9, 9);
+    Verdict verdict = null;
+    for (int number = 0; number < 3; number++) {
+      var exit = Exit.code(0);
+      verdict =
+          budget.charge(
+              new Failure(worker(number), -1, new Generation(0), 0, USER_ERROR, exit, ""));
+      budget = verdict.budget();
+    }
+    assertThat(verdict.reason()).contains("ended before it joined", "muster.elastic");
   }
 
   /** Decision part of A77: one step of progress between the failures starts the count anew. */
