@@ -121,6 +121,7 @@ public record OverheadBench(
           job.finish();
           report.memory("peak with the final save, GB", baseline.peak(), job.peak()).forEach(out);
           out.accept("  " + SelfReport.cost(job));
+          out.accept("  " + SelfReport.intervals(job));
         }
         return trial;
       }

@@ -35,6 +35,17 @@ final class SelfReport {
         : "newest snapshot: step " + Collections.max(steps);
   }
 
+  /** The loss of a shard costs up to so many steps. */
+  static String intervals(Job job) throws IOException {
+    var chosen =
+        Runs.events(job.runFolder()).stream()
+            .filter(event -> event.topic().equals("snapshots.interval"))
+            .map(event -> event.text().replaceFirst("\\D+(\\d+).*", "$1"))
+            .toList();
+    return "steps between snapshots, as chosen in turn: "
+        + (chosen.isEmpty() ? "the initial interval" : String.join(", ", chosen));
+  }
+
   /** Muster's own share would count the other job's turns as training, so it is computed again. */
   static String cost(Job job) throws IOException {
     return Runs.result(job.runFolder())
