@@ -36,6 +36,7 @@ from ._state.rng import Defaults
 from ._state.validation import NEVER_RESTART, StateError, warn
 from ._tensors import garbage_collection
 from ._tensors.heap import Heap
+from ._walk import late_code
 from .run import GroupEnded, Run
 
 UNIT = "samples"
@@ -205,6 +206,7 @@ class Worker:
         """Whether this process was through when the group ended."""
         _export(run)
         self._run = run
+        run.late_code = lambda: late_code.of_loop(train)
         self._group = ProcessGroup(run.form, self._backend, self._agent.folder)
         finished = False
         try:

@@ -30,7 +30,7 @@ from ._state.tail import Stage
 from ._tensors.memory import has_size
 
 COLLECTED_ELEMENTS_MIN = 1 << 20  # a smaller former model can wait for Python's next garbage collection
-UNREADABLE = "[unreadable]"  # as in the Java class RestoreProblem
+UNREADABLE, INCOMPLETE = "[unreadable]", "[incomplete]"  # as in the Java class RestoreProblem
 
 
 class GroupEnded(BaseException):
@@ -83,6 +83,7 @@ class Run:
         self.script_state = None  # of the script's own objects, under an adapter
         self.running_statistics = running_statistics.Statistics([])  # those that are part of `own`
         self.before_steps = lambda: None
+        self.late_code: Any = list  # returns the script's `LateCode`
         self.step_down: Any = None  # restarts the script as a whole, given the reason; under an adapter
         self.is_new_start = False  # the state is from before the user has started the run again
         self.left = False  # the training function
@@ -211,7 +212,7 @@ class Run:
                 self.script_state.complete()
         except LostError as lost:
             self._former = None  # so that the next group starts from a snapshot
-            self._cannot_restore(lost)
+            self._cannot_restore(lost, f"{UNREADABLE} {INCOMPLETE}")
         except Unreadable as problem:
             self._cannot_restore(problem)
         for cached in self._cached:
@@ -275,8 +276,8 @@ class Run:
         own = self.own.tensors(step) if self.own else {}
         return {**self.state.tensors(), **own}
 
-    def _cannot_restore(self, problem):
-        self._agent.link.send("restoreFailed", generation=self.generation, problem=f"{UNREADABLE} {problem}")
+    def _cannot_restore(self, problem, tags=UNREADABLE):
+        self._agent.link.send("restoreFailed", generation=self.generation, problem=f"{tags} {problem}")
         raise GroupEnded() from problem
 
     def await_remedy(self):

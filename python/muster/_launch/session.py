@@ -19,6 +19,7 @@ from .._patching import Patches
 from .._private_names.torch import RECOVERY
 from .._restart import ladder, own_errors
 from .._restart.fallback import FALLBACK
+from .._walk import late_code
 from ..adapters._registry import Adapters
 from ..preload import muster_resume
 from ..preload.muster_hooks import when_imported
@@ -240,6 +241,7 @@ class Session:
             with attempt as run:
                 if run is None:
                     raise RuntimeError("muster.elastic must be the script's first training; import muster in the script itself")
+                run.late_code = functools.partial(late_code.of_loop, train)
                 train(run)
 
     # ---- scripts that are restarted as a whole

@@ -17,7 +17,7 @@ from .._groups.mirror import Mirror
 from .._groups.reductions import differ, sets_agree
 from .._groups.spread import distinct, gather, spread, spread_object
 from .._tensors.readback import Contents
-from . import later, rankplan, records, rng, running_statistics, tail, validation, zero
+from . import later, rankplan, records, rng, running_statistics, tail, unfinished, validation, zero
 from .perrank import Kind, Own, is_large, taken_as_shared
 from .plain import PlainState, ReplacedTuple
 from .rankplan import LostError, Wanted
@@ -166,12 +166,22 @@ class RankState:
         generation = run.generation
         if now:
             plan = rankplan.plan(self._wanted, now, rankplan.newest(seen, run.step - 1), run.world_size, run.can_roll_back())
-            for note in plan.notes:
+            for note in (*plan.notes, *self._judge_unfinished(now)):
                 run.say(note)
             values.update(self._fetch(plan, now, offers, mine))
             first = next(iter(now.values()))
             generation = first.generation if first.world_size == run.world_size else generation
         self._load(values, generation)
+
+    def _judge_unfinished(self, now: dict[int, Record]) -> list[str]:
+        run, ranks = self._run, unfinished.ranks(now)
+        if not ranks:
+            return []
+        notes = self._files.read(only_notes=True) if run.local_rank == 0 else []
+        noted = {(note.rank, note.generation) for note in notes if note.step == run.step and note.rank in ranks}
+        reports = distinct(gather(unfinished.Report(run.late_code(), noted)))
+        line = unfinished.judge(now, reports, run.can_roll_back(), bool(run.form.get("restoreFrom")))
+        return [line] if line else []
 
     def _unrecorded(self, recorded: set[str], shared: dict[str, bytes]) -> dict[str, bytes]:
         """Objects of which no rank has a record: they are new, or were saved as part of the shared state."""

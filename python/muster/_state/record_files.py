@@ -81,13 +81,16 @@ class RecordFiles:
         _, record = _read(f"{self._prefix}{rank}-{step % COMMITS_KEPT}")
         return _read(f"{self._prefix}{rank}-done{step % COMMITS_KEPT}")[1] if record and record.tail and not tail else record
 
-    def read(self, rank: int | None = None) -> list[Record]:
-        """All records of one rank, or of all, in the order in which they were written."""
+    def read(self, rank: int | None = None, only_notes: bool = False) -> list[Record]:
+        """All records of one rank, or of all, in the order in which they were written.
+
+        only_notes: the uncommitted ones that ranks of this host have written"""
         folder, prefix = os.path.split(self._prefix if rank is None else f"{self._prefix}{rank}-")
         try:
             names = [name for name in os.listdir(folder) if name.startswith(prefix) and "-new-" not in name]
         except OSError:
             return []
+        names = [name for name in names if "-open" in name] if only_notes else names
         found = sorted((_read(os.path.join(folder, name)) for name in names), key=lambda each: each[0])
         return [record for _, record in found if record]
 

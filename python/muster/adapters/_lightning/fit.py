@@ -159,6 +159,7 @@ class Fit:
             self._own.reset(self._initial_own)
             self._own.load(copy.deepcopy(self._initial_own))
         self._own.look()
+        run.late_code = self._hooks.late_code
         self._own.script.attach(run, trainer.optimizers)
         self._own.script.watch(self._own.roots)
         if not run.step:

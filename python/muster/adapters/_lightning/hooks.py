@@ -11,10 +11,13 @@ import torch.distributed as dist
 from ..._patching import Patches
 from ..._state.collective_state_dict import collectives
 from ..._state.rng import Defaults
+from ..._state.unfinished import LateCode
+from ..._walk import late_code
 from ...run import Run
 from .package import Package
 
 START = ("setup", "on_fit_start", "on_train_start")
+LATE = ("backward", "on_after_backward", "on_before_optimizer_step", "configure_gradient_clipping", "optimizer_step", "lr_scheduler_step")
 BUILDERS = ("configure_model", "configure_optimizers")  # what they build is the state, so they are not repeated at step 0 either
 HOST = torch.device("cpu")
 
@@ -86,6 +89,11 @@ class Hooks:
         if not trainer.reload_dataloaders_every_n_epochs:
             for source in (trainer.fit_loop._data_source, trainer.fit_loop.epoch_loop.val_loop._data_source):
                 patches.wrap(source, "dataloader", lambda plain, name=source.name: self._once(name, plain))
+
+    def late_code(self) -> list[LateCode]:
+        module = self._trainer.lightning_module
+        hooks = LATE if module.automatic_optimization else ("training_step", *LATE)
+        return late_code.of_hooks([module, *self._trainer.callbacks], hooks, self._package.name)
 
     def _skip_setup(self, patches: Patches) -> None:
         """Leaves out what `set_up_ahead` has done."""

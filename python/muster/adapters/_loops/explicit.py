@@ -59,8 +59,8 @@ def stateless(value: T) -> T:
     """Declare that a recovery need not restore an object of an unchanged script, and return it.
 
     Note:
-        Use it for large constant data, and for objects such as connections that cannot be pickled. For a step hook of an
-        optimizer, it declares that the hook changes nothing that a recovery has to restore.
+        Use it for large constant data, and for objects such as connections that cannot be pickled. For a callback, or a step
+        hook of an optimizer, it also declares that a recovery need not repeat it.
     """
     declared_stateless.append(value)
     return value

@@ -7,7 +7,11 @@ import copy
 from typing import Any, Callable
 
 from ..._state.collective_state_dict import collectives
+from ..._state.unfinished import LateCode
+from ..._walk import late_code
 from ..._walk.script_state import ScriptState
+
+STEP_END = ("on_step_end", "")  # in `Callbacks.collective`
 
 
 class Callbacks:
@@ -32,6 +36,11 @@ class Callbacks:
             counts[kind] += 1
             found[kind if counts[kind] == 1 else f"{kind}_{counts[kind]}"] = callback
         return found
+
+    def late_code(self) -> list[LateCode]:
+        """Once `on_step_end` has run a collective it is part of the tail, which a recovery repeats."""
+        hooks = ["on_pre_optimizer_step", "on_optimizer_step", *(() if STEP_END in self.collective else ("on_step_end",))]
+        return late_code.of_hooks(self._trainer.callback_handler.callbacks, hooks, "transformers")
 
     def forget(self) -> None:
         """The next group begins training for the callbacks again."""

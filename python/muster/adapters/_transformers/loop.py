@@ -29,7 +29,7 @@ from .._ddp import FormerWrappers
 from .._positions import DataPosition
 from . import checkpoints, objects
 from .batch import GlobalBatch
-from .callbacks import Callbacks
+from .callbacks import STEP_END, Callbacks
 from .loader import Loader
 from .progress import Origin, Progress
 from .resuming import Position, Resume
@@ -38,7 +38,6 @@ from .tensorboard import TensorBoard
 from .weights import FrozenBase
 
 Method = Callable[..., Any]
-STEP_END = ("on_step_end", "")  # in `Callbacks.collective`
 
 
 class Kept(NamedTuple):
@@ -161,6 +160,7 @@ class TrainingLoop:
         kept.wrappers.lead_to(trainer.model_wrapped)
         self._progress.watch()
         self._restored = objects.with_tensors(trainer, kept.callbacks.named(), kept.base)
+        run.late_code = kept.callbacks.late_code
         kept.script.attach(run, [self._restored["optimizer"]])
         run.restore(
             **self._restored,

@@ -5,7 +5,7 @@ import sys
 import probe
 import torch
 
-STEPS, RARE_STEP, HOOK = 16, 10, sys.argv[2]
+STEPS, RARE_STEP, HOOK = 16, 10, sys.argv[-1]
 
 
 class Model(torch.nn.Module):

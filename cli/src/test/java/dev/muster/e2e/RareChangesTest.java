@@ -1,5 +1,7 @@
 package dev.muster.e2e;
 
+import static org.assertj.core.api.Assertions.assertThat;
+
 import java.nio.file.Path;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -35,10 +37,30 @@ class RareChangesTest {
     assertExact(new FrameworkRuns(muster, "rare_callback.py", framework, hook), "1@hooked=10");
   }
 
-  private static void assertExact(FrameworkRuns runs, String kill) {
+  @ParameterizedTest
+  @CsvSource({
+    "rare_export.py, trainer, Export.on_step_end",
+    "rare_export.py, lightning, Module.on_before_optimizer_step",
+    "rare_export_loop.py, loop, export"
+  })
+  void givenAnExportThatOnlyRankZeroMakes_whenItDiesThere_thenTheExportIsRepeated(
+      String script, String framework, String code) {
+    var runs = new FrameworkRuns(muster, script, framework);
+    if (framework.equals("loop")) {
+      runs.environment("PYTHONPATH", Path.of("..", "python").toAbsolutePath().toString());
+    }
+
+    assertThat(assertExact(runs, "0@exporting").output())
+        .contains(
+            "training cannot resume from step 10, because rank 0 failed in step 10 before it had"
+                + " finished `%s`".formatted(code));
+  }
+
+  private static MusterProcess assertExact(FrameworkRuns runs, String kill) {
     var run = runs.withoutSpares().flags("-Dmuster.checkpoint.memory-every=4").elastic(kill);
 
     runs.assertSameAsTorchrun(run);
     runs.assertSucceeded(run, 1);
+    return run;
   }
 }

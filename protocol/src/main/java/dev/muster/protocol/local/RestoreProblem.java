@@ -1,5 +1,7 @@
 package dev.muster.protocol.local;
 
+import java.util.Optional;
+
 /**
  * Why a worker cannot restore a saved state. It is a tag in the text of {@link
  * FromWorker.RestoreFailed}, which agents pass on and journals keep: a text without one, as in the
@@ -10,7 +12,10 @@ public enum RestoreProblem {
   MISMATCH("[mismatch]"),
 
   /** The state is damaged, incomplete or gone. */
-  UNREADABLE("[unreadable]");
+  UNREADABLE("[unreadable]"),
+
+  /** Follows {@link #UNREADABLE} if all was read, but a failed rank has not recorded its part. */
+  INCOMPLETE("[incomplete]");
 
   private final String tag;
 
@@ -26,5 +31,11 @@ public enum RestoreProblem {
   /** Returns whether the text has this tag. */
   public boolean isIn(String text) {
     return text.contains(tag);
+  }
+
+  /** Returns what follows this tag, if the text has it. */
+  public Optional<String> causeIn(String text) {
+    int at = text.indexOf(tag);
+    return at < 0 ? Optional.empty() : Optional.of(text.substring(at + tag.length()).strip());
   }
 }

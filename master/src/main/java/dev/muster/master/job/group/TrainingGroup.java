@@ -18,6 +18,7 @@ import dev.muster.protocol.WorkerId;
 import dev.muster.protocol.core.Buggify;
 import dev.muster.protocol.core.Effects;
 import dev.muster.protocol.core.Observation;
+import dev.muster.protocol.local.RestoreProblem;
 import dev.muster.protocol.message.ToMaster;
 import dev.muster.protocol.run.Anomaly;
 import java.util.List;
@@ -331,9 +332,14 @@ public final class TrainingGroup implements GroupLife {
   @Override
   public void restoreFailed(ToMaster.RestoreFailed failed, Effects<JobEvent> fx) {
     if (state.grouped() && state.isNewest(failed.generation())) {
+      long step = state.startStep();
       String text =
-          "node %s cannot read the state of step %d: %s"
-              .formatted(failed.node(), state.startStep(), failed.problem());
+          RestoreProblem.INCOMPLETE
+              .causeIn(failed.problem())
+              .map(cause -> "training cannot resume from step " + step + ", because " + cause)
+              .orElse(
+                  "node %s cannot read the state of step %d: %s"
+                      .formatted(failed.node(), step, failed.problem()));
       fx.note("restore.failed", text);
       if (reloads.fails(text, "", fx)) {
         gather(fx);
