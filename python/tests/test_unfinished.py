@@ -113,6 +113,12 @@ def test_a_hook_is_conditional_if_a_call_follows_a_branch(kind):
     assert late_code.of_hooks([kind(), object()], ["hook", "other"], "framework") == [expected]
 
 
+def test_a_hook_counts_behind_a_wrapper_and_on_an_object():
+    wrapped, patched = Direct(), Steady()
+    wrapped.hook, patched.hook = muster.stateless, export
+    assert [each.is_conditional for each in late_code.of_hooks([wrapped, patched], ["hook"])] == [True, True]
+
+
 def test_hooks_of_the_framework_and_stateless_callbacks_do_not_count():
     assert late_code.of_hooks([Direct()], ["hook"], __name__) == []
     assert late_code.of_hooks([muster.stateless(Direct())], ["hook"], "framework") == []

@@ -5,6 +5,7 @@ from __future__ import annotations
 import dis
 import functools
 import inspect
+import itertools
 import re
 import sys
 import types
@@ -17,15 +18,15 @@ from .ownership import declared_stateless, is_installed
 LASTING_WORK = re.compile(r"save|dump|export|checkpoint|^generate|^eval|^validat", re.IGNORECASE)
 
 
-def of_hooks(owners: Iterable[Any], hooks: Sequence[str], framework: str) -> list[LateCode]:
-    """The methods with these names, unless the package `framework` defines them."""
-    found = []
-    for owner in owners:
-        for hook in hooks:
-            function = _function(inspect.getattr_static(owner, hook, None))
-            if function and not f"{function.__module__}.".startswith(f"{framework}.") and not _is_stateless(owner, function):
-                is_conditional = any(map(_calls_after_branch, _reached(function, type(owner))))
-                found.append(LateCode(f"{type(owner).__name__}.{hook}", is_conditional))
+def of_hooks(owners: Iterable[Any], hooks: Sequence[str], *frameworks: str) -> list[LateCode]:
+    """The methods with these names, unless one of these packages defines them. One that is set on the object may wrap its class's."""
+    found, stock = [], tuple(f"{each}." for each in (*frameworks, "muster"))
+    for owner, hook in itertools.product(owners, hooks):
+        functions = [_function(inspect.getattr_static(each, hook, None)) for each in (type(owner), owner)]
+        own = {each for each in functions if each and not f"{each.__module__}.".startswith(stock) and not _is_stateless(owner, each)}
+        if own:
+            is_conditional = any(_calls_after_branch(code) for function in own for code in _reached(function, type(owner)))
+            found.append(LateCode(f"{type(owner).__name__}.{hook}", is_conditional))
     return found
 
 

@@ -40,7 +40,8 @@ class Callbacks:
     def late_code(self) -> list[LateCode]:
         """Once `on_step_end` has run a collective it is part of the tail, which a recovery repeats."""
         hooks = ["on_pre_optimizer_step", "on_optimizer_step", *(() if STEP_END in self.collective else ("on_step_end",))]
-        return late_code.of_hooks(self._trainer.callback_handler.callbacks, hooks, "transformers")
+        overrides = late_code.of_hooks([self._trainer], ["training_step"], "transformers", "trl")
+        return overrides + late_code.of_hooks(self._trainer.callback_handler.callbacks, hooks, "transformers")
 
     def forget(self) -> None:
         """The next group begins training for the callbacks again."""

@@ -1,4 +1,4 @@
-"""Rank 0 alone exports a file every ten steps, after its backward pass. The argument is `trainer` or `lightning`."""
+"""Rank 0 alone exports a file every ten steps, after its backward pass. The argument is `trainer`, `subclass` or `lightning`."""
 
 import sys
 from pathlib import Path
@@ -25,6 +25,13 @@ def done(model):
 def with_trainer():
     import transformers
 
+    class Exporting(transformers.Trainer):
+        def training_step(self, *arguments, **named):
+            loss = super().training_step(*arguments, **named)
+            if self.is_world_process_zero() and (self.state.global_step + 1) % EVERY == 0:
+                export(self.state.global_step + 1)
+            return loss
+
     class Export(transformers.TrainerCallback):
         def on_step_end(self, args, state, control, **_):
             if state.is_world_process_zero and state.global_step % EVERY == 0:
@@ -33,7 +40,8 @@ def with_trainer():
     model, rows = Model(), torch.randn(512, 4)
     quiet = {"save_strategy": "no", "logging_strategy": "no", "report_to": "none", "disable_tqdm": True}
     arguments = transformers.TrainingArguments("out", max_steps=STEPS, use_cpu=True, **quiet)
-    transformers.Trainer(model, arguments, train_dataset=[{"x": row} for row in rows], callbacks=[Export()]).train()
+    kind, callbacks = (Exporting, []) if sys.argv[1] == "subclass" else (transformers.Trainer, [Export()])
+    kind(model, arguments, train_dataset=[{"x": row} for row in rows], callbacks=callbacks).train()
     done(model)
 
 
@@ -67,4 +75,4 @@ def with_lightning():
 
 if __name__ == "__main__":
     torch.manual_seed(0)
-    {"trainer": with_trainer, "lightning": with_lightning}[sys.argv[1]]()
+    (with_lightning if sys.argv[1] == "lightning" else with_trainer)()

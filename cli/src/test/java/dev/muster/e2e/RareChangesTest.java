@@ -40,6 +40,7 @@ class RareChangesTest {
   @ParameterizedTest
   @CsvSource({
     "rare_export.py, trainer, Export.on_step_end",
+    "rare_export.py, subclass, Exporting.training_step",
     "rare_export.py, lightning, Module.on_before_optimizer_step",
     "rare_export_loop.py, loop, export"
   })
