@@ -105,7 +105,7 @@ def elastic(train: Callable[[Run], Any], backend: Optional[str] = None, sharded:
     """
     script.require_main_process("muster.elastic")
     backend = backend or default_backend()
-    if script.session and RECOVERY.works:  # the call was hidden from the launcher, which is a worker already
+    if script.session and RECOVERY.works:  # the launcher could not count on this call, and is a worker already
         script.session.elastic(train, backend, sharded)
     elif script.in_groups():
         with FALLBACK.guarding():

@@ -138,6 +138,21 @@ def test_a_call_of_elastic_is_found_in_the_users_modules(
     assert Program(words).calls_elastic() is calls
 
 
+@pytest.mark.parametrize(
+    ("text", "is_only"),
+    [
+        ("from transformers import AutoModel\nclass Trainer: ...\nresult = muster.elastic(Trainer().fit)", True),
+        ("# muster run --elastic (see the README)\n'muster.elastic(train)'", False),
+        ("from transformers import Trainer, TrainingArguments\nmuster.elastic(f) if own else Trainer(TrainingArguments())", False),
+    ],
+)
+def test_a_script_that_may_not_reach_elastic_is_managed_from_its_start(tmp_path, monkeypatch, text, is_only):
+    (tmp_path / "train.py").write_text(f"import muster\n{text}")
+    monkeypatch.setattr(sys, "path", list(sys.path))
+    monkeypatch.setattr(sys, "argv", [])
+    assert Program([str(tmp_path / "train.py")]).trains_only_through_elastic() is is_only
+
+
 def test_a_module_runs_as_it_does_without_the_launcher(tmp_path: Path) -> None:
     (tmp_path / "project").mkdir()
     shown = "import pickle, sys\nclass A: pass\nprint(__name__, __file__, __package__, sys.argv, sys.path[0], pickle.dumps(A()))\n1 / 0\n"

@@ -18,7 +18,7 @@ def main() -> None:
     try:
         with FALLBACK.guarding() if script.in_groups() else contextlib.nullcontext():
             program = Program(sys.argv[1:])
-            if script.in_groups() and not program.calls_elastic():
+            if script.in_groups() and not program.trains_only_through_elastic():
                 garbage_collection.end_loading()  # the prelude has its own
                 Session().run(program)
             else:

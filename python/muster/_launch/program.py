@@ -16,15 +16,14 @@ from importlib.machinery import ModuleSpec
 from pathlib import Path
 from typing import Any
 
+from .._preflight import usage
 from .._walk.ownership import is_library
 
 FOLDER = os.path.dirname(os.path.abspath(__file__))
 SCANNED_FILES_MAX = 500
 USAGE = 2
 
-# As in the Java class ElasticCommand, which looks only at the script itself.
 IMPORTS_MUSTER = re.compile(rb"^[ \t]*(import [\w., ]*\bmuster\b|from muster\b)", re.MULTILINE)
-CALLS_ELASTIC = re.compile(rb"\belastic\s*\(")
 
 _launcher: list[types.ModuleType] = []  # keeps the former `__main__` alive
 
@@ -43,7 +42,11 @@ class Program:
 
     def calls_elastic(self) -> bool:
         """Whether `muster.elastic` is called in the program, or in a module of the user's that it imports. Nothing is imported."""
-        return any(IMPORTS_MUSTER.search(source) and CALLS_ELASTIC.search(source) for source, _ in self.own_modules())
+        return any(b"elastic" in source and IMPORTS_MUSTER.search(source) and _calls_elastic(source) for source, _ in self.own_modules())
+
+    def trains_only_through_elastic(self) -> bool:
+        """A script that also has a framework's loop may take either, as its arguments say."""
+        return self.calls_elastic() and usage.read([source for source, _ in self.own_modules()], (), {}).framework is None
 
     def own_modules(self) -> Iterator[tuple[bytes, set[str]]]:
         """The source and the imported names of the program, and of each module of the user's that it imports."""
@@ -130,6 +133,15 @@ def _sources(module: str) -> Iterator[tuple[str, str]]:
         spec = importlib.machinery.PathFinder.find_spec(parts[count], folders)
         if spec and spec.origin is None:  # a namespace package computes its folders from its full name
             spec.submodule_search_locations = [os.path.join(folder, parts[count]) for folder in folders]
+
+
+def _calls_elastic(source: bytes) -> bool:
+    """Comments and strings do not count."""
+    try:
+        called = [node.func for node in ast.walk(ast.parse(source)) if isinstance(node, ast.Call)]
+    except (SyntaxError, ValueError):  # Python reports it when the module runs
+        return False
+    return any(getattr(each, "id", getattr(each, "attr", None)) == "elastic" for each in called)
 
 
 def _imports(source: bytes, module: str, path: str) -> Iterator[str]:

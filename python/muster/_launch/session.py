@@ -236,11 +236,11 @@ class Session:
         return False
 
     def elastic(self, train: Callable[[Run], Any], backend: str, sharded: bool) -> None:
-        """`muster.elastic`, called from a module that the launcher has not seen."""
+        """`muster.elastic`, called from a module that the launcher has not seen, or by a script that also has a framework's loop."""
         for attempt in self.attempts(sharded, backend, False, {}, True):
             with attempt as run:
                 if run is None:
-                    raise RuntimeError("muster.elastic must be the script's first training; import muster in the script itself")
+                    raise RuntimeError("muster.elastic must be the script's first training; move it into a script of its own")
                 run.late_code = functools.partial(late_code.of_loop, train)
                 train(run)
 

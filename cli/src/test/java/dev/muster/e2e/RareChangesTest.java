@@ -39,17 +39,16 @@ class RareChangesTest {
 
   @ParameterizedTest
   @CsvSource({
-    "rare_export.py, trainer, Export.on_step_end",
+    "either_loop.py, trainer, Export.on_step_end",
     "rare_export.py, subclass, Exporting.training_step",
     "rare_export.py, lightning, Module.on_before_optimizer_step",
-    "rare_export_loop.py, loop, export"
+    "rare_export_loop.py, loop, export",
+    "either_loop.py, loop, export"
   })
   void givenAnExportThatOnlyRankZeroMakes_whenItDiesThere_thenTheExportIsRepeated(
       String script, String framework, String code) {
     var runs = new FrameworkRuns(muster, script, framework);
-    if (framework.equals("loop")) {
-      runs.environment("PYTHONPATH", Path.of("..", "python").toAbsolutePath().toString());
-    }
+    runs.environment("PYTHONPATH", Path.of("..", "python").toAbsolutePath().toString());
 
     assertThat(assertExact(runs, "0@exporting").output())
         .contains(

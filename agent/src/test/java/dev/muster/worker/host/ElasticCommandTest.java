@@ -8,6 +8,8 @@ import java.nio.file.Path;
 import java.util.List;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** Which commands under {@code --elastic} get the launcher. */
 class ElasticCommandTest {
@@ -39,6 +41,17 @@ class ElasticCommandTest {
     var command = file("trl", "#!/venv/bin/python\nfrom trl.cli import main\n");
     assertThat(launched(command, "sft"))
         .isEqualTo("/venv/bin/python -m muster._launch " + command + " sft");
+  }
+
+  @ParameterizedTest
+  @ValueSource(
+      strings = {
+        "import muster\n# muster run --elastic (see the README)\n",
+        "import muster\nif own:\n    muster.elastic(train)\nelse:\n    Trainer(model).train()\n"
+      })
+  void givenScriptThatMayNotCallElastic_whenLaunched_thenTheLauncherDecides(String source)
+      throws IOException {
+    assertThat(launched("python", file("train.py", source))).contains("muster._launch");
   }
 
   @Test

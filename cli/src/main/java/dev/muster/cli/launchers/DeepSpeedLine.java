@@ -141,7 +141,7 @@ final class DeepSpeedLine implements Launcher {
   private static boolean startsWithRank(DeepSpeedFlags flags) {
     var program = flags.command().getFirst();
     var command = flags.given(Launch.NO_PYTHON) ? List.of(program) : List.of("python", program);
-    return ElasticCommand.launched(command).isPresent();
+    return ElasticCommand.isUnchangedScript(command);
   }
 
   /** Returns the hosts that are listed. Scripts pass /dev/null or nothing to list none. */
