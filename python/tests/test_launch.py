@@ -142,6 +142,7 @@ def test_a_call_of_elastic_is_found_in_the_users_modules(
     ("text", "is_only"),
     [
         ("from transformers import AutoModel\nclass Trainer: ...\nresult = muster.elastic(Trainer().fit)", True),
+        ("from accelerate import Accelerator\nif __name__ == '__main__':\n    muster.elastic(lambda run: Accelerator())", True),
         ("# muster run --elastic (see the README)\n'muster.elastic(train)'", False),
         ("from transformers import Trainer, TrainingArguments\nmuster.elastic(f) if own else Trainer(TrainingArguments())", False),
     ],

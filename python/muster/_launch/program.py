@@ -46,7 +46,10 @@ class Program:
 
     def trains_only_through_elastic(self) -> bool:
         """A script that also has a framework's loop may take either, as its arguments say."""
-        return self.calls_elastic() and usage.read([source for source, _ in self.own_modules()], (), {}).framework is None
+        if not self.calls_elastic():
+            return False
+        sources = [source for source, _ in self.own_modules()]
+        return any(map(_is_elastic, _certain(_parsed(sources[0]).body))) or usage.read(sources, (), {}).framework is None
 
     def own_modules(self) -> Iterator[tuple[bytes, set[str]]]:
         """The source and the imported names of the program, and of each module of the user's that it imports."""
@@ -135,22 +138,34 @@ def _sources(module: str) -> Iterator[tuple[str, str]]:
             spec.submodule_search_locations = [os.path.join(folder, parts[count]) for folder in folders]
 
 
+def _parsed(source: bytes) -> ast.Module:
+    try:
+        return ast.parse(source)
+    except (SyntaxError, ValueError):  # Python reports it when the module runs
+        return ast.Module([], [])
+
+
 def _calls_elastic(source: bytes) -> bool:
     """Comments and strings do not count."""
-    try:
-        called = [node.func for node in ast.walk(ast.parse(source)) if isinstance(node, ast.Call)]
-    except (SyntaxError, ValueError):  # Python reports it when the module runs
-        return False
-    return any(getattr(each, "id", getattr(each, "attr", None)) == "elastic" for each in called)
+    return any(map(_is_elastic, ast.walk(_parsed(source))))
+
+
+def _is_elastic(node: ast.AST) -> bool:
+    return isinstance(node, ast.Call) and getattr(node.func, "id", getattr(node.func, "attr", None)) == "elastic"
+
+
+def _certain(statements: list[ast.stmt]) -> Iterator[ast.AST]:
+    """The expressions among a script's statements that depend on no condition but `__name__`."""
+    for statement in statements:
+        if isinstance(statement, ast.Expr):
+            yield statement.value
+        elif isinstance(statement, ast.If) and getattr(getattr(statement.test, "left", None), "id", None) == "__name__":
+            yield from _certain(statement.body)
 
 
 def _imports(source: bytes, module: str, path: str) -> Iterator[str]:
-    try:
-        tree = ast.parse(source)
-    except (SyntaxError, ValueError):  # Python reports it when the module runs
-        return
     package = module.split(".") if path.endswith("__init__.py") else module.split(".")[:-1]
-    for node in ast.walk(tree):
+    for node in ast.walk(_parsed(source)):
         if isinstance(node, ast.Import):
             yield from (alias.name for alias in node.names)
         elif isinstance(node, ast.ImportFrom):

@@ -243,6 +243,8 @@ class Session:
                     raise RuntimeError("muster.elastic must be the script's first training; move it into a script of its own")
                 run.late_code = functools.partial(late_code.of_loop, train)
                 train(run)
+        if dist.is_initialized():  # as after any other `muster.elastic`
+            dist.destroy_process_group()
 
     # ---- scripts that are restarted as a whole
 

@@ -33,7 +33,7 @@ def of_hooks(owners: Iterable[Any], hooks: Sequence[str], *frameworks: str) -> l
 def of_loop(train: Any) -> list[LateCode]:
     """What a training function saves or evaluates after `.step` in some iterations. Nearly all loops print there, which does not count."""
     function = _function(train)
-    if function is None or is_installed(function.__code__.co_filename):
+    if function is None:
         return []
     instructions = list(dis.get_instructions(function.__code__))
     names: set[str] = set()
@@ -75,7 +75,7 @@ def _reached(hook: types.FunctionType, kind: type) -> Iterator[types.CodeType]:
         methods = [_function(inspect.getattr_static(kind, name, None)) for name in code.co_names]
         others = [_function(function.__globals__.get(name)) for name in code.co_names]
         own = {each for each in methods if each and not is_installed(each.__code__.co_filename)}
-        own.update(each for each in others if each and each.__globals__ is function.__globals__)
+        own.update(each for each in (*methods, *others) if each and each.__globals__ is function.__globals__)
         waiting += own - seen
         seen |= own
 

@@ -11,5 +11,6 @@ if __name__ == "__main__":
     torch.manual_seed(0)
     if sys.argv[1] == "loop":
         muster.elastic(rare_export_loop.train)
+        assert not torch.distributed.is_initialized()
     else:
         rare_export.with_trainer()
