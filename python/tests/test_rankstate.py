@@ -36,7 +36,7 @@ class PlanTest(unittest.TestCase):
         self.assertEqual({"x": [0, None]}, plan(Wanted(Kind.SOURCE, without=frozenset({1})), record(0, b"a")).sources)
 
     def test_a_loops_object_needs_no_rollback_once_an_update_has_left_it_unchanged(self) -> None:
-        for kind in (Kind.LOOSE, Kind.SOURCE, Kind.GUESSED):
+        for kind in (Kind.GENERATOR, Kind.LOOSE, Kind.SOURCE, Kind.GUESSED):
             want = Wanted(kind, differs=True, early=True)
             made = plan(want, record(0, b"a"), record(1, b"b", committed=False, settled=True))
             self.assertEqual(({"x": [0, 1]}, []), (made.sources, made.notes))
@@ -51,14 +51,14 @@ class PlanTest(unittest.TestCase):
                 plan(want, *seen)
         for want in (Wanted(Kind.DEFAULTS), Wanted(Kind.BOUND, early=True)):
             made = plan(want, *seen, rolls_back=False)
-            self.assertEqual(({"x": [0, 1]}, 1), (made.sources, len(made.notes)))
+            self.assertEqual(({"x": [0, 1]}, [True]), (made.sources, [note.is_doubt for note in made.notes]))
         self.assertEqual({"x": [0, 1]}, plan(Wanted(Kind.DEFAULTS), seen[0], record(1, b"b")).sources)
 
     def test_a_loops_objects_are_sorted_as_any_others(self) -> None:
         given = {"model": torch.nn.Linear(1, 1), "noise": torch.Generator()}
         found = perrank.sort({name: perrank.Early(each) for name, each in given.items()}, sharded=False)
         self.assertEqual({"model": given["model"]}, found.shared)
-        self.assertEqual({"noise": (Kind.LOOSE, True)}, {name: (own.kind, own.early) for name, own in found.own.items()})
+        self.assertEqual({"noise": (Kind.GENERATOR, True)}, {name: (own.kind, own.early) for name, own in found.own.items()})
 
     def test_a_position_that_was_not_committed_in_this_history_is_lost(self) -> None:
         for other in ([], [record(1, b"b", committed=False, settled=True)], [record(1, b"b", generation=0)]):

@@ -30,8 +30,10 @@ def test_conditional_code_of_a_failed_rank_costs_a_rollback():
 
 
 @pytest.mark.parametrize("code, rolls_back", [(STEADY, True), (RARE, False)])
-def test_without_a_rollback_the_code_is_named(code, rolls_back):
-    assert f"rank 1 failed in step 5 and may not have finished `{code.name}`" in judge([code], {(1, 1)}, rolls_back)
+def test_without_a_rollback_the_code_is_named_and_conditional_code_casts_doubt(code, rolls_back):
+    note = judge([code], {(1, 1)}, rolls_back)
+    assert f"rank 1 failed in step 5 and may not have finished `{code.name}`" in note.text
+    assert note.is_doubt == code.is_conditional
 
 
 def test_a_script_without_such_code_is_not_bothered():
@@ -42,7 +44,7 @@ def test_a_script_without_such_code_is_not_bothered():
 @pytest.mark.parametrize("now", [(COMMITTED,), (COMMITTED, OPEN)])
 @pytest.mark.parametrize("noted", [set(), {(1, 0)}, {(0, 1)}])
 def test_a_lost_host_costs_no_rollback(now, noted):
-    assert "lost host may not have finished `Export.on_step_end` in step 5" in judge([RARE, STEADY], noted, now=now)
+    assert "lost host may not have finished `Export.on_step_end` in step 5" in judge([RARE, STEADY], noted, now=now).text
     assert judge([STEADY], noted, now=now) is None
     assert judge([RARE], noted, rolls_back=False, is_saved=True, now=now) is None
 

@@ -51,7 +51,8 @@ class Kind(enum.Enum):
     """How the state of each rank is treated where it cannot be restored exactly."""
 
     DEFAULTS = enum.auto()  # the default generators: training continues without them
-    LOOSE = enum.auto()  # generators and metrics: survive another world size
+    GENERATOR = enum.auto()  # survives another world size; new ranks get one that is equal on all ranks
+    LOOSE = enum.auto()  # metrics: survive another world size
     SOURCE = enum.auto()  # samplers and datasets: survive it only if all ranks agree
     BOUND = enum.auto()  # survives it only through `resize`
     LATER = enum.auto()  # registered after `run.restore`: a rank may have none
@@ -155,7 +156,9 @@ def _adapted(name: str, value: Any, sharded: bool, found: Sorted) -> tuple[Any, 
 
 
 def _recognized(value: Any, adapted: Any, sharded: bool) -> Own | None:
-    if isinstance(adapted, (rng.Generator, _Metric)):
+    if isinstance(adapted, rng.Generator):
+        return Own(adapted, Kind.GENERATOR)
+    if isinstance(adapted, _Metric):
         return Own(adapted, Kind.LOOSE)
     if isinstance(adapted, zero.ZeroShard):
         return None if sharded else Own(adapted, Kind.BOUND, zero.merged)

@@ -8,6 +8,8 @@ from . import validation
 from .perrank import Kind
 from .records import Record
 
+STATE_LOST = "state-lost"  # as in the Java class Anomaly
+
 
 class LostError(Exception):
     """The state of a rank at this step is gone; an earlier snapshot has it."""
@@ -29,6 +31,16 @@ class Wanted(NamedTuple):
     early: bool = False
 
 
+class Note(NamedTuple):
+    """A line for the user.
+
+    is_doubt: the trained state may be wrong, so the result is marked as in doubt
+    """
+
+    text: str
+    is_doubt: bool = False
+
+
 class Plan(NamedTuple):
     """sources: by object, for each rank the former rank whose state it takes; None: it keeps what it has
     resized: objects whose `resize` gets the states of all former ranks
@@ -37,7 +49,7 @@ class Plan(NamedTuple):
 
     sources: dict[str, list[int | None]]
     resized: list[str]
-    notes: list[str]
+    notes: list[Note]
     derived: dict[str, list[int]]
 
 
@@ -71,12 +83,12 @@ def plan(
             subject.resize(former, world_size, made)
         if subject.lost:
             ranks = ", ".join(map(str, subject.lost))
-            made.notes.append(f"`{name}` of rank {ranks} was lost with its host, and is derived from that of the other ranks")
+            subject.note(f"`{name}` of rank {ranks} was lost with its host, and is derived from that of the other ranks")
     return made
 
 
 class _Object:
-    def __init__(self, name: str, want: Wanted, now: dict[int, Record], before: dict[int, Record], notes: list[str]):
+    def __init__(self, name: str, want: Wanted, now: dict[int, Record], before: dict[int, Record], notes: list[Note]):
         self._name, self._want, self._now, self._before, self._notes = name, want, now, before, notes
         self._step = next(iter(now.values())).step
         values = [{rank: r.values[name] for rank, r in of.items() if r.committed and name in r.values} for of in (now, before)]
@@ -86,6 +98,9 @@ class _Object:
         # Ranks run the same script, so what has surprised one has probably happened on a rank that could not tell.
         self._surprises = name != validation.SCRIPT and any(r.committed and r.settled.get(name) is False for r in now.values())
         self.lost: list[int] = []
+
+    def note(self, text: str, is_doubt: bool = False) -> None:
+        self._notes.append(Note(text, is_doubt))
 
     def source(self, rank: int, rolls_back: bool = False) -> int | None:
         """At the same world size."""
@@ -100,17 +115,17 @@ class _Object:
             if rolls_back or kind is Kind.DEFAULTS:
                 settled = False
             elif self._want.early:
-                self._notes.append(f"rank {rank} failed during step {self._step} and may lack a change of `{name}` in that step")
+                self.note(f"rank {rank} failed during step {self._step} and may lack a change of `{name}` in that step", is_doubt=True)
         if kind is Kind.DEFAULTS:
             if settled is False and rolls_back:
                 raise LostError(f"rank {rank} failed before it had drawn all random numbers of step {self._step}")
             if value is None:
-                self._notes.append(f"rank {rank} recorded no random number state at step {self._step} and keeps its initial one")
+                self.note(f"rank {rank} recorded no random number state at step {self._step}; its own generators start fresh")
             elif settled is False:
-                self._notes.append(f"rank {rank} failed during step {self._step} and may draw some random numbers again")
+                self.note(f"rank {rank} failed during step {self._step} and may draw some random numbers again", is_doubt=True)
             return None if value is None else rank
         if kind is Kind.LATER and record is None:
-            self._notes.append(f"rank {rank} recorded nothing at step {self._step}; objects registered after run.restore start fresh")
+            self.note(f"rank {rank} recorded nothing at step {self._step}; objects registered after run.restore start fresh")
         if kind is Kind.LATER and (value is None or settled):
             return None if value is None else rank
         completes = name == validation.SCRIPT  # a record from before the update, by itself
@@ -124,12 +139,12 @@ class _Object:
             known |= {r.values.get(name) for r in self._before.values() if r.committed}
             if not settled or value in known:
                 if not self._compared:
-                    self._notes.append(f"rank {rank} recorded no `{name}` and takes another rank's; muster.PerRank prevents that")
+                    self.note(f"rank {rank} recorded no `{name}` and takes another rank's; muster.PerRank prevents that")
                 return None
         if settled and self._want.early:
             return rank
         if settled and not rolls_back:
-            self._notes.append(f"rank {rank} failed during step {self._step}; `{name}` resumes from its last backward pass")
+            self.note(f"rank {rank} failed during step {self._step}; `{name}` resumes from its last backward pass")
             return rank
         raise LostError(f"rank {rank} recorded no state of `{name}` at step {self._step}")
 
@@ -142,9 +157,9 @@ class _Object:
             made.resized.append(name)
         elif kind is Kind.GUESSED and self._alike:
             return
-        elif kind is Kind.SOURCE and self._alike and self._committed:
+        elif kind in (Kind.SOURCE, Kind.GENERATOR) and self._alike and self._committed:
             made.sources[name] = [self._committed[0]] * world_size
-            self._notes.append(f"{change}: all ranks take `{name}` from rank {self._committed[0]}")
+            self.note(f"{change}: all ranks take `{name}` from rank {self._committed[0]}")
         elif kind in (Kind.SOURCE, Kind.BOUND):
             raise validation.StateError(
                 f"{change}, and each rank has its own state of `{name}`: records would be lost or read twice. The run stops"
@@ -153,4 +168,4 @@ class _Object:
         else:
             made.sources[name] = [rank if rank in self._committed else None for rank in range(world_size)]
             kept = sum(source is not None for source in made.sources[name])
-            self._notes.append(f"{change}: {kept} ranks keep their `{name}`; what the others had is not restored")
+            self.note(f"{change}: {kept} ranks keep their `{name}`; what the others had is not restored")

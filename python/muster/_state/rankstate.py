@@ -17,10 +17,10 @@ from .._groups.mirror import Mirror
 from .._groups.reductions import differ, sets_agree
 from .._groups.spread import distinct, gather, spread, spread_object
 from .._tensors.readback import Contents
-from . import later, rankplan, records, rng, running_statistics, tail, unfinished, validation, zero
+from . import later, rankplan, records, rng, running_statistics, shared_generators, tail, unfinished, validation, zero
 from .perrank import Kind, Own, is_large, taken_as_shared
 from .plain import PlainState, ReplacedTuple
-from .rankplan import LostError, Wanted
+from .rankplan import LostError, Note, Wanted
 from .record_files import RecordFiles
 from .records import Record
 
@@ -60,6 +60,7 @@ class RankState:
         self._run, self._agent = run, agent
         self.later = later.LaterObjects()
         self.tail_pending = False  # of the step that was restored
+        self.doubts: list[str] = []  # why the restored state may be wrong
         self.common: set[str] = set()  # the names in `run.restore` that all ranks have
         self._own = {**own, RANDOM: Own(rng.Defaults(run.device), Kind.DEFAULTS), later.NAME: Own(self.later, Kind.LATER)}
         self._files = RecordFiles(agent.folder)
@@ -75,6 +76,7 @@ class RankState:
         self._last_backward: Record | None = None  # among `_open`
         self._early: dict[str, bool] = {}  # whether objects have kept the promise to be final in the last backward pass
         self._pending: dict[str, bytes] = {}  # generators, which are set just before the next step
+        self._lacks_random = False  # some ranks have a record of their default generators, and others none
         self._restored = self._built
         self._first: dict[str, bytes] | None = None  # the data sources when the first step began
         self._ahead: list[str] = []  # sources from which the next batch is fetched before the commit
@@ -167,13 +169,14 @@ class RankState:
         if now:
             plan = rankplan.plan(self._wanted, now, rankplan.newest(seen, run.step - 1), run.world_size, run.can_roll_back())
             for note in (*plan.notes, *self._judge_unfinished(now)):
-                run.say(note)
+                (self.doubts.append if note.is_doubt else run.say)(note.text)
+            self._lacks_random = {source is None for source in plan.sources.get(RANDOM, ())} == {False, True}
             values.update(self._fetch(plan, now, offers, mine))
             first = next(iter(now.values()))
             generation = first.generation if first.world_size == run.world_size else generation
         self._load(values, generation)
 
-    def _judge_unfinished(self, now: dict[int, Record]) -> list[str]:
+    def _judge_unfinished(self, now: dict[int, Record]) -> list[Note]:
         run, ranks = self._run, unfinished.ranks(now)
         if not ranks:
             return []
@@ -228,7 +231,8 @@ class RankState:
                 validation.load(name, own.value, state)
             if isinstance(own.value, (rng.Defaults, rng.Generator)):
                 self._pending[name] = value
-        others = [name for name, own in self._own.items() if name not in values and not isinstance(own.value, DataLoader)]
+        known = {*values, RANDOM} if self._lacks_random else values  # initial generators must not pass for a record
+        others = [name for name, own in self._own.items() if name not in known and not isinstance(own.value, DataLoader)]
         self._restored = self._values(list(self._built))
         self._files.replace(self._commit({**self._values(others), **values}, self._run.step, generation, self.tail_pending, {}))
 
@@ -237,9 +241,18 @@ class RankState:
         if self._first is None:
             sources = [n for n, own in self._own.items() if own.kind is Kind.SOURCE or isinstance(own.value, DataLoader)]
             self._first = self._values(sources)  # first: a StatefulDataLoader draws a seed when it is asked
+            self._share_generators()
         for name, value in self._pending.items():
             self._own[name].value.load_state_dict(pickle.loads(value))
         self._pending = {}
+
+    def _share_generators(self) -> None:
+        run, defaults, restored = self._run, self._own[RANDOM].value, self._pending.get(RANDOM)
+        shared_generators.note_origin(defaults, restored, run.rank)
+        if self._lacks_random:
+            self._pending[RANDOM], shared = shared_generators.continued(defaults, restored)
+            if shared:
+                run.say(f"new ranks continue the random number generators that are equal on all ranks: {', '.join(shared)}")
 
     def release(self) -> None:
         """After the training function was left: keeps the records, and lets go of the objects."""

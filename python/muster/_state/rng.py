@@ -15,12 +15,15 @@ import torch
 from . import records
 from .records import Call
 
+ORIGIN = "origin"
+
 
 class Defaults:
     """The default generators of Python, NumPy, PyTorch and this rank's GPU."""
 
     def __init__(self, device: torch.device) -> None:
         self._device = device
+        self.origin: tuple[int, dict[str, bytes]] | None = None  # goes into each record; see shared_generators.py
         self._states: Any = None
         self._pickled = b""
 
@@ -34,14 +37,14 @@ class Defaults:
         return state
 
     def pickled(self) -> bytes:
-        """As `records.dumps(self.state_dict())` in a tenth of the time, since it is recorded several times in each step."""
+        """`state_dict()` and the origin, in a tenth of the time of `records.dumps`, since they are recorded several times in each step."""
         slow, own = slow_defaults(), {"torch": bytes_of(torch.get_rng_state())}
         if self._device.type == "cuda":
             own["cuda"] = bytes_of(torch.cuda.get_rng_state(self._device))
-        if (slow, own) != self._states:
+        if (slow, own, self.origin) != self._states:
             state = {name: Call(pickle.loads, pickled) for name, pickled in slow.items()}
             state.update({name: Call(records._tensor, raw, "uint8", (len(raw),), False) for name, raw in own.items()})
-            self._states, self._pickled = (slow, own), pickle.dumps(state, protocol=4)
+            self._states, self._pickled = (slow, own, self.origin), pickle.dumps({**state, ORIGIN: self.origin}, protocol=4)
         return self._pickled
 
     def load_state_dict(self, state: dict[str, Any]) -> None:

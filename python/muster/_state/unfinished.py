@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from .rankplan import LostError
+from .rankplan import LostError, Note
 from .records import Record
 
 
@@ -38,7 +38,7 @@ def ranks(now: dict[int, Record]) -> set[int]:
     return {rank for rank in range(world_size) if rank not in now or not now[rank].committed}
 
 
-def judge(now: dict[int, Record], reports: Sequence[Report], rolls_back: bool, is_saved: bool) -> str | None:
+def judge(now: dict[int, Record], reports: Sequence[Report], rolls_back: bool, is_saved: bool) -> Note | None:
     """Returns a line for the user, if any. Raises LostError if a snapshot is safer.
 
     A lost host leaves no trace of how far its ranks have come. Most have finished the step, so they cause no rollback.
@@ -52,9 +52,10 @@ def judge(now: dict[int, Record], reports: Sequence[Report], rolls_back: bool, i
     if failed and conditional and rolls_back:
         raise LostError(f"rank {failed[0]} failed in step {first.step} before it had finished {_named(conditional)}")
     if failed and code:
-        return f"rank {failed[0]} failed in step {first.step} and may not have finished {_named(code)}, which is not repeated for that step"
+        text = f"rank {failed[0]} failed in step {first.step} and may not have finished {_named(code)}, which is not repeated for that step"
+        return Note(text, is_doubt=bool(conditional))
     if conditional and not is_saved:
-        return f"the ranks of a lost host may not have finished {_named(conditional)} in step {first.step}, for which it is not repeated"
+        return Note(f"the ranks of a lost host may not have finished {_named(conditional)} in step {first.step}, which is not repeated")
     return None
 
 

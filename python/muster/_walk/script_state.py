@@ -17,7 +17,7 @@ from .._groups.spread import gather
 from .._overhead.budget import budget
 from .._state.perrank import PerRank
 from .._state.plain import PlainState, ReplacedTuple
-from .._state.rankplan import LostError
+from .._state.rankplan import STATE_LOST, LostError
 from .._state.validation import SCRIPT, SCRIPT_LARGE
 from . import copies, late_changes
 from .arrays import OptimizerState
@@ -29,7 +29,6 @@ from .sweep import Slot, Sweep
 DEEP_SHARE = 0.15  # of the budget for checks
 FILES_MAX = 64
 NAMES_MAX = 5
-STATE_LOST = "state-lost"  # as in the Java class Anomaly
 
 F = TypeVar("F", bound="Callable[..., Any]")
 

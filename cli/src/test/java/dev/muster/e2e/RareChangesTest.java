@@ -56,6 +56,22 @@ class RareChangesTest {
                 + " finished `%s`".formatted(code));
   }
 
+  @ParameterizedTest
+  @CsvSource({"rare_export_loop.py, loop, export", "rare_export.py, subclass, training_step"})
+  void givenNoSnapshots_whenRankZeroDiesInItsExport_thenTheResultIsInDoubt(
+      String script, String framework, String code) {
+    var runs = new FrameworkRuns(muster, script, framework).withoutSpares();
+    runs.environment("PYTHONPATH", Path.of("..", "python").toAbsolutePath().toString());
+
+    var run = runs.flags("-Dmuster.checkpoint.memory-every=0").elastic("0@exporting");
+
+    assertThat(runs.assertSucceeded(run, 1).inDoubt())
+        .singleElement()
+        .asString()
+        .contains("rank 0 failed in step 10 and may not have finished", code);
+    assertThat(run.output()).contains("succeeded, in doubt");
+  }
+
   private static MusterProcess assertExact(FrameworkRuns runs, String kill) {
     var run = runs.withoutSpares().flags("-Dmuster.checkpoint.memory-every=4").elastic(kill);
 
