@@ -36,7 +36,7 @@ from ._state.rng import Defaults
 from ._state.validation import NEVER_RESTART, StateError, warn
 from ._tensors import garbage_collection
 from ._tensors.heap import Heap
-from ._walk import late_code
+from ._walk import late_code, outer_generators
 from .run import GroupEnded, Run
 
 UNIT = "samples"
@@ -207,6 +207,7 @@ class Worker:
         _export(run)
         self._run = run
         run.late_code = lambda: late_code.of_loop(train)
+        run.outer_generators = outer_generators.of_loop(train)
         self._group = ProcessGroup(run.form, self._backend, self._agent.folder)
         finished = False
         try:
@@ -271,7 +272,7 @@ class Worker:
 
     def _reset_generators(self, run):
         """What the training function draws before its steps, a split of the data say, is the same at each entry."""
-        generators = Defaults(run.device)
+        generators = Defaults(run.device, run.outer_generators)
         if self._generators is None:
             self._generators = generators.state_dict()
         generators.load_state_dict(self._generators)

@@ -84,6 +84,7 @@ class Run:
         self.running_statistics = running_statistics.Statistics([])  # those that are part of `own`
         self.before_steps = lambda: None
         self.late_code: Any = list  # returns the script's `LateCode`
+        self.outer_generators: Any = {}  # by name: those that the training function takes from outside
         self.step_down: Any = None  # restarts the script as a whole, given the reason; under an adapter
         self.is_new_start = False  # the state is from before the user has started the run again
         self.left = False  # the training function

@@ -62,7 +62,8 @@ class RankState:
         self.tail_pending = False  # of the step that was restored
         self.doubts: list[str] = []  # why the restored state may be wrong
         self.common: set[str] = set()  # the names in `run.restore` that all ranks have
-        self._own = {**own, RANDOM: Own(rng.Defaults(run.device), Kind.DEFAULTS), later.NAME: Own(self.later, Kind.LATER)}
+        outer = {name: value for name, value in run.outer_generators.items() if not any(value is each.given for each in own.values())}
+        self._own = {**own, RANDOM: Own(rng.Defaults(run.device, outer), Kind.DEFAULTS), later.NAME: Own(self.later, Kind.LATER)}
         self._files = RecordFiles(agent.folder)
         self._large: set[str] = set()  # objects of unknown classes that have outgrown being recorded
         self._built = self._values([name for name, each in own.items() if not _is_costly(each)])

@@ -19,10 +19,13 @@ ORIGIN = "origin"
 
 
 class Defaults:
-    """The default generators of Python, NumPy, PyTorch and this rank's GPU."""
+    """The default generators of Python, NumPy, PyTorch and this rank's GPU.
 
-    def __init__(self, device: torch.device) -> None:
+    outer: the script's generators that are treated like them, by name"""
+
+    def __init__(self, device: torch.device, outer: dict[str, Any] | None = None) -> None:
         self._device = device
+        self._outer = {f"`{name}` ({kind_of(each)})": Generator(each) for name, each in (outer or {}).items()}
         self.origin: tuple[int, dict[str, bytes]] | None = None  # goes into each record; see shared_generators.py
         self._states: Any = None
         self._pickled = b""
@@ -34,13 +37,15 @@ class Defaults:
             state["numpy"] = numpy.get_state(legacy=False)
         if self._device.type == "cuda":
             state["cuda"] = torch.cuda.get_rng_state(self._device)
-        return state
+        return {**state, **{name: each.state_dict() for name, each in self._outer.items()}}
 
     def pickled(self) -> bytes:
         """`state_dict()` and the origin, in a tenth of the time of `records.dumps`, since they are recorded several times in each step."""
         slow, own = slow_defaults(), {"torch": bytes_of(torch.get_rng_state())}
         if self._device.type == "cuda":
             own["cuda"] = bytes_of(torch.cuda.get_rng_state(self._device))
+        for name, each in self._outer.items():
+            slow[name] = records.dumps(each.state_dict())
         if (slow, own, self.origin) != self._states:
             state = {name: Call(pickle.loads, pickled) for name, pickled in slow.items()}
             state.update({name: Call(records._tensor, raw, "uint8", (len(raw),), False) for name, raw in own.items()})
@@ -54,6 +59,8 @@ class Defaults:
             importlib.import_module("numpy.random").set_state(state["numpy"])
         if "cuda" in state and self._device.type == "cuda":
             torch.cuda.set_rng_state(state["cuda"], self._device)
+        for name in self._outer.keys() & state.keys():
+            self._outer[name].load_state_dict(state[name])
 
 
 def bytes_of(state: torch.Tensor) -> bytes:
@@ -94,6 +101,12 @@ def _memory(value: Any) -> Any:
 
 
 _lasting_memory = functools.lru_cache(maxsize=8)(_memory)  # the cache keeps the object alive
+
+
+def kind_of(generator: Any) -> str:
+    """Generators of one kind can load each other's state. An edited script may give a name to one of another kind."""
+    kind = type(getattr(generator, "bit_generator", generator)).__name__
+    return f"{generator.device.type} {kind}" if isinstance(generator, torch.Generator) else kind
 
 
 def is_generator(value: Any) -> bool:

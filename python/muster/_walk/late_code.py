@@ -22,7 +22,7 @@ def of_hooks(owners: Iterable[Any], hooks: Sequence[str], *frameworks: str) -> l
     """The methods with these names, unless one of these packages defines them. One that is set on the object may wrap its class's."""
     found, stock = [], tuple(f"{each}." for each in (*frameworks, "muster"))
     for owner, hook in itertools.product(owners, hooks):
-        functions = [_function(inspect.getattr_static(each, hook, None)) for each in (type(owner), owner)]
+        functions = [function_of(inspect.getattr_static(each, hook, None)) for each in (type(owner), owner)]
         own = {each for each in functions if each and not f"{each.__module__}.".startswith(stock) and not _is_stateless(owner, each)}
         if own:
             is_conditional = any(_calls_after_branch(code) for function in own for code in _reached(function, type(owner)))
@@ -32,7 +32,7 @@ def of_hooks(owners: Iterable[Any], hooks: Sequence[str], *frameworks: str) -> l
 
 def of_loop(train: Any) -> list[LateCode]:
     """What a training function saves or evaluates after `.step` in some iterations. Nearly all loops print there, which does not count."""
-    function = _function(train)
+    function = function_of(train)
     if function is None:
         return []
     instructions = list(dis.get_instructions(function.__code__))
@@ -53,7 +53,7 @@ def _loads_method(instruction: dis.Instruction) -> bool:
     return instruction.opname == "LOAD_ATTR" and bool((instruction.arg or 0) & 1)
 
 
-def _function(value: Any) -> types.FunctionType | None:
+def function_of(value: Any) -> types.FunctionType | None:
     """Without its binding and its decorators."""
     value = value.func if type(value) is functools.partial else value
     value = value.__func__ if type(value) in (types.MethodType, staticmethod, classmethod) else value
@@ -72,8 +72,8 @@ def _reached(hook: types.FunctionType, kind: type) -> Iterator[types.CodeType]:
         function = waiting.pop()
         code = function.__code__
         yield code
-        methods = [_function(inspect.getattr_static(kind, name, None)) for name in code.co_names]
-        others = [_function(function.__globals__.get(name)) for name in code.co_names]
+        methods = [function_of(inspect.getattr_static(kind, name, None)) for name in code.co_names]
+        others = [function_of(function.__globals__.get(name)) for name in code.co_names]
         own = {each for each in methods if each and not is_installed(each.__code__.co_filename)}
         own.update(each for each in (*methods, *others) if each and each.__globals__ is function.__globals__)
         waiting += own - seen
