@@ -36,7 +36,12 @@ def report(first_rank, first, now, restored=None):
     ],
 )
 def test_which_generators_are_shared(is_shared, reports):
-    assert shared_generators.names(reports) == ["torch"] * is_shared
+    assert shared_generators.names(reports, len(reports)) == ["torch"] * is_shared
+
+
+def test_a_single_process_grows_with_its_generator_whatever_it_has_drawn_before_step_1():
+    assert shared_generators.names([report(0, "a", "c", "x"), report(1, "c", "c")], 1) == ["torch"]
+    assert shared_generators.names([report(0, "a", "c", "x"), report(1, "d", "d")], 1) == []
 
 
 @pytest.mark.parametrize("differs, values, sources", [(False, "aa", [0, 0, 0]), (True, "aa", [0, 1, None]), (False, "ab", [0, 1, None])])

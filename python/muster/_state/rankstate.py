@@ -78,6 +78,7 @@ class RankState:
         self._early: dict[str, bool] = {}  # whether objects have kept the promise to be final in the last backward pass
         self._pending: dict[str, bytes] = {}  # generators, which are set just before the next step
         self._lacks_random = False  # some ranks have a record of their default generators, and others none
+        self._former_world_size = 0  # of those records
         self._restored = self._built
         self._first: dict[str, bytes] | None = None  # the data sources when the first step began
         self._ahead: list[str] = []  # sources from which the next batch is fetched before the commit
@@ -174,6 +175,7 @@ class RankState:
             self._lacks_random = {source is None for source in plan.sources.get(RANDOM, ())} == {False, True}
             values.update(self._fetch(plan, now, offers, mine))
             first = next(iter(now.values()))
+            self._former_world_size = first.world_size
             generation = first.generation if first.world_size == run.world_size else generation
         self._load(values, generation)
 
@@ -251,7 +253,7 @@ class RankState:
         run, defaults, restored = self._run, self._own[RANDOM].value, self._pending.get(RANDOM)
         shared_generators.note_origin(defaults, restored, run.rank)
         if self._lacks_random:
-            self._pending[RANDOM], shared = shared_generators.continued(defaults, restored)
+            self._pending[RANDOM], shared = shared_generators.continued(defaults, restored, self._former_world_size)
             if shared:
                 run.say(f"new ranks continue the random number generators that are equal on all ranks: {', '.join(shared)}")
 

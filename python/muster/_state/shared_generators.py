@@ -30,8 +30,10 @@ class Report(NamedTuple):
     restored: dict[str, bytes]
 
 
-def names(reports: Sequence[Report]) -> list[str]:
-    """Equal records alone are no proof: they may all be from one host or tensor-parallel group, which has a seed of its own."""
+def names(reports: Sequence[Report], former_world_size: int) -> list[str]:
+    """Equal records alone are no proof: they may all be from one host or tensor-parallel group, which has a seed of its own.
+
+    Nor are equal seeds, if only one record of several is left: the script may have seeded each rank at step 0."""
     recorded = [each for each in reports if each.restored]
     began_as_several = len({each.first_rank for each in reports}) > 1
 
@@ -39,7 +41,7 @@ def names(reports: Sequence[Report]) -> list[str]:
         is_seeded_alike = _are_equal([each.now for each in reports], name)
         began_alike = _are_equal([each.first for each in reports], name) and (began_as_several or is_seeded_alike)
         has_converged = len({each.first.get(name) for each in recorded}) > 1
-        return began_alike or has_converged or (is_seeded_alike and len(recorded) > 1)
+        return began_alike or has_converged or (is_seeded_alike and len(recorded) >= min(2, former_world_size))
 
     return [name for name in recorded[0].restored if _are_equal([each.restored for each in recorded], name) and is_shared(name)]
 
@@ -49,12 +51,12 @@ def note_origin(defaults: Defaults, restored: bytes | None, rank: int) -> None:
     defaults.origin = pickle.loads(restored).get(ORIGIN) if restored else (rank, _digests(defaults.pickled()))
 
 
-def continued(defaults: Defaults, restored: bytes | None) -> tuple[bytes, list[str]]:
+def continued(defaults: Defaults, restored: bytes | None, former_world_size: int) -> tuple[bytes, list[str]]:
     """Called by all ranks, of which at least one has a record. Returns this rank's state, and the names of the shared generators."""
     first_rank, first = defaults.origin or (-1, {})
     now = defaults.pickled()
     reports = gather(Report(first_rank, first, _digests(now), _digests(restored) if restored else {}))
-    shared = names(reports)
+    shared = names(reports, former_world_size)
     if not shared:
         return restored or now, []
     source = pickle.loads(spread_object(restored, next(rank for rank, each in enumerate(reports) if each.restored)))
