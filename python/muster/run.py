@@ -23,7 +23,7 @@ from ._run.restorer import Restorer, Unreadable
 from ._run.update_gate import UpdateGate
 from ._state import ddp_sync, initial_values, perrank, running_statistics, validation
 from ._state.hyperparameters import Hyperparameters
-from ._state.rankplan import STATE_LOST, LostError
+from ._state.rankplan import LostError
 from ._state.rankstate import RankState
 from ._state.state import State
 from ._state.tail import Stage
@@ -231,8 +231,6 @@ class Run:
         self.own = own
         self._replicas.restored(self.state)
         self._gate.watch_backward()
-        for text in own.doubts if own and self.rank == 0 else ():
-            self.doubt(STATE_LOST, text)
         self._tell_restored()
         if self._agent and self.world_size > 1 and not self.sharded:
             self._undo_ddp_sync()

@@ -20,7 +20,7 @@ from .._tensors.readback import Contents
 from . import later, rankplan, records, rng, running_statistics, shared_generators, tail, unfinished, validation, zero
 from .perrank import Kind, Own, is_large, taken_as_shared
 from .plain import PlainState, ReplacedTuple
-from .rankplan import LostError, Note, Wanted
+from .rankplan import STATE_LOST, LostError, Note, Wanted
 from .record_files import RecordFiles
 from .records import Record
 
@@ -60,7 +60,6 @@ class RankState:
         self._run, self._agent = run, agent
         self.later = later.LaterObjects()
         self.tail_pending = False  # of the step that was restored
-        self.doubts: list[str] = []  # why the restored state may be wrong
         self.common: set[str] = set()  # the names in `run.restore` that all ranks have
         outer = {name: value for name, value in run.outer_generators.items() if not any(value is each.given for each in own.values())}
         self._own = {**own, RANDOM: Own(rng.Defaults(run.device, outer), Kind.DEFAULTS), later.NAME: Own(self.later, Kind.LATER)}
@@ -171,7 +170,10 @@ class RankState:
         if now:
             plan = rankplan.plan(self._wanted, now, rankplan.newest(seen, run.step - 1), run.world_size, run.can_roll_back())
             for note in (*plan.notes, *self._judge_unfinished(now)):
-                (self.doubts.append if note.is_doubt else run.say)(note.text)
+                if not note.is_doubt:
+                    run.say(note.text)
+                elif run.rank == 0:
+                    run.doubt(STATE_LOST, note.text)
             self._lacks_random = {source is None for source in plan.sources.get(RANDOM, ())} == {False, True}
             values.update(self._fetch(plan, now, offers, mine))
             first = next(iter(now.values()))
