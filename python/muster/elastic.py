@@ -36,7 +36,6 @@ from ._state.rng import Defaults
 from ._state.validation import NEVER_RESTART, StateError, warn
 from ._tensors import garbage_collection
 from ._tensors.heap import Heap
-from ._walk import late_code, outer_generators
 from .run import GroupEnded, Run
 
 UNIT = "samples"
@@ -206,8 +205,7 @@ class Worker:
         """Whether this process was through when the group ended."""
         _export(run)
         self._run = run
-        run.late_code = lambda: late_code.of_loop(train)
-        run.outer_generators = outer_generators.of_loop(train)
+        run.follows(train)
         self._group = ProcessGroup(run.form, self._backend, self._agent.folder)
         finished = False
         try:

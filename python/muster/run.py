@@ -28,6 +28,8 @@ from ._state.rankstate import RankState
 from ._state.state import State
 from ._state.tail import Stage
 from ._tensors.memory import has_size
+from ._walk import late_code, outer_generators
+from ._walk.unregistered import UnregisteredState
 
 COLLECTED_ELEMENTS_MIN = 1 << 20  # a smaller former model can wait for Python's next garbage collection
 UNREADABLE, INCOMPLETE = "[unreadable]", "[incomplete]"  # as in the Java class RestoreProblem
@@ -85,6 +87,7 @@ class Run:
         self.before_steps = lambda: None
         self.late_code: Any = list  # returns the script's `LateCode`
         self.outer_generators: Any = {}  # by name: those that the training function takes from outside
+        self._unregistered: Optional[UnregisteredState] = None
         self.step_down: Any = None  # restarts the script as a whole, given the reason; under an adapter
         self.is_new_start = False  # the state is from before the user has started the run again
         self.left = False  # the training function
@@ -126,6 +129,16 @@ class Run:
     @loss.setter
     def loss(self, value):
         self._reporter.loss.set(value)
+
+    def follows(self, train):
+        """Before `muster.elastic` calls this function, whose objects are not walked."""
+        self.late_code = lambda: late_code.of_loop(train)
+        self.outer_generators = outer_generators.of_loop(train)
+        if self.rank == 0:
+            self._unregistered = UnregisteredState(train, self._objects, (self, self._agent))
+
+    def _objects(self):
+        return [*self.state.objects.values(), *self.state.optimizers, *(self.own.objects() if self.own else ())]
 
     def _continues(self, former):
         """Whether this group has a use for the state that the process holds."""
@@ -582,6 +595,8 @@ class Run:
             if self._replicas.committed():
                 self._saver.after(self, self._replicas)
             self._reporter.milestone("stepped")
+            for line in self._unregistered.committed() if self._unregistered else ():
+                self.say(line)
             if tail:
                 self._reporter.phase(Phase.TAIL)
 

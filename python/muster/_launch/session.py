@@ -19,7 +19,6 @@ from .._patching import Patches
 from .._private_names.torch import RECOVERY
 from .._restart import ladder, own_errors
 from .._restart.fallback import FALLBACK
-from .._walk import late_code
 from ..adapters._registry import Adapters
 from ..preload import muster_resume
 from ..preload.muster_hooks import when_imported
@@ -174,8 +173,12 @@ class Session:
         """The world size for which the script has set itself up, if it has looked at it."""
         return self._start.prelude.place.size if self._start.prelude.reads_world_size() else None
 
-    def attempts(self, sharded: bool, backend: str | None, cpu: bool, inputs: Mapping[str, Any], reenter: bool) -> Iterator[Attempt]:
-        """One for each group, until training has ended in one."""
+    def attempts(
+        self, sharded: bool, backend: str | None, cpu: bool, inputs: Mapping[str, Any], reenter: bool, train: Any = None
+    ) -> Iterator[Attempt]:
+        """One for each group, until training has ended in one.
+
+        train: the argument of `muster.elastic`"""
         worker, start = self._worker, self._start
         if not self.is_active():
             if self._result and os.getpid() == self._pid:
@@ -198,6 +201,8 @@ class Session:
             run = worker.begin_training(start.roll, cpu)
             run.before_steps, run.step_down = start.effects.end, FALLBACK.restart_as_whole
             run.gradients.can_replay &= Tie.GROUP not in start.record.ties
+            if train:
+                run.follows(train)
             if self._enters(run):
                 try:
                     yield Attempt(run, functools.partial(self._conclude, run))
@@ -237,11 +242,10 @@ class Session:
 
     def elastic(self, train: Callable[[Run], Any], backend: str, sharded: bool) -> None:
         """`muster.elastic`, called from a module that the launcher has not seen, or by a script that also has a framework's loop."""
-        for attempt in self.attempts(sharded, backend, False, {}, True):
+        for attempt in self.attempts(sharded, backend, False, {}, True, train):
             with attempt as run:
                 if run is None:
                     raise RuntimeError("muster.elastic must be the script's first training; move it into a script of its own")
-                run.late_code = functools.partial(late_code.of_loop, train)
                 train(run)
         if dist.is_initialized():  # as after any other `muster.elastic`
             dist.destroy_process_group()

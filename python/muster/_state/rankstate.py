@@ -259,6 +259,10 @@ class RankState:
             if shared:
                 run.say(f"new ranks continue the random number generators that are equal on all ranks: {', '.join(shared)}")
 
+    def objects(self) -> list[Any]:
+        """As the script has given them, and as they are recorded."""
+        return [each for own in self._own.values() for each in (own.given, own.value)]
+
     def release(self) -> None:
         """After the training function was left: keeps the records, and lets go of the objects."""
         self._own = {}
