@@ -132,7 +132,7 @@ def _seen(value: Any) -> _Seen:
         marks, tensors = {}, (each for state in value.state.values() if isinstance(state, dict) for each in state.values())
     else:
         attributes = attributes_of(value) or {}
-        marks = {id(value): repr({name: each for name, each in attributes.items() if type(each) in PLAIN})}
+        marks = {id(value): repr({name: each for name, each in attributes.items() if type(each) in (int, float)})}
         tensors = iter(attributes.values())
     versioned = (each for each in tensors if isinstance(each, torch.Tensor) and not each.is_inference())
     marks.update((id(each), each._version) for each in itertools.islice(versioned, TENSORS_MAX))
