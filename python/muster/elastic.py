@@ -205,7 +205,7 @@ class Worker:
         """Whether this process was through when the group ended."""
         _export(run)
         self._run = run
-        run.follows(train)
+        run.watch_loop(train)
         self._group = ProcessGroup(run.form, self._backend, self._agent.folder)
         finished = False
         try:

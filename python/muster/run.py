@@ -130,8 +130,8 @@ class Run:
     def loss(self, value):
         self._reporter.loss.set(value)
 
-    def follows(self, train):
-        """Before `muster.elastic` calls this function, whose objects are not walked."""
+    def watch_loop(self, train):
+        """Before `muster.elastic` calls this function: restores its outer generators, and warns of its unregistered state."""
         self.late_code = lambda: late_code.of_loop(train)
         self.outer_generators = outer_generators.of_loop(train)
         if self.rank == 0:

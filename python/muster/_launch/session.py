@@ -201,8 +201,8 @@ class Session:
             run = worker.begin_training(start.roll, cpu)
             run.before_steps, run.step_down = start.effects.end, FALLBACK.restart_as_whole
             run.gradients.can_replay &= Tie.GROUP not in start.record.ties
-            if train:
-                run.follows(train)
+            if train is not None:
+                run.watch_loop(train)
             if self._enters(run):
                 try:
                     yield Attempt(run, functools.partial(self._conclude, run))

@@ -36,7 +36,7 @@ def of_loop(train: Any) -> Outer:
     waiting, seen = [function], {function}
     while waiting:
         each = waiting.pop()
-        found.codes.extend(_nested(each.__code__))
+        found.codes.extend(nested_codes(each.__code__))
         for name, value in named_by(each):
             found.values.append((name, value))
             callee = function_of(value)
@@ -51,7 +51,7 @@ def named_by(function: types.FunctionType) -> Iterator[tuple[str, Any]]:
     for name, cell in zip(function.__code__.co_freevars, function.__closure__ or ()):
         with contextlib.suppress(ValueError):  # not assigned yet
             yield name, cell.cell_contents
-    for name in sorted({name for code in _nested(function.__code__) for name in code.co_names} & function.__globals__.keys()):
+    for name in sorted({name for code in nested_codes(function.__code__) for name in code.co_names} & function.__globals__.keys()):
         yield name, function.__globals__[name]
 
 
@@ -61,11 +61,12 @@ def _bound(train: Any, function: types.FunctionType) -> dict[str, Any]:
     return {**dict(zip(function.__code__.co_varnames[inspect.ismethod(train.func) :], train.args)), **train.keywords}
 
 
-def _nested(code: types.CodeType) -> Iterator[types.CodeType]:
+def nested_codes(code: types.CodeType) -> Iterator[types.CodeType]:
+    """This code, and that of the functions and classes within it."""
     yield code
     for each in code.co_consts:
         if isinstance(each, types.CodeType):
-            yield from _nested(each)
+            yield from nested_codes(each)
 
 
 def _seeded(code: types.CodeType) -> Iterator[str]:

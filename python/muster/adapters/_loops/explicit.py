@@ -11,6 +11,7 @@ from collections.abc import Iterator
 from typing import Any, Callable, TypeVar
 
 from ... import adapters
+from ..._walk.loop_variables import nested_codes
 from ..._walk.ownership import declared_stateless
 
 F = TypeVar("F", bound=Callable[..., Any])
@@ -42,7 +43,7 @@ def training_loop(function: F) -> F:
     changed = [each for each in (*script.ancestors(found.path[0]), *found.path) if isinstance(each, nest.FUNCTIONS)]
     names = {(each.name, min(node.lineno for node in (each, *each.decorator_list))) for each in changed}
     setattr(module, rewriting.LOOP, loop.Loop(*rewriting.transform(script, found, path)))
-    codes = {(code.co_name, code.co_firstlineno): code for code in _codes(compile(script.tree, path, "exec", dont_inherit=True))}
+    codes = {(code.co_name, code.co_firstlineno): code for code in nested_codes(compile(script.tree, path, "exec", dont_inherit=True))}
 
     @functools.wraps(function)
     def call(*arguments: Any, **named: Any) -> Any:
@@ -65,13 +66,6 @@ def stateless(value: T) -> T:
     """
     declared_stateless.append(value)
     return value
-
-
-def _codes(code: types.CodeType) -> Iterator[types.CodeType]:
-    yield code
-    for constant in code.co_consts:
-        if isinstance(constant, types.CodeType):
-            yield from _codes(constant)
 
 
 def _functions(module: types.ModuleType) -> Iterator[Any]:
