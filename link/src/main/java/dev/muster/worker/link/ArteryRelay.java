@@ -2,6 +2,7 @@ package dev.muster.worker.link;
 
 import dev.muster.protocol.tls.Tls;
 import java.net.InetSocketAddress;
+import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.util.Optional;
 import java.util.function.Supplier;
@@ -24,7 +25,7 @@ final class ArteryRelay {
   /** As the length of a link's first frame, these bytes would be far above the limit. */
   private static final ByteString MAGIC = ByteString.fromString("PEKK");
 
-  /** Members exchange heartbeats every second, so the host of a silent one is gone. */
+  /** Members exchange heartbeats every few seconds, so the host of a silent one is gone. */
   private static final Duration SILENCE = Duration.ofMinutes(1);
 
   private static final int QUEUED_RECORDS = 1024;
@@ -32,6 +33,7 @@ final class ArteryRelay {
   private final ActorSystem<?> system;
   private final SSLContext tls;
   private final Link link;
+  private final SelectorConnection connection;
   private final Supplier<Optional<InetSocketAddress>> artery;
   private final Runnable recognized;
   private boolean begun;
@@ -48,17 +50,23 @@ final class ArteryRelay {
       ActorSystem<?> system,
       SSLContext tls,
       Link link,
+      SelectorConnection connection,
       Supplier<Optional<InetSocketAddress>> artery,
       Runnable recognized) {
     this.system = system;
     this.tls = tls;
     this.link = link;
+    this.connection = connection;
     this.artery = artery;
     this.recognized = recognized;
   }
 
   /** Returns whether these decrypted bytes are Artery's, and passes them on if so. */
-  boolean takes(ByteString bytes) {
+  boolean takes(ByteBuffer plain) {
+    if (begun && !relays) {
+      return false;
+    }
+    var bytes = ByteString.fromByteBuffer(plain.duplicate());
     if (!begun) {
       begun = true;
       relays = link.ofMaster() && bytes.take(MAGIC.length()).equals(MAGIC);
@@ -78,9 +86,9 @@ final class ArteryRelay {
     var running =
         Source.<ByteString>queue(QUEUED_RECORDS)
             .idleTimeout(SILENCE)
-            .via(link.cut())
+            .via(connection.cut())
             .via(Tcp.get(system).outgoingConnectionWithTls(target, () -> Tls.client(tls)))
-            .via(link.cut())
+            .via(connection.cut())
             .toMat(Sink.ignore(), Keep.both())
             .run(system);
     queue = running.first();

@@ -1,9 +1,6 @@
 package dev.muster.worker.link;
 
 import java.time.Duration;
-import org.apache.pekko.NotUsed;
-import org.apache.pekko.stream.javadsl.Flow;
-import org.apache.pekko.util.ByteString;
 
 /** The sending side of a link's connection. Any thread may call. */
 interface FrameSink {
@@ -21,7 +18,4 @@ interface FrameSink {
 
   /** Closes the connection at once. */
   void abort();
-
-  /** Returns a flow that passes everything on, and ends with the connection. */
-  Flow<ByteString, ByteString, NotUsed> cut();
 }

@@ -13,15 +13,12 @@ import dev.muster.protocol.wire.WireCodec;
 import java.nio.ByteBuffer;
 import java.security.cert.Certificate;
 import java.util.concurrent.atomic.AtomicBoolean;
-import org.apache.pekko.NotUsed;
 import org.apache.pekko.actor.typed.ActorSystem;
-import org.apache.pekko.stream.javadsl.Flow;
-import org.apache.pekko.util.ByteString;
 
 /**
  * One TCP connection between an agent and the master: the handshake, then messages. Nothing is
- * decoded before the peer is proved. Bytes come in on one stream thread at a time; {@link #send}
- * and {@link #close} from any thread. It ends once, with one reason.
+ * decoded before the peer is proved. Bytes come in on one thread at a time; {@link #send} and
+ * {@link #close} from any thread. It ends once, with one reason.
  */
 final class Link {
   /** What becomes of a link's messages; told by the link's own threads, so it must not block. */
@@ -42,7 +39,7 @@ final class Link {
   private final AtomicBoolean closed = new AtomicBoolean();
   private final FrameSink outbound;
   private volatile boolean proved;
-  private volatile HandshakeException refusal; // null: none
+  private volatile Exception failure; // null: none
   private volatile boolean served;
   private volatile boolean ofMaster;
   private volatile boolean relayed;
@@ -51,11 +48,7 @@ final class Link {
   private byte[] sentBase = PackedFrames.NO_BASE; // guarded as the encoder of commands is
   private byte[] receivedBase = PackedFrames.NO_BASE;
 
-  Link(ActorSystem<?> system, Handshake handshake, LinkLimits limits, Owner owner) {
-    this(system, handshake, limits, owner, new Outbound(system, limits));
-  }
-
-  /** Creates the link of a connection that calls {@link #onBytes} and {@link #onEnd} itself. */
+  /** Creates the link of a connection that calls {@link #onBytes} and {@link #onEnd}. */
   Link(
       ActorSystem<?> system,
       Handshake handshake,
@@ -70,15 +63,9 @@ final class Link {
         .scheduleOnce(limits.handshake(), () -> expireHandshake(limits), system.executionContext());
   }
 
-  /** To be joined with a connection, once. Completes or fails with the connection. */
-  Flow<ByteString, ByteString, NotUsed> flow() {
+  /** Called once, by the end that connects. */
+  void beginHandshake() {
     handshake.start().ifPresent(this::offer);
-    return ((Outbound) outbound).flow(this::onBytes, this::onEnd);
-  }
-
-  /** For what lies between the link and its socket, to end with it. */
-  Flow<ByteString, ByteString, NotUsed> cut() {
-    return outbound.cut();
   }
 
   /** Loses the message when the link is not proved yet or closed already. */
@@ -107,12 +94,12 @@ final class Link {
 
   /** Whether the handshake failed for what the ends said, not for the connection (definite). */
   boolean refused() {
-    return refusal != null;
+    return failure instanceof HandshakeException;
   }
 
-  /** Why, if it was {@link #refused}. */
-  HandshakeException refusal() {
-    return refusal;
+  /** Returns the error of the connection or the handshake that has ended it; null if none has. */
+  Exception failure() {
+    return failure;
   }
 
   /** Whether the other end came for something else than a link, and has it. */
@@ -137,10 +124,6 @@ final class Link {
   /** Something came, whatever it is. */
   void heard() {
     heard = true;
-  }
-
-  boolean wasHeard() {
-    return heard;
   }
 
   /** Whether the other end has left without a word: it wanted to know if this host is there. */
@@ -186,11 +169,11 @@ final class Link {
     }
   }
 
-  void onBytes(ByteString bytes) {
+  void onBytes(ByteBuffer bytes) {
     try {
-      frames(bytes.asByteBuffer());
+      frames(bytes);
     } catch (HandshakeException unproved) {
-      refusal = unproved;
+      failure = unproved;
       unproved.reply().ifPresent(this::offer);
       close("handshake failed: " + unproved.getMessage());
     } catch (MalformedFrameException malformed) {
@@ -231,14 +214,17 @@ final class Link {
     }
   }
 
-  void onEnd(Throwable failure) {
+  void onEnd(Exception cause) {
+    if (!closed.get()) {
+      failure = cause;
+    }
     left = true;
     String where = decoder.midFrame() ? " within a frame" : "";
     String when = proved ? "" : " during the handshake; the other end may have another secret";
     end(
-        failure == null
+        cause == null
             ? "end of stream" + where + when
-            : "connection lost" + where + ": " + failure.getMessage());
+            : "connection lost" + where + ": " + cause.getMessage());
     outbound.complete();
   }
 }

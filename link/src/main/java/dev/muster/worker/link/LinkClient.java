@@ -5,17 +5,12 @@ import dev.muster.protocol.message.Message;
 import dev.muster.protocol.message.Standby;
 import dev.muster.protocol.message.ToAgent;
 import dev.muster.protocol.message.ToMaster;
-import dev.muster.protocol.tls.Tls;
 import dev.muster.protocol.wire.Handshake;
 import dev.muster.protocol.wire.Secret;
 import dev.muster.worker.actor.Transport;
 import java.net.InetSocketAddress;
 import java.time.Duration;
-import java.util.Optional;
 import org.apache.pekko.actor.typed.ActorSystem;
-import org.apache.pekko.stream.javadsl.Flow;
-import org.apache.pekko.stream.javadsl.Tcp;
-import org.apache.pekko.util.ByteString;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 import org.slf4j.event.Level;
@@ -27,7 +22,6 @@ import org.slf4j.event.Level;
  */
 public final class LinkClient implements Transport {
   private static final Logger LOG = LoggerFactory.getLogger(LinkClient.class);
-  private static final Duration CONNECT_TIMEOUT = Duration.ofSeconds(2);
 
   /** No back-off while there is no address: the master is starting, and asking costs it nothing. */
   private static final Duration ADDRESS_POLL = Duration.ofMillis(10);
@@ -94,7 +88,7 @@ public final class LinkClient implements Transport {
       Backoff backoff,
       AgentLinkHandler handler) {
     var client = new LinkClient(system, identity, limits, address, backoff, handler);
-    Tcp.get(system); // loaded while the master may still be starting
+    system.getWhenTerminated().thenRun(() -> client.close("the agent has ended"));
     client.connect();
     return client;
   }
@@ -135,7 +129,7 @@ public final class LinkClient implements Transport {
       }
       if (target.isEmpty()) {
         system.scheduler().scheduleOnce(ADDRESS_POLL, this::connect, system.executionContext());
-      } else if (target.get().isUnresolved()) { // Pekko would cache its own lookup for too long
+      } else if (target.get().isUnresolved()) {
         retry("unknown host: host=" + target.get().getHostString());
       } else {
         use(target.get());
@@ -157,10 +151,10 @@ public final class LinkClient implements Transport {
       watchAddress(attempt);
     }
     if (ready) {
-      current.heard(ByteString.emptyByteString());
+      current.heard();
       current.proved(current.link);
     } else {
-      open(current);
+      current.open();
     }
   }
 
@@ -185,30 +179,11 @@ public final class LinkClient implements Transport {
             .map(Connection::new)
             .ifPresent(added -> {
               standby.add(added.target, added);
-              open(added);
+              added.open();
             });
       }
       addStandbyLater();
     }
-  }
-
-  private void open(Connection events) {
-    var link = events.link;
-    var connection =
-        Tcp.get(system)
-            .outgoingConnection(
-                events.target,
-                Optional.empty(),
-                LinkServer.noDelay(),
-                false,
-                Optional.of(CONNECT_TIMEOUT),
-                Optional.empty());
-    var bytes =
-        Flow.<ByteString>create().via(connection).idleTimeout(limits.silence()).map(events::heard);
-    var tls = identity.tls();
-    (tls == null ? bytes : TlsLinkLayer.over(link, bytes, () -> Tls.client(tls)))
-        .join(link.flow())
-        .run(system);
   }
 
   /** Leaves a master as soon as another one has its place, even if it still answers. */
@@ -244,6 +219,7 @@ public final class LinkClient implements Transport {
 
   private final class Connection implements Link.Owner {
     private final InetSocketAddress target;
+    private final OutgoingConnection socket;
     private final Link link;
     private boolean mayStandBy; // its master has offered that since the registration
     private volatile String successor = ""; // named on a standby link since this one was heard
@@ -256,7 +232,12 @@ public final class LinkClient implements Transport {
       this.target = target;
       var handshake =
           new Handshake.Client(identity.run(), identity.secret().bytes(), Secret.nonce());
-      this.link = new Link(system, handshake, limits, this);
+      this.socket = new OutgoingConnection(target, identity.tls(), limits, limits.silence());
+      this.link = new Link(system, handshake, limits, this, socket);
+    }
+
+    private void open() {
+      socket.open(system, link, this::heard);
     }
 
     @Override
@@ -277,11 +258,10 @@ public final class LinkClient implements Transport {
     }
 
     /** Whatever it is: the first handshake of a JVM takes seconds on a busy host. */
-    private ByteString heard(ByteString bytes) {
+    private void heard() {
       heardNs = System.nanoTime();
       questions = 0;
       successor = "";
-      return bytes;
     }
 
     private void doubtLater(long of, Duration pause) {

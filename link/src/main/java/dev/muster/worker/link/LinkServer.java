@@ -11,7 +11,6 @@ import dev.muster.protocol.wire.Secret;
 import dev.muster.worker.actor.Transport;
 import java.io.IOException;
 import java.net.InetSocketAddress;
-import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionStage;
@@ -19,8 +18,6 @@ import java.util.function.BiConsumer;
 import java.util.function.Supplier;
 import org.apache.pekko.Done;
 import org.apache.pekko.actor.typed.ActorSystem;
-import org.apache.pekko.io.Inet;
-import org.apache.pekko.io.TcpSO;
 
 /**
  * The master's end of the agent links: accepts connections, lets each prove itself, and routes
@@ -98,7 +95,8 @@ public final class LinkServer implements NodeLinks {
                   limits,
                   registry.owner(peer.toString()),
                   connection);
-          var relay = new ArteryRelay(system, tls, link, artery, () -> registry.ofMaster(link));
+          var relay =
+              new ArteryRelay(system, tls, link, connection, artery, () -> registry.ofMaster(link));
           connection.serve(
               link,
               tls == null ? null : () -> Tls.serverOfStrangers(tls),
@@ -169,11 +167,6 @@ public final class LinkServer implements NodeLinks {
   public CompletionStage<Done> close(String reason) {
     registry.closeAll(reason);
     return listener.close();
-  }
-
-  /** Messages are small and somebody waits for each. */
-  static Iterable<Inet.SocketOption> noDelay() {
-    return List.of(TcpSO.tcpNoDelay(true));
   }
 
   /**

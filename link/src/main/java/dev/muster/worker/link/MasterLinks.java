@@ -3,10 +3,8 @@ package dev.muster.worker.link;
 import dev.muster.protocol.RunId;
 import dev.muster.protocol.message.Message;
 import dev.muster.protocol.message.ToMasters;
-import dev.muster.protocol.tls.Tls;
 import dev.muster.protocol.wire.Handshake;
 import dev.muster.protocol.wire.Secret;
-import java.io.IOException;
 import java.net.InetSocketAddress;
 import java.nio.ByteBuffer;
 import java.time.Duration;
@@ -16,11 +14,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.function.Function;
-import javax.net.ssl.SSLSocket;
 import org.apache.pekko.actor.typed.ActorSystem;
-import org.apache.pekko.stream.javadsl.Flow;
-import org.apache.pekko.stream.javadsl.Tcp;
-import org.apache.pekko.util.ByteString;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -30,7 +24,6 @@ import org.slf4j.LoggerFactory;
  */
 public final class MasterLinks {
   private static final Logger LOG = LoggerFactory.getLogger(MasterLinks.class);
-  private static final Duration CONNECT_TIMEOUT = Duration.ofSeconds(2);
   private static final Duration PAUSE = Duration.ofMillis(300);
   private static final Duration LIFE = Duration.ofSeconds(1);
   private static final Duration SILENCE = Duration.ofSeconds(4);
@@ -81,8 +74,14 @@ public final class MasterLinks {
       Function<String, Optional<String>> addresses) {
     var links = new MasterLinks(system, identity, round, addresses);
     others.forEach(address -> links.ways.put(address, links.new Way(address)));
+    system.getWhenTerminated().thenRun(() -> links.close("this master ends"));
     links.ways.values().forEach(Way::connect);
     return links;
+  }
+
+  /** Returns whether the run has no other master. */
+  public boolean isEmpty() {
+    return ways.isEmpty();
   }
 
   /** Says it to one of them. */
@@ -152,7 +151,6 @@ public final class MasterLinks {
     private Link link; // null: none, or not proved yet
     private String lastFailure = "";
     private volatile InetSocketAddress tried; // by the latest attempt
-    private volatile boolean refused; // by the host, at this attempt
     private volatile Exception mismatch; // null: none since the last link
     private boolean gone; // was refused, and no link since
 
@@ -175,29 +173,9 @@ public final class MasterLinks {
       tried = target;
       var handshake =
           new Handshake.Client(identity.run(), identity.secret().bytes(), Secret.nonce());
-      var next = new Link(system, handshake, LinkLimits.ENCRYPTED, this);
-      var connection =
-          Tcp.get(system)
-              .outgoingConnection(
-                  target,
-                  Optional.empty(),
-                  LinkServer.noDelay(),
-                  false,
-                  Optional.of(CONNECT_TIMEOUT),
-                  Optional.empty());
-      refused = false;
-      var bytes =
-          Flow.<ByteString>create()
-              .via(connection)
-              .map(received -> {
-                next.heard();
-                return received;
-              })
-              .mapError(Throwable.class, this::seen)
-              .idleTimeout(SILENCE);
-      TlsLinkLayer.over(next, bytes, () -> Tls.client(identity.tls()))
-          .join(next.flow())
-          .run(system);
+      var limits = LinkLimits.ENCRYPTED;
+      var socket = new OutgoingConnection(target, identity.tls(), limits, SILENCE);
+      socket.open(system, new Link(system, handshake, limits, this, socket), () -> {});
     }
 
     synchronized void say(ToMasters.Subject subject, byte[] whole) {
@@ -211,12 +189,6 @@ public final class MasterLinks {
         }
         from = to;
       } while (from < whole.length);
-    }
-
-    /** Behind it the link only sees an end. */
-    private Throwable seen(Throwable failure) {
-      refused = String.valueOf(failure.getMessage()).contains("Connection refused");
-      return failure;
     }
 
     synchronized boolean gone() {
@@ -257,31 +229,10 @@ public final class MasterLinks {
     public void closed(Link ended, String reason) {
       synchronized (this) {
         link = null;
-        gone = refused;
+        gone = String.valueOf(ended.failure()).contains("Connection refused");
       }
-      if (ended.refused()) {
-        failed(ended.refusal());
-      } else if (ended.wasHeard() && !ended.proved()) {
-        Thread.ofVirtual()
-            .start(() -> {
-              failed(handshakeFailure());
-              again(reason);
-            });
-        return;
-      }
+      failed(ended.failure());
       again(reason);
-    }
-
-    /** A stream whose TLS handshake fails just ends; a socket reports why. Null: it succeeds. */
-    private IOException handshakeFailure() {
-      try (var socket = (SSLSocket) identity.tls().getSocketFactory().createSocket()) {
-        socket.connect(tried, (int) CONNECT_TIMEOUT.toMillis());
-        socket.setSoTimeout((int) SILENCE.toMillis());
-        socket.startHandshake();
-        return null;
-      } catch (IOException failure) {
-        return failure;
-      }
     }
 
     private void failed(Exception cause) {

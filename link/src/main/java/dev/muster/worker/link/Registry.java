@@ -8,6 +8,7 @@ import dev.muster.protocol.message.Standby;
 import dev.muster.protocol.message.ToAgent;
 import dev.muster.protocol.message.ToMaster;
 import dev.muster.protocol.message.ToMasters;
+import dev.muster.protocol.wire.HandshakeException;
 import java.io.ByteArrayOutputStream;
 import java.net.InetAddress;
 import java.util.ArrayList;
@@ -292,8 +293,8 @@ final class Registry {
     } else if (link.isRelayed()) {
       LOG.debug("a connection of the masters' cluster has ended: peer={}", peer);
     } else if (node == null && link.ofMaster()) {
-      if (link.refused()) {
-        otherRun = link.refusal().otherRun().orElse(otherRun);
+      if (link.failure() instanceof HandshakeException refusal) {
+        otherRun = refusal.otherRun().orElse(otherRun);
       }
       LOG.info("link of a master closed: peer={} reason={}", peer, reason);
     } else if (node == null) {

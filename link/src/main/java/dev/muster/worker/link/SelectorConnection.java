@@ -5,7 +5,6 @@ import java.nio.ByteBuffer;
 import java.nio.channels.SelectionKey;
 import java.nio.channels.SocketChannel;
 import java.security.cert.Certificate;
-import java.util.ArrayDeque;
 import java.util.concurrent.Executor;
 import java.util.function.Consumer;
 import java.util.function.Predicate;
@@ -23,20 +22,13 @@ import org.apache.pekko.util.ByteString;
  * handshake. If that shows another master, it moves to the thread of the masters' connections.
  */
 final class SelectorConnection implements FrameSink {
-  private static final int FRAMES_PER_RECORD = 64;
-
   private final SelectorListener listener;
   private final SocketChannel channel;
   private final Executor worker;
-  private final LinkLimits limits;
+  private final FrameQueue frames;
   private final SharedKillSwitch cut = KillSwitches.shared("link");
   private volatile SelectorLoop loop;
-
-  // These are guarded by this object's lock.
-  private final ArrayDeque<ByteBuffer> frames = new ArrayDeque<>();
-  private long queuedBytes;
-  private boolean writeDue;
-  private boolean completed;
+  private boolean writeDue; // guarded by this
 
   // These belong to the selector's thread.
   private SelectionKey key;
@@ -47,7 +39,7 @@ final class SelectorConnection implements FrameSink {
   private Link link;
   private LinkSocket socket;
   private Consumer<Certificate> certified; // null once the first bytes have come
-  private Predicate<ByteString> diverted;
+  private Predicate<ByteBuffer> diverted;
   private boolean inputEnded;
   private boolean outputEnded;
 
@@ -63,7 +55,7 @@ final class SelectorConnection implements FrameSink {
     this.loop = loop;
     this.key = loop.register(channel, () -> advance(true)).interestOps(SelectionKey.OP_READ);
     this.worker = worker;
-    this.limits = limits;
+    this.frames = new FrameQueue(limits);
   }
 
   /**
@@ -77,7 +69,7 @@ final class SelectorConnection implements FrameSink {
       Link served,
       Supplier<SSLEngine> engine,
       Consumer<Certificate> onCertificate,
-      Predicate<ByteString> takes) {
+      Predicate<ByteBuffer> takes) {
     link = served;
     socket = new LinkSocket(channel, engine);
     certified = onCertificate;
@@ -116,7 +108,7 @@ final class SelectorConnection implements FrameSink {
   /** Handshakes for peers that have given up waiting would make those behind them give up too. */
   private boolean skipsHandshake() {
     try {
-      if (!socket.awaitsHandshake() || !isCompleted() && !socket.isAbandoned(link::heard)) {
+      if (!socket.awaitsHandshake() || !frames.isCompleted() && !socket.isAbandoned(link::heard)) {
         return false;
       }
       ended(null);
@@ -187,7 +179,7 @@ final class SelectorConnection implements FrameSink {
       }
       if (!waits) {
         writeDue(false);
-        write();
+        outputEnded = outputEnded || frames.writeTo(socket);
       }
     } catch (IOException | RuntimeException lost) {
       ended(lost);
@@ -210,39 +202,9 @@ final class SelectorConnection implements FrameSink {
       socket.peer().ifPresent(certified);
       certified = null;
     }
-    var bytes = ByteString.fromByteBuffer(plain);
-    if (!diverted.test(bytes)) {
-      link.onBytes(bytes);
+    if (!diverted.test(plain)) {
+      link.onBytes(plain);
     }
-  }
-
-  private void write() throws IOException {
-    while (!outputEnded && socket.flush()) {
-      boolean last = isCompleted(); // Asked first, because no frame is queued after it.
-      var next = nextFrames();
-      if (next.length == 0) {
-        outputEnded = last && socket.closeOutput();
-        return;
-      } else if (!socket.write(next)) {
-        return;
-      }
-    }
-  }
-
-  private synchronized ByteBuffer[] nextFrames() {
-    while (!frames.isEmpty() && !frames.peek().hasRemaining()) {
-      queuedBytes -= frames.remove().capacity();
-    }
-    var next = new ByteBuffer[Math.min(frames.size(), FRAMES_PER_RECORD)];
-    var queued = frames.iterator();
-    for (int index = 0; index < next.length; index++) {
-      next[index] = queued.next();
-    }
-    return next;
-  }
-
-  private synchronized boolean isCompleted() {
-    return completed;
   }
 
   /** Returns the former value. */
@@ -260,30 +222,21 @@ final class SelectorConnection implements FrameSink {
   }
 
   @Override
-  public synchronized boolean offer(byte[] frame) {
-    if (completed) {
-      return true;
-    }
-    queuedBytes += frame.length;
-    if (queuedBytes > limits.outboundBytes() || frames.size() >= limits.outboundFrames()) {
-      return false;
-    }
-    frames.add(ByteBuffer.wrap(frame));
+  public boolean offer(byte[] frame) {
+    boolean taken = frames.offer(frame);
     requestWrite();
-    return true;
+    return taken;
   }
 
   @Override
-  public synchronized String full() {
-    return "queuedBytes=%d limitBytes=%d limitFrames=%d"
-        .formatted(queuedBytes, limits.outboundBytes(), limits.outboundFrames());
+  public String full() {
+    return frames.toString();
   }
 
   /** Input is still read, for a socket that closes with unread bytes may lose its last frames. */
   @Override
-  public synchronized void complete() {
-    if (!completed) {
-      completed = true;
+  public void complete() {
+    if (frames.complete()) {
       requestWrite();
       listener.schedule(LINGER, this::abort);
     }
@@ -294,8 +247,8 @@ final class SelectorConnection implements FrameSink {
     onLoop(this::close);
   }
 
-  @Override
-  public Flow<ByteString, ByteString, NotUsed> cut() {
+  /** Returns a flow that passes everything on, and ends with the connection. */
+  Flow<ByteString, ByteString, NotUsed> cut() {
     return Flow.<ByteString>create().via(cut.flow());
   }
 
