@@ -4,7 +4,7 @@ import java.util.List;
 import java.util.function.Function;
 import java.util.stream.Gatherers;
 
-/** Waits for many slow answers at once, so that one silent node or slow read delays no other. */
+/** Waits for many slow answers at once, so that one slow read delays no other. */
 final class Concurrently {
   private static final int AT_ONCE = 256;
 

@@ -1,16 +1,12 @@
 package dev.muster.cli.rendezvous;
 
-import dev.muster.cli.rendezvous.Announcement.Phase;
 import java.io.Closeable;
 import java.io.IOException;
 import java.net.BindException;
-import java.net.ConnectException;
 import java.net.InetAddress;
-import java.net.InetSocketAddress;
 import java.net.ServerSocket;
-import java.net.Socket;
-import java.net.SocketTimeoutException;
 import java.nio.charset.StandardCharsets;
+import java.util.List;
 import java.util.UUID;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.locks.LockSupport;
@@ -22,8 +18,6 @@ import java.util.function.Supplier;
  * {@code VERSION,ROLL_CALLS}. Released versions expect exactly two blanks.
  */
 public final class NodeProbe implements Closeable {
-  private static final int TIMEOUT_MS = 400;
-  private static final int ANSWER_BYTES_MAX = 100;
   private static final int BACKLOG = 1024;
   private static final long RETRY_NS = 100_000_000L;
 
@@ -96,33 +90,7 @@ public final class NodeProbe implements Closeable {
 
   /** Asks whether this very process still runs. Takes less than a second. */
   public static Probe ask(NodeAddress node) {
-    try (var socket = new Socket()) {
-      socket.connect(new InetSocketAddress(node.host(), node.probePort()), TIMEOUT_MS);
-      socket.setSoTimeout(TIMEOUT_MS);
-      return answerOf(node, socket);
-    } catch (ConnectException refused) {
-      return Probe.failed(Probe.Kind.REFUSED);
-    } catch (IOException unreachable) {
-      return Probe.failed(Probe.Kind.SILENT);
-    }
-  }
-
-  private static Probe answerOf(NodeAddress node, Socket socket) throws IOException {
-    try {
-      var bytes = socket.getInputStream().readNBytes(ANSWER_BYTES_MAX);
-      var words = new String(bytes, StandardCharsets.US_ASCII).strip().split("[ ,\n]");
-      if (words.length < 3 || !words[0].equals(node.instance())) {
-        return Probe.failed(Probe.Kind.REFUSED);
-      }
-      var found =
-          words.length < 5
-              ? Bulletin.NONE
-              : new Bulletin(Long.parseLong(words[3]), Long.parseLong(words[4]));
-      return new Probe(
-          Probe.Kind.ANSWERED, Phase.valueOf(words[1]), Boolean.parseBoolean(words[2]), found);
-    } catch (SocketTimeoutException | IllegalArgumentException unanswered) {
-      return Probe.failed(Probe.Kind.STALLED);
-    }
+    return ProbeBatch.ask(List.of(node)).getFirst();
   }
 
   @Override

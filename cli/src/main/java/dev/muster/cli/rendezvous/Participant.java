@@ -371,7 +371,7 @@ final class Participant {
     boolean settled = others != null && holders.values().stream().anyMatch(Sighting::hasLeader);
     long oldest = settled ? round.number() : round.since();
     for (long number = oldest; number <= round.number(); number++) {
-      store.nodes(number).stream()
+      store.otherNodes(number, own.node()).stream()
           .filter(node -> node.phase() != Phase.LEFT)
           .forEach(node -> known.add(node.node()));
     }

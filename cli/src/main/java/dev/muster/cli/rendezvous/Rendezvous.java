@@ -51,13 +51,7 @@ public final class Rendezvous {
     this.own = own;
     this.probe = probe;
     this.heartbeatNs = Storages.remote(store.place()) ? REMOTE_HEARTBEAT_NS : FOLDER_HEARTBEAT_NS;
-    this.participant =
-        new Participant(
-            store,
-            own,
-            nodes -> Concurrently.map(nodes, NodeProbe::ask),
-            heartbeatNs,
-            System.nanoTime());
+    this.participant = new Participant(store, own, ProbeBatch::ask, heartbeatNs, System.nanoTime());
   }
 
   /** Before the start: sets what runs when {@link #membership} or {@link #end} has changed. */

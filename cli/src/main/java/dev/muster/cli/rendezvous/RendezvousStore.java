@@ -224,10 +224,21 @@ public final class RendezvousStore {
   }
 
   List<Announcement> nodes(long round) throws IOException {
+    return announcements(round, "");
+  }
+
+  /** Returns the same without this node's own announcement, which it need not read. */
+  List<Announcement> otherNodes(long round, NodeAddress own) throws IOException {
+    return announcements(round, announcementFile(round, own));
+  }
+
+  private List<Announcement> announcements(long round, String except) throws IOException {
     var folder = "nodes/" + round;
+    var paths = new ArrayList<String>();
+    files.list(folder).forEach(name -> paths.add(folder + "/" + name));
+    paths.remove(except);
     try {
-      return Concurrently.map(files.list(folder), name -> announcement(folder + "/" + name))
-          .stream()
+      return Concurrently.map(paths, this::announcement).stream()
           .flatMap(Optional::stream)
           .toList();
     } catch (UncheckedIOException e) {
