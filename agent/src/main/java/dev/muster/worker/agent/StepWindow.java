@@ -1,7 +1,5 @@
 package dev.muster.worker.agent;
 
-import java.util.Arrays;
-
 /** Durations of the newest steps, ns; tells their 99th percentile. Not thread-safe. */
 final class StepWindow {
   private final long[] durations = new long[128];
@@ -17,8 +15,12 @@ final class StepWindow {
     if (n < 3) {
       return 0;
     }
-    long[] sorted = Arrays.copyOf(durations, n);
-    Arrays.sort(sorted);
-    return sorted[(int) Math.ceil(n * 0.99) - 1];
+    long longest = 0;
+    long second = 0;
+    for (int i = 0; i < n; i++) {
+      second = Math.max(second, Math.min(longest, durations[i]));
+      longest = Math.max(longest, durations[i]);
+    }
+    return n < 100 ? longest : second;
   }
 }

@@ -20,7 +20,6 @@ import java.util.function.Consumer;
 import java.util.function.Function;
 import org.apache.pekko.actor.typed.ActorRef;
 import org.apache.pekko.actor.typed.ActorSystem;
-import org.apache.pekko.actor.typed.Props;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -64,7 +63,9 @@ public final class AgentHost {
             fatal);
     ActorRef<AgentEvent> core =
         system.systemActorOf(
-            CoreShell.of(new Agent(settings), ports), "agent-" + settings.node(), Props.empty());
+            CoreShell.of(new Agent(settings), ports),
+            "agent-" + settings.node(),
+            CoreShell.ownThread(system));
     runtime.start(core::tell);
     var host = new AgentHost(runtime, core);
     transport.open(link.apply(new ToCore(core, runtime, host.job)));

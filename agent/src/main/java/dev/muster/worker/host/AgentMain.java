@@ -159,7 +159,7 @@ public final class AgentMain {
     final String bulk = runtime.servePeers(peers(secret, credentials), options.reachedAt());
     final String door = runtime.openDoor(options.reachedAt().getAddress());
     final var system =
-        LocalActors.start("agent", ConfigFactory.parseResources("muster-agent.conf"));
+        LocalActors.startWithoutStreams("agent", ConfigFactory.parseResources("muster-agent.conf"));
     final long incarnation = new SecureRandom().nextLong();
     final boolean several = options.masters() == null || !options.masters().isEmpty();
     final var address = masterAddress(options);

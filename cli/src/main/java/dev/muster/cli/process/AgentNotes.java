@@ -63,7 +63,9 @@ final class AgentNotes {
   }
 
   private void find() throws IOException {
-    try (var files = Files.newDirectoryStream(agents, "*" + RunFolder.NOTES_SUFFIX)) {
+    try (var files =
+        Files.newDirectoryStream(
+            agents, file -> file.toString().endsWith(RunFolder.NOTES_SUFFIX))) {
       files.forEach(file -> tails.computeIfAbsent(file, ByteTail::new));
     } catch (DirectoryIteratorException e) {
       throw e.getCause();

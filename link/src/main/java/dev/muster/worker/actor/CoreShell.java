@@ -1,7 +1,10 @@
 package dev.muster.worker.actor;
 
 import dev.muster.protocol.core.Core;
+import org.apache.pekko.actor.typed.ActorSystem;
 import org.apache.pekko.actor.typed.Behavior;
+import org.apache.pekko.actor.typed.DispatcherSelector;
+import org.apache.pekko.actor.typed.Props;
 import org.apache.pekko.actor.typed.javadsl.Behaviors;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -14,8 +17,16 @@ import org.slf4j.LoggerFactory;
  */
 public final class CoreShell {
   private static final Logger LOG = LoggerFactory.getLogger(CoreShell.class);
+  private static final String DISPATCHER = "muster-core-dispatcher";
 
   private CoreShell() {}
+
+  /** Gives a core a thread of its own, if the system was started with muster-agent.conf. */
+  public static Props ownThread(ActorSystem<?> system) {
+    return system.settings().config().hasPath(DISPATCHER)
+        ? DispatcherSelector.fromConfig(DISPATCHER)
+        : Props.empty();
+  }
 
   /** A behavior that hosts {@code core}; spawn it once, a core is one value with one owner. */
   public static <E> Behavior<E> of(Core<E> core, Ports ports) {

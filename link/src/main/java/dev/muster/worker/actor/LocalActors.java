@@ -19,12 +19,22 @@ import org.apache.pekko.actor.typed.javadsl.Behaviors;
 public final class LocalActors {
   private static final Pattern CLUSTER_JAR =
       Pattern.compile("/pekko-(cluster|remote|coordination)[^/]*\\.jar!");
+  private static final Pattern CLUSTER_OR_STREAM_JAR =
+      Pattern.compile("/pekko-(cluster|remote|coordination|stream|persistence)[^/]*\\.jar!");
 
   private LocalActors() {}
 
   /** Starts one with these settings over Pekko's defaults; system properties win over both. */
   public static ActorSystem<Void> start(String name, Config settings) {
-    var loader = withoutDefaultsOf(CLUSTER_JAR);
+    return create(name, settings, withoutDefaultsOf(CLUSTER_JAR));
+  }
+
+  /** Starts one that has only actors and timers. */
+  public static ActorSystem<Void> startWithoutStreams(String name, Config settings) {
+    return create(name, settings, withoutDefaultsOf(CLUSTER_OR_STREAM_JAR));
+  }
+
+  private static ActorSystem<Void> create(String name, Config settings, ClassLoader loader) {
     var config =
         ConfigFactory.defaultOverrides()
             .withFallback(settings)

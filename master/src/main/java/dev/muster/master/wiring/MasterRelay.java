@@ -109,7 +109,7 @@ final class MasterRelay implements Operator, RunReport.Outlet {
   // ---- reports of this master while it leads
 
   private void say(Subject subject, Object value) throws IOException {
-    if (who.here()) {
+    if (who.here() && !links.isEmpty()) {
       links.say(subject, RunJson.bytes(value));
     }
   }

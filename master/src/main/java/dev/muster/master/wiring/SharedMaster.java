@@ -53,6 +53,11 @@ public final class SharedMaster implements RunningMaster {
   /** An agent that waits here takes a second of silence for a loss. */
   private static final Duration LOOK = Duration.ofMillis(400);
 
+  /** A sole master has no election to follow. Once its round has begun, it only repairs files. */
+  private static final Duration SOLE_LOOK = Duration.ofSeconds(2);
+
+  private static final Duration ROUND_START = Duration.ofMinutes(1);
+
   private final RunFolder folder;
   private final JobConfig config;
   private final JobConfig wanted;
@@ -74,6 +79,7 @@ public final class SharedMaster implements RunningMaster {
   private final MasterMismatch mismatch;
   private final JournalCount entries = new JournalCount();
   private final CompletableFuture<Result> result = new CompletableFuture<>();
+  private final long startedNs = System.nanoTime();
   private volatile MasterFile file;
   private volatile boolean resumes; // a run that had ended, until a leader has taken it up
   private LinkServer server;
@@ -296,6 +302,7 @@ public final class SharedMaster implements RunningMaster {
     if (understudy.isDue(nowNs, led && !who.here())) {
       log.entries().thenAcceptAsync(understudy::rehearse, rehearsals);
     }
+    boolean settled = links.isEmpty() && who.here() && nowNs - startedNs > ROUND_START.toNanos();
     solitude
         .look(nowNs, led, links.nobodyListens())
         .filter(_ -> seat == null) // the supervisor of a seat decides when to give up
@@ -305,7 +312,7 @@ public final class SharedMaster implements RunningMaster {
                 system
                     .scheduler()
                     .scheduleOnce(
-                        LOOK,
+                        settled ? SOLE_LOOK : LOOK,
                         () -> look(solitude, leaderless, understudy),
                         system.executionContext()));
   }

@@ -2,11 +2,11 @@ package dev.muster.master.wiring;
 
 import dev.muster.master.job.state.JobEvent;
 import dev.muster.master.journal.SharedLog;
+import dev.muster.worker.actor.CoreShell;
 import java.util.List;
 import org.apache.pekko.actor.PoisonPill;
 import org.apache.pekko.actor.typed.ActorRef;
 import org.apache.pekko.actor.typed.ActorSystem;
-import org.apache.pekko.actor.typed.DispatcherSelector;
 import org.apache.pekko.actor.typed.javadsl.Adapter;
 
 /** The shell of the job's core for a term in which this master leads. */
@@ -27,10 +27,7 @@ record TermShell(ActorRef<JobEvent> core) implements LeaderInbox.Place {
     journal.read(reading::read);
     var hosted = reading.end(journal);
     var core =
-        system.systemActorOf(
-            hosted.shell(),
-            "job-" + term.number(),
-            DispatcherSelector.fromConfig("muster-core-dispatcher"));
+        system.systemActorOf(hosted.shell(), "job-" + term.number(), CoreShell.ownThread(system));
     hosted.first().forEach(core::tell);
     return new TermShell(core);
   }

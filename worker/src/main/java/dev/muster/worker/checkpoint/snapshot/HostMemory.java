@@ -48,8 +48,9 @@ public record HostMemory(Path root) {
   /** Cached pages of files are given back before the limit bites. */
   private static long left(Path group, String limit, String usage, String prefix) {
     OptionalLong max = number(group.resolve(limit));
-    OptionalLong used = number(group.resolve(usage));
-    if (max.isEmpty() || used.isEmpty() || max.getAsLong() > Long.MAX_VALUE / 2) {
+    boolean limited = max.orElse(Long.MAX_VALUE) <= Long.MAX_VALUE / 2;
+    OptionalLong used = limited ? number(group.resolve(usage)) : OptionalLong.empty();
+    if (used.isEmpty()) {
       return Long.MAX_VALUE;
     }
     Path stat = group.resolve("memory.stat");
@@ -83,6 +84,7 @@ public record HostMemory(Path root) {
   private static OptionalLong field(Path file, String name) {
     try (var lines = Files.lines(file)) {
       return lines
+          .filter(line -> line.startsWith(name))
           .map(line -> line.split("\\s+"))
           .filter(words -> words.length > 1 && words[0].equals(name))
           .mapToLong(words -> Long.parseLong(words[1]))
