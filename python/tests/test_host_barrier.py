@@ -2,6 +2,7 @@
 
 import os
 import random
+from unittest import mock
 
 import pytest
 import torch
@@ -16,14 +17,16 @@ def opened(path, size):
 
 
 @pytest.mark.parametrize("patiences", [[60], [0, 0.0001, 0.01]])
-def test_all_ranks_get_the_same_result_and_none_passes_early(tmp_path, patiences):
+@pytest.mark.parametrize("syscall", [host_barrier.SYS_FUTEX, None], ids=["futex", "polling"])
+def test_all_ranks_get_the_same_result_and_none_passes_early(tmp_path, monkeypatch, patiences, syscall):
+    monkeypatch.setattr(host_barrier, "SYS_FUTEX", syscall)
     (tmp_path / "barrier").write_bytes(STATE.pack(10_000, 3))  # of an earlier start
     reached = torch.zeros(3).share_memory_()
 
     def work(rank):
         barrier, draws, results = opened(tmp_path / "barrier", 3), random.Random(rank), []
         for number in range(1, 300):
-            host_barrier.SPIN_SECONDS, reached[rank] = draws.choice(patiences), number
+            host_barrier.WAIT_SECONDS, reached[rank] = draws.choice(patiences), number
             results.append(barrier.passes())
             if not results[-1]:
                 dist.barrier()
@@ -41,9 +44,17 @@ def test_a_rank_that_comes_after_another_has_given_up_does_not_pass(tmp_path):
     assert [each.passes() for each in (first, late, first, late)] == [False] * 4
 
 
+def test_a_rank_sleeps_while_it_waits(tmp_path):
+    barrier = opened(tmp_path / "barrier", 2)
+    barrier.passes()
+    with mock.patch("os.pread", wraps=os.pread) as reads:
+        assert not barrier.passes()
+    assert 2 <= reads.call_count <= 4
+
+
 def test_ranks_that_share_no_file_seldom_try(tmp_path):
     barrier, tried = opened(tmp_path / "barrier", 2), set()
     for _ in range(130):
         assert not barrier.passes()
-        tried.add(STATE.unpack((tmp_path / "barrier").read_bytes())[0])
+        tried.add(STATE.unpack_from((tmp_path / "barrier").read_bytes())[0])
     assert tried == {0, 1, 2, 3, 4, 64, 128}

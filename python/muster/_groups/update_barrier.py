@@ -16,6 +16,7 @@ from . import completion
 from .host_barrier import HostBarrier
 
 DECISION = struct.Struct("<q?")  # newest step, and whether it is updated
+BARRIER_OFFSET = 16  # after the decision
 DOUBT_SECONDS = 0.5
 RETRY_SECONDS = 0.001
 DECIDING, VOTING = 0, 1  # the bytes of the file that are locked for these
@@ -39,7 +40,7 @@ class Agreement:
         self._generation = generation
         self._path = os.path.join(agent.folder, f"updated-{generation}")
         self._file = os.open(self._path, os.O_CREAT | os.O_RDWR, 0o600)
-        self._barrier = HostBarrier(self._file, DECISION.size, local_ranks) if local_ranks else None
+        self._barrier = HostBarrier(self._file, BARRIER_OFFSET, local_ranks) if local_ranks else None
         self.asked = self._asked_before = 0
         self._is_voting = False
 
