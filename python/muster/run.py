@@ -86,6 +86,7 @@ class Run:
         self.running_statistics = running_statistics.Statistics([])  # those that are part of `own`
         self.before_steps = lambda: None
         self.late_code: Any = list  # returns the script's `LateCode`
+        self.is_final_in_backward = False  # no code of the script changes an early `PerRank` between the backward pass and the update
         self.outer_generators: Any = {}  # by name: those that the training function takes from outside
         self._unregistered: Optional[UnregisteredState] = None
         self.step_down: Any = None  # restarts the script as a whole, given the reason; under an adapter

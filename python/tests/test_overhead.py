@@ -380,12 +380,16 @@ def test_between_two_measurements_only_the_first_gradient_is_read():
     assert read == [33, 1, 1, 32, 1, 1]
 
 
+def one_of_two(folder, rank, checks):
+    agent = mock.MagicMock(folder=str(folder), welcome={}, checks=checks, **{"over.return_value": False})
+    form = {"rank": rank, "localRank": rank, "worldSize": 2, "generation": 1, "startStep": 0, "sourceRank": 0, "needState": []}
+    return muster.Run(form, agent, mock.MagicMock())
+
+
 def notes_by_step(folder, rank, reduces_itself, checks):
     """The backward passes, of three in each step, in which a rank has written a record."""
     model, optimizer = stack(2)
-    agent = mock.MagicMock(folder=str(folder), welcome={}, checks=checks, **{"over.return_value": False})
-    form = {"rank": rank, "localRank": rank, "worldSize": 2, "generation": 1, "startStep": 0, "sourceRank": 0, "needState": []}
-    run, found = muster.Run(form, agent, mock.MagicMock()), []
+    run, found = one_of_two(folder, rank, checks), []
     run.restore(model=model, optimizer=optimizer)
     parallel = torch.nn.parallel.DistributedDataParallel(model)
     for _ in run.steps(3):
@@ -407,6 +411,38 @@ def notes_by_step(folder, rank, reduces_itself, checks):
 def test_a_backward_pass_writes_a_record_only_if_it_may_be_the_steps_last(tmp_path, reduces_itself, later, checks):
     def work(rank):
         assert notes_by_step(tmp_path, rank, reduces_itself, checks) == [[0, 1, 2], later, later]
+
+    assert ranks(2, work) == [0, 0]
+
+
+def records_of_an_early_value(folder, rank, is_final, passes):
+    """By step: how often it was read, and the records before the update and at the commit. It changes late in step 2."""
+    model, optimizer = stack(2)
+    run, read, found = one_of_two(folder, rank, {}), mock.Mock(return_value=0), []
+    run.is_final_in_backward = is_final
+    run.restore(model=model, optimizer=optimizer, value=muster.PerRank(muster.PlainState(read, print), early=True))
+    parallel = torch.nn.parallel.DistributedDataParallel(model)
+    for step in range(4):
+        run.begin_step()
+        read.reset_mock()
+        for _ in range(passes if step == 0 else 1):
+            parallel(torch.rand(2, 2)).sum().backward()
+        read.return_value += step == 2
+        torch.rand(1)
+        optimizer.step()
+        run.commit_step()
+        found.append((read.call_count, *RecordFiles(str(folder)).read(rank)[-2:]))
+    return found
+
+
+@pytest.mark.parametrize(("is_final", "passes", "reads"), [(False, 1, [3, 3, 3, 3]), (True, 1, [3, 2, 2, 3]), (True, 2, [4, 3, 3, 3])])
+def test_an_early_value_is_read_once_before_the_update_until_it_changes_late(tmp_path, is_final, passes, reads):
+    def work(rank):
+        counts, noted, committed = zip(*records_of_an_early_value(tmp_path, rank, is_final, passes))
+        assert list(counts) == reads
+        assert [each.values[RANDOM] for each in noted] == [each.values[RANDOM] for each in committed]
+        assert [pickle.loads(each.values["value"]) for each in committed] == [0, 0, 1, 1]
+        assert [each.settled.get("value", True) for each in committed] == [True, True, False, True]  # a recovery then rolls back
 
     assert ranks(2, work) == [0, 0]
 

@@ -63,6 +63,7 @@ class RankState:
         self.common: set[str] = set()  # the names in `run.restore` that all ranks have
         outer = {name: value for name, value in run.outer_generators.items() if not any(value is each.given for each in own.values())}
         self._own = {**own, RANDOM: Own(rng.Defaults(run.device, outer), Kind.DEFAULTS), later.NAME: Own(self.later, Kind.LATER)}
+        self._noted = [name for name, each in self._own.items() if not isinstance(each.value, zero.ZeroShard)]
         self._files = RecordFiles(agent.folder)
         self._large: set[str] = set()  # objects of unknown classes that have outgrown being recorded
         self._built = self._values([name for name, each in own.items() if not _is_costly(each)])
@@ -265,7 +266,7 @@ class RankState:
 
     def release(self) -> None:
         """After the training function was left: keeps the records, and lets go of the objects."""
-        self._own = {}
+        self._own, self._noted = {}, []
 
     # ---- steps
 
@@ -273,12 +274,13 @@ class RankState:
         """Before this rank lets others complete the step: they may commit it although this rank dies.
 
         on_host: the GPU tensors that have been read"""
-        names = [name for name, own in self._own.items() if not isinstance(own.value, zero.ZeroShard)]
+        final = {} if backward else self._final_since_backward()
+        names = [name for name in self._noted if name not in final]
         run, position = self._run, len(self._open)
         settled = self._settled[position] if position < len(self._settled) else {}
         if backward:  # steps may differ in their number of backward passes, so the position says nothing
             settled = {**{name: kept for name, kept in settled.items() if not self._own[name].early}, **self._early}
-        record = Record(run.rank, run.world_size, run.step + 1, run.generation, False, self._values(names, on_host), settled)
+        record = Record(run.rank, run.world_size, run.step + 1, run.generation, False, {**final, **self._values(names, on_host)}, settled)
         if self._open[-1:] != [record]:
             if not backward:  # its values may have come through a collective
                 completion.require_alive()
@@ -286,6 +288,13 @@ class RankState:
         self._open.append(record)
         if backward:
             self._last_backward = record
+
+    def _final_since_backward(self) -> dict[str, bytes]:
+        """The values that need no second reading before the update. The commit still compares them."""
+        has_one_pass = (len(self._open), len(self._settled)) == (1, 2)  # of several, the last may miss the hooked parameter
+        if not (self._last_backward and self._run.is_final_in_backward and has_one_pass):
+            return {}
+        return {name: value for name, value in self._last_backward.values.items() if self._early.get(name)}
 
     def withdraw_note(self) -> None:
         """The next one takes the place of the last, on which no rank has updated."""
@@ -387,7 +396,7 @@ class RankState:
                 self._run.say(taken_as_shared(name))
             else:
                 states[name] = state
-        return {**values, **records.dumps_each(states, on_host or {})}
+        return {**values, **records.dumps_each(states, on_host or {})} if states else values
 
     # ---- snapshots
 

@@ -1,4 +1,4 @@
-"""Finds the script's code between a step's last backward pass and its commit. It reads byte code, and runs only in a recovery."""
+"""Finds the script's code between a step's last backward pass and its commit. It reads byte code, and so never runs in a step."""
 
 from __future__ import annotations
 

@@ -160,6 +160,7 @@ class Fit:
             self._own.load(copy.deepcopy(self._initial_own))
         self._own.look()
         run.late_code = self._hooks.late_code
+        run.is_final_in_backward = not run.late_code()
         self._own.script.attach(run, trainer.optimizers)
         self._own.script.watch(self._own.roots)
         if not run.step:

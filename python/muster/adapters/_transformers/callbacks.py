@@ -37,11 +37,11 @@ class Callbacks:
             found[kind if counts[kind] == 1 else f"{kind}_{counts[kind]}"] = callback
         return found
 
-    def late_code(self) -> list[LateCode]:
+    def late_code(self, until_update: bool = False) -> list[LateCode]:
         """Once `on_step_end` has run a collective it is part of the tail, which a recovery repeats."""
         hooks = ["on_pre_optimizer_step", "on_optimizer_step", *(() if STEP_END in self.collective else ("on_step_end",))]
         overrides = late_code.of_hooks([self._trainer], ["training_step"], "transformers", "trl")
-        return overrides + late_code.of_hooks(self._trainer.callback_handler.callbacks, hooks, "transformers")
+        return overrides + late_code.of_hooks(self._trainer.callback_handler.callbacks, hooks[: 1 if until_update else None], "transformers")
 
     def forget(self) -> None:
         """The next group begins training for the callbacks again."""

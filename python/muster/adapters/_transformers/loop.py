@@ -161,6 +161,7 @@ class TrainingLoop:
         self._progress.watch()
         self._restored = objects.with_tensors(trainer, kept.callbacks.named(), kept.base)
         run.late_code = kept.callbacks.late_code
+        run.is_final_in_backward = not kept.callbacks.late_code(until_update=True)
         kept.script.attach(run, [self._restored["optimizer"]])
         run.restore(
             **self._restored,
