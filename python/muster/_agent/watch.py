@@ -7,6 +7,7 @@ import functools
 import os
 import sys
 import time
+import weakref
 from types import CodeType, FrameType
 from typing import Optional, Set
 
@@ -15,6 +16,7 @@ from .pending import collective_pending
 from .sampling import LOOK_SECONDS, Sampling
 
 LOOKS_PER_HANG = 60
+STAT_BYTES = 400
 
 HOST_BARRIER = "/muster/_groups/host_barrier.py"
 # Where Python code ends that waits for peers: DDP reduces within the backward pass.
@@ -71,6 +73,7 @@ class PhaseWatch:
         self._page = page
         self._thread_id = thread_id
         self._state = f"/proc/self/task/{native_id}/stat"
+        self._stat: Optional[int] = None
         self._looked_ns = time.monotonic_ns()
         self._place = None
         self._moved_ns = self._looked_ns
@@ -112,18 +115,23 @@ class PhaseWatch:
 
     def _works(self):
         """One call can take minutes to save a model: it computes, or waits for a disk."""
-        with open(self._state) as file:
-            fields = file.read().rsplit(")", 1)[1].split()
+        fields = self._status().split()
         before, self._ticks = self._ticks, fields[11:13]
-        return fields[0] == "D" or before != self._ticks
+        return fields[0] == b"D" or before != self._ticks
 
     def _refined(self, activity):
         return Activity.WAIT if activity == Activity.BACKWARD and self._sleeps() else activity
 
     def _sleeps(self):
         """Within the backward pass that is waiting for the gradients of others."""
-        with open(self._state, "rb", buffering=0) as file:
-            return file.read(64).rpartition(b") ")[2].startswith(b"S")
+        return self._status().startswith(b"S")
+
+    def _status(self) -> bytes:
+        """The fields after the thread's name. The file stays open, since each system call hands the interpreter over."""
+        if self._stat is None:
+            self._stat = os.open(self._state, os.O_RDONLY)
+            weakref.finalize(self, os.close, self._stat).atexit = False
+        return os.pread(self._stat, STAT_BYTES, 0).rpartition(b") ")[2]
 
 
 def _calls_wait(frame: Optional[FrameType]) -> bool:

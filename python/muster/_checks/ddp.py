@@ -63,6 +63,8 @@ def accumulates(wrapper: Any) -> bool:
 
 def all_accumulate() -> bool:
     """Whether no wrapper will reduce the gradients of this backward pass."""
+    if len(_built) == 1 and getattr(_built[0](), "require_forward_param_sync", True):  # the usual answer, without a search
+        return False
     found = wrappers()
     return bool(found) and all(map(accumulates, found))
 

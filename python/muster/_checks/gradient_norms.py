@@ -248,6 +248,8 @@ def _queue(callback: Any) -> None:
 
 def _norms(gradients: list[torch.Tensor]) -> list[torch.Tensor]:
     """A GPU's replay is compared within a tolerance, which is finer than a result in half precision."""
+    if len(gradients) == 1 and not gradients[0].is_cuda:  # the kernel that `foreach` would reach, in half the time
+        return [torch.linalg.vector_norm(gradients[0])]
     norms = torch.foreach.norm if IS_FOREACH_PUBLIC else torch._foreach_norm
     if gradients and gradients[0].is_cuda and all(each.dtype in HALVES for each in gradients):
         try:
@@ -258,6 +260,8 @@ def _norms(gradients: list[torch.Tensor]) -> list[torch.Tensor]:
 
 
 def _stacked(norms: list[torch.Tensor]) -> torch.Tensor:
+    if len(norms) == 1:
+        return norms[0].unsqueeze(0)
     if len(set(map(attrgetter("device"), norms))) > 1:
         norms = [norm.to(norms[0].device) for norm in norms]
     return torch.stack(norms)

@@ -6,8 +6,8 @@ from __future__ import annotations
 
 import contextlib
 import itertools
+import sys
 from collections.abc import Iterator
-from importlib import import_module
 from typing import Any
 
 import torch
@@ -85,7 +85,7 @@ def is_elementwise(optimizer: torch.optim.Optimizer) -> bool:
 
 
 def step_hooks(optimizer: torch.optim.Optimizer) -> list[Any]:
-    every = import_module("torch.optim.optimizer")  # torch.optim has no such name
+    every = sys.modules["torch.optim.optimizer"]  # torch.optim has no such name
     hooks = ((optimizer, "_optimizer_step_%s_hooks"), (every, "_global_optimizer_%s_hooks"))
     return [hook for owner, name in hooks for when in ("pre", "post") for hook in getattr(owner, name % when, {}).values()]
 

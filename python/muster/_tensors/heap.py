@@ -33,7 +33,7 @@ AVAILABLE_SHARE_MAX = 1 / 3  # that a spare takes; it displaces cached files
 # As in malloc.h, with glibc's default number of mappings and the highest threshold that it would choose.
 M_TRIM_THRESHOLD, M_MMAP_THRESHOLD, M_MMAP_MAX = -1, -3, -4
 MAPPINGS, MAPPED_BYTES_MIN = 65536, 32 << 20
-MADV_FREE = 8
+MADV_FREE, MADV_POPULATE_WRITE = 8, 23
 
 
 class Heap:
@@ -76,8 +76,10 @@ class Heap:
             for piece in range(room + -room % HUGE_PAGE_BYTES, room + size, PIECE_BYTES) if room else ():
                 if is_wanted(0):
                     return
-                ctypes.memset(piece, 0, PIECE_BYTES)
-                self._libc.madvise(ctypes.c_void_p(piece), ctypes.c_size_t(PIECE_BYTES), MADV_FREE)
+                pages = ctypes.c_void_p(piece), ctypes.c_size_t(PIECE_BYTES)
+                if self._libc.madvise(*pages, MADV_POPULATE_WRITE):  # before Linux 5.14
+                    ctypes.memset(piece, 0, PIECE_BYTES)
+                self._libc.madvise(*pages, MADV_FREE)
 
     def recovers(self) -> None:
         """Before the former gradients are freed, or a model is built."""

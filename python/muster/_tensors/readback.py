@@ -93,6 +93,8 @@ def begin(tensor: torch.Tensor) -> torch.Tensor:
 
 def read(tensor: torch.Tensor) -> torch.Tensor:
     """As `tensor.cpu()`. After `begin`, it waits only for that copy, unless the tensor has changed since."""
+    if tensor.is_cpu:
+        return tensor
     copy = _copy_of(tensor)
     return tensor.cpu() if copy is None else copy.reading.get()
 

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
+import ctypes
 import math
 from typing import Any, Callable
 
-import numpy
 import torch
 
 from ..._tensors import readback
@@ -65,9 +65,9 @@ class RankSums:
 
     def _added(self, loss: float) -> float:
         trainer = self._trainer
-        if trainer.args.logging_nan_inf_filter and not math.isfinite(loss):
-            loss = float(numpy.float32(self._loss / (1 + trainer.state.global_step - trainer._globalstep_last_logged)))
-        return float(numpy.float32(self._loss + loss))
+        if not math.isfinite(loss) and trainer.args.logging_nan_inf_filter:
+            loss = ctypes.c_float(self._loss / (1 + trainer.state.global_step - trainer._globalstep_last_logged)).value
+        return ctypes.c_float(self._loss + loss).value
 
     def state_dict(self) -> dict[str, Any]:
         return {"loss": self.loss(), "operations": float(self.operations)}
