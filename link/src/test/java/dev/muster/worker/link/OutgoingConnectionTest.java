@@ -60,7 +60,7 @@ class OutgoingConnectionTest implements Link.Owner {
     var connection = open(NEVER);
     assertThat(connection.offer(frame)).isTrue();
     try (var peer = server.accept()) {
-      var most = peer.getInputStream().readNBytes(frame.length);
+      final var most = peer.getInputStream().readNBytes(frame.length);
       connection.offer(new byte[] {42});
       connection.complete();
       var rest = peer.getInputStream().readAllBytes();
