@@ -13,7 +13,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 
 /** What a step on emulated GPUs costs while nothing fails, in waits that let the GPU idle. */
 @Timeout(Await.TEST_SECONDS)
-@Tag("gpus")
+@Tag("waits")
 class GpuWaitsTest {
   /** In a step with a snapshot or checksums; the model has 80 parameters. */
   private static final int ADDED_WAITS_MAX = 20;
@@ -21,6 +21,10 @@ class GpuWaitsTest {
   @RegisterExtension final MusterRuns muster = new MusterRuns();
 
   private FrameworkRuns counting(String... arguments) {
+    return onOneHost(muster, arguments);
+  }
+
+  static FrameworkRuns onOneHost(MusterRuns muster, String... arguments) {
     var script = arguments[0].equals("loop") ? "gpu_waits_loop.py" : "gpu_waits.py";
     return new FrameworkRuns(muster, script, arguments)
         .onEmulatedGpus()
@@ -38,14 +42,8 @@ class GpuWaitsTest {
         .orElseThrow();
   }
 
-  private FrameworkRuns onTwoHosts(String... arguments) {
-    return counting(arguments).hosts(2).environment("NCCL_MULTI_RANK_GPU_ENABLE", "1");
-  }
-
-  @Test
-  void givenLargeReplicas_whenSaving_thenEachGpuCopiesItsStripe() {
-    var runs = HostMemoryTest.large(muster).onEmulatedGpus().withoutSpares();
-    HostMemoryTest.assertResumesFromStripes(runs.flags(HostMemoryTest.EVERY_FOURTH));
+  static FrameworkRuns onTwoHosts(MusterRuns muster, String... arguments) {
+    return onOneHost(muster, arguments).hosts(2).environment("NCCL_MULTI_RANK_GPU_ENABLE", "1");
   }
 
   private static void assertAddedWaits(FrameworkRuns runs, int added) {
@@ -92,33 +90,18 @@ class GpuWaitsTest {
   }
 
   @Test
-  void givenListOfLossTensors_whenOneRankIsKilled_thenItsSuccessorHasTheList() {
-    var runs = counting("trainer", "losses", "uncounted");
-    runs.assertSameAsTorchrun(runs.elastic("1@step=28"));
-    assertThat(runs.processesOf(0)).hasSize(1);
-  }
-
-  @ParameterizedTest
-  @ValueSource(strings = {"trainer", "lightning", "accelerate"})
-  void givenBatchNorms_whenTheFirstRankIsKilled_thenItsSuccessorHasItsStatistics(String framework) {
-    var runs = counting(framework, "norms", "uncounted");
-    var run = runs.elastic("0@step=19");
-    assertThat(runs.assertSameAsTorchrun(run).recoveries().getFirst().stepsRedone()).isLessThan(2);
-  }
-
-  @Test
   void givenTrainerOnTwoHosts_whenAStepIsMade_thenMusterAddsNoWait() {
-    assertAddedWaits(onTwoHosts("trainer"), 0);
+    assertAddedWaits(onTwoHosts(muster, "trainer"), 0);
   }
 
   @Test
   void givenUnfusedAdamOnTwoHosts_whenAStepIsMade_thenMusterAddsNoWait() {
-    assertAddedWaits(onTwoHosts("loop", "unfused"), 0);
+    assertAddedWaits(onTwoHosts(muster, "loop", "unfused"), 0);
   }
 
   @Test
   void givenAnUpdateThatCannotBeQueuedOnTwoHosts_whenAStepIsMade_thenAllChecksShareOneWait() {
-    assertAddedWaits(onTwoHosts("loop", "single"), 1);
+    assertAddedWaits(onTwoHosts(muster, "loop", "single"), 1);
   }
 
   /** Under torchrun, Lightning waits twice for a broadcast that says whether SIGTERM has come. */
@@ -151,52 +134,6 @@ class GpuWaitsTest {
     assertAddedWaits(counting("accelerate", "metrics"), 2);
   }
 
-  /** The script first writes through {@code .data} after the backward pass of the kill's step. */
-  @ParameterizedTest
-  @ValueSource(ints = {1, 2})
-  void givenSumThatChangesAfterItWasRead_whenOneRankDiesInTheUpdate_thenItIsExact(int hosts) {
-    var arguments = "accelerate sum unseen uncounted".split(" ");
-    var runs = hosts == 1 ? counting(arguments) : onTwoHosts(arguments);
-    var run = runs.elastic("0@updated=19");
-    assertThat(runs.assertSameAsTorchrun(run).recoveries().getFirst().stepsRedone()).isLessThan(2);
-    assertThat(runs.processesOf(1)).hasSize(1);
-  }
-
-  /** Without snapshots, the recovery relies on the record from before the update. */
-  @Test
-  void givenMetricsThatWereReadAhead_whenOneRankDiesInTheUpdate_thenTheyAreExact() {
-    var runs =
-        counting("accelerate", "metrics", "unseen", "uncounted")
-            .flags("-Dmuster.checkpoint.memory-every=0");
-    var run = runs.elastic("0@updated=19");
-    assertThat(runs.assertSameAsTorchrun(run).recoveries().getFirst().stepsRedone()).isLessThan(2);
-  }
-
-  @ParameterizedTest
-  @CsvSource({"metrics, 1", "noise, 1", "metrics noise, 2"})
-  void givenMetricsOrAGenerator_whenOneRankDiesInTheUpdate_thenNoSnapshotIsNeeded(
-      String state, int hosts) {
-    var arguments = ("accelerate unseen uncounted " + state).split(" ");
-    var runs = hosts == 1 ? counting(arguments) : onTwoHosts(arguments);
-    var run = runs.flags("-Dmuster.checkpoint.memory-every=8").elastic("0@updated=19");
-    assertThat(runs.assertSameAsTorchrun(run).recoveries().getFirst().stepsRedone()).isLessThan(2);
-  }
-
-  @ParameterizedTest
-  @ValueSource(
-      strings = {
-        "lightning metrics late fp16",
-        "lightning metrics manual",
-        "accelerate sum metrics",
-        "trainer meters fp16"
-      })
-  void givenValuesThatAreReadEarlyOrLate_whenOneRankIsKilled_thenTheyAreExact(String arguments) {
-    var runs = counting((arguments + " uncounted").split(" "));
-    var run = runs.elastic("0@step=19");
-    assertThat(runs.assertSameAsTorchrun(run).recoveries().getFirst().stepsRedone()).isLessThan(2);
-    assertThat(runs.processesOf(1)).hasSize(1);
-  }
-
   @Test
   void givenLightningWithBatchNorms_whenAStepIsMade_thenItWaitsNoMore() {
     assertAddedWaits(counting("lightning", "norms"), 0);
@@ -206,22 +143,5 @@ class GpuWaitsTest {
   @Test
   void givenAccelerateWithBatchNorms_whenAStepIsMade_thenNoRecordBeforeTheUpdateWaits() {
     assertAddedWaits(counting("accelerate", "norms"), 2);
-  }
-
-  @Test
-  void givenTrainer_whenOneRankIsKilled_thenTheOtherStaysAndTheResultIsTorchruns() {
-    var runs = counting("trainer", "uncounted");
-    var run = runs.elastic("1@step=19");
-    assertThat(runs.assertSameAsTorchrun(run).recoveries().getFirst().stepsRedone()).isLessThan(2);
-    assertThat(runs.processesOf(0)).hasSize(1);
-    assertThat(runs.processesOf(1)).hasSize(2);
-  }
-
-  @Test
-  void givenSnapshotsThatTheGpuCopies_whenAllRanksAreLost_thenTheResultIsTorchruns() {
-    var runs = counting("trainer").flags("-Dmuster.checkpoint.memory-every=4");
-    var run = runs.elastic("*@step=19");
-    assertThat(runs.assertSameAsTorchrun(run).recoveries().getFirst().stepsRedone()).isLessThan(15);
-    assertThat(run.output()).doesNotContain("steps wait for them");
   }
 }
