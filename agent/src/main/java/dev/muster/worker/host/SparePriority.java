@@ -11,8 +11,9 @@ import java.util.function.Consumer;
 import java.util.function.LongFunction;
 
 /**
- * Lets the spares of a script load at a low priority while this node's ranks train. A spare has the
- * usual priority again once it has loaded, and as soon as the group ends. Any thread.
+ * Gives a low priority to a script's spares that start while this node's ranks train. It lasts
+ * until the group ends, because a spare that is ready still warms up and preallocates memory. Any
+ * thread.
  */
 final class SparePriority {
   private final LongFunction<Runnable> lower;
@@ -68,12 +69,9 @@ final class SparePriority {
     }
   }
 
-  synchronized void received(WorkerId worker, FromWorker message) {
-    switch (message) {
-      case FromWorker.Stepped step when step.generation() == generation -> trains(ofScript);
-      case FromWorker.Ready ready when !"".equals(ready.unit()) && lowered.containsKey(worker) ->
-          lowered.remove(worker).run();
-      default -> {}
+  synchronized void received(FromWorker message) {
+    if (message instanceof FromWorker.Stepped step && step.generation() == generation) {
+      trains(ofScript);
     }
   }
 

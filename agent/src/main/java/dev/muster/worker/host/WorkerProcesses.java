@@ -672,7 +672,7 @@ final class WorkerProcesses implements AutoCloseable {
       if (message instanceof FromWorker.Ready) {
         watchForDeath(worker);
       }
-      priority.received(worker, message);
+      priority.received(message);
       sink.accept(new AgentEvent.Said(worker, message));
     }
 

@@ -31,22 +31,24 @@ class SparePriorityTest {
     priority.runsScript();
     priority.started(RANK, 10);
     priority.sent(RANK, new ToWorker.Form(1, 0, 1, 0, 0, -1, List.of()));
-    priority.received(RANK, new FromWorker.Stepped(1, 1));
+    priority.received(new FromWorker.Stepped(1, 1));
     priority.started(SPARE, 11);
   }
 
   @Test
-  void givenTraining_whenSpareLoads_thenOnlyItYields_untilItHasLoaded() {
-    priority.received(SPARE, replicaReady(""));
+  void givenTraining_whenSpareHasLoaded_thenOnlyItYields_untilTheGroupEnds() {
+    priority.received(replicaReady(""));
     assertThat(low).containsExactly(11L);
-    priority.received(SPARE, replicaReady("samples"));
+    priority.received(replicaReady("samples"));
+    assertThat(low).containsExactly(11L);
+    priority.sent(RANK, new ToWorker.Revoke(1, "test"));
     assertThat(low).isEmpty();
   }
 
   @Test
   void givenRevocation_whenAnOldStepIsReported_thenNoProcessYields() {
     priority.sent(RANK, new ToWorker.Revoke(1, "test"));
-    priority.received(RANK, new FromWorker.Stepped(1, 1));
+    priority.received(new FromWorker.Stepped(1, 1));
     priority.started(WorkerId.parse("n0/2"), 12);
     assertThat(low).isEmpty();
     assertThat(training).containsExactly(false, true, false);
