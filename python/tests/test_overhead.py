@@ -3,6 +3,7 @@
 import collections
 import contextlib
 import copy
+import gc
 import pickle
 import random
 import sys
@@ -15,7 +16,7 @@ from muster._checks import gradient_norms
 from muster._overhead import dict_versions
 from muster._overhead.budget import BOOKKEEPING, CHECKS, TRAINING, Budget, budget, charged
 from muster._overhead.identities import are_same
-from muster._state import rollback
+from muster._state import records, rng, rollback
 from muster._state.layers import LayerCache
 from muster._state.plain import frozen
 from muster._state.rankstate import RANDOM
@@ -147,6 +148,19 @@ def test_a_step_runs_no_more_python_for_a_hundred_times_the_tensors(tmp_path, an
         few, many = (lines_in_a_step(tmp_path, model, lambda model, step: model.train(step != evaluated)) for model in models)
     assert sum(few.values()) > 100
     assert sum((many - few).values()) < 30, (many - few).most_common(5)
+
+
+@pytest.mark.parametrize(
+    "read",
+    [lambda: records.dumps(torch.ones(3)), lambda: arrays.fingerprint(torch.ones(5)), lambda: rng.memory_of(iter(range(7)))],
+    ids=["record", "fingerprint", "iterator"],
+)
+def test_reading_a_value_leaves_nothing_to_the_garbage_collector(read):
+    read()
+    while gc.collect():
+        pass
+    read()
+    assert gc.collect() == 0
 
 
 def test_a_list_of_losses_costs_few_lines_late_in_a_run(tmp_path, rare_checks):

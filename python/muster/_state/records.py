@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import ctypes
 import functools
 import math
 import pickle
@@ -13,7 +12,7 @@ from typing import Any, NamedTuple
 import torch
 
 from .._tensors import readback
-from .._tensors.memory import size_of
+from .._tensors.memory import size_of, view_of
 from .._tensors.parts import Part
 from .._tensors.tensors import as_bytes
 
@@ -78,8 +77,7 @@ class _Pickler(pickle.Pickler):
         raw = value if value.is_cpu else readback.read(value)
         if not raw.is_contiguous() or raw.is_conj() or raw.is_neg() or raw.is_quantized:
             raw = as_bytes(raw)
-        content = bytes((ctypes.c_char * size_of(raw)).from_address(raw.data_ptr())) if raw.numel() else b""
-        return _tensor, (content, *described(value))
+        return _tensor, (bytes(view_of(raw)), *described(value))
 
 
 def described(tensor: torch.Tensor) -> tuple[str, tuple[int, ...], bool]:
@@ -163,4 +161,4 @@ def read_by(rank: int, world_size: int) -> range:
 def take_from(found: dict[str, Any]) -> list[Record]:
     """Removes the records from the tensors of a snapshot."""
     tensors = [found.pop(name) for name in list(found) if name.startswith(TENSOR)]
-    return [decode(bytes((ctypes.c_char * each.numel()).from_address(each.data_ptr()))) for each in tensors]
+    return [decode(bytes(view_of(each))) for each in tensors]

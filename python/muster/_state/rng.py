@@ -12,6 +12,7 @@ from typing import Any
 
 import torch
 
+from .._tensors.memory import view_at
 from . import records
 from .records import Call
 
@@ -75,12 +76,12 @@ def slow_defaults() -> dict[str, bytes]:
     """The pickled states of the default generators of Python and NumPy. Reading one takes long and most steps draw from
     neither, so it is read only if the generator's memory has changed."""
     python: Any = random.getstate.__self__  # type: ignore[attr-defined]
-    states = {"python": _pickled("python", (_lasting_memory(python).raw, python.gauss_next), random.getstate)}
+    states = {"python": _pickled("python", (_lasting_memory(python).tobytes(), python.gauss_next), random.getstate)}
     numpy = sys.modules.get("numpy.random")
     if numpy:
         legacy = numpy.get_state.__self__
         bits = getattr(legacy, "_bit_generator", None)
-        memory = (_lasting_memory(legacy).raw, _lasting_memory(bits).raw) if type(bits) is numpy.MT19937 else object()
+        memory = (_lasting_memory(legacy).tobytes(), _lasting_memory(bits).tobytes()) if type(bits) is numpy.MT19937 else object()
         states["numpy"] = _pickled("numpy", memory, lambda: legacy.get_state(legacy=False))
     return states
 
@@ -96,8 +97,8 @@ def memory_of(value: Any) -> bytes:
     return bytes(_memory(value))
 
 
-def _memory(value: Any) -> Any:
-    return (ctypes.c_char * (type(value).__basicsize__ - object.__basicsize__)).from_address(id(value) + object.__basicsize__)
+def _memory(value: Any) -> memoryview:
+    return view_at(id(value) + object.__basicsize__, type(value).__basicsize__ - object.__basicsize__)
 
 
 _lasting_memory = functools.lru_cache(maxsize=8)(_memory)  # the cache keeps the object alive

@@ -4,7 +4,6 @@ models, optimizers, schedulers and scalers."""
 from __future__ import annotations
 
 import copy
-import ctypes
 import hashlib
 from collections.abc import Callable, Collection, Iterator
 from typing import Any
@@ -17,7 +16,7 @@ from .._groups.spread import gather
 from .._overhead.budget import BOOKKEEPING, charged
 from .._private_names.torch import RECOVERY
 from .._tensors.garbage_collection import without_collector
-from .._tensors.memory import size_of
+from .._tensors.memory import size_of, view_of
 from .._tensors.parts import Part, like, local
 from .._tensors.skeleton import REST, join, leaves, pack, split, unpack
 from .._tensors.tensors import as_bytes
@@ -439,7 +438,7 @@ class State:
             for parameter in module.parameters():
                 own = local(parameter)
                 raw = as_bytes((own.tensor if isinstance(own, Part) else own).cpu())
-                hashed.update((ctypes.c_char * raw.numel()).from_address(raw.data_ptr()))
+                hashed.update(view_of(raw))
         if self._rank is not None:
             hashed = hashlib.blake2b("".join(gather(hashed.hexdigest())).encode(), digest_size=16)
         return hashed.hexdigest()

@@ -1,16 +1,19 @@
-"""The memory behind tensors: taking over that of another tensor, and getting fresh memory cheaply."""
+"""The memory behind tensors: reading it, taking over that of another tensor, and getting fresh memory cheaply."""
 
 from __future__ import annotations
 
 import contextlib
 import ctypes
 import mmap
+import sys
 from typing import Any
 
 import torch
 from torch.multiprocessing.reductions import StorageWeakRef
 
 HUGE_PAGE_BYTES = 2 << 20
+
+_Unbounded = ctypes.c_ubyte * sys.maxsize  # an array of a given size is a new class, which takes 0.1 ms to build
 
 
 def has_size(tensor: torch.Tensor | None) -> bool:
@@ -21,6 +24,16 @@ def has_size(tensor: torch.Tensor | None) -> bool:
 def size_of(tensor: torch.Tensor) -> int:
     """In bytes."""
     return int(tensor.numel() * tensor.element_size()) if type(tensor) is torch.Tensor or has_size(tensor) else 0
+
+
+def view_at(address: int, size: int) -> memoryview:
+    """Unlike `ctypes.string_at`, it also works from 2 GiB on."""
+    return memoryview(_Unbounded.from_address(address))[:size].cast("B") if size else memoryview(b"")
+
+
+def view_of(tensor: torch.Tensor) -> memoryview:
+    """The bytes of a contiguous tensor on the CPU; valid while the tensor lives."""
+    return view_at(tensor.data_ptr(), size_of(tensor))
 
 
 def is_same(one: torch.Tensor, other: torch.Tensor) -> bool:

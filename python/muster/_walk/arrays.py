@@ -14,7 +14,7 @@ from typing import Any
 import torch
 
 from .._state.rollback import checksum
-from .._tensors.memory import size_of
+from .._tensors.memory import size_of, view_of
 from .._tensors.tensors import as_bytes
 from .nodes import UNCOPYABLE, Node
 
@@ -60,13 +60,9 @@ def fingerprint(array: Any) -> int:
     if not count:
         return 0
     if _is_quick(array):
-        return zlib.crc32(_memory(array).cast(FORMATS[array.element_size()])[::stride].tobytes())
+        return zlib.crc32(view_of(array).cast(FORMATS[array.element_size()])[::stride].tobytes())
     samples = as_bytes(array.detach().reshape(-1)[::stride].clone(memory_format=torch.contiguous_format)).cpu()
-    return zlib.crc32(_memory(samples))
-
-
-def _memory(tensor: torch.Tensor) -> memoryview:
-    return memoryview((ctypes.c_char * size_of(tensor)).from_address(tensor.data_ptr())).cast("B")
+    return zlib.crc32(view_of(samples))
 
 
 def _small_content(array: Any) -> bytes | None:
