@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import contextlib
-import ctypes
 import struct
 
 import torch
 import torch.distributed as dist
 
+from .._tensors.memory import view_of
 from .._tensors.readback import Reading
 from .signing import AuthenticationError, sign, verify
 from .transfer import received, there
@@ -95,7 +95,7 @@ class Mirror:
 
 def _bytes(arriving: Reading | torch.Tensor) -> bytes:
     tensor = arriving.get() if isinstance(arriving, Reading) else arriving
-    return ctypes.string_at(tensor.data_ptr(), len(tensor))
+    return bytes(view_of(tensor))
 
 
 def _length(message: bytes) -> int:

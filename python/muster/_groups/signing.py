@@ -27,7 +27,9 @@ def key() -> bytes:
 
 def mac(purpose: bytes, message: bytes) -> bytes:
     """HMAC-SHA256; one made for one purpose is not valid for another."""
-    return hmac.digest(key(), purpose + b"\0" + message, "sha256")
+    hashed = hmac.new(key(), purpose + b"\0", "sha256")  # `hmac.digest` refuses 2 GiB and more
+    hashed.update(message)
+    return hashed.digest()
 
 
 def sign(pickled: bytes) -> bytes:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import ctypes
 import hashlib
 import itertools
 import pickle
@@ -11,6 +10,7 @@ from typing import Any
 import torch
 import torch.distributed as dist
 
+from .._tensors.memory import view_of
 from .._tensors.skeleton import leaves
 from .reductions import ABSENT, highest
 from .signing import MAC_BYTES, sign, verify
@@ -55,7 +55,7 @@ def _tensor(content: bytes) -> torch.Tensor:
 
 def _content(raw: torch.Tensor) -> bytes:
     raw = raw.cpu().contiguous()
-    return ctypes.string_at(raw.data_ptr(), raw.numel())
+    return bytes(view_of(raw))
 
 
 def spread_object(told: Any, source: int) -> Any:

@@ -1,11 +1,11 @@
 """Nested state, such as `state_dict` returns, taken apart into tensors by name and the rest."""
 
 import copy
-import ctypes
 import pickle
 
 import torch
 
+from .memory import view_of
 from .parts import Part, is_tensor, local
 from .tensors import as_bytes, plain
 
@@ -88,4 +88,4 @@ def pack(rest):
 
 def unpack(tensor):
     raw = as_bytes(tensor)
-    return pickle.loads(ctypes.string_at(raw.data_ptr(), raw.numel()))
+    return pickle.loads(view_of(raw))
