@@ -11,6 +11,7 @@ import dev.muster.protocol.job.JobSpec;
 import dev.muster.protocol.local.ToWorker;
 import dev.muster.protocol.message.ToAgent;
 import dev.muster.protocol.message.ToMaster;
+import dev.muster.protocol.run.RunFiles;
 import dev.muster.protocol.run.RunFolder;
 import dev.muster.worker.agent.AgentAction;
 import dev.muster.worker.agent.AgentEvent;
@@ -53,7 +54,10 @@ final class Checkpoints implements AutoCloseable {
   private static final long PROGRESS_NS = 100_000_000L;
 
   /** File beside the snapshots that says whose they are. */
-  private static final String OWNER = "owner";
+  static final String OWNER = "owner";
+
+  /** Followed by the node: its folder in shared memory. */
+  static final String PREFIX = "snapshots-";
 
   /** Folder beside the snapshots in which ranks put files for their framework. */
   private static final String SCRATCH = "files";
@@ -81,7 +85,7 @@ final class Checkpoints implements AutoCloseable {
    * @param memory folder of the run in shared memory
    */
   Checkpoints(NodeId node, Path memory, RunFolder folder) {
-    this.shared = memory.resolve("snapshots-" + node);
+    this.shared = memory.resolve(PREFIX + node);
     this.disk = folder.root().resolve("snapshots").resolve(node.name());
     this.defaultStorage = folder.checkpoints();
     this.run = folder.run().name();
@@ -113,12 +117,13 @@ final class Checkpoints implements AutoCloseable {
    * @param run in which it differs from all other runs, whatever their names
    */
   void belongTo(String run) throws IOException {
+    StaleRankFiles.remove(shared.getParent(), run);
     for (Path folder : List.of(shared, disk)) {
       Path owner = folder.resolve(OWNER);
       if (Files.exists(owner) && !Files.readString(owner).equals(run)) {
         LOG.info("snapshots of another run are removed: {}", places.sweep());
       }
-      Files.writeString(owner, run);
+      RunFiles.writeText(owner, run); // atomically: other agents of this host read it
     }
     ownerMark = run;
   }
@@ -379,11 +384,11 @@ final class Checkpoints implements AutoCloseable {
     return worker.node() + "-" + worker.number();
   }
 
-  private static void deleteTree(Path folder) {
+  static void deleteTree(Path folder) {
     try (var tree = Files.walk(folder)) {
       tree.sorted(Comparator.reverseOrder()).forEach(path -> path.toFile().delete());
     } catch (IOException | UncheckedIOException e) {
-      LOG.debug("no scratch files are removed: {}", e.toString());
+      LOG.debug("no files are removed: {}", e.toString());
     }
   }
 

@@ -20,6 +20,7 @@ import java.util.UUID;
 final class ScriptAccess implements AutoCloseable {
   private final RankNetwork network;
   private final Path keyFile;
+  private boolean isWritten; // until then, the file may have the key of a killed run
   private StoreGate gate; // null until the first elastic rank starts
 
   /**
@@ -38,8 +39,9 @@ final class ScriptAccess implements AutoCloseable {
     if (network == null || worker.managed() && !worker.ownGroups()) {
       return Map.of();
     }
-    if (!Files.exists(keyFile)) {
+    if (!isWritten || !Files.exists(keyFile)) {
       RunFiles.writeText(keyFile, network.key());
+      isWritten = true;
     }
     if (!worker.managed()) {
       return Map.of("MUSTER_KEY_FILE", keyFile.toString());

@@ -32,9 +32,13 @@ class SnapshotOwnerTest {
   }
 
   private Checkpoints agentOf(String run) throws IOException {
+    return agentOf(run, "n0");
+  }
+
+  private Checkpoints agentOf(String run, String node) throws IOException {
     var checkpoints =
         new Checkpoints(
-            new NodeId("n0"), folder.resolve("shm"), new RunFolder(folder.resolve("run")));
+            new NodeId(node), folder.resolve("shm"), new RunFolder(folder.resolve("run")));
     checkpoints.belongTo(run);
     return checkpoints;
   }
@@ -52,11 +56,31 @@ class SnapshotOwnerTest {
   }
 
   @Test
+  void givenRecordsOfAnotherRun_whenAgentsStart_thenOnlyTheFirstRemovesThem() throws IOException {
+    agentOf("first");
+    agentOf("first", "n1");
+    var record = Files.createFile(folder.resolve("shm/rank-0-0"));
+    var note = Files.createDirectory(folder.resolve("shm/bequeathed-1-7"));
+    final var socket = Files.createFile(folder.resolve("shm/n1.sock"));
+    agentOf("first");
+    assertThat(List.of(record, note)).allMatch(Files::exists);
+
+    agentOf("second");
+    assertThat(List.of(record, note)).noneMatch(Files::exists);
+
+    Files.createFile(record);
+    agentOf("second", "n1");
+    assertThat(List.of(record, socket)).allMatch(Files::exists);
+  }
+
+  @Test
   void givenSnapshotsOfAVersionThatDidNotSayWhose_whenItsRunGoesOn_thenTheyStay()
       throws IOException {
     snapshots.forEach(snapshot -> assertThat(snapshot.getParent().toFile().mkdirs()).isTrue());
     saves();
+    var record = Files.createFile(folder.resolve("shm/rank-0-0"));
     agentOf("first");
     assertThat(snapshots).allMatch(Files::exists);
+    assertThat(record).exists();
   }
 }

@@ -1,0 +1,51 @@
+package dev.muster.worker.host;
+
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.NoSuchFileException;
+import java.nio.file.Path;
+import java.util.HashSet;
+import java.util.List;
+
+/**
+ * The records, notes and barriers that the ranks of a killed run have left in shared memory. A new
+ * run in the same run folder gets the same shared folder, and would take them for its own.
+ */
+final class StaleRankFiles {
+  private StaleRankFiles() {}
+
+  /**
+   * Removes them if the snapshots of this host are marked only as those of other runs. An agent
+   * marks its snapshots after this call, and before it starts a process.
+   */
+  static void remove(Path shared, String run) throws IOException {
+    List<Path> entries; // listed before the marks are read, since other agents start meanwhile
+    try (var listed = Files.list(shared)) {
+      entries = listed.toList();
+    }
+    var owners = new HashSet<String>();
+    try (var folders = Files.newDirectoryStream(shared, Checkpoints.PREFIX + "*")) {
+      for (Path folder : folders) {
+        owners.add(ownerOf(folder));
+      }
+    }
+    if (!owners.contains(run) && owners.stream().anyMatch(owner -> !owner.isEmpty())) {
+      entries.stream().filter(entry -> !isOfAgent(entry)).forEach(Checkpoints::deleteTree);
+    }
+  }
+
+  private static String ownerOf(Path snapshots) throws IOException {
+    try {
+      return Files.readString(snapshots.resolve(Checkpoints.OWNER));
+    } catch (NoSuchFileException unmarked) {
+      return "";
+    }
+  }
+
+  private static boolean isOfAgent(Path entry) {
+    String name = entry.getFileName().toString();
+    return name.startsWith(Checkpoints.PREFIX)
+        || name.endsWith(".sock")
+        || name.endsWith(Pages.GROUP_SUFFIX);
+  }
+}
