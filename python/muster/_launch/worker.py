@@ -23,7 +23,7 @@ from .._data import loader_tuning
 from .._groups import store_client
 from .._groups.groups import ProcessGroup
 from .._groups.sockets import Sockets
-from .._restart import own_errors
+from .._restart import ladder, own_errors
 from .._restart.fallback import FALLBACK, exit_at_once, retire
 from .._resume.store_snapshots import NoFilesError, Point, Snapshots
 from .._state import warmup
@@ -63,6 +63,7 @@ class ScriptWorker(Worker):
         self._announced = False
         self._options: dict[str, Any] = {}
         self._calling = False
+        self._missed_stores = 0  # of consecutive groups
         self.before_retiring = lambda: None
         self.host = HostNotes(Path(os.environ["MUSTER_SOCKET"]))
         nccl.configure_watchdog()
@@ -175,7 +176,25 @@ class ScriptWorker(Worker):
         """In the newest group."""
         if self.is_over():
             raise GroupEnded()
-        return RollCall(self._group.store(), self.form, self.is_over)
+        try:
+            store = self._group.store()
+        except RuntimeError as error:
+            self._missed_stores += 1
+            if self._missed_stores == ladder.FRUITLESS_GROUPS_MAX:
+                self._report_missed_stores(error)
+            raise
+        self._missed_stores = 0
+        return RollCall(store, self.form, self.is_over)
+
+    def _report_missed_stores(self, error: RuntimeError) -> None:
+        """Each miss reads like a lost peer, so groups would form without end. A process that may hold the state stays."""
+        problem = f"no connection to the store in {self._missed_stores} groups in a row; check firewalls and the agents' logs ({error})"
+        if self._run:
+            self.say(f"rank {self.form['rank']} keeps trying, but has had {problem}", anywhere=True)
+        else:
+            self.stage = Stage.OVER
+            self.tell("failed", step=-1, error=problem)
+            exit_at_once(1)
 
     def is_over(self, seconds: float | None = 0) -> bool:
         """Whether the newest group has ended, at the latest after so long."""
