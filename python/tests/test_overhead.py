@@ -126,6 +126,7 @@ def lines_in_a_step(folder, model, in_tail=lambda model, step: None):
         lines.append((frame.f_code.co_name, event))
         return trace
 
+    gc.collect()  # otherwise the finalizers of earlier runs may be traced
     for step in range(6):
         sys.settrace(trace if step == 5 else None)
         run.begin_step()
