@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import ctypes
 import functools
 import io
 import os
@@ -14,6 +13,7 @@ import torch
 
 from .._patching import Patches
 from .._restart.dcp import METADATA
+from .._tensors.memory import view_of
 from .capture import Content, torch_saved
 
 SUFFIX = ".distcp"
@@ -60,11 +60,6 @@ class Recorder:
 
 def piece_of(data: bytes | memoryview) -> torch.Tensor:
     return torch.frombuffer(bytearray(data), dtype=torch.uint8) if len(data) else torch.empty(0, dtype=torch.uint8, device="cpu")
-
-
-def view_of(piece: torch.Tensor) -> memoryview:
-    """Valid while the piece lives, which is on the CPU."""
-    return memoryview((ctypes.c_ubyte * piece.numel()).from_address(piece.data_ptr())).cast("B")
 
 
 def _archive_of(tensor: torch.Tensor) -> Content:

@@ -12,8 +12,8 @@ import torch.distributed as dist
 
 from .._restart import rank
 from .._restart.dcp import METADATA
+from .._tensors.memory import view_of
 from .capture import Content
-from .dcp_files import view_of
 
 POLL_SECONDS_MIN, POLL_SECONDS_MAX = 0.001, 0.05
 POLLS_PER_SECOND = 5000  # of all ranks together

@@ -18,6 +18,7 @@ import torch.distributed as dist
 from .._groups.spread import gather
 from .._groups.transfer import there
 from .._patching import Patches
+from .._tensors.memory import view_of
 
 CHUNK_BYTES = 16 << 20
 
@@ -83,7 +84,7 @@ class Folder:
     def _write(self, name: str, offset: int, content: torch.Tensor) -> None:
         with open(self.path / name, "r+b") as file:
             file.seek(offset)
-            file.write(memory_of(content))
+            file.write(view_of(content))
 
     def _fetch(self, ranges: list[Range]) -> None:
         """Called by all ranks. Fills these ranges of the files that are on other hosts."""
@@ -95,7 +96,7 @@ class Folder:
                 if holder == self._rank:
                     with open(self.path / each.name, "rb") as file:
                         file.seek(offset)
-                        file.readinto(memory_of(chunk))
+                        file.readinto(view_of(chunk))
                 chunk = chunk.to(there())
                 dist.broadcast(chunk, holder)
                 if each in wanted:
@@ -114,8 +115,3 @@ class Folder:
         gather(None)
         if self.leads:
             shutil.rmtree(self.path, ignore_errors=True)
-
-
-def memory_of(content: torch.Tensor) -> Any:
-    """Of bytes on the CPU; valid as long as the tensor."""
-    return (ctypes.c_char * len(content)).from_address(content.data_ptr())

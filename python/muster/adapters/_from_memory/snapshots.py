@@ -21,9 +21,10 @@ from ..._groups.spread import gather
 from ..._restart import own_errors, progress, rank
 from ..._resume import store
 from ..._resume.capture import Capture
-from ..._resume.folder import Folder, memory_of
+from ..._resume.folder import Folder
 from ..._state.perrank import PerRank
 from ..._state.rng import Defaults
+from ..._tensors.memory import view_of
 from ..._tensors.parts import stored
 from ...elastic import PEER_LOST, TRANSPORT, _mentions
 from .objects import InexactError, ScriptObjects
@@ -93,7 +94,7 @@ class Snapshots:
             return
         self.step, self.world_size, self._files = saved.step, saved.world_size, saved.files
         own = saved.files.get(HEADER)
-        header = gather(None if self.run.rank or own is None else json.loads(bytes(memory_of(own))))[0] or {}
+        header = gather(None if self.run.rank or own is None else json.loads(bytes(view_of(own))))[0] or {}
         if header.get("version", VERSION) > VERSION:
             raise RuntimeError(f"a later release of Muster has saved step {saved.step}; resume the run with that release")
         if header.get("identity") != self._identity:
