@@ -3,6 +3,7 @@ package dev.muster.cli;
 import dev.muster.cli.process.RunsDirectory;
 import dev.muster.protocol.run.RunFolder;
 import dev.muster.protocol.wire.Secret;
+import dev.muster.worker.host.DeletedRun;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.channels.FileChannel;
@@ -32,7 +33,10 @@ final class NewRun {
     RunFolder folder;
     boolean shared = isOfAgent(root, secret);
     try {
+      DeletedRun.removeSharedMemory(root);
       folder = shared ? RunFolder.complete(root) : RunFolder.create(root);
+    } catch (DeletedRun.StillRunningException e) {
+      throw UserError.usage(e.getMessage());
     } catch (FileAlreadyExistsException e) {
       throw UserError.usage(
           "run folder exists: folder="

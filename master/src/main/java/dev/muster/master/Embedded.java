@@ -12,6 +12,7 @@ import dev.muster.worker.TrainerFactory;
 import dev.muster.worker.agent.AgentSettings;
 import dev.muster.worker.host.AgentHost;
 import dev.muster.worker.host.AgentRuntime;
+import dev.muster.worker.host.DeletedRun;
 import dev.muster.worker.host.HostSettings;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -56,11 +57,12 @@ public final class Embedded implements AutoCloseable {
    *     2}
    * @param trainer called once per worker, on that worker's thread
    * @throws JobSpecException a setting is wrong; all errors at once
-   * @throws IOException the folder exists or cannot be made
+   * @throws IOException the folder exists, cannot be made, or is that of a run that still runs
    */
   public static Embedded start(Path folder, Map<String, String> settings, TrainerFactory trainer)
       throws JobSpecException, IOException {
     var checked = JobSpecReader.read(List.of(), settings);
+    DeletedRun.removeSharedMemory(folder);
     var run = RunFolder.create(folder);
     var runtime =
         new AgentRuntime(

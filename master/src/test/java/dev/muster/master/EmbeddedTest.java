@@ -9,6 +9,7 @@ import dev.muster.protocol.run.RunFiles;
 import dev.muster.protocol.run.RunFolder;
 import dev.muster.protocol.run.RunState;
 import dev.muster.worker.TrainerFactory;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.Map;
 import java.util.concurrent.CountDownLatch;
@@ -144,6 +145,18 @@ class EmbeddedTest {
 
       assertThat(run.result().get(60, TimeUnit.SECONDS).state()).isEqualTo(RunState.CANCELLED);
     }
+  }
+
+  @Test
+  void givenSharedMemoryOfADeletedRun_whenStartedThroughALink_thenItIsRemoved() throws Exception {
+    var real = Files.createDirectory(folder.toRealPath().resolve("disk"));
+    var link = Files.createSymbolicLink(folder.resolve("link"), real);
+    var shared = new RunFolder(real.resolve("run-again")).shared();
+    Files.createFile(Files.createDirectories(shared.resolve("snapshots-n1")).resolve("n1-0.snap"));
+
+    train(link.resolve("run-again"), Map.of("muster.job.steps", "3"), PLAIN);
+
+    assertThat(shared).doesNotExist();
   }
 
   @Test

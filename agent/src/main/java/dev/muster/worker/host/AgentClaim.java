@@ -52,16 +52,20 @@ final class AgentClaim implements AutoCloseable {
               + folder.root()
               + "; choose another --node or stop it");
     }
-    sweep(node, shared);
+    sweep(node.toString(), shared);
     Files.deleteIfExists(folder.outcome(node));
     long pid = ProcessHandle.current().pid();
     RunFiles.write(folder.agent(node), new AgentFile(pid, node.name(), System.currentTimeMillis()));
     return new AgentClaim(channel, lock, folder.agent(node));
   }
 
-  /** Kills the workers, should the former warden have died too, and deletes their pages. */
-  private static void sweep(NodeId node, Path shared) throws IOException {
-    try (var files = Files.newDirectoryStream(shared, node + "-*")) {
+  /**
+   * Kills the workers, should the former warden have died too, and deletes their pages.
+   *
+   * @param nodes a glob
+   */
+  static void sweep(String nodes, Path shared) throws IOException {
+    try (var files = Files.newDirectoryStream(shared, nodes + "-*")) {
       for (Path file : files) {
         String name = file.getFileName().toString();
         if (name.endsWith(Pages.GROUP_SUFFIX)) {

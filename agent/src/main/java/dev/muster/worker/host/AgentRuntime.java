@@ -382,15 +382,11 @@ public final class AgentRuntime implements AutoCloseable {
    * while it lives.
    */
   private void leaveShared() throws IOException {
-    if (!Files.isDirectory(settings.shared())) {
+    if (!Files.isDirectory(settings.shared()) || !Leftovers.sockets(settings.shared()).isEmpty()) {
       return;
     }
-    try (var sockets = Files.newDirectoryStream(settings.shared(), "*.sock")) {
-      if (sockets.iterator().hasNext()) {
-        return;
-      }
-    }
     SharedMemoryGroups.sweep(settings.shared());
+    StaleRankFiles.removeIfUnowned(settings.shared());
     try {
       Files.deleteIfExists(settings.shared());
     } catch (DirectoryNotEmptyException inUse) {

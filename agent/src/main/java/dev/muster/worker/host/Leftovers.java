@@ -57,19 +57,18 @@ final class Leftovers {
   }
 
   private static boolean killed(Path folder) throws IOException {
-    boolean any = false;
-    try (var sockets = Files.newDirectoryStream(folder, "*.sock")) {
-      for (Path socket : sockets) {
-        if (answers(socket)) {
-          return false;
-        }
-        any = true;
-      }
-    }
-    return any;
+    var sockets = sockets(folder);
+    return !sockets.isEmpty() && sockets.stream().noneMatch(Leftovers::answers);
   }
 
-  private static boolean answers(Path socket) {
+  /** Of the agents that run or were killed. */
+  static List<Path> sockets(Path shared) throws IOException {
+    try (var entries = Files.list(shared)) {
+      return entries.filter(entry -> entry.toString().endsWith(".sock")).toList();
+    }
+  }
+
+  static boolean answers(Path socket) {
     try (var channel = SocketChannel.open(UnixDomainSocketAddress.of(socket))) {
       return channel.isConnected();
     } catch (IOException refused) {

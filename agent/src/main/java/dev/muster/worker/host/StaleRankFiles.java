@@ -8,8 +8,8 @@ import java.util.HashSet;
 import java.util.List;
 
 /**
- * The records, notes and barriers that the ranks of a killed run have left in shared memory. A new
- * run in the same run folder gets the same shared folder, and would take them for its own.
+ * The records, notes and barriers that the ranks of a run have left in shared memory. A new run
+ * in the same run folder gets the same shared folder, and would take them for its own.
  */
 final class StaleRankFiles {
   private StaleRankFiles() {}
@@ -19,10 +19,7 @@ final class StaleRankFiles {
    * marks its snapshots after this call, and before it starts a process.
    */
   static void remove(Path shared, String run) throws IOException {
-    List<Path> entries; // listed before the marks are read, since other agents start meanwhile
-    try (var listed = Files.list(shared)) {
-      entries = listed.toList();
-    }
+    var entries = entries(shared); // before the marks are read, since other agents start meanwhile
     var owners = new HashSet<String>();
     try (var folders = Files.newDirectoryStream(shared, Checkpoints.PREFIX + "*")) {
       for (Path folder : folders) {
@@ -31,6 +28,20 @@ final class StaleRankFiles {
     }
     if (!owners.contains(run) && owners.stream().anyMatch(owner -> !owner.isEmpty())) {
       entries.stream().filter(entry -> !isOfAgent(entry)).forEach(Checkpoints::deleteTree);
+    }
+  }
+
+  /** Removes them if this host has no agent and no snapshots, whose mark would name their run. */
+  static void removeIfUnowned(Path shared) throws IOException {
+    var entries = entries(shared);
+    if (entries.stream().noneMatch(StaleRankFiles::isOfAgent)) {
+      entries.forEach(Checkpoints::deleteTree);
+    }
+  }
+
+  private static List<Path> entries(Path shared) throws IOException {
+    try (var listed = Files.list(shared)) {
+      return listed.toList();
     }
   }
 

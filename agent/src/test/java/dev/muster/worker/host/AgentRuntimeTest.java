@@ -303,10 +303,19 @@ class AgentRuntimeTest {
   @Test
   void givenWorkers_whenExitIsPerformed_thenAllIsEndedAndRemoved() throws Exception {
     launched();
+    Files.createFile(shared.resolve("rank-0-0"));
     runtime.perform(new AgentAction.Exit(75, "no master", false, null));
     assertThat(runtime.done().get()).isEqualTo(75);
     assertThat(run.agent(NODE)).doesNotExist();
     assertThat(shared).doesNotExist();
+  }
+
+  @Test
+  void givenRecordsOfRanks_whenTheAgentKeepsItsSnapshots_thenTheyStayToo() throws Exception {
+    var record = Files.createFile(shared.resolve("rank-0-0"));
+    runtime.perform(new AgentAction.Exit(75, "no master", true, null));
+    runtime.done().get();
+    assertThat(record).exists();
   }
 
   @Test

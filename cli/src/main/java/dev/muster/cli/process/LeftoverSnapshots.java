@@ -27,6 +27,7 @@ import java.util.function.Predicate;
 final class LeftoverSnapshots {
   private static final String OF_NODE = "snapshots-";
   private static final String SNAPSHOT = ".snap";
+  private static final String OWNER = "owner";
 
   /** Takes a second or two; whoever kills a run does not want to wait for more. */
   private static final long SOON_BYTES = 2L << 30;
@@ -58,8 +59,17 @@ final class LeftoverSnapshots {
   /** Removes the run's files in shared memory; its snapshots only if asked to. */
   static void freeSharedMemory(RunFolder folder, boolean snapshots) throws IOException {
     for (var shared : folder.sharedOfAllHosts()) {
-      delete(shared, path -> snapshots || !path.toString().endsWith(SNAPSHOT));
+      delete(shared, path -> snapshots || !isKeptForResume(path));
     }
+  }
+
+  /** Without their mark, snapshots would count for any run whose folder is moved to this path. */
+  private static boolean isKeptForResume(Path path) {
+    if (!path.endsWith(OWNER)) {
+      return path.toString().endsWith(SNAPSHOT);
+    }
+    var marked = path.getParent().toFile().list((_, name) -> name.endsWith(SNAPSHOT));
+    return marked != null && marked.length > 0;
   }
 
   private static void delete(Path folder, Predicate<Path> goes) throws IOException {
