@@ -8,8 +8,8 @@ import java.util.HashSet;
 import java.util.List;
 
 /**
- * The records, notes and barriers that the ranks of a run have left in shared memory. A new run
- * in the same run folder gets the same shared folder, and would take them for its own.
+ * The records, notes and barriers that the ranks of a run have left in shared memory. A new run in
+ * the same run folder gets the same shared folder, and would take them for its own.
  */
 final class StaleRankFiles {
   private StaleRankFiles() {}
