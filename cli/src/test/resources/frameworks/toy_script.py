@@ -2,6 +2,7 @@
 
 import os
 import shutil
+import socket
 import sys
 import time
 import uuid
@@ -38,6 +39,18 @@ def use_first_group(*_):
         raise RuntimeError("Connection closed by peer")
 
 
+def refuse_connections(count):
+    """As a firewall that blocks this process for a while."""
+    connect, refusals = socket.create_connection, iter(range(count))
+
+    def create_connection(*args):
+        if next(refusals, None) is not None:
+            raise OSError("No route to host")
+        return connect(*args)
+
+    socket.create_connection = create_connection
+
+
 def main(habits):
     import toy
 
@@ -67,6 +80,8 @@ def main(habits):
         trainer.model.register_forward_pre_hook(fail_in_muster)
     if "stale" in habits:
         trainer.model.register_forward_pre_hook(use_first_group)
+    if "firewall" in habits and dist.get_rank() == 0:
+        refuse_connections(10)
     trainer.fit(30)
     os.environ.pop("PROBE_AWAITS_SPARE", None)  # spares run ahead only during training
     probe.mark("evaluating")

@@ -53,6 +53,16 @@ class LadderTest {
   }
 
   @Test
+  void givenSurvivorThatCannotReachTheStore_whenTheFirewallOpens_thenItsStateIsKept() {
+    var runs = toy("firewall");
+    var run = runs.elastic("1@step=5");
+    var result = runs.assertSucceeded(run, 1);
+    runs.assertSameAsTorchrun(run);
+    assertThat(result.recoveries().getFirst().stepsRedone()).isZero();
+    assertThat(run.output()).containsOnlyOnce("rank 0 keeps trying").contains("No route to host");
+  }
+
+  @Test
   void givenGroupThatIsGoneBeforeTraining_whenRankIsKilled_thenAllRunTheScriptAgain() {
     var runs = toy("passing-group");
     var run = runs.elastic("1@step=5");
