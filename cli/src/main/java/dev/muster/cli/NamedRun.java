@@ -20,6 +20,7 @@ import dev.muster.protocol.NodeId;
 import dev.muster.protocol.run.RunFolder;
 import dev.muster.worker.checkpoint.storage.Catalog;
 import dev.muster.worker.checkpoint.storage.Storages;
+import dev.muster.worker.host.DeletedRun;
 import dev.muster.worker.preload.Preload;
 import java.io.IOException;
 import java.nio.file.AccessDeniedException;
@@ -146,6 +147,7 @@ record NamedRun(
                   .formatted(name, former.get().place(), pointer.place())
               + " or choose another --name");
     }
+    refuseBesideDeletedRun(pointer);
     for (var newest : new Catalog(Storages.open(pointer.place())).manifests(1).readable()) {
       if (!newest.run().equals(name)) {
         throw UserError.usage(
@@ -154,6 +156,17 @@ record NamedRun(
                 + " or resume from them with --name "
                 + newest.run());
       }
+    }
+  }
+
+  /**
+   * That run would write its checkpoints to the new run's location. The record is read again
+   * because another node on this host may just have begun the run.
+   */
+  private void refuseBesideDeletedRun(RunPointer pointer) throws IOException {
+    var folder = pointer.nodeFolder(home, new NodeId(NodeNames.preferred(setting.nodeName())));
+    if (DeletedRun.hasAgent(folder) && !hasRun(pointer)) {
+      throw UserError.usage(new DeletedRun.StillRunningException(folder.root()).getMessage());
     }
   }
 

@@ -3,20 +3,27 @@ package dev.muster.e2e;
 import static java.nio.file.StandardCopyOption.ATOMIC_MOVE;
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.muster.cli.rendezvous.RendezvousStore;
+import dev.muster.cli.rendezvous.RunPointer;
+import dev.muster.protocol.NodeId;
 import dev.muster.protocol.run.RunFolder;
 import java.io.IOException;
 import java.nio.file.Files;
+import java.nio.file.Path;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** A run folder is deleted, and a new run gets its path. */
 @Timeout(Await.TEST_SECONDS)
 @Tag("recovery")
 class ReusedFolderTest {
   @RegisterExtension final MusterRuns muster = new MusterRuns();
+  private final String name = ProcessTable.unique("named");
 
   @Test
   void givenUnsavedSnapshotOfTheDeletedRun_thenTheNewRunStartsFromStepZero() throws IOException {
@@ -41,24 +48,75 @@ class ReusedFolderTest {
   void givenTheDeletedRunStillTrains_thenTheNewRunIsRefused() {
     var earlier = muster.run(SmallModel.flags(2, 1_000_000));
     earlier.awaitStep(5);
-    var command = ProcessHandle.of(earlier.pid()).orElseThrow();
-    var processes = Stream.concat(Stream.of(command), command.descendants()).toList();
-    processes.forEach(each -> ProcessTable.signal(each.pid(), "STOP")); // or they recreate it
-    try {
-      Folders.delete(earlier.folder().root());
+    whileSuspended(
+        earlier,
+        () -> {
+          Folders.delete(earlier.folder().root());
 
-      var run = startIn(earlier.folder());
+          var run = startIn(earlier.folder());
 
-      assertThat(run.awaitExit()).isEqualTo(2);
-      assertThat(run.output()).contains("is still running");
-      assertThat(earlier.folder().root()).doesNotExist();
-    } finally {
-      processes.forEach(each -> ProcessTable.signal(each.pid(), "CONT"));
-    }
+          assertThat(run.awaitExit()).isEqualTo(2);
+          assertThat(run.output()).contains("is still running");
+          assertThat(earlier.folder().root()).doesNotExist();
+        });
     earlier.awaitEvent("files.lost", event -> event.text().contains("was deleted"));
     ProcessTable.signal(earlier.pid(), "TERM");
     earlier.awaitExit();
     assertThat(earlier.awaitResult().checkpointStep()).isGreaterThanOrEqualTo(5);
+  }
+
+  @ParameterizedTest
+  @ValueSource(strings = {"", "checkpoints"})
+  void givenSuspendedNamedRun_whenItsFilesAreDeleted_thenTheSameNameIsRefused(String deleted)
+      throws IOException {
+    var runs = muster.directory().resolve("runs");
+    Files.createSymbolicLink(runs, Files.createDirectory(runs.resolveSibling("scratch")));
+    var earlier = startNamed(1_000_000);
+    earlier.awaitStep(20);
+
+    whileSuspended(
+        earlier,
+        () -> {
+          Folders.delete(home().resolve(deleted));
+
+          var run = startNamed(10);
+
+          assertThat(run.awaitExit()).isEqualTo(2);
+          assertThat(run.output()).contains("is still running");
+          assertThat(home().resolve(deleted)).doesNotExist();
+        });
+
+    var store = RendezvousStore.at(home().resolve("checkpoints").toString());
+    earlier.await("the record is restored", store::record);
+    earlier.awaitStep(earlier.awaitStep(20).step() + 5);
+    ProcessTable.signal(earlier.pid(), "TERM");
+    assertThat(earlier.awaitExit()).isEqualTo(143);
+    assertThat(store.record().orElseThrow().outcome().result().checkpointStep()).isGreaterThan(20);
+  }
+
+  /** Suspends all processes, which would otherwise recreate the files. */
+  private static void whileSuspended(MusterProcess run, Runnable action) {
+    var command = ProcessHandle.of(run.pid()).orElseThrow();
+    var processes = Stream.concat(Stream.of(command), command.descendants()).toList();
+    processes.forEach(each -> ProcessTable.signal(each.pid(), "STOP"));
+    try {
+      action.run();
+    } finally {
+      processes.stream()
+          .filter(ProcessHandle::isAlive)
+          .forEach(each -> ProcessTable.signal(each.pid(), "CONT"));
+    }
+  }
+
+  private Path home() {
+    return muster.directory().resolve("runs").resolve(name);
+  }
+
+  private MusterProcess startNamed(int steps) {
+    var line = Stream.of("run", "--name", name, "--nnodes", "1", "--node-rank", "0");
+    var flags = Stream.of(SmallModel.flags(2, steps));
+    var folder = new RunPointer(name, "").nodeFolder(home(), new NodeId("n0"));
+    return muster.command(folder, Stream.concat(line, flags).toArray(String[]::new));
   }
 
   private MusterProcess startIn(RunFolder folder) {

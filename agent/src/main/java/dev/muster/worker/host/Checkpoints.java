@@ -53,12 +53,6 @@ final class Checkpoints implements AutoCloseable {
 
   private static final long PROGRESS_NS = 100_000_000L;
 
-  /** File beside the snapshots that says whose they are. */
-  static final String OWNER = "owner";
-
-  /** Followed by the node: its folder in shared memory. */
-  static final String PREFIX = "snapshots-";
-
   /** Folder beside the snapshots in which ranks put files for their framework. */
   private static final String SCRATCH = "files";
 
@@ -85,7 +79,7 @@ final class Checkpoints implements AutoCloseable {
    * @param memory folder of the run in shared memory
    */
   Checkpoints(NodeId node, Path memory, RunFolder folder) {
-    this.shared = memory.resolve(PREFIX + node);
+    this.shared = memory.resolve(SnapshotPlaces.NODE_PREFIX + node);
     this.disk = folder.root().resolve("snapshots").resolve(node.name());
     this.defaultStorage = folder.checkpoints();
     this.run = folder.run().name();
@@ -119,7 +113,7 @@ final class Checkpoints implements AutoCloseable {
   void belongTo(String run) throws IOException {
     StaleRankFiles.remove(shared.getParent(), run);
     for (Path folder : List.of(shared, disk)) {
-      Path owner = folder.resolve(OWNER);
+      Path owner = folder.resolve(SnapshotPlaces.OWNER);
       if (Files.exists(owner) && !Files.readString(owner).equals(run)) {
         LOG.info("snapshots of another run are removed: {}", places.sweep());
       }
@@ -132,7 +126,7 @@ final class Checkpoints implements AutoCloseable {
   void recreateFolder() throws IOException {
     Files.createDirectories(shared);
     if (ownerMark != null) {
-      Files.writeString(shared.resolve(OWNER), ownerMark);
+      Files.writeString(shared.resolve(SnapshotPlaces.OWNER), ownerMark);
     }
   }
 
@@ -410,7 +404,7 @@ final class Checkpoints implements AutoCloseable {
     try {
       places.sweep();
       for (Path folder : List.of(shared, disk)) {
-        Files.deleteIfExists(folder.resolve(OWNER));
+        Files.deleteIfExists(folder.resolve(SnapshotPlaces.OWNER));
         Files.deleteIfExists(folder);
       }
       Files.deleteIfExists(disk.getParent());

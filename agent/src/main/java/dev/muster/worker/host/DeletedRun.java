@@ -4,10 +4,12 @@ import dev.muster.protocol.run.RunFolder;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.LinkOption;
+import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
+import java.util.List;
 
 /**
- * A run whose folder was deleted. Its shared memory is named after that folder's path, so a new run
+ * A run whose files were deleted. Its shared memory is named after its folder's path, so a new run
  * at the same path would resume from its snapshots, or kill its workers.
  */
 public final class DeletedRun {
@@ -15,11 +17,13 @@ public final class DeletedRun {
   public static final class StillRunningException extends IOException {
     private static final long serialVersionUID = 1L;
 
-    private StillRunningException(Path root) {
+    /** Names the run folder that is in use. */
+    public StillRunningException(Path root) {
       super(
-          "the run folder was deleted, but its run is still running: folder="
+          "the files of an earlier run were deleted, but it is still running: folder="
               + root
-              + "; nothing was started. Stop that run first, or choose another folder");
+              + "; nothing was started. Stop that run first (after Ctrl-Z: fg, then Ctrl-C), or"
+              + " choose another name or folder");
     }
   }
 
@@ -31,22 +35,42 @@ public final class DeletedRun {
    * @throws StillRunningException nothing was removed
    */
   public static void removeSharedMemory(Path folder) throws IOException {
-    var run = new RunFolder(folder);
-    Path root = run.root();
-    if (Files.exists(root, LinkOption.NOFOLLOW_LINKS)) {
-      return;
+    if (Files.notExists(folder, LinkOption.NOFOLLOW_LINKS)) {
+      removeSharedMemory(new RunFolder(folder));
     }
-    Path real = Files.createDirectories(root.getParent()).toRealPath().resolve(run.run().name());
-    var left = new RunFolder(real).sharedOfAllHosts().stream().filter(Files::exists).toList();
-    for (Path shared : left) {
-      SharedFolder.requireOwn(shared);
-      if (Leftovers.sockets(shared).stream().anyMatch(Leftovers::answers)) {
-        throw new StillRunningException(root);
-      }
+  }
+
+  /**
+   * Called before a folder is used for another run.
+   *
+   * @throws StillRunningException nothing was removed
+   */
+  public static void removeSharedMemory(RunFolder folder) throws IOException {
+    if (hasAgent(folder)) {
+      throw new StillRunningException(folder.root());
     }
-    for (Path shared : left) {
+    for (Path shared : sharedMemory(folder)) {
       AgentClaim.sweep("*", shared);
       Checkpoints.deleteTree(shared);
     }
+  }
+
+  /** Returns whether an agent on this host, running or suspended, uses this folder's path. */
+  public static boolean hasAgent(RunFolder folder) throws IOException {
+    for (Path shared : sharedMemory(folder)) {
+      try {
+        SharedFolder.requireOwn(shared);
+        if (Leftovers.sockets(shared).stream().anyMatch(Leftovers::answers)) {
+          return true;
+        }
+      } catch (NoSuchFileException ended) {
+        // Its last agent has just removed the folder.
+      }
+    }
+    return false;
+  }
+
+  private static List<Path> sharedMemory(RunFolder folder) throws IOException {
+    return folder.sharedOfAllHosts().stream().filter(Files::exists).toList();
   }
 }

@@ -1,5 +1,6 @@
 package dev.muster.worker.host;
 
+import dev.muster.worker.checkpoint.snapshot.SnapshotPlaces;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
@@ -21,7 +22,7 @@ final class StaleRankFiles {
   static void remove(Path shared, String run) throws IOException {
     var entries = entries(shared); // before the marks are read, since other agents start meanwhile
     var owners = new HashSet<String>();
-    try (var folders = Files.newDirectoryStream(shared, Checkpoints.PREFIX + "*")) {
+    try (var folders = Files.newDirectoryStream(shared, SnapshotPlaces.NODE_PREFIX + "*")) {
       for (Path folder : folders) {
         owners.add(ownerOf(folder));
       }
@@ -47,7 +48,7 @@ final class StaleRankFiles {
 
   private static String ownerOf(Path snapshots) throws IOException {
     try {
-      return Files.readString(snapshots.resolve(Checkpoints.OWNER));
+      return Files.readString(snapshots.resolve(SnapshotPlaces.OWNER));
     } catch (NoSuchFileException unmarked) {
       return "";
     }
@@ -55,7 +56,7 @@ final class StaleRankFiles {
 
   private static boolean isOfAgent(Path entry) {
     String name = entry.getFileName().toString();
-    return name.startsWith(Checkpoints.PREFIX)
+    return name.startsWith(SnapshotPlaces.NODE_PREFIX)
         || name.endsWith(".sock")
         || name.endsWith(Pages.GROUP_SUFFIX);
   }

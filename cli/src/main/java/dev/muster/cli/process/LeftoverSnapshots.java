@@ -25,10 +25,6 @@ import java.util.function.Predicate;
  * finds no room, stays where it is.
  */
 final class LeftoverSnapshots {
-  private static final String OF_NODE = "snapshots-";
-  private static final String SNAPSHOT = ".snap";
-  private static final String OWNER = "owner";
-
   /** Takes a second or two; whoever kills a run does not want to wait for more. */
   private static final long SOON_BYTES = 2L << 30;
 
@@ -40,7 +36,7 @@ final class LeftoverSnapshots {
         new HashMap<>(); // shards by step, generation, their number
     for (var shared : folder.sharedOfAllHosts()) {
       for (var memory : ofNodes(shared)) {
-        var node = memory.getFileName().toString().substring(OF_NODE.length());
+        var node = memory.getFileName().toString().substring(SnapshotPlaces.NODE_PREFIX.length());
         var disk = folder.root().resolve("snapshots").resolve(node);
         for (var each : census(memory, disk).complete()) {
           var point = each.point();
@@ -65,10 +61,10 @@ final class LeftoverSnapshots {
 
   /** Without their mark, snapshots would count for any run whose folder is moved to this path. */
   private static boolean isKeptForResume(Path path) {
-    if (!path.endsWith(OWNER)) {
-      return path.toString().endsWith(SNAPSHOT);
+    if (!path.endsWith(SnapshotPlaces.OWNER)) {
+      return path.toString().endsWith(SnapshotPlaces.SUFFIX);
     }
-    var marked = path.getParent().toFile().list((_, name) -> name.endsWith(SNAPSHOT));
+    var marked = path.getParent().toFile().list((_, name) -> name.endsWith(SnapshotPlaces.SUFFIX));
     return marked != null && marked.length > 0;
   }
 
@@ -90,7 +86,7 @@ final class LeftoverSnapshots {
   private static List<Path> ofNodes(Path shared) throws IOException {
     var all = new ArrayList<Path>();
     if (Files.isDirectory(shared)) {
-      try (var folders = Files.newDirectoryStream(shared, OF_NODE + "*")) {
+      try (var folders = Files.newDirectoryStream(shared, SnapshotPlaces.NODE_PREFIX + "*")) {
         for (var folder : folders) {
           if (!isEmpty(folder)) {
             all.add(folder);

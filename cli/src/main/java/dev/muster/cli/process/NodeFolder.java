@@ -16,6 +16,7 @@ import dev.muster.protocol.run.StoredJob;
 import dev.muster.protocol.tls.Admissions;
 import dev.muster.protocol.tls.Token;
 import dev.muster.worker.checkpoint.storage.Storages;
+import dev.muster.worker.host.DeletedRun;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -88,12 +89,12 @@ public record NodeFolder(Path home, RunFolder folder, NodeId node, Settings job,
    * run's state.
    */
   private void setAside() throws IOException {
+    DeletedRun.removeSharedMemory(folder);
     if (Files.exists(folder.root())) {
       var name = folder.root().getFileName() + ".former-" + UUID.randomUUID();
       Files.move(folder.root(), folder.root().resolveSibling(name));
     }
     RunFolder.create(folder.root());
-    LeftoverSnapshots.freeSharedMemory(folder, true);
   }
 
   /** Makes the folder that of a master that has just taken a seat. */

@@ -16,6 +16,12 @@ public final class NodeNames {
 
   private NodeNames() {}
 
+  /** Returns the name that a node takes if it is free. */
+  public static String preferred(String wanted) {
+    var name = wanted.replaceAll("[^\\w.-]|^[.-]", "_");
+    return name.substring(0, Math.min(name.length(), LENGTH_MAX));
+  }
+
   /**
    * Takes the wanted name, or that name with {@code -2}, {@code -3} and so on.
    *
@@ -25,8 +31,7 @@ public final class NodeNames {
   public static NodeAddress claim(
       RendezvousStore store, NodeProbe probe, String wanted, String launch, boolean several)
       throws IOException, InterruptedException {
-    var base = wanted.replaceAll("[^\\w.-]|^[.-]", "_");
-    base = base.substring(0, Math.min(base.length(), LENGTH_MAX));
+    var base = preferred(wanted);
     for (int number = 1; ; ) {
       var own = probe.as(number == 1 ? base : base + "-" + number, launch);
       var former = store.claimOf(own.name());

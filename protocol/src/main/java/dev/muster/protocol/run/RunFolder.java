@@ -297,7 +297,10 @@ public record RunFolder(Path root) {
   public Path shared() {
     return Path.of(
         "/dev/shm",
-        "muster-" + root.getFileName() + "-" + HexFormat.of().toHexDigits(realPath().hashCode()));
+        "muster-"
+            + root.getFileName()
+            + "-"
+            + HexFormat.of().toHexDigits(realPath(root).toString().hashCode()));
   }
 
   /**
@@ -322,11 +325,14 @@ public record RunFolder(Path root) {
     return all;
   }
 
-  private String realPath() {
+  /** Also resolves the links above a deleted folder, whose shared memory keeps its name. */
+  private static Path realPath(Path path) {
     try {
-      return root.toRealPath().toString();
+      return path.toRealPath();
     } catch (IOException notThere) {
-      return root.toString();
+      return path.getParent() == null
+          ? path
+          : realPath(path.getParent()).resolve(path.getFileName());
     }
   }
 

@@ -25,7 +25,14 @@ public record SnapshotPlaces(Path shared, Path folder, Consumer<String> notes) {
   /** What {@link #file} produces; sweeping deletes nothing else. */
   private static final String NAMES = "[A-Za-z0-9._-]{1,64}\\.snap(\\.new)?";
 
-  private static final String SUFFIX = ".snap";
+  /** Ends the name of a finished file. */
+  public static final String SUFFIX = ".snap";
+
+  /** The file beside the snapshots that names their run. */
+  public static final String OWNER = "owner";
+
+  /** Followed by a node's name: its directory in the run's shared memory. */
+  public static final String NODE_PREFIX = "snapshots-";
 
   /** Unfinished: renamed once it holds a complete snapshot. */
   static final String FRESH_SUFFIX = ".new";
