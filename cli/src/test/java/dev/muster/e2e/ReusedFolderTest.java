@@ -7,6 +7,8 @@ import dev.muster.cli.rendezvous.RendezvousStore;
 import dev.muster.cli.rendezvous.RunPointer;
 import dev.muster.protocol.NodeId;
 import dev.muster.protocol.run.RunFolder;
+import dev.muster.worker.checkpoint.storage.Catalog;
+import dev.muster.worker.checkpoint.storage.Storages;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -71,7 +73,7 @@ class ReusedFolderTest {
       throws IOException {
     var runs = muster.directory().resolve("runs");
     Files.createSymbolicLink(runs, Files.createDirectory(runs.resolveSibling("scratch")));
-    var earlier = startNamed(1_000_000);
+    var earlier = startNamed(home(), 1_000_000);
     earlier.awaitStep(20);
 
     whileSuspended(
@@ -79,7 +81,7 @@ class ReusedFolderTest {
         () -> {
           Folders.delete(home().resolve(deleted));
 
-          var run = startNamed(10);
+          var run = startNamed(home(), 10);
 
           assertThat(run.awaitExit()).isEqualTo(2);
           assertThat(run.output()).contains("is still running");
@@ -92,6 +94,41 @@ class ReusedFolderTest {
     ProcessTable.signal(earlier.pid(), "TERM");
     assertThat(earlier.awaitExit()).isEqualTo(143);
     assertThat(store.record().orElseThrow().outcome().result().checkpointStep()).isGreaterThan(20);
+  }
+
+  @Test
+  void givenSuspendedNamedRun_whenItStartsOverElsewhere_thenTheOldRunSavesNothingThere()
+      throws IOException {
+    var place = muster.directory().resolve("saved");
+    var catalog = new Catalog(Storages.open(place.toString()));
+    var earlier =
+        startNamed(
+            home(), 1_000_000, "--checkpoints=" + place, "-Dmuster.checkpoint.persist=100ms");
+    earlier.awaitStep(20);
+
+    whileSuspended(
+        earlier,
+        () -> {
+          Folders.delete(place);
+          var elsewhere = muster.directory().resolve(name);
+          var run = startNamed(elsewhere, 10, "--checkpoints=" + place, "--run-dir=" + elsewhere);
+          assertThat(run.awaitExit()).isZero();
+
+          // The command stays suspended, or it would race with its agent's next checkpoint.
+          var services = ProcessHandle.of(earlier.pid()).orElseThrow().descendants();
+          services.forEach(each -> ProcessTable.signal(each.pid(), "CONT"));
+          earlier.await(
+              "a checkpoint is refused",
+              () -> {
+                assertThat(catalog.manifests(1).readable().getFirst().step()).isEqualTo(10);
+                return earlier.events("checkpoint.failed").stream()
+                    .filter(event -> event.text().contains("another run has begun"))
+                    .findAny();
+              });
+        });
+
+    assertThat(earlier.awaitExit()).isEqualTo(2);
+    assertThat(catalog.manifests(1).readable().getFirst().step()).isEqualTo(10);
   }
 
   /** Suspends all processes, which would otherwise recreate the files. */
@@ -112,10 +149,10 @@ class ReusedFolderTest {
     return muster.directory().resolve("runs").resolve(name);
   }
 
-  private MusterProcess startNamed(int steps) {
+  private MusterProcess startNamed(Path home, int steps, String... more) {
     var line = Stream.of("run", "--name", name, "--nnodes", "1", "--node-rank", "0");
-    var flags = Stream.of(SmallModel.flags(2, steps));
-    var folder = new RunPointer(name, "").nodeFolder(home(), new NodeId("n0"));
+    var flags = Stream.of(SmallModel.flags(2, steps, more));
+    var folder = new RunPointer(name, "").nodeFolder(home, new NodeId("n0"));
     return muster.command(folder, Stream.concat(line, flags).toArray(String[]::new));
   }
 

@@ -59,10 +59,11 @@ final class Checkpoints implements AutoCloseable {
   private final Path shared;
   private final Path disk;
   private final Path defaultStorage;
+  private final Path runId;
   private final String run;
   private final SnapshotPlaces places;
   private final Stores stores = new Stores();
-  private final GenerationStarts starts = new GenerationStarts(this::storage);
+  private final GenerationStarts starts = new GenerationStarts(() -> stores.of(storage()));
   private final ExecutorService writer = thread("agent-checkpoints");
   private final ExecutorService fetcher = thread("agent-fetches");
   private final Queue<Awaited> awaited = new ConcurrentLinkedQueue<>();
@@ -82,6 +83,7 @@ final class Checkpoints implements AutoCloseable {
     this.shared = memory.resolve(SnapshotPlaces.NODE_PREFIX + node);
     this.disk = folder.root().resolve("snapshots").resolve(node.name());
     this.defaultStorage = folder.checkpoints();
+    this.runId = folder.runId();
     this.run = folder.run().name();
     this.places = new SnapshotPlaces(shared, disk, LOG::info);
   }
@@ -120,6 +122,9 @@ final class Checkpoints implements AutoCloseable {
       RunFiles.writeText(owner, run); // atomically: other agents of this host read it
     }
     ownerMark = run;
+    if (Files.exists(runId)) {
+      stores.belongTo(Files.readString(runId));
+    }
   }
 
   /** After shared memory was emptied: later snapshots are marked as this run's again. */

@@ -5,7 +5,6 @@ import dev.muster.protocol.message.ToAgent;
 import dev.muster.protocol.message.ToMaster.Stored;
 import dev.muster.worker.agent.AgentEvent;
 import dev.muster.worker.checkpoint.storage.SmallFiles;
-import dev.muster.worker.checkpoint.storage.Storages;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
@@ -31,11 +30,10 @@ final class GenerationStarts {
   /** Snapshots of generations before these are far behind the newest checkpoint. */
   private static final int KEPT = 1000;
 
-  private final Supplier<String> place;
-  private SmallFiles files; // null before the first use
+  private final Supplier<Stores.Opened> storage;
 
-  GenerationStarts(Supplier<String> place) {
-    this.place = place;
+  GenerationStarts(Supplier<Stores.Opened> storage) {
+    this.storage = storage;
   }
 
   /** Completes a listing. Without the starts it is worth nothing, and only names the problem. */
@@ -48,7 +46,8 @@ final class GenerationStarts {
           listed.stored(), listed.problem(), starts, skipped, lines(DOUBTS));
     } catch (IOException | RuntimeException e) {
       return new AgentEvent.CheckpointsListed(
-          List.of(), "cannot read %s/%s/%s: %s".formatted(place.get(), SmallFiles.FOLDER, FILE, e));
+          List.of(),
+          "cannot read %s/%s/%s: %s".formatted(storage.get().place(), SmallFiles.FOLDER, FILE, e));
     }
   }
 
@@ -66,7 +65,7 @@ final class GenerationStarts {
   void record(ToAgent.RecordDoubts order) {
     var text = order.doubts().stream().map(doubt -> doubt.replaceAll("\\R", " ") + "\n");
     try {
-      files().write(DOUBTS, text.collect(Collectors.joining()).getBytes(StandardCharsets.UTF_8));
+      write(DOUBTS, text.collect(Collectors.joining()));
     } catch (IOException | RuntimeException e) {
       LOG.warn("cannot record that the checkpoints are in doubt: cause={}", "" + e);
     }
@@ -96,7 +95,7 @@ final class GenerationStarts {
               + Objects.requireNonNullElse(skipped, recorded).stream()
                   .map(n -> " " + n)
                   .collect(Collectors.joining());
-      files().write(FILE, (text + "\n").getBytes(StandardCharsets.UTF_8));
+      write(FILE, text + "\n");
     } catch (IOException | RuntimeException e) {
       LOG.warn("cannot record the start of generation {}: cause={}", start.generation(), "" + e);
     }
@@ -117,7 +116,8 @@ final class GenerationStarts {
   }
 
   private List<String> lines(String file) throws IOException {
-    return new String(files().read(file).orElse(new byte[0]), StandardCharsets.UTF_8)
+    return new String(
+            storage.get().smallFiles().read(file).orElse(new byte[0]), StandardCharsets.UTF_8)
         .lines()
         .toList();
   }
@@ -130,10 +130,8 @@ final class GenerationStarts {
     return List.copyOf(line.subList(2, line.size()));
   }
 
-  private SmallFiles files() throws IOException {
-    if (files == null) {
-      files = Storages.smallFiles(place.get());
-    }
-    return files;
+  private void write(String file, String text) throws IOException {
+    storage.get().requireOwn();
+    storage.get().smallFiles().write(file, text.getBytes(StandardCharsets.UTF_8));
   }
 }

@@ -193,8 +193,10 @@ final class Shards {
     }
   }
 
+  /** Every write and every commit begins here. */
   private static SpaceReclaimer room(Stores.Opened storage, long step, JobSpec.Checkpoint settings)
       throws IOException {
+    storage.requireOwn();
     return new SpaceReclaimer(storage.get(), step, settings.keepEvery());
   }
 

@@ -1,6 +1,7 @@
 package dev.muster.worker.host;
 
 import dev.muster.worker.checkpoint.storage.CheckpointStorage;
+import dev.muster.worker.checkpoint.storage.SmallFiles;
 import dev.muster.worker.checkpoint.storage.Storages;
 import java.io.IOException;
 import java.util.concurrent.ConcurrentHashMap;
@@ -8,28 +9,56 @@ import java.util.concurrent.ConcurrentMap;
 
 /** Keeps the storages of this process open: one of an object store holds a client. Any thread. */
 final class Stores {
-  private final ConcurrentMap<String, CheckpointStorage> open = new ConcurrentHashMap<>();
+  private final ConcurrentMap<String, Opened> open = new ConcurrentHashMap<>();
+  private volatile String runId; // null unless the run is named
 
   /** Opened at its first use, where the failure belongs. */
-  interface Opened {
+  final class Opened {
+    private final String place;
+    private CheckpointStorage storage;
+    private SmallFiles files;
+
+    private Opened(String place) {
+      this.place = place;
+    }
+
+    String place() {
+      return place;
+    }
+
     /**
      * @throws IOException no such place can be
      */
-    CheckpointStorage get() throws IOException;
+    synchronized CheckpointStorage get() throws IOException {
+      if (storage == null) {
+        storage = Storages.open(place);
+      }
+      return storage;
+    }
+
+    synchronized SmallFiles smallFiles() throws IOException {
+      if (files == null) {
+        files = Storages.smallFiles(place);
+      }
+      return files;
+    }
+
+    /** Called before a write: a suspended agent may save before its command notices the new run. */
+    void requireOwn() throws IOException {
+      if (runId != null && !StorageOwner.read(smallFiles()).orElse(runId).equals(runId)) {
+        throw new IOException("another run has begun in the checkpoint location; place=" + place);
+      }
+    }
+  }
+
+  void belongTo(String namedRunId) {
+    runId = namedRunId;
   }
 
   /**
    * @param place folder or URI
    */
   Opened of(String place) {
-    return () -> {
-      var known = open.get(place);
-      if (known != null) {
-        return known;
-      }
-      var opened = Storages.open(place);
-      open.put(place, opened);
-      return opened;
-    };
+    return open.computeIfAbsent(place, Opened::new);
   }
 }

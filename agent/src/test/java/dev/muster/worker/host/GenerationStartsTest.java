@@ -17,12 +17,15 @@ import java.nio.file.Path;
 import java.util.List;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 class GenerationStartsTest {
   private static final CheckpointsListed LISTED = new CheckpointsListed(List.of(at(1, 40)), "");
 
   @TempDir Path place;
-  private final GenerationStarts starts = new GenerationStarts(() -> place.toString());
+  private final Stores stores = new Stores();
+  private final GenerationStarts starts = new GenerationStarts(() -> stores.of(place.toString()));
 
   private static Stored at(long generation, long step) {
     return new Stored(new Generation(generation), step);
@@ -50,6 +53,29 @@ class GenerationStartsTest {
                 List.of(at(1, 0), at(4, 40)),
                 List.of(40L, 60L),
                 List.of("they differ", "again")));
+  }
+
+  @Test
+  void givenAnotherRunHasBegunThere_thenNothingIsRecorded() throws IOException {
+    newestRecordIs("{\"id\":\"other\"}");
+    begins(1, 0);
+    starts.record(new ToAgent.RecordDoubts(List.of("they differ")));
+    assertThat(starts.addTo(LISTED)).isEqualTo(LISTED);
+  }
+
+  @ParameterizedTest
+  @ValueSource(strings = {"{\"version\":10,\"id\":\"own\"}", "", "null", "{}", "{\"id\":\"ot"})
+  void givenOwnOrDamagedRecord_thenTheStartIsRecorded(String record) throws IOException {
+    newestRecordIs(record);
+    begins(1, 0);
+    assertThat(starts.addTo(LISTED).starts()).containsExactly(at(1, 0));
+  }
+
+  private void newestRecordIs(String record) throws IOException {
+    stores.belongTo("own");
+    var folder = Files.createDirectories(place.resolve(".muster/record"));
+    Files.writeString(folder.resolve("9.json"), "{\"id\":\"own\"}");
+    Files.writeString(folder.resolve("10.json"), record);
   }
 
   @Test

@@ -1,5 +1,9 @@
 package dev.muster.cli.rendezvous;
 
+import static dev.muster.worker.checkpoint.storage.VersionedFiles.RECORD;
+import static dev.muster.worker.checkpoint.storage.VersionedFiles.file;
+import static dev.muster.worker.checkpoint.storage.VersionedFiles.versions;
+
 import com.fasterxml.jackson.core.JacksonException;
 import dev.muster.cli.FilePrivacy;
 import dev.muster.master.wiring.SignedRevision;
@@ -15,7 +19,6 @@ import java.nio.charset.StandardCharsets;
 import java.nio.file.AccessDeniedException;
 import java.nio.file.Path;
 import java.util.ArrayList;
-import java.util.Comparator;
 import java.util.List;
 import java.util.Optional;
 import java.util.Set;
@@ -36,7 +39,6 @@ import java.util.Set;
  * verify. What a store without one reads may be shown, but must not be acted on.
  */
 public final class RendezvousStore {
-  private static final String RECORD = "record";
   private static final String NAMES = "names";
   private static final String TOKEN = "token";
   private static final String JSON = ".json";
@@ -74,7 +76,7 @@ public final class RendezvousStore {
 
   /** Returns whether there is no record here, authentic or not. */
   public boolean isEmpty() throws IOException {
-    return versions(RECORD).isEmpty();
+    return versions(files, RECORD).isEmpty();
   }
 
   /** Returns the checkpoint folder or URI. */
@@ -105,7 +107,7 @@ public final class RendezvousStore {
    * client remembers that a file was absent until it opens the file's folder again.
    */
   Records records(RunRecord known) throws IOException {
-    var versions = versions(RECORD);
+    var versions = versions(files, RECORD);
     if (known != null && versions.indexOf(known.version()) == 0) {
       return new Records(known, versions);
     }
@@ -293,7 +295,7 @@ public final class RendezvousStore {
   record NameClaim(long version, NodeAddress node) {}
 
   NameClaim claimOf(String name) throws IOException {
-    long version = versions(NAMES + "/" + name).stream().findFirst().orElse(0L);
+    long version = versions(files, NAMES + "/" + name).stream().findFirst().orElse(0L);
     return new NameClaim(
         version, read(file(NAMES + "/" + name, version), NodeAddress.class).orElse(null));
   }
@@ -325,18 +327,6 @@ public final class RendezvousStore {
       files.delete(file(folder, version - VERSIONS_KEPT));
     }
     return created;
-  }
-
-  private List<Long> versions(String folder) throws IOException {
-    return files.list(folder).stream()
-        .filter(name -> name.matches("[1-9][0-9]{0,17}\\.json"))
-        .map(name -> Long.parseLong(name.substring(0, name.length() - JSON.length())))
-        .sorted(Comparator.reverseOrder())
-        .toList();
-  }
-
-  private static String file(String folder, long version) {
-    return folder + "/" + version + JSON;
   }
 
   private boolean accepts(String path, byte[] content) {
