@@ -27,6 +27,8 @@ final class Stores {
     }
 
     /**
+     * Returns the checkpoints of this place.
+     *
      * @throws IOException no such place can be
      */
     synchronized CheckpointStorage get() throws IOException {
@@ -55,9 +57,7 @@ final class Stores {
     runId = namedRunId;
   }
 
-  /**
-   * @param place folder or URI
-   */
+  /** Returns the storage of a folder or URI. */
   Opened of(String place) {
     return open.computeIfAbsent(place, Opened::new);
   }
