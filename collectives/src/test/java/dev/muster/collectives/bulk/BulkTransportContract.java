@@ -425,24 +425,37 @@ abstract class BulkTransportContract {
     }
   }
 
+  private record Impatient(BulkConnection connection, long silenceMs) {}
+
+  /** Connects with a short limit. It also applies to the handshake, so it grows until that fits. */
+  private Impatient connectImpatiently(BulkServer peer) throws TransferException {
+    for (long ms = 200; ; ms *= 2) {
+      try {
+        var transport = transport(KEY, LIMITS.withSilence(Duration.ofMillis(ms)));
+        return new Impatient(transport.connect(peer.address()), ms);
+      } catch (TransferException e) {
+        if (e.kind() != Kind.SILENT || ms > 16_000) {
+          throw e;
+        }
+      }
+    }
+  }
+
   @Test
   void givenAReceiverThatStops_whenPushed_thenSilentAfterTheLimit() throws Exception {
     var never = new CountDownLatch(1);
-    var stuck = serving(new Stuck(new CountDownLatch(1), never));
-    var impatient = transport(KEY, LIMITS.withSilence(Duration.ofMillis(200)));
-    var push = thrownBy(() -> impatient.connect(stuck.address()).push(endless()));
+    var impatient = connectImpatiently(serving(new Stuck(new CountDownLatch(1), never)));
+    var push = thrownBy(() -> impatient.connection().push(endless()));
     assertThat(push.kind()).isEqualTo(Kind.SILENT);
-    assertThat(push).hasMessageContaining("silenceMs=200");
+    assertThat(push).hasMessageContaining("silenceMs=" + impatient.silenceMs());
     never.countDown();
   }
 
   @Test
   void givenAServerThatNeverAnswers_whenFetched_thenSilentAfterTheLimit() throws Exception {
     var never = new CountDownLatch(1);
-    var stuck = serving(new Stuck(new CountDownLatch(1), never));
-    var impatient = transport(KEY, LIMITS.withSilence(Duration.ofMillis(200)));
-    var connection = impatient.connect(stuck.address());
-    var fetch = thrownBy(() -> connection.fetch(name("s"), arena.allocate(1)));
+    var impatient = connectImpatiently(serving(new Stuck(new CountDownLatch(1), never)));
+    var fetch = thrownBy(() -> impatient.connection().fetch(name("s"), arena.allocate(1)));
     assertThat(fetch.kind()).isEqualTo(Kind.SILENT);
     never.countDown();
   }
@@ -510,7 +523,7 @@ abstract class BulkTransportContract {
     var one = new BulkLimits(BLOCK, LIMITS.silence(), 1);
     var full = transport(KEY, one).serve(BulkTransport.LOOPBACK, shelf);
     var impatient = transport(KEY, LIMITS.withSilence(Duration.ofMillis(200)));
-    var first = impatient.connect(full.address());
+    var first = transport(KEY, LIMITS).connect(full.address());
     assertThat(thrownBy(() -> impatient.connect(full.address())).kind()).isEqualTo(Kind.SILENT);
     first.close();
     var next = transport(KEY, LIMITS).connect(full.address());

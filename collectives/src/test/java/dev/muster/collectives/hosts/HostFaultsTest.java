@@ -69,12 +69,12 @@ class HostFaultsTest {
     }
   }
 
+  /** The ranks need the optimizing compiler: without it, vector sums take 400 times as long. */
   private List<String> command(int rank, List<String> addresses, List<Integer> ports) {
     return List.of(
         Path.of(System.getProperty("java.home"), "bin", "java").toString(),
         "--add-modules=jdk.incubator.vector",
         "-XX:+UseSerialGC",
-        "-XX:TieredStopAtLevel=1",
         "-Xmx96m",
         "-cp",
         System.getProperty("java.class.path"),
