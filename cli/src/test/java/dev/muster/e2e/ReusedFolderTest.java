@@ -131,6 +131,42 @@ class ReusedFolderTest {
     assertThat(catalog.manifests(1).readable().getFirst().step()).isEqualTo(10);
   }
 
+  @Test
+  void givenSuspendedNamedRun_whenItsSuccessorResumesInItsFolder_thenRefusedUntilItHasEnded()
+      throws IOException {
+    var place = muster.directory().resolve("saved");
+    var checkpoints = "--checkpoints=" + place;
+    var earlier = startNamed(home(), 1_000_000, checkpoints);
+    earlier.awaitStep(200);
+
+    whileSuspended(
+        earlier,
+        () -> {
+          Folders.delete(place);
+          var elsewhere = muster.directory().resolve(name);
+          stopAfter(1, startNamed(elsewhere, 1_000_000, checkpoints, "--run-dir=" + elsewhere));
+
+          var refused = startNamed(home(), 1_000_000, checkpoints);
+
+          assertThat(refused.awaitExit()).as(refused.output()).isEqualTo(2);
+          assertThat(refused.output()).contains("is still running");
+        });
+    assertThat(earlier.awaitExit()).isEqualTo(2);
+
+    var saved = new Catalog(Storages.open(place.toString())).manifests(1).readable().getFirst();
+    var run = startNamed(home(), 1_000_000, checkpoints);
+    run.await(
+        "it resumes", () -> run.output().lines().filter(l -> l.contains("resumes")).findAny());
+    stopAfter(saved.step() + 1, run);
+    assertThat(run.output()).containsPattern("resumes.* step " + saved.step() + "\\b");
+  }
+
+  private static void stopAfter(long step, MusterProcess run) {
+    run.awaitStep(step);
+    ProcessTable.signal(run.pid(), "TERM");
+    assertThat(run.awaitExit()).as(run.output()).isEqualTo(143);
+  }
+
   /** Suspends all processes, which would otherwise recreate the files. */
   private static void whileSuspended(MusterProcess run, Runnable action) {
     var command = ProcessHandle.of(run.pid()).orElseThrow();

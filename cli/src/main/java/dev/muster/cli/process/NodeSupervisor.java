@@ -12,6 +12,7 @@ import dev.muster.protocol.run.NodeOutcome;
 import dev.muster.protocol.run.Result;
 import dev.muster.protocol.run.RunFolder;
 import dev.muster.protocol.run.RunState;
+import dev.muster.worker.host.DeletedRun;
 import java.io.IOException;
 import java.util.List;
 import java.util.Optional;
@@ -104,6 +105,8 @@ public final class NodeSupervisor {
           joined.accept(files.folder());
         }
       }
+    } catch (DeletedRun.StillRunningException e) {
+      throw UserError.usage(e.getMessage());
     } catch (IOException e) {
       throw UserError.requeue(
           "this node leaves the run because it cannot use its run folder: folder=%s cause=%s"
