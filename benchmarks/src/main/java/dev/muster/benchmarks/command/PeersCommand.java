@@ -45,7 +45,7 @@ final class PeersCommand extends TestbedCommand {
       names = "--systems",
       paramLabel = "NAME",
       split = ",",
-      description = "Any of torchrun, muster, dlrover, torchft, nvrx. Default: all.")
+      description = "Any of torchrun, muster, dlrover, torchft, torchft-async, nvrx. Default: all.")
   private List<Contender> systems =
       Stream.of(Contender.values()).filter(system -> system != Contender.BASELINE).toList();
 
@@ -78,7 +78,7 @@ final class PeersCommand extends TestbedCommand {
         "first step; mean and CPU time of "
             + steps
             + " calm steps over plain torchrun's; their peak"
-            + " host memory; SIGKILL to the next new step on both ranks");
+            + " host memory; SIGKILL to the next new step on all ranks that go on");
     var bench = new PeersBench(testbed, steps, this::say);
     boolean good = true;
     for (var script : scripts.stream().distinct().toList()) {

@@ -13,6 +13,8 @@ public enum Contender {
   MUSTER("Muster"),
   DLROVER("DLRover"),
   TORCHFT("torchft"),
+  /** Continues without the lost replica, which is faster and changes the result. */
+  TORCHFT_ASYNC("torchft async"),
   NVRX("NVRx");
 
   /** Steps between the checkpoints of a script that has to write its own. */
@@ -24,13 +26,23 @@ public enum Contender {
     this.label = label;
   }
 
+  /** Returns the contender whose packages and training loop this one uses. */
+  Contender system() {
+    return this == TORCHFT_ASYNC ? TORCHFT : this;
+  }
+
+  /** Returns how many ranks take the next step after a kill. */
+  int ranksAfterKill() {
+    return this == TORCHFT_ASYNC ? Job.RANKS - 1 : Job.RANKS;
+  }
+
   boolean needsPackages() {
-    return this == DLROVER || this == TORCHFT || this == NVRX;
+    return this == DLROVER || system() == TORCHFT || this == NVRX;
   }
 
   /** Returns why it has no way to run the workload. */
   Optional<String> obstacle(Workload workload) {
-    return this == TORCHFT && !workload.isLoop()
+    return system() == TORCHFT && !workload.isLoop()
         ? Optional.of("it needs its own DDP and optimizer wrappers, which Trainer does not use")
         : Optional.empty();
   }
@@ -50,6 +62,8 @@ public enum Contender {
               ? "flash checkpoint to memory in every step"
               : saves + " (FlashCkptTrainer needs DeepSpeed and transformers 4)";
       case TORCHFT -> "waits for both replicas, heartbeat timeout 1 s";
+      case TORCHFT_ASYNC ->
+          "asynchronous quorum, heartbeat timeout 1 s; the survivor continues on half the batch";
       case NVRX -> "in-process restart, one spare, polls every 0.1 s; " + saves;
     };
   }
@@ -57,8 +71,9 @@ public enum Contender {
   /** Returns the shell script of a job. The job has a network of its own, so ports are fixed. */
   String script(Workload workload) {
     boolean hasOwnLoop =
-        workload.isLoop() && (this == MUSTER || this == DLROVER || this == TORCHFT);
-    var name = hasOwnLoop ? workload.script.replace(".py", "_" + this + ".py") : workload.script;
+        workload.isLoop() && (this == MUSTER || this == DLROVER || system() == TORCHFT);
+    var name =
+        hasOwnLoop ? workload.script.replace(".py", "_" + system() + ".py") : workload.script;
     var script = "\"$BENCH_SCRIPTS\"/" + name;
     return switch (this) {
       // The static rendezvous, on 127.0.0.1, starts fastest.
@@ -80,11 +95,12 @@ public enum Contender {
             --standalone --local-addr 127.0.0.1 --nproc-per-node 2 --max-restarts 3 %s
           """
               .formatted(script);
-      case TORCHFT ->
+      case TORCHFT, TORCHFT_ASYNC ->
           """
+          export BENCH_MIN_REPLICAS=%d
           export TORCHFT_LIGHTHOUSE=http://127.0.0.1:29510 TORCHFT_USE_OTEL=false
           "$PYTHON_EXEC" "$BENCH_PACKAGES/bin/torchft_lighthouse" --bind 127.0.0.1:29510 \
-            --min_replicas 2 --quorum_tick_ms 100 --join_timeout_ms 10000 \
+            --min_replicas $BENCH_MIN_REPLICAS --quorum_tick_ms 100 --join_timeout_ms 10000 \
             --heartbeat_timeout_ms 1000 &
           for group in 1 0; do
             REPLICA_GROUP_ID=$group "$PYTHON_EXEC" -m torch.distributed.run \
@@ -92,7 +108,7 @@ public enum Contender {
           done
           wait $!
           """
-              .formatted(script);
+              .formatted(ranksAfterKill(), script);
       case NVRX ->
           """
           for rank in 2 1 0; do
@@ -112,6 +128,6 @@ public enum Contender {
 
   @Override
   public String toString() {
-    return name().toLowerCase(Locale.ROOT);
+    return name().toLowerCase(Locale.ROOT).replace('_', '-');
   }
 }

@@ -31,6 +31,7 @@ final class Job implements AutoCloseable {
   private final long startedNs;
   private final Process process;
   private List<ProcessHandle> processes = List.of();
+  private int ranks = RANKS;
   private int step;
   private long trainedNs;
   private Memory peak = Memory.of(0);
@@ -82,8 +83,11 @@ final class Job implements AutoCloseable {
     }
   }
 
-  /** Trains that many steps, with a SIGKILL for the last rank after the delay. */
-  StepLog.Recovery trainThroughKill(int steps, Duration delay)
+  /**
+   * Trains that many steps, with a SIGKILL for the last rank after the delay. From then on, only
+   * the first {@code ranksAfter} ranks are awaited.
+   */
+  StepLog.Recovery trainThroughKill(int steps, Duration delay, int ranksAfter)
       throws IOException, InterruptedException {
     long pid = held.get(RANKS - 1).pid();
     final var victim =
@@ -97,15 +101,16 @@ final class Job implements AutoCloseable {
     Thread.sleep(delay);
     long killedNs = System.nanoTime();
     victim.destroyForcibly();
+    ranks = ranksAfter;
     awaitRanks();
-    return log.recovery(step - steps, killedNs);
+    return log.recovery(step - steps, killedNs, ranks);
   }
 
   /** Returns each rank's digest of its weights. */
   List<String> weights() throws IOException, InterruptedException {
     answerAll("weights");
     awaitRanks();
-    return IntStream.range(0, RANKS).mapToObj(rank -> held.get(rank).values().getFirst()).toList();
+    return IntStream.range(0, ranks).mapToObj(rank -> held.get(rank).values().getFirst()).toList();
   }
 
   /** Lets the script leave its loop, and waits for the launcher to succeed. */
@@ -170,7 +175,7 @@ final class Job implements AutoCloseable {
 
   private void awaitRanks() throws IOException, InterruptedException {
     long deadlineNs = System.nanoTime() + PATIENCE.toNanos();
-    while (held.size() < RANKS) {
+    while (!IntStream.range(0, ranks).allMatch(held::containsKey)) {
       observers.next(MEMORY_INTERVAL).ifPresentOrElse(this::receive, this::sampleMemory);
       if (!process.isAlive()) {
         throw failure("it exited with code " + process.exitValue() + " before step " + step);

@@ -17,23 +17,19 @@ public final class PeerPackages {
 
   /** Returns the pin of the peer itself, the first in its file. */
   public static String release(Contender peer) throws IOException {
-    return Resources.text(PeerPackages.class, peer + ".txt")
-        .lines()
-        .filter(line -> !line.startsWith("#"))
-        .findFirst()
-        .orElseThrow();
+    return pins(peer).lines().filter(line -> !line.startsWith("#")).findFirst().orElseThrow();
   }
 
   /** Returns the folder for {@code PYTHONPATH}; installs only once for each Python and pins. */
   public static Path install(Contender peer, String python)
       throws IOException, InterruptedException {
-    var pins = Resources.text(PeerPackages.class, peer + ".txt");
+    var pins = pins(peer);
     var version = Programs.output(List.of(python, "--version")).orElse("");
     var home =
         UserFolders.own()
             .cache()
             .resolve("peers")
-            .resolve(peer + "-" + Integer.toHexString((version + pins).hashCode()));
+            .resolve(peer.system() + "-" + Integer.toHexString((version + pins).hashCode()));
     var packages = home.resolve("site-packages");
     if (Files.exists(home.resolve("installed"))) {
       return packages;
@@ -53,6 +49,10 @@ public final class PeerPackages {
     run(home, install);
     Files.writeString(home.resolve("installed"), "");
     return packages;
+  }
+
+  private static String pins(Contender peer) throws IOException {
+    return Resources.text(PeerPackages.class, peer.system() + ".txt");
   }
 
   private static void run(Path home, List<String> command)

@@ -21,6 +21,9 @@ public final class PeersBench {
 
   private static final int STEPS_AFTER_KILL = 3;
 
+  /** Each rank's digests in an undisturbed run. */
+  private record Weights(List<String> beforeKill, List<String> atEnd) {}
+
   private final List<PeerResult> results = new ArrayList<>();
   private final Testbed testbed;
   private final int calmSteps;
@@ -43,11 +46,13 @@ public final class PeersBench {
     try (var baseline = testbed.startBaseline(workload)) {
       double first = baseline.firstStep();
       var steps = new ArrayList<Double>();
-      while (baseline.step() < WARM_UP_STEPS + calmSteps + STEPS_AFTER_KILL) {
+      while (baseline.step() < WARM_UP_STEPS + calmSteps) {
         steps.addAll(baseline.train(1));
       }
       out.accept(PeerResult.baselineRow(first, Median.of(steps), baseline.peak().resident()));
-      var weights = baseline.weights();
+      var beforeKill = baseline.weights();
+      baseline.train(STEPS_AFTER_KILL);
+      var weights = new Weights(beforeKill, baseline.weights());
       for (var contender : contenders) {
         var obstacle = contender.obstacle(workload);
         if (obstacle.isPresent()) {
@@ -75,7 +80,7 @@ public final class PeersBench {
   }
 
   private void repeat(
-      Workload workload, Contender contender, int repeats, Job baseline, List<String> weights)
+      Workload workload, Contender contender, int repeats, Job baseline, Weights weights)
       throws InterruptedException {
     var runs = new ArrayList<PeerResult.Run>();
     var notes = new ArrayList<String>();
@@ -101,7 +106,7 @@ public final class PeersBench {
   }
 
   private PeerResult.Run run(
-      Contender contender, Job job, Job baseline, List<String> weights, List<String> notes)
+      Contender contender, Job job, Job baseline, Weights weights, List<String> notes)
       throws IOException, InterruptedException {
     final double first = job.firstStep();
     job.train(WARM_UP_STEPS - 3);
@@ -130,9 +135,16 @@ public final class PeersBench {
       notes.add(format("%.2f GB without lazily freed pages", job.peak().needed() / 1e9));
     }
     long peakBytes = job.peak().resident();
+    if (!job.weights().equals(weights.beforeKill())) {
+      throw new IOException(
+          "its weights differ before the kill, so its steps are not comparable; see "
+              + job.folder());
+    }
     double stepSeconds = Collections.min(rounds.getLast().candidate().steps());
-    var recovery =
-        job.trainThroughKill(STEPS_AFTER_KILL, Duration.ofNanos((long) (1e9 * stepSeconds / 3)));
-    return new PeerResult.Run(first, rounds, peakBytes, recovery, job.weights().equals(weights));
+    int ranks = contender.ranksAfterKill();
+    var delay = Duration.ofNanos((long) (1e9 * stepSeconds / 3));
+    var recovery = job.trainThroughKill(STEPS_AFTER_KILL, delay, ranks);
+    boolean isEqual = job.weights().equals(weights.atEnd().subList(0, ranks));
+    return new PeerResult.Run(first, rounds, peakBytes, recovery, isEqual);
   }
 }

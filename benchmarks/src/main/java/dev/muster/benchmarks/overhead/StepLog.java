@@ -12,7 +12,7 @@ final class StepLog {
   /**
    * What a kill cost.
    *
-   * @param seconds until all ranks had ended a step that was new
+   * @param seconds until the ranks that go on had ended a step that was new
    * @param redone the finished steps that were computed again
    */
   record Recovery(double seconds, int redone) {}
@@ -40,10 +40,9 @@ final class StepLog {
     return seconds;
   }
 
-  Recovery recovery(int lastFinished, long killedNs) {
+  Recovery recovery(int lastFinished, long killedNs, int ranks) {
     int next = lastFinished + 1;
-    while (ends.get(next).size() < Job.RANKS
-        || Collections.min(ends.get(next).values()) < killedNs) {
+    while (ends.get(next).size() < ranks || Collections.min(ends.get(next).values()) < killedNs) {
       next++;
     }
     long redone =

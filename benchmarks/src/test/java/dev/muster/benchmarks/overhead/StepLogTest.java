@@ -26,7 +26,7 @@ class StepLogTest {
   void recoveryIncludesTheStepsThatAreRedone() {
     IntStream.rangeClosed(1, 5).forEach(step -> add(step, step, step));
     IntStream.rangeClosed(4, 7).forEach(step -> add(step, 10 + step, 11 + step));
-    assertThat(log.recovery(5, 6 * SECOND)).isEqualTo(new StepLog.Recovery(11, 2));
+    assertThat(log.recovery(5, 6 * SECOND, 2)).isEqualTo(new StepLog.Recovery(11, 2));
   }
 
   @Test
@@ -34,6 +34,14 @@ class StepLogTest {
     add(1, 1, 1);
     log.add(0, 2, 3 * SECOND);
     add(3, 9, 9);
-    assertThat(log.recovery(1, 2 * SECOND)).isEqualTo(new StepLog.Recovery(7, 0));
+    assertThat(log.recovery(1, 2 * SECOND, 2)).isEqualTo(new StepLog.Recovery(7, 0));
+  }
+
+  @Test
+  void systemThatShrinksRecoversWithTheSurvivorsStep() {
+    add(1, 1, 1);
+    log.add(0, 2, 3 * SECOND);
+    add(3, 9, 9);
+    assertThat(log.recovery(1, 2 * SECOND, 1)).isEqualTo(new StepLog.Recovery(1, 0));
   }
 }
