@@ -98,10 +98,10 @@ final class Job implements AutoCloseable {
             .orElseThrow(() -> new IOException("a rank ended before it was killed; see " + folder));
     step += steps;
     answerAll(step);
+    ranks = ranksAfter;
     Thread.sleep(delay);
     long killedNs = System.nanoTime();
     victim.destroyForcibly();
-    ranks = ranksAfter;
     awaitRanks();
     return log.recovery(step - steps, killedNs, ranks);
   }

@@ -30,18 +30,11 @@ class StepLogTest {
   }
 
   @Test
-  void stepOfTheSurvivorAloneIsNoRecovery() {
+  void stepOfTheSurvivorAloneIsNoRecoveryUnlessTheJobShrinks() {
     add(1, 1, 1);
     log.add(0, 2, 3 * SECOND);
     add(3, 9, 9);
     assertThat(log.recovery(1, 2 * SECOND, 2)).isEqualTo(new StepLog.Recovery(7, 0));
-  }
-
-  @Test
-  void systemThatShrinksRecoversWithTheSurvivorsStep() {
-    add(1, 1, 1);
-    log.add(0, 2, 3 * SECOND);
-    add(3, 9, 9);
     assertThat(log.recovery(1, 2 * SECOND, 1)).isEqualTo(new StepLog.Recovery(1, 0));
   }
 }
