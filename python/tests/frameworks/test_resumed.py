@@ -67,8 +67,11 @@ class Job:
 
     def start(self, kill_at=None, ranks=2, code=0):
         self._generation += 1
-        with socket.create_server(("127.0.0.1", 0)) as listener:
-            port = listener.getsockname()[1]
+        # While this socket is bound, the kernel gives its port to no other process, and rank 0's store can still listen on it.
+        reserved = socket.socket()
+        reserved.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        reserved.bind(("", 0))
+        port = reserved.getsockname()[1]
         shared = {"MASTER_ADDR": "127.0.0.1", "MASTER_PORT": port, "WORLD_SIZE": ranks, "LOCAL_WORLD_SIZE": ranks, "KILL_AT": kill_at}
         gc.freeze()
         pids = [self._fork({**shared, **dict.fromkeys(("RANK", "LOCAL_RANK", "GROUP_RANK"), rank)}) for rank in range(ranks)]
@@ -78,6 +81,7 @@ class Job:
                 os.kill(pid, signal.SIGKILL)
         for pid in set(pids) - {first}:
             os.waitpid(pid, 0)
+        reserved.close()
         assert os.waitstatus_to_exitcode(status) == (KILLED if kill_at else code), self.output()[-3000:]
         return self
 
