@@ -4,9 +4,11 @@ optimizer of PyTorch has made one."""
 
 from __future__ import annotations
 
+import contextlib
 import functools
 import json
 import os
+import random
 import resource
 import runpy
 import socket
@@ -167,11 +169,17 @@ def watch_optimizers(watch: Watch) -> None:
     torch.optim.Optimizer.__init__ = make
 
 
+def free_port() -> int:
+    """Below the ephemeral range, as in the Java class FreePort."""
+    for port in random.Random().sample(range(10_000, 20_000), 100):
+        with contextlib.suppress(OSError), socket.socket() as free:
+            free.bind(("", port))
+            return port
+    raise OSError("found no free TCP port from 10000 to 19999")
+
+
 def alone() -> None:
     """The environment of a rank that has no others."""
-    with socket.socket() as free:
-        free.bind(("127.0.0.1", 0))
-        port = free.getsockname()[1]
     for name, value in (
         ("RANK", 0),
         ("LOCAL_RANK", 0),
@@ -179,7 +187,7 @@ def alone() -> None:
         ("LOCAL_WORLD_SIZE", 1),
         ("GROUP_RANK", 0),
         ("MASTER_ADDR", "127.0.0.1"),
-        ("MASTER_PORT", port),
+        ("MASTER_PORT", free_port()),
     ):
         os.environ[name] = str(value)
 

@@ -8,10 +8,10 @@ import dev.muster.protocol.run.RunFolder;
 import dev.muster.protocol.run.RunState;
 import dev.muster.protocol.tls.Token;
 import dev.muster.protocol.wire.Secret;
+import dev.muster.worker.link.FreePort;
 import dev.muster.worker.link.HostEnrollment;
 import java.io.IOException;
 import java.net.InetSocketAddress;
-import java.net.ServerSocket;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
@@ -152,9 +152,7 @@ class HandStartedTest {
   }
 
   static int freePort() throws IOException {
-    try (var any = new ServerSocket(0)) {
-      return any.getLocalPort();
-    }
+    return FreePort.pick();
   }
 
   /** The line is typed as it is shown, after the program's own name. */

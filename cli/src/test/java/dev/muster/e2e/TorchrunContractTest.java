@@ -4,8 +4,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.ObjectMapper;
+import dev.muster.worker.link.FreePort;
 import java.io.IOException;
-import java.net.ServerSocket;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
@@ -41,10 +41,7 @@ class TorchrunContractTest {
   @RegisterExtension final MusterRuns muster = new MusterRuns();
 
   private Torch.Ended torchrun(List<String> words) throws Exception {
-    try (var free = new ServerSocket(0)) {
-      free.close();
-      return Torch.run(muster.directory(), free.getLocalPort(), words);
-    }
+    return Torch.run(muster.directory(), FreePort.pick(), words);
   }
 
   /**

@@ -8,10 +8,10 @@ import dev.muster.protocol.job.Macros;
 import dev.muster.protocol.job.ScriptStart;
 import dev.muster.protocol.message.ToAgent.Place;
 import dev.muster.protocol.run.StoredJob;
+import dev.muster.worker.link.FreePort;
 import java.io.File;
 import java.io.IOException;
 import java.net.InetAddress;
-import java.net.ServerSocket;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.LinkedHashMap;
@@ -270,10 +270,10 @@ final class WorkerEnvironment {
   }
 
   private static int freePort() {
-    try (var socket = new ServerSocket(0, 1, InetAddress.getLoopbackAddress())) {
-      return socket.getLocalPort();
+    try {
+      return FreePort.pick();
     } catch (IOException e) {
-      throw new IllegalStateException("no free port on loopback for MASTER_PORT", e);
+      throw new IllegalStateException("no free port for MASTER_PORT", e);
     }
   }
 }

@@ -132,6 +132,12 @@ class WorkerEnvironmentTest {
   }
 
   @Test
+  void givenRankZeroServesTheStoreHere_thenNoOutgoingConnectionGetsItsPort() throws Exception {
+    var port = plain(environment, local(0, 2), job(Map.of())).get("MASTER_PORT");
+    assertThat(Integer.parseInt(port)).as("below the ephemeral range").isBetween(1024, 32_767);
+  }
+
+  @Test
   void givenRankZeroServesTheStoreOnAnotherHost_whenARankStarts_thenItMeetsItThere()
       throws Exception {
     var port = plain(3, 1, "10.0.0.1:0").get("MASTER_PORT");

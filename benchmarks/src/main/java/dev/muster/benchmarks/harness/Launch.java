@@ -2,8 +2,8 @@ package dev.muster.benchmarks.harness;
 
 import dev.muster.cli.hosts.TestHosts;
 import dev.muster.cli.process.JavaCommand;
+import dev.muster.worker.link.FreePort;
 import java.io.IOException;
-import java.net.ServerSocket;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -49,9 +49,7 @@ public final class Launch {
 
   /** Returns a port on which nothing listens at this moment. */
   public static int freePort() throws IOException {
-    try (var free = new ServerSocket(0)) {
-      return free.getLocalPort();
-    }
+    return FreePort.pick();
   }
 
   /** Appends each of these as one word. */

@@ -3,11 +3,11 @@ package dev.muster.master.cluster;
 import com.typesafe.config.ConfigFactory;
 import dev.muster.worker.actor.JvmFlags;
 import dev.muster.worker.actor.LocalActors;
+import dev.muster.worker.link.FreePort;
 import dev.muster.worker.link.OwnAddress;
 import java.io.IOException;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
-import java.net.ServerSocket;
 import java.net.URI;
 import java.net.URISyntaxException;
 import java.net.UnknownHostException;
@@ -82,9 +82,7 @@ final class ClusterMember {
 
   /** Artery does not tell which port it has bound if that differs from its address. */
   static InetSocketAddress freeLoopbackPort() throws IOException {
-    try (var probe = new ServerSocket(0, 1, InetAddress.getLoopbackAddress())) {
-      return new InetSocketAddress(probe.getInetAddress(), probe.getLocalPort());
-    }
+    return new InetSocketAddress(InetAddress.getLoopbackAddress(), FreePort.pick());
   }
 
   /** Pekko's addresses are URIs, which rule out names that containers have, such as my_host. */
