@@ -7,6 +7,7 @@ import dev.muster.protocol.message.ToAgent;
 import dev.muster.protocol.message.ToMaster;
 import dev.muster.protocol.wire.Handshake;
 import dev.muster.protocol.wire.Secret;
+import dev.muster.worker.actor.TimerThread;
 import dev.muster.worker.actor.Transport;
 import java.net.InetSocketAddress;
 import java.time.Duration;
@@ -39,6 +40,9 @@ public final class LinkClient implements Transport {
 
   /** The same until both ends are proved: either may have to load and compile much for it. */
   public static final int HANDSHAKE_PATIENCE = 12;
+
+  private static final TimerThread SILENCE_CHECKS = new TimerThread("link-silence");
+  private static final TimerThread ADDRESS_CHECKS = new TimerThread("link-address"); // NFS may hang
 
   private final ActorSystem<?> system;
   private final LinkIdentity identity;
@@ -201,9 +205,7 @@ public final class LinkClient implements Transport {
           }
         };
     boolean calm = current.leads && System.nanoTime() - current.heardNs < limits.doubt().toNanos();
-    system
-        .scheduler()
-        .scheduleOnce(calm ? CALM_ADDRESS_WATCH : ADDRESS_WATCH, look, system.executionContext());
+    ADDRESS_CHECKS.schedule(system, calm ? CALM_ADDRESS_WATCH : ADDRESS_WATCH, look);
   }
 
   /** Called with the lock held. */
@@ -265,7 +267,7 @@ public final class LinkClient implements Transport {
     }
 
     private void doubtLater(long of, Duration pause) {
-      system.scheduler().scheduleOnce(pause, () -> doubt(of), system.executionContext());
+      SILENCE_CHECKS.schedule(system, pause, () -> doubt(of));
     }
 
     /** Silence alone does not tell a host that is gone from one that is busy. */

@@ -5,6 +5,7 @@ import dev.muster.protocol.message.Message;
 import dev.muster.protocol.message.ToMasters;
 import dev.muster.protocol.wire.Handshake;
 import dev.muster.protocol.wire.Secret;
+import dev.muster.worker.actor.TimerThread;
 import java.net.InetSocketAddress;
 import java.nio.ByteBuffer;
 import java.time.Duration;
@@ -36,6 +37,7 @@ public final class MasterLinks {
   private final long round;
   private final Function<String, Optional<String>> addresses;
   private final Map<String, Way> ways = new HashMap<>();
+  private final TimerThread heartbeats = new TimerThread("link-heartbeat");
   private volatile boolean closed;
 
   private MasterLinks(
@@ -204,7 +206,7 @@ public final class MasterLinks {
     private synchronized void live(Link of) {
       if (link == of) {
         link.send(ALIVE);
-        later(LIFE, () -> live(of));
+        heartbeats.schedule(system, LIFE, () -> live(of));
       }
     }
 

@@ -22,6 +22,7 @@ import dev.muster.protocol.run.RunFolder;
 import dev.muster.protocol.tls.Admissions;
 import dev.muster.protocol.tls.Token;
 import dev.muster.worker.actor.LocalActors;
+import dev.muster.worker.actor.TimerThread;
 import dev.muster.worker.link.LinkIdentity;
 import dev.muster.worker.link.LinkLimits;
 import dev.muster.worker.link.LinkServer;
@@ -71,6 +72,7 @@ public final class SharedMaster implements RunningMaster {
       Executors.newSingleThreadExecutor(Thread.ofPlatform().daemon().name("rehearsal").factory());
   private final ExecutorService relayed = // Raft does not wait while a long report is parsed.
       Executors.newSingleThreadExecutor(Thread.ofPlatform().daemon().name("relay").factory());
+  private final TimerThread checks = new TimerThread("master-checks");
   private final LeaderTracker who;
   private final WorkerOutputRequests outputs;
   private final Nodes nodes;
@@ -309,12 +311,10 @@ public final class SharedMaster implements RunningMaster {
         .ifPresentOrElse(
             why -> result.completeExceptionally(new QuorumLostException(why)),
             () ->
-                system
-                    .scheduler()
-                    .scheduleOnce(
-                        settled ? SOLE_LOOK : LOOK,
-                        () -> look(solitude, leaderless, understudy),
-                        system.executionContext()));
+                checks.schedule(
+                    system,
+                    settled ? SOLE_LOOK : LOOK,
+                    () -> look(solitude, leaderless, understudy)));
   }
 
   private LeaderInbox.Place lead(SharedLog.Term term) throws IOException {
