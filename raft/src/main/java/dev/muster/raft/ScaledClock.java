@@ -24,7 +24,7 @@ import java.util.concurrent.TimeUnit;
 final class ScaledClock extends Clock implements RaftNodeExecutor {
   private static final int FASTER = 5;
   private static final int PERIOD_SECONDS = 1;
-  private static final int SOLE_PERIOD_SECONDS = 5;
+  private static final int SOLE_PERIOD_SECONDS = 50;
   private static final int SILENCE_SECONDS = 6;
 
   /** As MicroRaft counts. Shorter: on a busy host answers come after the next question. */
@@ -107,7 +107,9 @@ final class ScaledClock extends Clock implements RaftNodeExecutor {
   RaftConfig config(int commitsPerSnapshot, int place) {
     return RaftConfig.newBuilder()
         .setLeaderHeartbeatPeriodSecs(sole ? SOLE_PERIOD_SECONDS : PERIOD_SECONDS)
-        .setLeaderHeartbeatTimeoutSecs(SILENCE_SECONDS)
+        .setLeaderHeartbeatTimeoutSecs(sole ? SOLE_PERIOD_SECONDS : SILENCE_SECONDS)
+        .setRaftNodeReportPublishPeriodSecs(
+            sole ? SOLE_PERIOD_SECONDS : RaftConfig.DEFAULT_RAFT_NODE_REPORT_PUBLISH_PERIOD_SECS)
         .setLeaderElectionTimeoutMillis(ELECTION_MILLIS + place * APART_MILLIS)
         .setAppendEntriesRequestBatchSize(64)
         .setCommitCountToTakeSnapshot(commitsPerSnapshot)

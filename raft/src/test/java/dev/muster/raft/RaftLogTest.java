@@ -62,7 +62,7 @@ class RaftLogTest {
       assertThat(world.mayCommand()).isTrue();
       world.pass(100);
     }
-    assertThat(world.timers() - before).as("timers in a minute").isLessThan(120);
+    assertThat(world.timers() - before).as("timers in a minute").isLessThan(20);
   }
 
   /** The world checks at every event that no two leaders may give orders. */

@@ -8,6 +8,7 @@ import dev.muster.master.job.state.JobEvent;
 import dev.muster.master.report.RunReport;
 import dev.muster.protocol.Generation;
 import dev.muster.protocol.NodeId;
+import dev.muster.protocol.core.Core;
 import dev.muster.protocol.core.Effects;
 import dev.muster.protocol.job.Revision;
 import dev.muster.protocol.message.ToMaster;
@@ -101,8 +102,15 @@ record JobHost(
             config.job().seed(),
             fatal);
     var balanced = new CompactingJob(job, config, entries, CompactingJob.ENTRIES);
+    Core<JobEvent> watched =
+        (event, fx) -> {
+          if (!(event instanceof JobEvent.HealthCheck)) {
+            progress.news();
+          }
+          balanced.on(event, fx);
+        };
     return new Hosted<>(
-        CoreShell.of(new PacedRegistrations(balanced), ports), first(job, entries > 0));
+        CoreShell.of(new PacedRegistrations(watched), ports), first(job, entries > 0));
   }
 
   private List<JobEvent> first(Job job, boolean resumed) {

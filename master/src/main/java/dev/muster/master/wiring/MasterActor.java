@@ -2,6 +2,7 @@ package dev.muster.master.wiring;
 
 import dev.muster.master.journal.EntryCodec;
 import dev.muster.master.journal.PersistentJournal;
+import dev.muster.worker.actor.CoreShell;
 import dev.muster.worker.actor.Journal;
 import java.util.function.Consumer;
 import java.util.function.LongConsumer;
@@ -50,7 +51,7 @@ final class MasterActor {
 
   private static <E> void start(
       ActorContext<Opened> context, JobHost.Hosted<E> job, Inbox<E> inbox) {
-    var shell = context.spawn(job.shell(), "job");
+    var shell = context.spawn(job.shell(), "job", CoreShell.ownThread(context.getSystem()));
     context.watch(shell);
     job.first().forEach(shell::tell);
     inbox.open(shell::tell);

@@ -17,6 +17,7 @@ final class ProgressPacer {
 
   private final Consumer<Progress> report;
   private final boolean skipsRepeats;
+  private boolean hasNews; // since a snapshot was built
   private Progress last;
   private long lastNs;
   private Supplier<Progress> skipped; // null if the newest was reported
@@ -34,8 +35,16 @@ final class ProgressPacer {
     this.report = report;
   }
 
+  /** Notes an event that may change the progress. */
+  void news() {
+    hasNews = true;
+  }
+
   void offer(RunState state, Supplier<Progress> view, long nowNs) {
     skipped = view;
+    if (skipsRepeats && !hasNews && state == reported && nowNs - lastNs < REPEAT_NS) {
+      return;
+    }
     if (state != reported || pauseNs == 0 || nowNs - reportedNs >= pauseNs) {
       reported = state;
       reportedNs = nowNs;
@@ -48,6 +57,7 @@ final class ProgressPacer {
     if (skipped != null) {
       var progress = skipped.get();
       skipped = null;
+      hasNews = false;
       int ranks = progress.ranks().size() + progress.spareWorkers().size();
       pauseNs = ranks <= FEW_RANKS ? 0 : Math.min(PAUSE_NS_MAX, ranks * PER_RANK_NS);
       if (!skipsRepeats || reportedNs - lastNs >= REPEAT_NS || !progress.equals(last)) {

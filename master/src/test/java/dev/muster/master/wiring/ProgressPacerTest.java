@@ -28,9 +28,21 @@ class ProgressPacerTest {
     for (long beat = 0; beat < 7; beat++) {
       var now =
           new Progress(RunState.RUNNING, "", 1, beat / 6, 9, 1, 1, "", 1, 1, 0, 0, 0, List.of());
+      ofScript.news();
       ofScript.offer(RunState.RUNNING, () -> now, beat * 500_000_000L);
     }
     assertThat(steps).containsExactly(0L, 0L, 1L);
+  }
+
+  @Test
+  void givenAScript_whenNoEventHasCome_thenOnlyRepeatsAndTheLastSnapshotAreBuilt() {
+    var ofScript = new ProgressPacer(progress -> steps.add(progress.step()), true);
+    for (long beat = 0; beat < 7; beat++) {
+      var now = new Progress(RunState.RUNNING, "", 1, beat, 9, 1, 1, "", 1, 1, 0, 0, 0, List.of());
+      ofScript.offer(RunState.RUNNING, () -> now, beat * 500_000_000L);
+    }
+    ofScript.flush();
+    assertThat(steps).containsExactly(0L, 4L, 6L);
   }
 
   @Test
