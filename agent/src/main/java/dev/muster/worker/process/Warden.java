@@ -37,6 +37,7 @@ public final class Warden {
   private String starting = ""; // mark of a process that may or may not be there
   private long deadlineNs = NO_LEASE; // of System.nanoTime, compared by difference
   private long originNs;
+  private Long wakesAtNs; // the guard; null if it waits for a lease
 
   Warden(Path report) {
     this.report = report;
@@ -49,7 +50,9 @@ public final class Warden {
     try (var in = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8))) {
       for (String line = in.readLine(); line != null; line = in.readLine()) {
         warden.obey(line);
-        LockSupport.unpark(guard);
+        if (warden.oversleeps()) {
+          LockSupport.unpark(guard);
+        }
       }
     } finally {
       warden.killAll();
@@ -78,10 +81,10 @@ public final class Warden {
     }
   }
 
-  /** Sleeps until the lease runs out; woken by every command. */
+  /** Sleeps until the lease runs out, and then finds that it was renewed or not. */
   private void guard() {
     while (true) {
-      long leftNs = leftNs();
+      long leftNs = planSleep();
       if (leftNs == NO_LEASE) {
         LockSupport.park(this);
       } else if (leftNs > 0) {
@@ -90,6 +93,15 @@ public final class Warden {
         expire();
       }
     }
+  }
+
+  private synchronized long planSleep() {
+    wakesAtNs = deadlineNs == NO_LEASE ? null : originNs + deadlineNs;
+    return leftNs();
+  }
+
+  private synchronized boolean oversleeps() {
+    return wakesAtNs == null || originNs + deadlineNs - wakesAtNs < 0;
   }
 
   private synchronized long leftNs() {

@@ -132,6 +132,19 @@ class WardenTest {
   }
 
   @Test
+  void givenALongLease_whenAShortOneFollows_thenTheShortOneCounts() throws Exception {
+    var report = folder.resolve("lease.log");
+    try (var warden = new WardenLink(report, folder.resolve("warden.log"))) {
+      warden.lease(3_600_000);
+      for (int i = 0; i < 100_000; i++) { // more than a pipe holds, so the lease has been read
+        warden.failed();
+      }
+      warden.lease(1);
+      Gone.until("the lease expired", () -> Files.exists(report));
+    }
+  }
+
+  @Test
   void givenWarden_whenItIsKilledItself_thenAnotherOneGuardsTheSameGroups() throws Exception {
     var started = agent(60_000);
     Posix.kill(started.pids().get("warden"), Posix.SIGKILL);
