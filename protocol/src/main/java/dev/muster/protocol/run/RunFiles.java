@@ -2,10 +2,13 @@ package dev.muster.protocol.run;
 
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
+import java.nio.file.FileAlreadyExistsException;
 import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
+import java.nio.file.StandardOpenOption;
+import java.nio.file.attribute.FileAttribute;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.util.Optional;
 
@@ -15,6 +18,9 @@ import java.util.Optional;
  * file; any number of readers.
  */
 public final class RunFiles {
+  private static final FileAttribute<?> PRIVATE =
+      PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rw-------"));
+
   private RunFiles() {}
 
   /**
@@ -37,14 +43,18 @@ public final class RunFiles {
 
   private static void replace(Path file, byte[] content) throws IOException {
     var beside = file.resolveSibling("." + file.getFileName() + ".new");
-    Files.deleteIfExists(beside);
-    Files.createFile(
-        beside, PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rw-------")));
     try {
-      Files.write(beside, content);
-      Files.move(beside, file, StandardCopyOption.ATOMIC_MOVE, StandardCopyOption.REPLACE_EXISTING);
-    } finally {
+      Files.createFile(beside, PRIVATE);
+    } catch (FileAlreadyExistsException leftOver) {
       Files.deleteIfExists(beside);
+      Files.createFile(beside, PRIVATE);
+    }
+    try {
+      Files.write(beside, content, StandardOpenOption.WRITE);
+      Files.move(beside, file, StandardCopyOption.ATOMIC_MOVE, StandardCopyOption.REPLACE_EXISTING);
+    } catch (IOException e) {
+      Files.deleteIfExists(beside);
+      throw e;
     }
   }
 

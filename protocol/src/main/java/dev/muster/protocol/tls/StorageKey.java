@@ -4,6 +4,7 @@ import dev.muster.protocol.wire.Secret;
 import java.nio.charset.StandardCharsets;
 import java.security.MessageDigest;
 import java.util.HexFormat;
+import javax.crypto.Mac;
 
 /**
  * Signs the JSON objects that a named run keeps in its storage. The signature is one more field,
@@ -13,7 +14,7 @@ import java.util.HexFormat;
 public final class StorageKey {
   private static final String FIELD = ",\"signature\":\"";
 
-  private final Secret key;
+  private final Mac mac;
 
   /**
    * Derives the key of one run.
@@ -21,7 +22,7 @@ public final class StorageKey {
    * @param authority the seed of the run's authority, which a token for joining does not reveal
    */
   public StorageKey(Secret authority, String run) {
-    this.key = authority.derived("storage of " + run);
+    this.mac = authority.derived("storage of " + run).mac();
   }
 
   /**
@@ -40,8 +41,9 @@ public final class StorageKey {
     return end >= 0 && MessageDigest.isEqual(signed(role, text.substring(0, end)), content);
   }
 
-  private byte[] signed(String role, String fields) {
-    var signature = HexFormat.of().formatHex(key.derive(role + "\n" + fields));
+  private synchronized byte[] signed(String role, String fields) {
+    var text = (role + "\n" + fields).getBytes(StandardCharsets.UTF_8);
+    var signature = HexFormat.of().formatHex(mac.doFinal(text));
     return (fields + FIELD + signature + "\"}").getBytes(StandardCharsets.ISO_8859_1);
   }
 }

@@ -126,10 +126,15 @@ public final class Secret {
 
   /** A key for another purpose, {@value #BYTES} bytes, from which this secret does not follow. */
   public byte[] derive(String purpose) {
+    return mac().doFinal(purpose.getBytes(StandardCharsets.UTF_8));
+  }
+
+  /** Returns a new HMAC with this key, for a caller that signs often. */
+  public Mac mac() {
     try {
       var mac = Mac.getInstance("HmacSHA256");
       mac.init(new SecretKeySpec(bytes, "HmacSHA256"));
-      return mac.doFinal(purpose.getBytes(StandardCharsets.UTF_8));
+      return mac;
     } catch (GeneralSecurityException e) {
       throw new IllegalStateException("every JDK has HmacSHA256", e);
     }

@@ -92,6 +92,15 @@ class RunFilesTest {
   }
 
   @Test
+  void givenTheTemporaryFileOfAKilledWriter_whenWritten_thenNothingOfItStays(@TempDir Path place)
+      throws IOException {
+    var left = Files.writeString(place.resolve(".text.new"), "a longer text");
+    RunFiles.writeText(place.resolve("text"), "short");
+    assertThat(place.resolve("text")).hasContent("short");
+    assertThat(left).doesNotExist();
+  }
+
+  @Test
   void givenNoFileOrGarbage_whenRead_thenEmptyOrAnError() throws IOException {
     var file = temp.resolve("result.json");
     assertThat(RunFiles.read(file, Result.class)).isEmpty();

@@ -10,6 +10,7 @@ import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
 import java.nio.file.StandardOpenOption;
+import java.nio.file.attribute.FileAttribute;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.util.Arrays;
 import java.util.List;
@@ -18,6 +19,7 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.UUID;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.locks.LockSupport;
 import java.util.stream.StreamSupport;
 
@@ -28,6 +30,15 @@ import java.util.stream.StreamSupport;
 final class PosixSmallFiles implements SmallFiles {
   private static final long FIRST_PAUSE_MS = 20;
   private static final long LAST_PAUSE_MS = 1280;
+
+  /** Random, because processes of different containers have the same ids. */
+  private static final String TEMPORARY = "." + UUID.randomUUID() + "-";
+
+  private static final AtomicLong TEMPORARIES = new AtomicLong();
+  private static final Set<StandardOpenOption> NEW =
+      Set.of(StandardOpenOption.CREATE_NEW, StandardOpenOption.WRITE);
+  private static final FileAttribute<?> PRIVATE =
+      PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rw-------"));
 
   private final Path root;
   private final Mount mount;
@@ -135,7 +146,6 @@ final class PosixSmallFiles implements SmallFiles {
     }
   }
 
-  /** The name is random because processes of different containers have the same ids. */
   private Path temporary(Path file, byte[] content, boolean durable) throws IOException {
     if (!Files.isDirectory(file.getParent())) {
       Files.createDirectories(root.getParent());
@@ -143,12 +153,8 @@ final class PosixSmallFiles implements SmallFiles {
           file.getParent(),
           PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rwx------")));
     }
-    var temporary = file.resolveSibling("." + UUID.randomUUID() + ".tmp");
-    try (var out =
-        FileChannel.open(
-            temporary,
-            Set.of(StandardOpenOption.CREATE_NEW, StandardOpenOption.WRITE),
-            PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rw-------")))) {
+    var temporary = file.resolveSibling(TEMPORARY + TEMPORARIES.incrementAndGet() + ".tmp");
+    try (var out = FileChannel.open(temporary, NEW, PRIVATE)) {
       for (var bytes = ByteBuffer.wrap(content); bytes.hasRemaining(); ) {
         out.write(bytes);
       }
