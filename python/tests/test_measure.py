@@ -13,6 +13,7 @@ from pathlib import Path
 import pytest
 import torch
 from muster.measure.machine import side
+from muster.measure.script import free_port
 from muster.measure.shape import transformer
 
 pytestmark = pytest.mark.slow
@@ -94,6 +95,10 @@ class MeasureTest(unittest.TestCase):
         expected.update(gated=False, vocabulary=100, tied=True)
         self.assertEqual(expected, transformer(Gpt()))
         self.assertEqual({}, transformer(torch.nn.Sequential(torch.nn.Linear(2, 2), torch.nn.Linear(2, 2))))
+
+
+def test_outgoing_connections_cannot_take_the_port_of_a_trial():
+    assert 10_000 <= free_port() < 20_000
 
 
 if __name__ == "__main__":

@@ -6,6 +6,11 @@ import com.typesafe.config.ConfigFactory;
 import java.time.Duration;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.TimeUnit;
+import org.apache.pekko.actor.typed.Behavior;
+import org.apache.pekko.actor.typed.Props;
+import org.apache.pekko.actor.typed.javadsl.Adapter;
+import org.apache.pekko.actor.typed.javadsl.Behaviors;
+import org.apache.pekko.event.Logging;
 import org.junit.jupiter.api.Test;
 
 class TimerThreadTest {
@@ -26,6 +31,33 @@ class TimerThreadTest {
       assertThat(ran.poll(1, TimeUnit.MINUTES)).isEqualTo("checks");
     } finally {
       living.terminate();
+    }
+  }
+
+  @Test
+  void logsWhatItsTaskThrows() throws Exception {
+    var config = ConfigFactory.parseResources("muster-agent.conf");
+    var system = LocalActors.startWithoutStreams("logging", config);
+    try {
+      var logged = new LinkedBlockingQueue<Throwable>();
+      Behavior<Logging.Error> listener =
+          Behaviors.receiveMessage(error -> {
+            logged.add(error.cause());
+            return Behaviors.same();
+          });
+      var actor = Adapter.toClassic(system.systemActorOf(listener, "errors", Props.empty()));
+      system.classicSystem().eventStream().subscribe(actor, Logging.Error.class);
+      var thrown = new IllegalStateException("thrown by a test");
+      Runnable task =
+          () -> {
+            throw thrown;
+          };
+
+      new TimerThread("checks").schedule(system, Duration.ZERO, task);
+
+      assertThat(logged.poll(1, TimeUnit.MINUTES)).isSameAs(thrown);
+    } finally {
+      system.terminate();
     }
   }
 }
