@@ -61,9 +61,9 @@ public enum Contender {
           workload.isLoop()
               ? "flash checkpoint to memory in every step"
               : saves + " (FlashCkptTrainer needs DeepSpeed and transformers 4)";
-      case TORCHFT -> "waits for both replicas, heartbeat timeout 1 s";
+      case TORCHFT -> "waits for both replicas, heartbeat timeout 0.2 s";
       case TORCHFT_ASYNC ->
-          "asynchronous quorum, heartbeat timeout 1 s; the survivor continues on half the batch";
+          "asynchronous quorum, heartbeat timeout 0.2 s; the survivor continues on half the batch";
       case NVRX -> "in-process restart, one spare, polls every 0.1 s; " + saves;
     };
   }
@@ -100,8 +100,8 @@ public enum Contender {
           export BENCH_MIN_REPLICAS=%d
           export TORCHFT_LIGHTHOUSE=http://127.0.0.1:29510 TORCHFT_USE_OTEL=false
           "$PYTHON_EXEC" "$BENCH_PACKAGES/bin/torchft_lighthouse" --bind 127.0.0.1:29510 \
-            --min_replicas $BENCH_MIN_REPLICAS --quorum_tick_ms 100 --join_timeout_ms 10000 \
-            --heartbeat_timeout_ms 1000 &
+            --min_replicas $BENCH_MIN_REPLICAS --quorum_tick_ms 20 --join_timeout_ms 10000 \
+            --heartbeat_timeout_ms 200 &
           for group in 1 0; do
             REPLICA_GROUP_ID=$group "$PYTHON_EXEC" -m torch.distributed.run \
               --local-addr 127.0.0.1 --master-port 2960$group --max-restarts 3 %s &

@@ -1,6 +1,7 @@
 """The loop under torchft. It either waits for a lost replica, or continues without it, which changes the result."""
 
 import os
+from datetime import timedelta
 from typing import Any
 
 import observer
@@ -26,6 +27,7 @@ manager = Manager(
     min_replica_size=min_replicas,
     use_async_quorum=min_replicas < workload.RANKS,
     init_sync=False,
+    heartbeat_interval=timedelta(milliseconds=50),
     replica_id=f"group{rank}",
     hostname="127.0.0.1",
 )
