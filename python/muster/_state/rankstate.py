@@ -17,7 +17,7 @@ from .._groups.mirror import Mirror
 from .._groups.reductions import differ, sets_agree
 from .._groups.spread import distinct, gather, spread, spread_object
 from .._tensors.readback import Contents
-from . import later, rankplan, records, rng, running_statistics, shared_generators, tail, unfinished, validation, zero
+from . import large_values, later, rankplan, records, rng, running_statistics, shared_generators, tail, unfinished, validation, zero
 from .perrank import Kind, Own, is_large, taken_as_shared
 from .plain import PlainState, ReplacedTuple
 from .rankplan import STATE_LOST, LostError, Note, Wanted
@@ -66,6 +66,7 @@ class RankState:
         self._noted = [name for name, each in self._own.items() if not isinstance(each.value, zero.ZeroShard)]
         self._files = RecordFiles(agent.folder)
         self._large: set[str] = set()  # objects of unknown classes that have outgrown being recorded
+        self._large_values = large_values.LargeValues(own, run.say)
         self._built = self._values([name for name, each in own.items() if not _is_costly(each)])
         self._wanted: dict[str, Wanted] = {}
         self._neighbors = [run.rank]  # the ranks of this node
@@ -396,7 +397,7 @@ class RankState:
                 self._run.say(taken_as_shared(name))
             else:
                 states[name] = state
-        return {**values, **records.dumps_each(states, on_host or {})} if states else values
+        return {**values, **self._large_values.deduplicate(records.dumps_each(states, on_host or {}))} if states else values
 
     # ---- snapshots
 

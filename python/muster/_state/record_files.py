@@ -9,7 +9,7 @@ import time
 import weakref
 import zlib
 
-from .records import Record, decode, encode
+from .records import LARGE_BYTES, Record, decode, encode, encode_in_pieces
 
 COMMITS_KEPT = 2  # ranks that train together are at most one step apart
 SNAPSHOTS_KEPT = 4
@@ -61,13 +61,16 @@ class RecordFiles:
             os.replace(unfinished, self._path(record, slot))
 
     def _write(self, path: str, record: Record) -> None:
-        content = encode(record)
         try:
             if path in self._open and not os.fstat(self._open[path]).st_nlink:  # it was deleted
                 _close(self._open)
             if path not in self._open:
                 self._open[path] = os.open(path, os.O_WRONLY | os.O_CREAT, 0o600)
-            os.pwritev(self._open[path], [HEADER.pack(time.monotonic_ns(), len(content), zlib.crc32(content)), content], 0)
+            if sum(map(len, record.values.values())) < LARGE_BYTES:
+                content = encode(record)
+                os.pwritev(self._open[path], [HEADER.pack(time.monotonic_ns(), len(content), zlib.crc32(content)), content], 0)
+            else:
+                _write_large(self._open[path], record)
         except OSError:  # a recovery reports the record as missing
             _close(self._open)
 
@@ -95,6 +98,16 @@ class RecordFiles:
         return [record for _, record in found if record]
 
 
+def _write_large(file: int, record: Record) -> None:
+    size = checksum = 0
+    for piece in encode_in_pieces(record):
+        checksum = zlib.crc32(piece, checksum)
+        begin = size
+        while size < begin + len(piece):  # Linux writes less than 2 GiB in one call.
+            size += os.pwrite(file, memoryview(piece)[size - begin :], HEADER.size + size)
+    os.pwrite(file, HEADER.pack(time.monotonic_ns(), size, checksum), 0)
+
+
 def _close(files: dict[str, int]) -> None:
     while files:
         with contextlib.suppress(OSError):
@@ -104,9 +117,9 @@ def _close(files: dict[str, int]) -> None:
 def _read(path: str) -> tuple[int, Record | None]:
     """When it was written, and the record."""
     try:
-        with open(path, "rb") as file:
+        with open(path, "rb", buffering=0) as file:
             written, size, checksum = HEADER.unpack(file.read(HEADER.size))
-            content = file.read()[:size]
+            content = memoryview(file.read())[:size]
     except (OSError, struct.error):
         return 0, None
     return written, decode(content) if size and len(content) == size and zlib.crc32(content) == checksum else None

@@ -20,6 +20,7 @@ from .._tensors.tensors import as_bytes
 TENSOR = "muster.rank."
 
 SHRINKS_BY_MAX = 256
+LARGE_BYTES = 1 << 20  # of a value whose copies cost more than avoiding them
 
 
 class Record(NamedTuple):
@@ -138,7 +139,14 @@ def encode(record: Record) -> bytes:
     return pickle.dumps(tuple(record), protocol=4)
 
 
-def decode(content: bytes) -> Record:
+def encode_in_pieces(record: Record) -> list[bytes]:
+    """As `encode`, without copying large values."""
+    pieces: list[bytes] = []
+    pickle.dump(tuple(record), types.SimpleNamespace(write=pieces.append), protocol=4)
+    return pieces
+
+
+def decode(content: bytes | memoryview) -> Record:
     return Record(*pickle.loads(content))
 
 
@@ -146,9 +154,10 @@ def as_tensors(records: list[Record]) -> dict[str, Part]:
     """For a snapshot. Padded, because a snapshot whose size changes is allocated again."""
     found = {}
     for record in records:
-        content = bytearray(encode(record))
-        unit = max(1 << 14, 1 << max(0, len(content).bit_length() - 3))
-        tensor = torch.frombuffer(content + bytes(-len(content) % unit), dtype=torch.uint8)
+        pieces = encode_in_pieces(record)
+        size = sum(map(len, pieces))
+        unit = max(1 << 14, 1 << max(0, size.bit_length() - 3))
+        tensor = torch.frombuffer(bytearray().join([*pieces, bytes(-size % unit)]), dtype=torch.uint8)
         found[f"{TENSOR}{record.rank}"] = Part(tensor, tensor.shape, [0])
     return found
 
