@@ -21,6 +21,7 @@ from ._private_names.torch import RECOVERY
 from ._run.reporter import Reporter
 from ._run.restorer import Restorer, Unreadable
 from ._run.update_gate import UpdateGate
+from ._saving.saver import scratch_on_disk
 from ._state import ddp_sync, initial_values, perrank, running_statistics, validation
 from ._state.hyperparameters import Hyperparameters
 from ._state.rankplan import LostError
@@ -211,15 +212,17 @@ class Run:
             self._heap.note(self.state.trained())
         if self._former:
             self.state.follows(self._former.state)
+            if self._former.own:
+                self._former.own.release_replaced(given.own)
         if not self.sharded and any(each.early for each in given.own.values()):  # other scripts do not pay for this
             statistics = running_statistics.as_own(self.state.layers())
             if statistics:
                 given.own[running_statistics.NAME], self.running_statistics = statistics, statistics.value
-        own = RankState(self, self._agent, given.own) if self._agent else None
+        own = RankState(self, self._agent, given.own, scratch_on_disk(self._agent.welcome)) if self._agent else None
         try:
             self._restorer.prepare(self._former, own)
             self._replicas.before_restore(self._former)
-            saved = self._restorer.restore(self._former, given.own)
+            saved = self._restorer.restore(self._former, given.own, own and own.large_values)
             if own:
                 shared = {name: state for name, state in self.state.unclaimed.items() if name in own_only}
                 own.restore(self._former and self._former.own, saved, shared, given.dropped)

@@ -29,6 +29,7 @@ from .._restart import rank, stop
 from .._saving import estimate
 from .._saving.buffers import LARGE_BYTES_MIN
 from .._saving.hoststates import HostStates
+from .._saving.saver import SCRATCH
 from .._tensors.host_memory import available_bytes
 from .._tensors.tensors import SPARED_BYTES
 from .store_loading import Loaded, Loader, StoreGather
@@ -38,7 +39,6 @@ from .store_snapshots import Point
 
 Content = List[torch.Tensor]  # 1-D pieces of uint8, on the CPU or a GPU; the file is their concatenation
 
-SCRATCH = "files"  # in both folders of the snapshots; the Java class Checkpoints removes it
 SLACK_BYTES = 1 << 20  # that the agent adds to each buffer
 
 _member: Member | None = None

@@ -15,6 +15,7 @@ from .._groups.reductions import differ
 from .._groups.spread import fingerprint, gather
 from .._state import initial_values, records, validation
 from .._state.hyperparameters import Hyperparameters, revision
+from .._state.large_values import LargeValues
 from .._state.loading import loads_in_place
 from .._state.rankstate import RankState
 from .._tensors.memory import size_of
@@ -45,7 +46,7 @@ class Restorer:
         if own and run.step and not run.form.get("restoreFrom") and own.agree_on_tail(former and former.own, held and held.stage) and held:
             former._undo_tail()
 
-    def restore(self, former: Any, own: Collection[str]) -> list[Any]:
+    def restore(self, former: Any, own: Collection[str], large: LargeValues | None) -> list[Any]:
         """Restores what the ranks share. Returns the records of ranks in the snapshot that this rank has read."""
         run, state, saved = self._run, self._run.state, []
         holds = bool(former and former.holds(run.step))
@@ -60,7 +61,7 @@ class Restorer:
         if run.form.get("restoreFrom"):
             if self._in_parts and run.step:
                 state.compare()
-            saved = self._recall()
+            saved = self._recall(large)
         elif run.sharded:
             self._complete(former)
         elif holds:
@@ -95,7 +96,7 @@ class Restorer:
         marks = {name: mark for name, model in models if loads_in_place(model) and (mark := _fingerprint(model))}
         return set() if differ([fingerprint(marks)])[0] else set(marks)
 
-    def _recall(self) -> list[Any]:
+    def _recall(self, large: LargeValues | None) -> list[Any]:
         """No rank holds the state any more: the source reads it for all."""
         run = self._run
         if run.form["sourceRank"] not in (run.rank, -1):
@@ -104,7 +105,7 @@ class Restorer:
             found = self._saver.recall(run.form, run.state)
         except OSError as problem:
             raise Unreadable(problem) from problem
-        saved: list[Any] = records.take_from(found)
+        saved: list[Any] = records.take_from(found, large)
         run.state.load(found)
         return saved
 

@@ -19,6 +19,7 @@ from .estimate import Estimate
 from .staging import on_gpu
 from .writer import Writer
 
+SCRATCH = "files"  # in both folders of the snapshots; the Java class Checkpoints removes it
 LAST_TRIES = 10
 BETWEEN_TRIES_SECONDS = 0.3
 
@@ -26,6 +27,12 @@ BETWEEN_TRIES_SECONDS = 0.3
 def disk_of(welcome: dict[str, Any]) -> str | None:
     """Where states go for which shared memory has no room; None: nowhere."""
     return (welcome.get("snapshots") or [None])[-1]
+
+
+def scratch_on_disk(welcome: dict[str, Any]) -> str | None:
+    """A folder whose files last as long as the agent."""
+    disk = disk_of(welcome)
+    return disk and f"{disk}/{SCRATCH}"
 
 
 def _is_untried(run: Any) -> bool:
@@ -187,6 +194,7 @@ class Saver:
             "hasReplicas": run.world_size > 1 and not run.sharded and not run.left,
             "onGpu": on_gpu(found),
             "last": last,
+            "keepFreeBytes": run.own.large_values.keep_free_bytes() if run.own else 0,
         }
         answer = self._agent.reserve(**point, **request)
         while last and answer and not (answer["file"] or answer["problem"] or self._agent.is_stopped()):

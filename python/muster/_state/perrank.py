@@ -192,6 +192,13 @@ def taken_as_shared(name: str) -> str:
     return f"`{name}` is assumed to be the same on all ranks; if it is not, pass muster.PerRank({name})"
 
 
+def large_per_rank(name: str, kind: Kind, size: int) -> str:
+    line = f"`{name}` has {size / 1e6:,.0f} MB of per-rank state. Muster reads it several times in each step, which slows training. "
+    if kind is Kind.GUESSED:
+        return line + f"It is also copied as shared state, which takes several times its size in memory; muster.PerRank({name}) avoids that"
+    return line + "Leave data that the script can rebuild out of its state"
+
+
 def _is_metric(value: Any) -> bool:
     return any(each.__module__.startswith("torchmetrics.") for each in type(value).__mro__)
 

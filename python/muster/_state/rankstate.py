@@ -3,9 +3,7 @@ host's shared memory in every step, without a collective, and goes into each sna
 
 from __future__ import annotations
 
-import hashlib
 import os
-import pickle
 import time
 from typing import Any, NamedTuple
 
@@ -15,19 +13,22 @@ from torch.utils.data import DataLoader, IterableDataset
 from .._groups import completion
 from .._groups.mirror import Mirror
 from .._groups.reductions import differ, sets_agree
-from .._groups.spread import distinct, gather, spread, spread_object
+from .._groups.spread import distinct, gather
 from .._tensors.readback import Contents
 from . import large_values, later, rankplan, records, rng, running_statistics, shared_generators, tail, unfinished, validation, zero
-from .perrank import Kind, Own, is_large, taken_as_shared
+from .large_values import LargeValue, Value, digest, loads
+from .perrank import Kind, Own, is_large, large_per_rank, taken_as_shared
 from .plain import PlainState, ReplacedTuple
 from .rankplan import STATE_LOST, LostError, Note, Wanted
 from .record_files import RecordFiles
+from .record_transfer import broadcast
 from .records import Record
 
 RANDOM = "muster.random"
 
 PEER_SECONDS = 2.0  # that a snapshot waits for the other ranks of its node to commit, at least
 POLL_SECONDS = 0.0002
+REPORTED_BYTES = 64 << 20  # of an object
 STILL_STEPS = 3  # after which a dataset that has not moved is reported
 
 
@@ -46,17 +47,19 @@ class _Offer(NamedTuple):
     node: str
     own: dict[str, tuple[Kind, bool, bool]]
     named: list[str]
-    built: dict[str, bytes]
+    built: dict[str, Value]
     seen: list[Record]
     generation: int | None
-    shared: dict[str, bytes]
+    shared: dict[str, Value]
     tails: set[bool]
 
 
 class RankState:
-    """Of one entry into the training function."""
+    """Of one entry into the training function.
 
-    def __init__(self, run: Any, agent: Any, own: dict[str, Own]) -> None:
+    disk: the folder for large values if memory is short"""
+
+    def __init__(self, run: Any, agent: Any, own: dict[str, Own], disk: str | None = None) -> None:
         self._run, self._agent = run, agent
         self.later = later.LaterObjects()
         self.tail_pending = False  # of the step that was restored
@@ -64,9 +67,11 @@ class RankState:
         outer = {name: value for name, value in run.outer_generators.items() if not any(value is each.given for each in own.values())}
         self._own = {**own, RANDOM: Own(rng.Defaults(run.device, outer), Kind.DEFAULTS), later.NAME: Own(self.later, Kind.LATER)}
         self._noted = [name for name, each in self._own.items() if not isinstance(each.value, zero.ZeroShard)]
+        self.large_values = large_values.in_folder(agent.folder, disk)
+        self.large_values.files.remove_dead_holders()
         self._files = RecordFiles(agent.folder)
         self._large: set[str] = set()  # objects of unknown classes that have outgrown being recorded
-        self._large_values = large_values.LargeValues(own, run.say)
+        self._unreported = own.keys() & self._noted  # a ZeRO shard has its own line
         self._built = self._values([name for name, each in own.items() if not _is_costly(each)])
         self._wanted: dict[str, Wanted] = {}
         self._neighbors = [run.rank]  # the ranks of this node
@@ -80,8 +85,8 @@ class RankState:
         self._pending: dict[str, bytes] = {}  # generators, which are set just before the next step
         self._lacks_random = False  # some ranks have a record of their default generators, and others none
         self._former_world_size = 0  # of those records
-        self._restored = self._built
-        self._first: dict[str, bytes] | None = None  # the data sources when the first step began
+        self._restored = _digests(self._built)
+        self._first: dict[str, Value] | None = None  # digests of the data sources when the first step began
         self._ahead: list[str] = []  # sources from which the next batch is fetched before the commit
         self._steps = self._snapshots = 0
         self._all_stand = False  # after the committed step and its tail
@@ -125,7 +130,7 @@ class RankState:
         else:
             hosts = run.form.get("hostOf") or [0] * len(offers)
             nodes = hosts if len(offers) == 1 or sets_agree(hosts, run.rank, node) else gather(node)  # a host may have several
-            differing = differ([built.get(name, b"") if name in self._own else None for name in objects])
+            differing = differ([bytes(built.get(name, b"")) if name in self._own else None for name in objects])
         self._neighbors = [rank for rank, each in enumerate(nodes) if each == nodes[run.rank]]
         for (name, (kind, resizes, _)), differs in zip(objects.items(), differing):
             early = all(offer.own[name][2] for offer in distinct(offers) if name in offer.own)
@@ -146,12 +151,12 @@ class RankState:
             if isinstance(own.value, PlainState) or (name in former._own and former._own[name].given is own.given):
                 self._built[name] = former._built[name]
                 if not self._run.step:
-                    validation.load(name, own.value, pickle.loads(self._built[name]))
+                    validation.load(name, own.value, loads(self._built[name]))
 
     def _visible(self, former: RankState | None) -> list[Record]:
         found = self._files.read(None if self._run.local_rank == 0 else self._run.rank)
         if former and former._committed:
-            found += [record for record in (former._committed, former._before_tail, *former._open[-1:]) if record]
+            found += [record for record in (former._committed, former._before_tail, *former._open[-1:]) if record and _is_complete(record)]
         return [record for record in found if record.step in (self._run.step, self._run.step - 1)]
 
     def _resume(self, offers: list[_Offer], mine: list[Record]) -> None:
@@ -193,7 +198,7 @@ class RankState:
         line = unfinished.judge(now, reports, run.can_roll_back(), bool(run.form.get("restoreFrom")))
         return [line] if line else []
 
-    def _unrecorded(self, recorded: set[str], shared: dict[str, bytes]) -> dict[str, bytes]:
+    def _unrecorded(self, recorded: set[str], shared: dict[str, Value]) -> dict[str, Value]:
         """Objects of which no rank has a record: they are new, or were saved as part of the shared state."""
         run = self._run
         for name in sorted(self._own.keys() - recorded - {later.NAME, running_statistics.NAME, validation.SCRIPT}):
@@ -205,52 +210,53 @@ class RankState:
                 run.say(validation.fresh(name))
         return {name: value for name, value in shared.items() if name not in recorded}
 
-    def _fetch(self, plan: rankplan.Plan, now: dict[int, Record], offers: list[_Offer], mine: list[Record]) -> dict[str, bytes]:
+    def _fetch(self, plan: rankplan.Plan, now: dict[int, Record], offers: list[_Offer], mine: list[Record]) -> dict[str, Value]:
         """This rank's values. A record travels only if a rank that needs it cannot read it."""
         run = self._run
         chosen = [{record.rank for record in offer.seen if now.get(record.rank) == record} for offer in offers]
         held = {r.rank: r for r, digested in zip(mine, offers[run.rank].seen) if now.get(r.rank) == digested}
         lacking: set[int] = set()
         for rank, has in enumerate(chosen):
-            merges = plan.resized or any(rank in ranks for ranks in plan.derived.values())
-            needs = set(now) if merges else {sources[rank] for sources in plan.sources.values()}
-            lacking |= {source for source in needs if source is not None} - has
+            lacking |= _needed(plan, now, rank) - has
+        wanted = _needed(plan, now, run.rank) - chosen[run.rank]
         for holder, has in enumerate(chosen):
             if lacking & has:
-                sent = {rank: tuple(held[rank]) for rank in has & lacking} if holder == run.rank else None
-                held.update({rank: Record(*fields) for rank, fields in spread(sent, {}, holder)[0].items()})
+                sent = [held[rank] for rank in has & lacking] if holder == run.rank else []
+                held.update({record.rank: record for record in broadcast(sent, holder, wanted, self.large_values)})
                 lacking -= has
         sources = {name: by_rank[run.rank] for name, by_rank in plan.sources.items() if name in self._own}
         values = {name: held[source].values[name] for name, source in sources.items() if source is not None}
         derived = [name for name, ranks in plan.derived.items() if run.rank in ranks]
         for name in sorted(self._own.keys() & {*plan.resized, *derived}):
             resize: Any = self._own[name].resize
-            states = [pickle.loads(held[rank].values[name]) for rank in sorted(now) if name in held[rank].values]
-            values[name] = records.dumps(resize(states))
+            states = [loads(held[rank].values[name]) for rank in sorted(now) if name in held[rank].values]
+            values.update(records.dumps_each({name: resize(states)}, {}, self.large_values))
         return values
 
-    def _load(self, values: dict[str, bytes], generation: int) -> None:
+    def _load(self, values: dict[str, Value], generation: int) -> None:
         for name, value in values.items():
             own = self._own[name]
             if name != RANDOM:
-                state = pickle.loads(value)
+                state = loads(value)
                 validation.check(name, own.value, state, None)
                 validation.load(name, own.value, state)
+            if isinstance(value, LargeValue) and type(own.value) is not ReplacedTuple:
+                self.large_values.newest[name] = value
             if isinstance(own.value, (rng.Defaults, rng.Generator)):
-                self._pending[name] = value
+                self._pending[name] = bytes(value)
         known = {*values, RANDOM} if self._lacks_random else values  # initial generators must not pass for a record
         others = [name for name, own in self._own.items() if name not in known and not isinstance(own.value, DataLoader)]
-        self._restored = self._values(list(self._built))
+        self._restored = _digests(self._values([name for name in self._built if self._own[name].kind is Kind.SOURCE]))
         self._files.replace(self._commit({**self._values(others), **values}, self._run.step, generation, self.tail_pending, {}))
 
     def resumes(self) -> None:
         """The next step follows: what the script drew since `restore`, for a loader's seed say, does not count."""
         if self._first is None:
             sources = [n for n, own in self._own.items() if own.kind is Kind.SOURCE or isinstance(own.value, DataLoader)]
-            self._first = self._values(sources)  # first: a StatefulDataLoader draws a seed when it is asked
+            self._first = _digests(self._values(sources))  # first: a StatefulDataLoader draws a seed when it is asked
             self._share_generators()
         for name, value in self._pending.items():
-            self._own[name].value.load_state_dict(pickle.loads(value))
+            self._own[name].value.load_state_dict(loads(value))
         self._pending = {}
 
     def _share_generators(self) -> None:
@@ -264,6 +270,12 @@ class RankState:
     def objects(self) -> list[Any]:
         """As the script has given them, and as they are recorded."""
         return [each for own in self._own.values() for each in (own.given, own.value)]
+
+    def release_replaced(self, own: dict[str, Own]) -> None:
+        """Lets go of the large objects that the next entry has built again, before their records are loaded beside them."""
+        for name in self._own.keys() & own.keys() & self.large_values.newest.keys():
+            if self._own[name].given is not own[name].given:
+                del self._own[name]
 
     def release(self) -> None:
         """After the training function was left: keeps the records, and lets go of the objects."""
@@ -290,7 +302,7 @@ class RankState:
         if backward:
             self._last_backward = record
 
-    def _final_since_backward(self) -> dict[str, bytes]:
+    def _final_since_backward(self) -> dict[str, Value]:
         """The values that need no second reading before the update. The commit still compares them."""
         has_one_pass = (len(self._open), len(self._settled)) == (1, 2)  # of several, the last may miss the hooked parameter
         if not (self._last_backward and self._run.is_final_in_backward and has_one_pass):
@@ -334,6 +346,16 @@ class RankState:
             if self._last_backward:
                 self._early = {name: kept for name, kept in settled.items() if self._own[name].early}
         self._files.write(self._commit(values, step, self._run.generation, with_tail, surprises))
+        if self.large_values.files.roots:
+            self.large_values.free_unused()
+            self._report_large(values)
+
+    def _report_large(self, values: dict[str, Value]) -> None:
+        for name in sorted(self._unreported):
+            size = len(values.get(name, b""))
+            if size >= REPORTED_BYTES:
+                self._unreported.remove(name)
+                self._run.say(large_per_rank(name, self._own[name].kind, size))
 
     def tail_ends(self) -> None:
         """The tail of the committed step is complete on this rank."""
@@ -347,9 +369,9 @@ class RankState:
         """Called by all ranks after the last step before a drain. Every host keeps the records of the ranks that leave, whose
         successors then continue with the same random numbers and data."""
         for rank in leaving_ranks:
-            content = spread_object(self._committed and records.encode(self._committed), rank)
-            if content and self._run.local_rank == 0:
-                self._files.write_handed(records.decode(content))
+            wanted = [rank] if self._run.local_rank == 0 else []
+            for record in broadcast([self._committed] if self._committed else [], rank, wanted, self.large_values):
+                self._files.write_handed(record)
         gather(None)
         self._all_stand = True
 
@@ -364,26 +386,27 @@ class RankState:
         """For a snapshot after the training function was left."""
         self._committed, self._before_tail = self._before_tail or self._committed, None
 
-    def _watch_sources(self, values: dict[str, bytes]) -> None:
+    def _watch_sources(self, values: dict[str, Value]) -> None:
         for name, first in (self._first or {}).items():
             value = self._own[name].value
             fetched = isinstance(value, DataLoader) or first != self._restored.get(name)
-            if self._steps == 1 and fetched and first == self._open[-1].values[name] != values[name]:
+            if self._steps == 1 and fetched and first == digest(self._open[-1].values[name]) != digest(values[name]):
                 self._ahead.append(name)  # as in zip(loader, run.steps()): the batch is the next step's
-            if self._steps == STILL_STEPS and isinstance(value, IterableDataset) and first == values[name]:
+            if self._steps == STILL_STEPS and isinstance(value, IterableDataset) and first == digest(values[name]):
                 self._run.say(
                     f"the state of `{name}` has not changed in {STILL_STEPS} steps. If DataLoader workers read copies of it,"
                     " a recovery reads records again: pass a StatefulDataLoader to run.restore instead"
                 )
 
-    def _commit(self, values: dict[str, bytes], step: int, generation: int, with_tail: bool, surprises: dict[str, bool]) -> Record:
+    def _commit(self, values: dict[str, Value], step: int, generation: int, with_tail: bool, surprises: dict[str, bool]) -> Record:
         run = self._run
         self._committed = Record(run.rank, run.world_size, step, generation, True, values, surprises, with_tail)
         self._open, self._last_backward, self._before_tail = [], None, None
         return self._committed
 
-    def _values(self, names: list[str], on_host: Contents | None = None) -> dict[str, bytes]:
-        values, states = {}, {}
+    def _values(self, names: list[str], on_host: Contents | None = None) -> dict[str, Value]:
+        values: dict[str, Value] = {}
+        states = {}
         for name in names:
             if name in self._large or (name == later.NAME and not self.later):
                 continue
@@ -397,7 +420,7 @@ class RankState:
                 self._run.say(taken_as_shared(name))
             else:
                 states[name] = state
-        return {**values, **self._large_values.deduplicate(records.dumps_each(states, on_host or {}))} if states else values
+        return {**values, **records.dumps_each(states, on_host or {}, self.large_values)} if states else values
 
     # ---- snapshots
 
@@ -417,7 +440,7 @@ class RankState:
             self._snapshots += 1
             for record in now.values():
                 self._files.pin(record, self._snapshots)
-        tensors: dict[str, Any] = records.as_tensors(list(now.values()))
+        tensors: dict[str, Any] = records.as_tensors(list(now.values()), self.large_values, len(self._neighbors) // len(ranks))
         return tensors
 
     def _require(self, rank: int, record: Record | None, own: Record) -> None:
@@ -440,13 +463,24 @@ class RankState:
         return rankplan.newest(tail.at_stage([own, *self._files.read(rank)], own.step, own.tail), own.step, own.generation).get(rank)
 
 
-def _settled(record: Record, committed: dict[str, bytes]) -> dict[str, bool]:
+def _settled(record: Record, committed: dict[str, Value]) -> dict[str, bool]:
     return {name: record.settled.get(name, True) and value == committed.get(name) for name, value in record.values.items()}
+
+
+def _needed(plan: rankplan.Plan, now: dict[int, Record], rank: int) -> set[int]:
+    """The former ranks whose records this rank takes values from."""
+    if plan.resized or any(rank in ranks for ranks in plan.derived.values()):
+        return set(now)
+    return {source for sources in plan.sources.values() if (source := sources[rank]) is not None}
+
+
+def _is_complete(record: Record) -> bool:
+    return all(value.is_complete() for value in records.split(record)[1].values())
 
 
 def _is_costly(own: Own) -> bool:
     return isinstance(own.value, (DataLoader, zero.ZeroShard))
 
 
-def _digests(values: dict[str, bytes]) -> dict[str, bytes]:
-    return {name: hashlib.blake2b(value, digest_size=8).digest() for name, value in values.items()}
+def _digests(values: dict[str, Value]) -> dict[str, Value]:
+    return {name: digest(value) for name, value in values.items()}

@@ -4,15 +4,20 @@ from __future__ import annotations
 
 import contextlib
 import os
+import pickle
 import struct
 import time
+import types
 import weakref
 import zlib
+from typing import Any
 
-from .records import LARGE_BYTES, Record, decode, encode, encode_in_pieces
+from . import large_values
+from .records import Record, split
 
 COMMITS_KEPT = 2  # ranks that train together are at most one step apart
 SNAPSHOTS_KEPT = 4
+COPIED_BYTES_MAX = large_values.LARGE_BYTES // 4  # of a record whose copy costs less than avoiding it
 HEADER = struct.Struct("<qqI")  # of a file: when it was written, and the size and checksum of its record
 
 
@@ -20,11 +25,12 @@ class RecordFiles:
     """The records of the ranks of one host.
 
     Those of each step are written in place, which takes a tenth of the time of replacing a file. A checksum tells a record
-    that is torn or being written, and the one before it is in another file.
+    that is torn or being written, and the one before it is in another file. Of a large value, a file has only the names of its chunks.
     """
 
     def __init__(self, folder: str) -> None:
         self._prefix = os.path.join(folder, "rank-")
+        self._large = large_values.in_folder(folder)
         self._notes = 0
         self._open: dict[str, int] = {}  # by path; opening a file takes as long as writing it
         weakref.finalize(self, _close, self._open).atexit = False  # type: ignore[misc]
@@ -54,25 +60,34 @@ class RecordFiles:
         self._replace(record, f"saved{snapshot % SNAPSHOTS_KEPT}")
 
     def _replace(self, record: Record, slot: int | str) -> None:
-        unfinished = f"{self._prefix}new-{os.getpid()}"
-        self._write(unfinished, record)
-        _close(self._open)
-        with contextlib.suppress(OSError):
-            os.replace(unfinished, self._path(record, slot))
+        self._write(self._path(record, slot), record, unfinished=f"{self._prefix}new-{os.getpid()}")
 
-    def _write(self, path: str, record: Record) -> None:
+    def _write(self, path: str, record: Record, unfinished: str | None = None) -> None:
+        """unfinished: the file that is written, and then takes the place of `path`"""
+        chunks, roots = self._large.files, {}
         try:
-            if path in self._open and not os.fstat(self._open[path]).st_nlink:  # it was deleted
-                _close(self._open)
-            if path not in self._open:
-                self._open[path] = os.open(path, os.O_WRONLY | os.O_CREAT, 0o600)
-            if sum(map(len, record.values.values())) < LARGE_BYTES:
-                content = encode(record)
-                os.pwritev(self._open[path], [HEADER.pack(time.monotonic_ns(), len(content), zlib.crc32(content)), content], 0)
+            file = self._opened(unfinished or path)
+            if sum(map(len, record.values.values())) < COPIED_BYTES_MAX:
+                content = pickle.dumps(tuple(record), protocol=4)
+                os.pwritev(file, [HEADER.pack(time.monotonic_ns(), len(content), zlib.crc32(content)), content], 0)
             else:
-                _write_large(self._open[path], record)
+                small, large = split(record)
+                roots = chunks.link_to(os.path.basename(path), {name for value in large.values() for name in value.names})
+                _write_in_pieces(file, (*small, {name: (value.names, len(value)) for name, value in large.items()}, roots))
+            if unfinished:
+                _close(self._open)
+                os.replace(unfinished, path)
+            if chunks.roots:
+                chunks.prune(os.path.basename(path), roots)
         except OSError:  # a recovery reports the record as missing
             _close(self._open)
+
+    def _opened(self, path: str) -> int:
+        if path in self._open and not os.fstat(self._open[path]).st_nlink:  # it was deleted
+            _close(self._open)
+        if path not in self._open:
+            self._open[path] = os.open(path, os.O_WRONLY | os.O_CREAT, 0o600)
+        return self._open[path]
 
     def _path(self, record: Record, slot: int | str) -> str:
         return f"{self._prefix}{record.rank}-{slot}"
@@ -81,8 +96,8 @@ class RecordFiles:
         """The record in the slot of this step, which may be of another one.
 
         tail: the one from before the step's tail is wanted"""
-        _, record = _read(f"{self._prefix}{rank}-{step % COMMITS_KEPT}")
-        return _read(f"{self._prefix}{rank}-done{step % COMMITS_KEPT}")[1] if record and record.tail and not tail else record
+        _, record = self._read(f"{self._prefix}{rank}-{step % COMMITS_KEPT}")
+        return self._read(f"{self._prefix}{rank}-done{step % COMMITS_KEPT}")[1] if record and record.tail and not tail else record
 
     def read(self, rank: int | None = None, only_notes: bool = False) -> list[Record]:
         """All records of one rank, or of all, in the order in which they were written.
@@ -94,13 +109,31 @@ class RecordFiles:
         except OSError:
             return []
         names = [name for name in names if "-open" in name] if only_notes else names
-        found = sorted((_read(os.path.join(folder, name)) for name in names), key=lambda each: each[0])
+        found = sorted((self._read(os.path.join(folder, name)) for name in names), key=lambda each: each[0])
         return [record for _, record in found if record]
 
+    def _read(self, path: str) -> tuple[int, Record | None]:
+        """When it was written, and the record."""
+        try:
+            with open(path, "rb", buffering=0) as file:
+                written, size, checksum = HEADER.unpack(file.read(HEADER.size))
+                content = memoryview(file.read())[:size]
+            if not size or len(content) != size or zlib.crc32(content) != checksum:
+                return written, None
+            fields, count = pickle.loads(content), len(Record._fields)
+            record, (large, roots) = Record(*fields[:count]), fields[count:] or ({}, {})
+            self._large.files.link_from(os.path.basename(path), roots)
+        except (OSError, struct.error):
+            return 0, None
+        record.values.update({name: self._large.value(*each) for name, each in large.items()})
+        return written, record
 
-def _write_large(file: int, record: Record) -> None:
+
+def _write_in_pieces(file: int, fields: tuple[Any, ...]) -> None:
+    pieces: list[bytes] = []
+    pickle.dump(fields, types.SimpleNamespace(write=pieces.append), protocol=4)
     size = checksum = 0
-    for piece in encode_in_pieces(record):
+    for piece in pieces:
         checksum = zlib.crc32(piece, checksum)
         begin = size
         while size < begin + len(piece):  # Linux writes less than 2 GiB in one call.
@@ -112,14 +145,3 @@ def _close(files: dict[str, int]) -> None:
     while files:
         with contextlib.suppress(OSError):
             os.close(files.popitem()[1])
-
-
-def _read(path: str) -> tuple[int, Record | None]:
-    """When it was written, and the record."""
-    try:
-        with open(path, "rb", buffering=0) as file:
-            written, size, checksum = HEADER.unpack(file.read(HEADER.size))
-            content = memoryview(file.read())[:size]
-    except (OSError, struct.error):
-        return 0, None
-    return written, decode(content) if size and len(content) == size and zlib.crc32(content) == checksum else None

@@ -5,6 +5,8 @@ from __future__ import annotations
 import functools
 import math
 import pickle
+import pickletools
+import struct
 import types
 from operator import ne
 from typing import Any, NamedTuple
@@ -15,12 +17,13 @@ from .._tensors import readback
 from .._tensors.memory import size_of, view_of
 from .._tensors.parts import Part
 from .._tensors.tensors import as_bytes
+from .large_values import LARGE_BYTES, LargeValue, LargeValues, Value, Writer
 
 # Followed by the rank: the name of a record among the tensors of a snapshot or checkpoint.
 TENSOR = "muster.rank."
 
 SHRINKS_BY_MAX = 256
-LARGE_BYTES = 1 << 20  # of a value whose copies cost more than avoiding them
+VIEWED_BYTES_MIN = 64 << 10  # from which the pickler passes a buffer on without a copy
 
 
 class Record(NamedTuple):
@@ -41,7 +44,7 @@ class Record(NamedTuple):
     step: int
     generation: int
     committed: bool
-    values: dict[str, bytes]
+    values: dict[str, Value]
     settled: dict[str, bool]
     tail: bool = False
 
@@ -62,14 +65,18 @@ class _Pickler(pickle.Pickler):
     root: what is being pickled. The first of its tensors that has to wait for a GPU brings the others along
     entries_max: of a list whose entries this pickler gets to see
     on_host: the GPU tensors that have been read
+    viewed: keeps the tensors alive whose memory the output refers to; None: all are copied
     """
 
+    viewed: list[torch.Tensor] | None = None
     root: Any = None
     entries_max = math.inf
     on_host: readback.Contents = types.MappingProxyType({})
 
     def reducer_override(self, value: Any) -> Any:
         if type(value) not in (torch.Tensor, torch.nn.Parameter) or value.layout != torch.strided:
+            if self.viewed is not None and type(value).__module__ == "numpy" and 0 <= getattr(value, "nbytes", -1) < VIEWED_BYTES_MIN:
+                return value.__reduce_ex__(4)  # from protocol 5, an array comes back without memory of its own and cannot be resized
             return NotImplemented
         if self.root is not None and value.is_cuda and id(value) not in self.on_host and not readback.is_queued(value):
             self.on_host, self.root = readback.read_together(self.root, self.entries_max), None
@@ -78,7 +85,13 @@ class _Pickler(pickle.Pickler):
         raw = value if value.is_cpu else readback.read(value)
         if not raw.is_contiguous() or raw.is_conj() or raw.is_neg() or raw.is_quantized:
             raw = as_bytes(raw)
-        return _tensor, (bytes(view_of(raw)), *described(value))
+        content = view_of(raw)
+        if self.viewed is None or len(content) < VIEWED_BYTES_MIN:
+            return _tensor, (bytes(content), *described(value))
+        if raw is not value:
+            return _tensor, (bytearray(content), *described(value))
+        self.viewed.append(raw)
+        return _tensor, (pickle.PickleBuffer(content), *described(value))  # is unpickled as a bytearray too
 
 
 def described(tensor: torch.Tensor) -> tuple[str, tuple[int, ...], bool]:
@@ -86,9 +99,10 @@ def described(tensor: torch.Tensor) -> tuple[str, tuple[int, ...], bool]:
     return str(tensor.dtype)[len("torch.") :], tuple(tensor.shape), tensor.is_cuda
 
 
-def _tensor(content: bytes, dtype: str, shape: tuple[int, ...], on_gpu: bool) -> torch.Tensor:
+def _tensor(content: bytes | bytearray, dtype: str, shape: tuple[int, ...], on_gpu: bool) -> torch.Tensor:
     kind = getattr(torch, dtype)
-    tensor = torch.frombuffer(bytearray(content), dtype=kind).reshape(shape) if content else torch.empty(shape, dtype=kind)
+    memory = content if isinstance(content, bytearray) else bytearray(content)
+    tensor = torch.frombuffer(memory, dtype=kind).reshape(shape) if content else torch.empty(shape, dtype=kind)
     return tensor.cuda() if on_gpu and torch.cuda.is_available() else tensor
 
 
@@ -97,32 +111,35 @@ _tensor.__module__ = "muster.records"  # part of the checkpoint format; see _ali
 
 def dumps(state: Any) -> bytes:
     """Equal states give equal bytes, unless they contain cycles."""
-    return _dumps(state, state, _Pickler.on_host)[0]
+    return _dumps(state, state, _Pickler.on_host, None, "")[0]  # type: ignore[return-value]
 
 
-def dumps_each(states: dict[str, Any], on_host: readback.Contents) -> dict[str, bytes]:
-    """As `dumps`, but the states share one wait for the GPU.
+def dumps_each(states: dict[str, Any], on_host: readback.Contents, large: LargeValues) -> dict[str, Value]:
+    """As `dumps`, but the states share one wait for the GPU, and large ones are not copied to the heap.
 
     on_host: the GPU tensors that have been read"""
     pickled, root = {}, states
     for name, state in states.items():
-        pickled[name], pickler = _dumps(state, root, on_host)
+        pickled[name], pickler = _dumps(state, root, on_host, large, name)
         root, on_host = pickler.root, pickler.on_host
     return pickled
 
 
-def _dumps(state: Any, root: Any, on_host: readback.Contents, memo: bool = False) -> tuple[bytes, _Pickler]:
+def _dumps(
+    state: Any, root: Any, on_host: readback.Contents, large: LargeValues | None, name: str, memo: bool = False
+) -> tuple[Value, _Pickler]:
     frames: list[bytes] = []  # a BytesIO would copy a large state each time that it grows
-    pickler = _Pickler(types.SimpleNamespace(write=frames.append), protocol=4)
-    pickler.root, pickler.on_host = root, on_host
+    writer = large and Writer(large, name)
+    pickler = _Pickler(writer, protocol=5) if writer else _Pickler(types.SimpleNamespace(write=frames.append), protocol=4)
+    pickler.root, pickler.on_host, pickler.viewed = root, on_host, [] if writer else None
     pickler.fast = not memo  # with a memo the bytes depend on which equal strings are one object
     try:
         pickler.dump(state)
     except (RecursionError, ValueError):
         if memo:
             raise
-        return _dumps(state, pickler.root, pickler.on_host, memo=True)
-    return b"".join(frames), pickler
+        return _dumps(state, pickler.root, pickler.on_host, large, name, memo=True)
+    return writer.finish() if writer else b"".join(frames), pickler
 
 
 @functools.lru_cache(maxsize=256)
@@ -135,29 +152,43 @@ def pickle_around(dtype: torch.dtype, shape: torch.Size, is_cuda: bool) -> tuple
     return zeros[:begin], size, zeros[begin + size :]
 
 
+def split(record: Record) -> tuple[Record, dict[str, LargeValue]]:
+    """The record without its large values, and those."""
+    large = {name: value for name, value in record.values.items() if isinstance(value, LargeValue)}
+    return record._replace(values={name: value for name, value in record.values.items() if name not in large}), large
+
+
 def encode(record: Record) -> bytes:
+    if LargeValue in map(type, record.values.values()):
+        return b"".join(map(bytes, _pieces(record)))
     return pickle.dumps(tuple(record), protocol=4)
 
 
-def encode_in_pieces(record: Record) -> list[bytes]:
-    """As `encode`, without copying large values."""
-    pieces: list[bytes] = []
-    pickle.dump(tuple(record), types.SimpleNamespace(write=pieces.append), protocol=4)
-    return pieces
+def _pieces(record: Record) -> list[Value]:
+    """Of the pickled tuple. It is assembled by hand, because a pickler needs each value in one piece of memory."""
+
+    def opcodes(*items: Any) -> bytes:
+        return b"".join(pickle.dumps(item, protocol=3)[2:-1] for item in items)  # protocol 3 has no frames
+
+    at = Record._fields.index("values")
+    pieces: list[Value] = [pickle.PROTO + b"\4" + pickle.MARK + opcodes(*record[:at], {})]
+    for name, value in record.values.items():
+        pieces += [opcodes(name) + pickle.BINBYTES8 + struct.pack("<Q", len(value)), value, pickle.SETITEM]
+    return [*pieces, opcodes(*record[at + 1 :]) + pickle.TUPLE + pickle.STOP]
 
 
 def decode(content: bytes | memoryview) -> Record:
     return Record(*pickle.loads(content))
 
 
-def as_tensors(records: list[Record]) -> dict[str, Part]:
+def as_tensors(records: list[Record], large: LargeValues, savers: int = 1) -> dict[str, Part]:
     """For a snapshot. Padded, because a snapshot whose size changes is allocated again."""
     found = {}
     for record in records:
-        pieces = encode_in_pieces(record)
+        pieces = _pieces(record)
         size = sum(map(len, pieces))
         unit = max(1 << 14, 1 << max(0, size.bit_length() - 3))
-        tensor = torch.frombuffer(bytearray().join([*pieces, bytes(-size % unit)]), dtype=torch.uint8)
+        tensor = torch.frombuffer(large.join([*pieces, bytes(-size % unit)], savers), dtype=torch.uint8)
         found[f"{TENSOR}{record.rank}"] = Part(tensor, tensor.shape, [0])
     return found
 
@@ -167,7 +198,36 @@ def read_by(rank: int, world_size: int) -> range:
     return range(rank, world_size * SHRINKS_BY_MAX, world_size)
 
 
-def take_from(found: dict[str, Any]) -> list[Record]:
+def take_from(found: dict[str, Any], large: LargeValues | None) -> list[Record]:
     """Removes the records from the tensors of a snapshot."""
     tensors = [found.pop(name) for name in list(found) if name.startswith(TENSOR)]
-    return [decode(bytes(view_of(each))) for each in tensors]
+    return [_decode_into(large, view_of(each)) if large and len(each) >= LARGE_BYTES else decode(view_of(each)) for each in tensors]
+
+
+def _decode_into(large: LargeValues, content: memoryview) -> Record:
+    """As `decode`, without a copy on the heap: the pickle gets an index in the place of each large value, which is in no frame."""
+    file: Any = _ViewReader(content)
+    stored: list[Value] = []
+    rest, end = bytearray(), 0
+    for _, argument, begin in pickletools.genops(file):
+        if isinstance(argument, memoryview):
+            rest += bytes(content[end:begin]) + pickle.BININT + struct.pack("<i", len(stored))
+            stored.append(large.store(argument))
+            end = file.tell()
+    record = decode(bytes(rest + content[end : file.tell()]))
+    return record._replace(values={name: stored[each] if isinstance(each, int) else each for name, each in record.values.items()})
+
+
+class _ViewReader:
+    """A file whose large reads are views."""
+
+    def __init__(self, content: memoryview) -> None:
+        self._content, self._at = content, 0
+
+    def tell(self) -> int:
+        return self._at
+
+    def read(self, size: int) -> bytes | memoryview:
+        view = self._content[self._at : self._at + size]
+        self._at += size
+        return view if size >= LARGE_BYTES else bytes(view)

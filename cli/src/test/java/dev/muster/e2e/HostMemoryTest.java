@@ -13,6 +13,8 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** What a large state takes of the host's memory, as docs/guides/checkpoints.md calculates it. */
 @Timeout(Await.TEST_SECONDS)
@@ -78,6 +80,45 @@ class HostMemoryTest {
           .containsOnlyOnce("gives up its warm spares")
           .containsOnlyOnce("gives up the second copy");
       assertCopies(runs, 1);
+      assertThat(field(cgroup.resolve("memory.oom_control"), "oom_kill")).isZero();
+    } finally {
+      run.close();
+      Await.that(Await.LONG, cgroup.toFile()::delete);
+    }
+  }
+
+  private FrameworkRuns replayBuffers(long bytes) {
+    return new FrameworkRuns(muster, "replay_buffer.py", "" + bytes)
+        .environment("PYTHON_EXEC", Torch.current())
+        .environment("PYTHONPATH", Path.of("../python").toAbsolutePath().normalize().toString())
+        .withoutSpares()
+        .flags(EVERY_FOURTH);
+  }
+
+  @ParameterizedTest
+  @ValueSource(ints = {1, 2})
+  void givenReplayBuffers_whenOneRankAndThenAllAreLost_thenTorchrunsResult(int hosts) {
+    var runs = replayBuffers(20 << 20).hosts(hosts);
+    var result = runs.assertSameAsTorchrun(runs.elastic("1@begin=3", "*@begin=7"));
+    assertThat(result.recoveries().getFirst().stepsRedone()).isZero();
+    assertThat(result.recoveries().getLast().stepsRedone()).isEqualTo(3);
+  }
+
+  @Test
+  void givenRoomOnlyToLoadTheReplayBuffers_whenRanksAreLost_thenNoOomKill() throws IOException {
+    var cgroup = newCgroup();
+    muster.startThrough("sh", "-c", "echo $$ >\"$0\" && exec \"$@\"", cgroup + "/cgroup.procs");
+    var runs = replayBuffers(STATE_BYTES).environment("HOLD", "1");
+    var run = runs.elastic("1@begin=5", "*@begin=7");
+    try {
+      Await.that(Await.LONG, () -> runs.lines("built.log").size() == Torch.RANKS);
+      long built = field(cgroup.resolve("memory.stat"), "rss");
+      long limit = built + Torch.RANKS * STATE_BYTES + 2 * HostMemory.RESERVE_BYTES;
+      Files.writeString(cgroup.resolve("memory.limit_in_bytes"), "" + limit);
+      Files.createFile(muster.directory().resolve("go"));
+
+      runs.environment("HOLD", "").assertSameAsTorchrun(run);
+      assertThat(run.output()).contains("keeps the copy of its per-rank state on disk");
       assertThat(field(cgroup.resolve("memory.oom_control"), "oom_kill")).isZero();
     } finally {
       run.close();

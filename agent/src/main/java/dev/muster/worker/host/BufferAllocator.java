@@ -9,6 +9,7 @@ import dev.muster.worker.checkpoint.snapshot.SnapshotPoint;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.util.List;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
@@ -113,7 +114,9 @@ final class BufferAllocator {
       long stateBytes, int wanted, FromWorker.Reserve request, SnapshotPlaces places)
       throws IOException {
     long sharedBytes = Files.getFileStore(places.shared()).getUsableSpace();
-    return new MemoryPlan(stateBytes, wanted, memory.forSnapshots(request.onGpu()), sharedBytes);
+    long keptFree = request.savers() * Objects.requireNonNullElse(request.keepFreeBytes(), 0L);
+    long memoryBytes = memory.forSnapshots(request.onGpu()) - keptFree;
+    return new MemoryPlan(stateBytes, wanted, memoryBytes, sharedBytes);
   }
 
   void ended(WorkerId worker) {

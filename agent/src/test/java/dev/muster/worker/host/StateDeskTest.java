@@ -55,6 +55,7 @@ class StateDeskTest {
   private final BlockingQueue<AgentEvent> events = new LinkedBlockingQueue<>();
   private volatile long availableBytes = 1L << 40;
   private List<Long> keeps;
+  private Long keepFreeBytes;
   private Pages pages;
   private Checkpoints checkpoints;
   private StateDesk desk;
@@ -115,7 +116,8 @@ class StateDeskTest {
     try (var arena = Arena.ofShared()) {
       MappedState.create(file(ONE), List.of(part(0, 7)), arena);
     }
-    desk.takes(ONE, new FromWorker.Reserve(1, step, 0, 1, 1, true, false, last, keeps));
+    desk.takes(
+        ONE, new FromWorker.Reserve(1, step, 0, 1, 1, true, false, last, keeps, keepFreeBytes));
     return answer(ToWorker.Reserved.class);
   }
 
@@ -209,6 +211,12 @@ class StateDeskTest {
     assertThat(events.take()).isInstanceOf(AgentEvent.MemoryShort.class);
     assertThat(events.take().toString()).contains("snapshots go to disk");
     assertThat(recall(OTHER, "memory", 5, 1, 2)).containsExactly(501L);
+  }
+
+  @Test
+  void givenARecoveryNeedsTheFreeMemory_whenSaving_thenSnapshotsGoToDisk() throws Exception {
+    keepFreeBytes = availableBytes;
+    assertThat(fill(5, false).file()).startsWith(checkpoints.snapshots().getLast());
   }
 
   @Test

@@ -162,6 +162,8 @@ public sealed interface FromWorker extends LocalMessage {
    * @param last whether no step follows in this group
    * @param keeps generation and step of the newest snapshot that all ranks have, which is
    *     overwritten only if it has the only buffer; null: any may be
+   * @param keepFreeBytes of the host's memory, for each saver; a recovery loads per-rank state
+   *     there
    */
   record Reserve(
       long generation,
@@ -172,7 +174,8 @@ public sealed interface FromWorker extends LocalMessage {
       boolean hasReplicas,
       boolean onGpu,
       boolean last,
-      @Nullable List<Long> keeps)
+      @Nullable List<Long> keeps,
+      @Nullable Long keepFreeBytes)
       implements FromWorker {}
 
   /** The snapshots of this rank are its framework's files; see {@code ToMaster.SavesFiles}. */
