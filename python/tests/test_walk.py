@@ -290,7 +290,7 @@ class OwnAndLate(habits.Habit):
 def test_a_value_of_one_rank_that_was_not_yet_recorded_needs_a_snapshot(tmp_path):
     def work(rank):
         job = Job(str(tmp_path), [("update", 5, 1)], [OwnAndLate])
-        job.agent.welcome = {"snapshots": True}
+        job.agent.welcome = {"snapshots": [str(tmp_path)]}
         with pytest.raises(muster.GroupEnded) as ended:
             job.train()
         assert isinstance(ended.value.__cause__, LostError) and "`habits[0].total`" in str(ended.value.__cause__)
