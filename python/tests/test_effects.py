@@ -22,6 +22,7 @@ from muster._launch.prelude import _seed_generators
 from muster._launch.spare import OutsideGuard
 from muster._restart import ladder, own_errors
 from muster._state import perrank, validation
+from muster._tensors import coalescing
 from muster._walk import late_changes
 from muster.adapters._loops.inventory import Inventory
 
@@ -293,6 +294,18 @@ def test_an_error_in_a_method_that_only_muster_calls_is_musters():
             raise KeyError("items")
 
     assert own_errors.place_of_own(raised(lambda: Inventory(()).add("config", Sealed()))).startswith("adapters/_loops/inventory.py:")
+
+
+def test_an_operator_that_a_tensor_lacks_is_musters_error_if_only_muster_calls_it():
+    class Narrow(torch.Tensor):
+        @classmethod
+        def __torch_function__(cls, *_, **__):
+            raise NotImplementedError("available for these backends: [CPU, CUDA]")
+
+    narrow, expanded = torch.ones(2).as_subclass(Narrow), torch.ones(1).expand(2)
+    assert own_errors.place_of_own(raised(lambda: coalescing.join_into(torch.ones(2), [narrow]))).startswith("_tensors/coalescing.py:")
+    assert own_errors.place_of_own(raised(lambda: coalescing.split_into([expanded], torch.ones(2)))).startswith("_tensors/coalescing.py:")
+    assert own_errors.place_of_own(raised(lambda: narrow + 1)) is None
 
 
 def test_a_recovery_is_blamed_only_for_an_error_that_came_with_it_and_recurs():

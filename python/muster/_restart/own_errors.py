@@ -9,6 +9,7 @@ from types import TracebackType
 from .._walk.ownership import PACKAGE, STANDARD_LIBRARY
 
 OF_THE_MACHINE = ("cuda", "nccl", "gloo", "memory", "connection", "timed out", "timeout")  # PyTorch raises these at any line
+OF_A_TENSOR = ("memory format", "memory location")
 LOOKUPS = ("__getattr__", "__getattribute__")  # Muster has asked an object for an attribute
 
 # These pass a call of the script on.
@@ -17,6 +18,10 @@ RELAYS = (f"{PACKAGE}_patching/", *(f"{PACKAGE}_launch/{name}.py" for name in ("
 LOADERS = tuple(f"{PACKAGE}{name}.py" for name in ("_launch/program", "_launch/sources", "preload/muster_hooks"))
 # These call libraries and the script's objects in ways that the script does not.
 RECORDERS = tuple(f"{PACKAGE}adapters/_loops/{name}.py" for name in ("inventory", "variables"))
+# These compute with the script's tensors, whose class may implement only the operators that the script needs.
+COPIERS = tuple(
+    PACKAGE + name for name in ("_tensors/", "_saving/staging", "_state/rollback", "_state/buffer_copies", "_checks/digests", "_checks/gradient_norms")
+)
 
 
 def explanation(error: BaseException | None) -> str | None:
@@ -33,8 +38,7 @@ def explanation(error: BaseException | None) -> str | None:
 
 def place_of_own(error: BaseException) -> str | None:
     """Where in Muster the error arose; None if it is not Muster's, or if Muster has raised it to tell the user something."""
-    is_machines = isinstance(error, RuntimeError) and any(sign in f"{type(error)} {error}".lower() for sign in OF_THE_MACHINE)
-    if not isinstance(error, Exception) or isinstance(error, (OSError, MemoryError)) or is_machines:
+    if not isinstance(error, Exception) or _is_machines(error):
         return None
     entries: list[TracebackType] = []
     entry = error.__traceback__
@@ -47,10 +51,20 @@ def place_of_own(error: BaseException) -> str | None:
     if last is None:
         return None
     own = entries[last]
-    if last + 1 < len(entries) and names[last + 1] not in LOOKUPS and not any(_path(each) in RECORDERS for each in entries):
+    is_copying = _path(own).startswith(COPIERS)
+    if last + 1 < len(entries) and names[last + 1] not in LOOKUPS and not (is_copying or any(_path(each) in RECORDERS for each in entries)):
         return None
-    is_meant = _operation(own) == "RAISE_VARARGS" and not isinstance(error, AssertionError)
+    is_gap = isinstance(error, AssertionError) or (is_copying and isinstance(error, NotImplementedError))
+    is_meant = _operation(own) == "RAISE_VARARGS" and not is_gap
     return None if is_meant or _is_calling(own, LOADERS) else f"{_path(own)[len(PACKAGE) :]}:{own.tb_lineno}"
+
+
+def _is_machines(error: Exception) -> bool:
+    if isinstance(error, NotImplementedError):  # PyTorch lists the backends that have the operator, CUDA among them
+        return False
+    text = f"{type(error)} {error}".lower()
+    is_named = any(sign in text for sign in OF_THE_MACHINE) and not any(sign in text for sign in OF_A_TENSOR)
+    return isinstance(error, (OSError, MemoryError)) or (isinstance(error, RuntimeError) and is_named)
 
 
 def summary(error: BaseException) -> str:
