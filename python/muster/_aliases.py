@@ -1,7 +1,7 @@
 """Module names that stored pickles and existing scripts use, and the modules that they stand for.
 
-Checkpoints name `muster.skeleton.Place` and `muster.records._tensor`, and a script's own state may hold a `Part`, a
-`PerRank` or a `Batch`. Never remove an entry.
+Checkpoints name the classes of `muster.skeleton`, `muster.records._tensor` and the builders of `muster.layouts`, and a script's own
+state may hold a `Part`, a `PerRank` or a `Batch`. Never remove an entry.
 """
 
 from __future__ import annotations
@@ -16,6 +16,7 @@ ALIASES = {
     "groups": "_groups.groups",
     "hoststates": "_saving.hoststates",
     "layout": "_data.layout",
+    "layouts": "_tensors.layouts",
     "link": "_agent.link",
     "page": "_agent.page",
     "parts": "_tensors.parts",

@@ -11,7 +11,7 @@ import torch
 import torch.distributed as dist
 
 from .._tensors.memory import prefer_huge_pages
-from .._tensors.skeleton import leaves
+from .._tensors.skeleton import places
 from .._tensors.tensors import TYPES, as_bytes
 from . import transfer
 from .spread import gather, spread_object
@@ -49,7 +49,7 @@ def take(source: int, targets: dict[str, torch.Tensor]) -> tuple[Any, dict[str, 
     prints = gather(None)
     contents = spread_object(None, source)
     found = {}
-    for _, place in leaves(contents.rest):
+    for place in places(contents.rest):
         tensor = targets.get(place.name)
         if tensor is None or (tuple(tensor.shape), tensor.dtype) != (place.shape, place.dtype) or tensor.dtype not in TYPES:
             tensor = place.empty("cuda" if place.name in contents.on_gpu and torch.cuda.is_available() else "cpu")
@@ -62,16 +62,16 @@ def take(source: int, targets: dict[str, torch.Tensor]) -> tuple[Any, dict[str, 
 def _move(source: int, prints: list[bytes | None], contents: _Contents, found: dict[str, torch.Tensor]) -> None:
     """A broadcast is faster where most ranks lack the state, and needs no further NCCL communicator between two ranks."""
     here = dist.get_rank()
-    places = [place for _, place in leaves(contents.rest)]  # in the same order everywhere
+    ordered = list(places(contents.rest))
     lacking = [rank for rank, each in enumerate(prints) if each is None]
     if 2 * len(lacking) > len(prints) or (len(prints) == 2 and transfer.there().type == "cuda"):
         takes_part = here == source or here in lacking
-        transfer.broadcast([found[place.name] if takes_part else place.empty("meta") for place in places], source, here in lacking)
+        transfer.broadcast([found[place.name] if takes_part else place.empty("meta") for place in ordered], source, here in lacking)
         return
     holders = [rank for rank, each in enumerate(prints) if each == prints[source]]
 
     def chunks_of(route: transfer.Route) -> list[list[torch.Tensor]]:
-        single = [found[place.name] for place in places if place.name not in contents.striped] if route.share == 0 else []
+        single = [found[place.name] for place in ordered if place.name not in contents.striped] if route.share == 0 else []
         return route.chunks(single, [found[name] for name in sorted(contents.striped)])
 
     transfer.move([route for to in lacking for route in transfer.routes_to(to, source, holders)], chunks_of)

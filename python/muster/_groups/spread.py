@@ -11,7 +11,7 @@ import torch
 import torch.distributed as dist
 
 from .._tensors.memory import view_of
-from .._tensors.skeleton import leaves
+from .._tensors.skeleton import places
 from .reductions import ABSENT, highest
 from .signing import MAC_BYTES, sign, verify
 from .transfer import broadcast, received, there
@@ -23,10 +23,9 @@ def spread(rest: Any, found: Any, source: int) -> tuple[Any, dict[str, torch.Ten
     """Called by all ranks; rest and found count on that of `source` only, and are returned by all."""
     sends = dist.get_rank() == source
     rest = spread_object(rest, source)
-    places = [place for _, place in leaves(rest)]  # in the same order everywhere
     if not sends:
-        found = {place.name: place.empty() for place in places}
-    broadcast([found[place.name] for place in places], source)
+        found = {place.name: place.empty() for place in places(rest)}
+    broadcast([found[place.name] for place in places(rest)], source)
     return rest, found
 
 

@@ -160,7 +160,7 @@ class _Staging:
 def _is_direct(chunk: list[torch.Tensor]) -> bool:
     device = chunk[0].device
     own = device.type == there().type and (device.type == "cpu" or device.index == torch.cuda.current_device())
-    return len(chunk) == 1 and own and chunk[0].is_contiguous()
+    return len(chunk) == 1 and own and chunk[0].is_contiguous() and not (chunk[0].is_conj() or chunk[0].is_neg())
 
 
 def _size(chunk: list[torch.Tensor]) -> int:

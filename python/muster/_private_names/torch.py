@@ -65,6 +65,8 @@ RECOVERY = Feature(
     GROUPS,
     COUNTER,
     SCALER,
+    SPARSE_VALUES,
+    "torch:Tensor._indices",
     f"{C10D}:_group_count | {C10D}:_world.group_count",
     "torch.nn.parallel.distributed:_sync_module_states(module, process_group, params_and_buffers_to_ignore)",
     "torch.nn:Module._modules",

@@ -4,12 +4,12 @@ has ended, so all ranks call it together at each commit and the result is kept."
 from __future__ import annotations
 
 import contextlib
-import copy
 from typing import Any
 
 from .._agent import nccl
 from .._private_names.torch import COLLECTIVE_STATE_DICTS
 from . import validation
+from .plain import deep_copy
 
 
 def collectives() -> int:
@@ -27,7 +27,7 @@ class Cached:
     def __init__(self, name: str, own: Any, state: Any) -> None:
         self.muster_wrapped = own
         self._name = name
-        self._state = copy.deepcopy(state)
+        self._state = deep_copy(state)
 
     def state_dict(self) -> Any:
         return self._state
@@ -37,8 +37,8 @@ class Cached:
 
     def refresh(self) -> None:
         """Called by all ranks."""
-        self._state = copy.deepcopy(self.muster_wrapped.state_dict())
+        self._state = deep_copy(self.muster_wrapped.state_dict())
 
     def apply(self) -> None:
         """Called by all ranks: loading may run a collective too."""
-        validation.load(self._name, self.muster_wrapped, copy.deepcopy(self._state))
+        validation.load(self._name, self.muster_wrapped, deep_copy(self._state))

@@ -12,6 +12,7 @@ from torch.nn.parallel import distributed
 
 from .._groups.spread import gather
 from .._tensors.memory import size_of
+from .._tensors.tensors import as_bytes
 
 BYTES_MIN = 1 << 20  # for less, the comparison takes as long as the broadcast
 WORD_BYTES = 8
@@ -64,7 +65,7 @@ def _equal(synced: dict[str, torch.Tensor], restored: list[torch.nn.Module]) -> 
         return []
     known = {id(p) for module in restored for p in module.parameters()}
     names = [name for name, p in synced.items() if id(p) in known and _has_words(p)]
-    sums = [synced[name].detach().reshape(-1).view(torch.int64).sum() for name in names]
+    sums = [as_bytes(synced[name]).view(torch.int64).sum() for name in names]
     numbers = torch.stack([each.to(sums[0].device) for each in sums]).tolist() if sums else []
     digest = hashlib.blake2b(repr((names, numbers)).encode(), digest_size=16).digest()
     return names if len(set(gather(digest))) == 1 else []

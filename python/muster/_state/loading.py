@@ -10,6 +10,7 @@ from torch.nn import BatchNorm1d, Module
 from torch.optim import Optimizer
 
 from .._private_names.torch import LOADING_IN_PLACE
+from .._tensors.layouts import is_dense, overwrite, permuted_strides, with_strides
 from .._tensors.memory import adopt, is_same
 from .._tensors.parts import DTensor, stored
 from .sharded_optimizer import BY_ELEMENT
@@ -41,6 +42,8 @@ def load(own: Any, state: Any) -> None:
     if isinstance(own, Module) and _is_plain(own):
         mine = own.state_dict()
         if _alike(mine, state):
+            if any(tensor.is_sparse for tensor in mine.values()):  # a copy into a detached one would not reach the module's
+                mine = own.state_dict(keep_vars=True)
             with torch.no_grad():
                 for name, tensor in mine.items():
                     write(_own(tensor), _own(state[name]))
@@ -50,6 +53,8 @@ def load(own: Any, state: Any) -> None:
         own.load_state_dict(state)
     for parameter, saved in entries.items():
         _undo_casts(own.state[parameter], saved)
+    if entries:
+        _align_fused(own)
 
 
 def _by_parameter(optimizer: Optimizer, saved: dict[str, Any]) -> dict[torch.Tensor, Any]:
@@ -65,11 +70,22 @@ def _undo_casts(loaded: dict[str, Any], saved: dict[str, Any]) -> None:
             loaded[key] = tensor.to(loaded[key].device)
 
 
+def _align_fused(optimizer: Optimizer) -> None:
+    """A fused update pairs the elements of a parameter and its state by their place in memory, and the saved state may be of a
+    model with another memory format."""
+    for parameter in (each for group in optimizer.param_groups if group.get("fused") for each in group["params"]):
+        state = optimizer.state.get(parameter, {})
+        for key, tensor in state.items():
+            if type(tensor) is torch.Tensor and tensor.shape == parameter.shape and is_dense(tensor):
+                strides = permuted_strides(parameter)
+                state[key] = with_strides(tensor, strides) if strides else tensor.contiguous()
+
+
 @torch.no_grad()
 def write(tensor: torch.Tensor, value: torch.Tensor) -> None:
     """As `tensor.copy_(value)`; nothing if the value is there already."""
     if not is_same(tensor, value):
-        tensor.copy_(value)
+        overwrite(tensor, value)
 
 
 def loads_in_place(own: Any) -> bool:

@@ -9,6 +9,7 @@ from typing import Any, Callable, NoReturn
 
 import torch
 
+from .._tensors.skeleton import leaves
 from . import records, validation
 
 
@@ -105,13 +106,19 @@ class _BuiltInsPickler(pickle.Pickler):
 
 
 def frozen(value: Any) -> Any:
-    """Returns what `copy.deepcopy` turns into the present value. Built-in types are pickled, which is many times faster than a copy."""
+    """Returns what `deep_copy` turns into the present value. Built-in types are pickled, which is many times faster than a copy."""
     out = io.BytesIO()
     try:
         _BuiltInsPickler(out, protocol=4).dump(value)
     except pickle.PicklingError:
-        return copy.deepcopy(value)
+        return deep_copy(value)
     return records.Call(pickle.loads, out.getvalue())
+
+
+def deep_copy(value: Any) -> Any:
+    """As `copy.deepcopy`, which refuses compressed sparse tensors and those with a history, such as a loss."""
+    refused = [each for _, each in leaves(value) if torch.is_tensor(each) and (not each.is_leaf or each.layout != torch.strided)]
+    return copy.deepcopy(value, {id(each): each.detach().clone() for each in refused})
 
 
 def _copied(value: Any) -> Any:

@@ -14,6 +14,7 @@ from typing import Any, NamedTuple
 import torch
 
 from .._tensors import readback
+from .._tensors.layouts import is_dense, permuted_strides, with_strides
 from .._tensors.memory import size_of, view_of
 from .._tensors.parts import Part
 from .._tensors.tensors import as_bytes
@@ -74,7 +75,7 @@ class _Pickler(pickle.Pickler):
     on_host: readback.Contents = types.MappingProxyType({})
 
     def reducer_override(self, value: Any) -> Any:
-        if type(value) not in (torch.Tensor, torch.nn.Parameter) or value.layout != torch.strided:
+        if type(value) not in (torch.Tensor, torch.nn.Parameter) or not is_dense(value):
             if self.viewed is not None and type(value).__module__ == "numpy" and 0 <= getattr(value, "nbytes", -1) < VIEWED_BYTES_MIN:
                 return value.__reduce_ex__(4)  # from protocol 5, an array comes back without memory of its own and cannot be resized
             return NotImplemented
@@ -82,28 +83,29 @@ class _Pickler(pickle.Pickler):
             self.on_host, self.root = readback.read_together(self.root, self.entries_max), None
         if id(value) in self.on_host:
             return _tensor, (self.on_host[id(value)][1], *described(value))
-        raw = value if value.is_cpu else readback.read(value)
-        if not raw.is_contiguous() or raw.is_conj() or raw.is_neg() or raw.is_quantized:
+        raw, description = value if value.is_cpu else readback.read(value), described(value)
+        if not raw.is_contiguous() or raw.is_conj() or raw.is_neg():
             raw = as_bytes(raw)
         content = view_of(raw)
         if self.viewed is None or len(content) < VIEWED_BYTES_MIN:
-            return _tensor, (bytes(content), *described(value))
+            return _tensor, (bytes(content), *description)
         if raw is not value:
-            return _tensor, (bytearray(content), *described(value))
+            return _tensor, (bytearray(content), *description)
         self.viewed.append(raw)
-        return _tensor, (pickle.PickleBuffer(content), *described(value))  # is unpickled as a bytearray too
+        return _tensor, (pickle.PickleBuffer(content), *description)  # is unpickled as a bytearray too
 
 
-def described(tensor: torch.Tensor) -> tuple[str, tuple[int, ...], bool]:
+def described(tensor: torch.Tensor) -> tuple[Any, ...]:
     """The arguments of `_tensor` that follow the content."""
-    return str(tensor.dtype)[len("torch.") :], tuple(tensor.shape), tensor.is_cuda
+    description, strides = (str(tensor.dtype)[len("torch.") :], tuple(tensor.shape), tensor.is_cuda), permuted_strides(tensor)
+    return (*description, strides) if strides else description
 
 
-def _tensor(content: bytes | bytearray, dtype: str, shape: tuple[int, ...], on_gpu: bool) -> torch.Tensor:
+def _tensor(content: bytes | bytearray, dtype: str, shape: tuple[int, ...], on_gpu: bool, strides: Any = None) -> torch.Tensor:
     kind = getattr(torch, dtype)
     memory = content if isinstance(content, bytearray) else bytearray(content)
     tensor = torch.frombuffer(memory, dtype=kind).reshape(shape) if content else torch.empty(shape, dtype=kind)
-    return tensor.cuda() if on_gpu and torch.cuda.is_available() else tensor
+    return with_strides(tensor.cuda() if on_gpu and torch.cuda.is_available() else tensor, strides)
 
 
 _tensor.__module__ = "muster.records"  # part of the checkpoint format; see _aliases.py

@@ -9,6 +9,7 @@ often as the budget allows.
 
 from __future__ import annotations
 
+import contextlib
 import copy
 import itertools
 import time
@@ -18,6 +19,7 @@ from typing import Any, NamedTuple
 import torch
 
 from .._overhead.budget import CHECKS, budget, charged
+from .._tensors.layouts import is_dense, overwrite, resolved
 from .._tensors.memory import has_size
 from .._tensors.parts import DTensor, stored
 from .added_groups import truncate
@@ -57,7 +59,7 @@ class _Point:
                 buffers[name] = buffer
         for tensor, before in (*self.small_buffers.pairs(), *self.copies):
             if tensor.shape == before.shape:
-                tensor.copy_(before)
+                overwrite(tensor, before)
             else:
                 tensor.data = before
         for layer, state in self.extra_states:
@@ -290,7 +292,7 @@ class NoRollback(Rollback):
 
 
 def _is_plain(tensor: torch.Tensor) -> bool:
-    return type(tensor) in (torch.Tensor, torch.nn.Parameter) and tensor.layout == torch.strided and not tensor.is_quantized
+    return type(tensor) in (torch.Tensor, torch.nn.Parameter) and is_dense(tensor)
 
 
 def _stored(parameters: list[Any]) -> list[Any]:
@@ -325,10 +327,12 @@ def _versions(tensors: list[torch.Tensor]) -> _Versions:
 
 def _version(tensor: torch.Tensor) -> tuple[int, int]:
     """Changes with each write in place, and when `.data` is assigned."""
-    try:
-        return tensor._version, tensor.data_ptr()
-    except (RuntimeError, ValueError):  # sparse, or not yet materialized
-        return 0, 0
+    counter = address = 0
+    with contextlib.suppress(RuntimeError, ValueError):  # made in inference mode, or not yet materialized
+        counter = tensor._version
+    with contextlib.suppress(RuntimeError, ValueError):  # sparse
+        address = tensor.data_ptr()
+    return counter, address
 
 
 def checksum(tensor: torch.Tensor) -> torch.Tensor | None:
@@ -337,11 +341,11 @@ def checksum(tensor: torch.Tensor) -> torch.Tensor | None:
 
 
 def as_integers(tensor: torch.Tensor) -> torch.Tensor | None:
-    """A view of the same bits; None if they cannot be read."""
-    integers = _INTEGERS.get(tensor.element_size()) if _is_plain(tensor) and not tensor.is_meta else None
+    """Its bits, in the same memory unless it conjugates or negates them; None if they cannot be read."""
+    integers = _INTEGERS.get(tensor.element_size()) if _is_plain(tensor) else None
     if integers is None or (tensor.numel() and not tensor.data_ptr()):  # FSDP frees the storage of some
         return None
-    return tensor.detach().view(integers)
+    return resolved(tensor).detach().view(integers)
 
 
 def _differing(pairs: dict[int, tuple[Any, Any]]) -> set[int]:

@@ -3,7 +3,6 @@ models, optimizers, schedulers and scalers."""
 
 from __future__ import annotations
 
-import copy
 import hashlib
 from collections.abc import Callable, Collection, Iterator
 from typing import Any
@@ -16,15 +15,16 @@ from .._groups.spread import gather
 from .._overhead.budget import BOOKKEEPING, charged
 from .._private_names.torch import RECOVERY
 from .._tensors.garbage_collection import without_collector
+from .._tensors.layouts import is_writable
 from .._tensors.memory import size_of, view_of
 from .._tensors.parts import Part, like, local
-from .._tensors.skeleton import REST, join, leaves, pack, split, unpack
+from .._tensors.skeleton import REST, join, leaves, pack, places, split, unpack
 from .._tensors.tensors import as_bytes
 from . import added_groups, hyperparameters, scalers, unseen_updates, validation, zero
 from .collective_state_dict import Cached
 from .fused_update import Condition
 from .loading import adopt_from, loads_in_place, write
-from .plain import PlainCopy, frozen
+from .plain import PlainCopy, deep_copy, frozen
 from .rollback import NoRollback, Rollback, checksum
 from .tail import Stage
 from .updates import Updates, borrow_state, parameters_of, settle
@@ -145,7 +145,7 @@ class State:
 
     def _put_back_notes(self) -> None:
         for name, note in self._notes.items():
-            self.objects[name].load_state_dict(copy.deepcopy(note))
+            self.objects[name].load_state_dict(deep_copy(note))
 
     def _note_parameters(self) -> None:
         self._left_with = [(parameter, parameter._version, checksum(parameter)) for parameter in self.trained() if RECOVERY.works]
@@ -352,7 +352,7 @@ class State:
                 own[name] = like(leaves_now.get(name), tensor.clone())
         self._join(rest, own)
         for name in rest.keys() & set(self._apart or ()):
-            if all(place.name in own for _, place in leaves(rest[name])):
+            if all(place.name in own for place in places(rest[name])):
                 self.unclaimed[name] = join(rest[name], own)
 
     def _check(self, rest: dict[str, Any]) -> None:
@@ -397,7 +397,7 @@ class State:
         """The tensors of these objects that a state can be written straight into, as `tensors` names them."""
         direct = [name for name in names if loads_in_place(self.objects[name])]
         own = {key: _tensor(local(each)) for name in direct for key, each in leaves(self.objects[name].state_dict(), name)}
-        return {key: each.detach() for key, each in own.items() if type(each) is torch.Tensor and each.layout == torch.strided}
+        return {key: each.detach() for key, each in own.items() if is_writable(each)}
 
     def _split(self, found: dict[str, Any], without: Collection[str] = ()) -> dict[str, Any]:
         rest = {name: split(state_dict_of(own), name, found) for name, own in self.objects.items() if name not in without}
@@ -422,7 +422,7 @@ class State:
             saved = rest[name]
             if isinstance(own, zero.ZeroShard):
                 saved = zero.relaid(saved, split(own.state_dict(), name, {}), found)
-            for _, place in leaves(saved):
+            for place in places(saved):
                 if place.name not in found:
                     raise validation.mismatch(name, f"{place.name} was saved, and the script does not have it")
             validation.load(name, own, join(saved, found))
@@ -435,9 +435,11 @@ class State:
         hashed = hashlib.blake2b(digest_size=16)
         lonely = [own for name, own in self.objects.items() if common is not None and self._rank is None and name not in common]
         for module in (each for each in self._modules if all(each is not own for own in lonely)):
-            for parameter in module.parameters():
-                own = local(parameter)
-                raw = as_bytes((own.tensor if isinstance(own, Part) else own).cpu())
+            found: dict[str, Any] = {}
+            split(list(module.parameters()), "", found)
+            for own in found.values():
+                tensor = _tensor(own)
+                raw = as_bytes(tensor.cpu() if type(tensor) is torch.Tensor else torch.empty(tensor.shape, dtype=tensor.dtype).copy_(tensor))
                 hashed.update(view_of(raw))
         if self._rank is not None:
             hashed = hashlib.blake2b("".join(gather(hashed.hexdigest())).encode(), digest_size=16)
@@ -445,7 +447,7 @@ class State:
 
 
 def _note_of(other: Any) -> Any:
-    """What `copy.deepcopy` turns into its present state."""
+    """What `deep_copy` turns into its present state."""
     return scalers.DeferredState(other) if scalers.is_scaling(other) else frozen(other.state_dict())
 
 

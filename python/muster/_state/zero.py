@@ -7,7 +7,7 @@ from typing import Any
 import torch
 
 from .._tensors.parts import Part
-from .._tensors.skeleton import leaves
+from .._tensors.skeleton import places
 from .loading import load
 
 
@@ -73,4 +73,4 @@ def merged(shards: list[dict[str, Any]]) -> dict[str, Any]:
 def relaid(saved: dict[str, Any], own: dict[str, Any], found: dict[str, Any]) -> dict[str, Any]:
     """The saved skeleton of some rank, for the parameters that this rank owns now and that have a saved state."""
     entries = {i: saved["state"].get(i, entry) for i, entry in own["state"].items()}
-    return {**saved, "state": {i: e for i, e in entries.items() if all(place.name in found for _, place in leaves(e))}}
+    return {**saved, "state": {i: e for i, e in entries.items() if all(place.name in found for place in places(e))}}

@@ -18,6 +18,7 @@ import torch
 from .coalescing import batches, elements, join_into
 from .garbage_collection import without_collector
 from .host_memory import available_bytes
+from .layouts import resolved
 from .parts import Part
 from .registration import Registration
 
@@ -55,13 +56,14 @@ def plain(tensor: torch.Tensor) -> torch.Tensor:
     """The same, or what safetensors has a name for: of other complex numbers a dimension more, with the
     real and the imaginary part; else its bytes. Whoever reads it knows the type."""
     if tensor.dtype in TYPES:
-        return tensor
-    return torch.view_as_real(tensor.resolve_conj()) if tensor.is_complex() else as_bytes(tensor)
+        return resolved(tensor)
+    return torch.view_as_real(resolved(tensor)) if tensor.is_complex() else as_bytes(tensor)
 
 
 def as_bytes(tensor: torch.Tensor) -> torch.Tensor:
     """All elements in a row, in the same memory where they lie so."""
-    return tensor.detach().contiguous().reshape(-1).view(torch.uint8)
+    dense = resolved(tensor.detach()).contiguous()
+    return dense.as_strided([dense.numel()], [1]).view(torch.uint8)  # a single element is contiguous with any stride
 
 
 def tensors_of(found: dict[str, Any]) -> dict[str, torch.Tensor]:

@@ -14,6 +14,7 @@ from typing import Any
 import torch
 
 from .._state.rollback import checksum
+from .._tensors.layouts import is_dense
 from .._tensors.memory import size_of, view_of
 from .._tensors.tensors import as_bytes
 from .nodes import UNCOPYABLE, Node
@@ -27,7 +28,7 @@ OPTIMIZER_BYTES_MAX = 1 << 20
 def is_array(value: Any) -> bool:
     """Whether it is a tensor or an array whose bytes are its value."""
     if type(value) in (torch.Tensor, torch.nn.Parameter):
-        return bool(value.layout == torch.strided and not (value.is_meta or value.is_quantized) and (value.data_ptr() or not value.numel()))
+        return bool(is_dense(value) and (value.data_ptr() or not value.numel()))
     return type(value) is getattr(sys.modules.get("numpy"), "ndarray", None) and not value.dtype.hasobject
 
 
@@ -59,7 +60,7 @@ def fingerprint(array: Any) -> int:
         return zlib.crc32(array.flat[::stride].tobytes())
     if not count:
         return 0
-    if _is_quick(array):
+    if _is_quick(array) and not (array.is_conj() or array.is_neg()):
         return zlib.crc32(view_of(array).cast(FORMATS[array.element_size()])[::stride].tobytes())
     samples = as_bytes(array.detach().reshape(-1)[::stride].clone(memory_format=torch.contiguous_format)).cpu()
     return zlib.crc32(view_of(samples))
@@ -112,7 +113,10 @@ class Array(Node):
 
     def _is_untouched(self) -> bool:
         """The quick answer for most small tensors."""
-        return not self._has_moved and self._content is not None and self._content == _small_content(self._array)
+        content = None if self._has_moved else _small_content(self._array)
+        if content is None or not self.is_quiet:
+            return content is not None and content == self._content
+        return zlib.crc32(content) == self._print  # a dataset's samples are not kept twice
 
     def changes(self, deep: bool) -> dict[Any, Any]:
         if self._is_untouched():

@@ -12,6 +12,8 @@ from ..._groups.transfer import broadcast
 from ..._state.rollback import checksum
 from ..._state.updates import parameters_of
 from ..._state.validation import StateError
+from ..._tensors.layouts import is_dense
+from ..._tensors.tensors import as_bytes
 
 
 def view(model: torch.nn.Module, without: Iterable[torch.Tensor] = ()) -> torch.nn.Module:
@@ -76,5 +78,7 @@ def _digest(tensors: list[torch.Tensor]) -> str | None:
 
 def _words(tensor: torch.Tensor) -> torch.Tensor:
     """A sum of 64 bits where the size allows."""
-    whole = tensor.is_contiguous() and not any(count * tensor.element_size() % 8 for count in (tensor.numel(), tensor.storage_offset()))
-    return tensor.reshape(-1).view(torch.int64) if whole and tensor.numel() else tensor
+    if type(tensor) is not torch.Tensor or not (is_dense(tensor) and tensor.is_contiguous() and tensor.numel()):
+        return tensor
+    is_aligned = not any(count * tensor.element_size() % 8 for count in (tensor.numel(), tensor.storage_offset()))
+    return as_bytes(tensor).view(torch.int64) if is_aligned else tensor
