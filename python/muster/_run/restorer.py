@@ -16,9 +16,9 @@ from .._groups.spread import fingerprint, gather
 from .._state import initial_values, records, validation
 from .._state.hyperparameters import Hyperparameters, revision
 from .._state.large_values import LargeValues
-from .._state.loading import loads_in_place
+from .._state.loading import loads_in_place, write
 from .._state.rankstate import RankState
-from .._tensors.memory import size_of
+from .._tensors.memory import has_size, size_of
 
 LOOKS_UNTIL = 1024  # steps; ranks that hold the same show it sooner
 COMPARED_BYTES_MIN = 32 << 20  # a smaller model is sent as quickly as it is compared
@@ -88,7 +88,18 @@ class Restorer:
             initial_values.lose(trained)
             if former:
                 former._discard()  # it shares the tensors that are overwritten
-        run.state.spread(source, run.rank == source, without=[*own, *run.state.plain, *self._equal_models()])
+        without = [*own, *run.state.plain, *self._equal_models()]
+        buffers = [(each, each.clone()) for each in self._own_buffers(without)] if run.rank != source else []
+        run.state.spread(source, run.rank == source, without)
+        for buffer, before in buffers:
+            if buffer.shape == before.shape:
+                write(buffer, before)
+
+    def _own_buffers(self, without: Collection[str]) -> list[torch.Tensor]:
+        """When an unchanged script first starts, only its DDP may make buffers equal. A sanity check may have changed them since."""
+        run = self._run
+        models = [model for name, model in run.state.models().items() if name not in without and run.script_state and run.generation == 1]
+        return [buffer for model in models for buffer in model.buffers() if has_size(buffer)]
 
     def _equal_models(self) -> set[str]:
         """The names of large models that all ranks have loaded or seeded alike, and so need not be sent."""

@@ -62,6 +62,18 @@ def attach(wrapper: Any, device: torch.device) -> None:
     vars(wrapper).update(of_module)
 
 
+def syncs_buffers(wrapper: Any) -> bool:
+    """Whether the next forward pass gives all ranks the buffers of rank 0. That of a new wrapper does, and that after an evaluation
+    does not, although the evaluation may have changed them, as the observers of quantization-aware training do."""
+    return bool(vars(wrapper).get("require_forward_param_sync", True))
+
+
+def set_syncs_buffers(wrapper: Any, syncs: bool) -> None:
+    """Called with the same value by all ranks."""
+    if isinstance(wrapper, DistributedDataParallel):
+        wrapper.require_forward_param_sync = syncs
+
+
 class FormerWrappers:
     """For a framework that makes a new wrapper in each group. A loss function, say, may have kept an earlier one."""
 

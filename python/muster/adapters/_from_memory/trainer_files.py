@@ -64,7 +64,8 @@ def _load_shards(trainer: Any, plain: Callable[[str], None], folder: str) -> Non
 def _load_weights(trainer: Any, folder: str, *_: Any) -> None:
     weights = torch.load(Path(folder, WEIGHTS), map_location="cpu", weights_only=False, mmap=True)
     if not getattr(trainer.model, "peft_config", None):
-        trainer.model.load_state_dict(weights)
+        is_own = weights.keys() == trainer.model.state_dict().keys()  # a quantized layer saves keys that it does not load
+        trainer.model.load_state_dict(weights, strict=not is_own)
         return
     held = {**dict(trainer.model.named_parameters()), **dict(trainer.model.named_buffers())}
     for name, saved in weights.items():  # a quantized layer's `load_state_dict` expects its own weights

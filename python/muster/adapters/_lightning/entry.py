@@ -18,6 +18,7 @@ from ..._state import added_groups
 from ..._state.perrank import PerRank
 from ..._state.plain import PlainState
 from ...run import Run
+from .. import _ddp as ddp
 from . import own_state, support
 from .batches import Batches
 from .checkpoints import CheckpointFiles
@@ -84,6 +85,7 @@ class Entry:
             "batch_size": self._batches.samples(),
             "finished": self._steps.finished,
             "repeats_epoch_start": self._steps.repeats_epoch_start,
+            "syncs_buffers": ddp.syncs_buffers(self._trainer.strategy.model),
         }
 
     def _own_state(self) -> dict[str, Any]:
@@ -134,6 +136,7 @@ class Entry:
         """Returns the names of what is lost."""
         self._counters.load(shared["counters"])
         self._flags.load(shared["flags"])
+        ddp.set_syncs_buffers(self._trainer.strategy.model, shared.get("syncs_buffers", True))
         if shared["world_size"] == self._run.world_size == adapters.first_world_size():
             self._trainer.accumulate_grad_batches = shared["accumulation"]  # the script may change it between epochs
         lost = self._own.reset(own["own"])

@@ -115,7 +115,9 @@ class Loop:
         self._restored = self._state.restore(run, self._record)
         self._iterators, self.result, self._is_exhausted, self.jumping = {}, [], False, run.step > 0
         if self.jumping:
-            vars(self).update(self._restored.pop())
+            own = self._restored.pop()
+            self._state.set_syncs_buffers(own.pop("syncs_buffers", ()))
+            vars(self).update(own)
         del self._scopes[2:]
         for scope, values in zip(self._scopes, self._restored):
             scope.write(values)
@@ -272,6 +274,7 @@ class Loop:
         scopes = [scope.read() for scope in self._scopes[: 2 if is_over else None]]
         iterators = dict(itertools.islice(self._iterators.items(), int(self._is_exhausted))) if is_over else self._iterators
         own = {"_point": self._point, "_iterators": iterators, "_is_exhausted": self._is_exhausted, "result": self.result}
+        own["syncs_buffers"] = self._state.syncs_buffers()
         if self._point not in (UPDATE, FETCH, END):
             return f"it was {self._point}"
         try:

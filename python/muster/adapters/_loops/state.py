@@ -120,6 +120,13 @@ class LoopState:
         derived = self.framework.derive(loader)
         return sources.get(id(derived[1][0])) if derived else None
 
+    def syncs_buffers(self) -> tuple[bool, ...]:
+        return tuple(map(ddp.syncs_buffers, self._wrappers))
+
+    def set_syncs_buffers(self, flags: tuple[bool, ...]) -> None:
+        for wrapper, syncs in zip(self._wrappers, flags):
+            ddp.set_syncs_buffers(wrapper, syncs)
+
     def record(self, values: list[dict[str, Any]], on_host: Contents) -> tuple[int, bytes, bytes]:
         return int(os.environ["RANK"]), self._origin, self.recorder.dumps(values, on_host)
 
