@@ -142,12 +142,23 @@ class Array(Node):
 
 
 class Buffer(Array):
-    """Of a layer that `run.restore` has. `Rollback` undoes what an interrupted step has done to it."""
+    """Of a layer that `run.restore` has. `Rollback` undoes what an interrupted step has done to it.
 
-    def __init__(self, buffers: dict[str, Any], name: str, is_summed: bool) -> None:
-        self._buffers, self._name = buffers, name
+    is_persistent: a new rank gets that of another one, unless its record has it
+    """
+
+    def __init__(self, buffers: dict[str, Any], name: str, is_summed: bool, is_persistent: bool = True) -> None:
+        self._buffers, self._name, self._is_persistent = buffers, name, is_persistent
         super().__init__(buffers[name], False, is_summed)
         self.versioned = None
+
+    def digest(self) -> tuple[int, int | None] | None:
+        """Of the baseline, if it is persistent."""
+        return (self._print, self._sum) if self._is_persistent and is_array(self._array) and not self._has_moved else None
+
+    def pin(self) -> None:
+        """It is recorded although it has not changed."""
+        self._has_moved = True
 
     def changes(self, deep: bool) -> dict[Any, Any]:
         now = self._buffers.get(self._name)

@@ -288,7 +288,8 @@ class Graph:
         buffers = values["_buffers"]
         for name, buffer in () if is_norm(layer) else buffers.items():  # running statistics are recorded together
             if buffer is None or arrays.is_array(buffer):
-                self.nodes[f"{path}.{name}"] = arrays.Buffer(buffers, name, buffer is not None and self._sums(arrays.bytes_in(buffer)))
+                is_summed = buffer is not None and self._sums(arrays.bytes_in(buffer))
+                self.nodes[f"{path}.{name}"] = arrays.Buffer(buffers, name, is_summed, name not in values["_non_persistent_buffers_set"])
         parts = {**values["_parameters"], **values["_modules"]}
         self._waiting += [(f"{path}.{name}", each, None) for name, each in parts.items()]
 

@@ -13,14 +13,14 @@ from typing import Any, NamedTuple, TypeVar
 
 import torch
 
-from .._groups.spread import gather
+from .._groups.spread import distinct, gather, gather_alike
 from .._overhead.budget import budget
 from .._state.perrank import PerRank
 from .._state.plain import PlainState, ReplacedTuple
 from .._state.rankplan import STATE_LOST, LostError
 from .._state.validation import SCRIPT, SCRIPT_LARGE
 from . import copies, late_changes
-from .arrays import OptimizerState
+from .arrays import Buffer, OptimizerState
 from .copies import Copier, Copy, Large, Slots
 from .graph import OBJECTS_MAX, Graph, Roots
 from .nodes import Attributes, RandomState
@@ -251,7 +251,10 @@ class ScriptState:
         run, record = self._run, self._record
         lost, self._lost, self._unnoticed = {*self._lost, *self._unnoticed, *record.uncopied}, set(), set()
         has_resumed, self._has_resumed = self._has_resumed, True
-        if has_resumed or not run.form["startStep"]:
+        if has_resumed:
+            return
+        if not run.form["startStep"]:
+            self._pin_own_buffers()
             return
         self._record = record._replace(is_resumed=record.is_resumed or run.is_new_start)
         if self.has_failed or lost:
@@ -263,6 +266,17 @@ class ScriptState:
         if ahead and self._is_saved:
             run.say(f"a recovery does not restore {named(ahead)}, which the script changes while it reads data")
         self._is_saved = False
+
+    def _pin_own_buffers(self) -> None:
+        """Called by all ranks. Without DDP's broadcast, a buffer may differ between them although it never changes."""
+        if self._run.sharded or self._run.world_size == 1:
+            return
+        buffers = {path: node for path, node in self._graph.nodes.items() if isinstance(node, Buffer)} if self._graph else {}
+        digests = {path: digest for path, node in buffers.items() if (digest := node.digest())}
+        everywhere = distinct(gather_alike(digests))
+        for path, digest in digests.items():
+            if any(others.get(path) != digest for others in everywhere):
+                buffers[path].pin()
 
     # ---- steps
 

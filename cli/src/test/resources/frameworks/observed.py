@@ -7,10 +7,11 @@ class Observer(torch.nn.Module):
     def __init__(self):
         super().__init__()
         self.register_buffer("range", torch.ones(()))
+        self.register_buffer("offset", torch.zeros(()))
 
     def forward(self, inputs):
         self.range.lerp_(inputs.detach().abs().max(), 0.5)
-        return inputs / self.range.clone()
+        return inputs / self.range.clone() + self.offset
 
 
 def model():

@@ -53,6 +53,17 @@ class UnusualStateTest {
         .doesNotContain("is not used");
   }
 
+  @Test
+  void givenConstantBufferOfEachRank_whenRanksDie_thenEachKeepsItsOwn() {
+    var runs = new FrameworkRuns(muster, "observed_accelerate.py", "unsynced").withoutSpares();
+
+    var run = runs.elastic("1@begin=3", "0@begin=7");
+
+    runs.assertSameAsTorchrun(run);
+    runs.assertSucceeded(run, 2);
+    assertThat(run.output()).doesNotContain("does not recover in place");
+  }
+
   @ParameterizedTest
   @ValueSource(strings = {"observed_lightning.py", "observed_accelerate.py"})
   void givenBufferThatAnEvaluationChanges_whenRanksDieAfterOne_thenItEndsAsUnderTorchrun(
