@@ -67,6 +67,7 @@ RECOVERY = Feature(
     SCALER,
     SPARSE_VALUES,
     "torch:Tensor._indices",
+    "torch:Tensor._coalesced_",
     f"{C10D}:_group_count | {C10D}:_world.group_count",
     "torch.nn.parallel.distributed:_sync_module_states(module, process_group, params_and_buffers_to_ignore)",
     "torch.nn:Module._modules",

@@ -20,7 +20,8 @@ LOADERS = tuple(f"{PACKAGE}{name}.py" for name in ("_launch/program", "_launch/s
 RECORDERS = tuple(f"{PACKAGE}adapters/_loops/{name}.py" for name in ("inventory", "variables"))
 # These compute with the script's tensors, whose class may implement only the operators that the script needs.
 COPIERS = tuple(
-    PACKAGE + name for name in ("_tensors/", "_saving/staging", "_state/rollback", "_state/buffer_copies", "_checks/digests", "_checks/gradient_norms")
+    PACKAGE + name
+    for name in ("_tensors/", "_saving/staging", "_state/rollback", "_state/buffer_copies", "_checks/digests", "_checks/gradient_norms")
 )
 
 

@@ -439,7 +439,9 @@ class State:
             split(list(module.parameters()), "", found)
             for own in found.values():
                 tensor = _tensor(own)
-                raw = as_bytes(tensor.cpu() if type(tensor) is torch.Tensor else torch.empty(tensor.shape, dtype=tensor.dtype).copy_(tensor))
+                if type(tensor) is not torch.Tensor:  # a wrapper has no memory of its own
+                    tensor = torch.empty(tensor.shape, dtype=tensor.dtype, device="cpu").copy_(tensor)
+                raw = as_bytes(tensor.cpu())
                 hashed.update(view_of(raw))
         if self._rank is not None:
             hashed = hashlib.blake2b("".join(gather(hashed.hexdigest())).encode(), digest_size=16)

@@ -73,7 +73,8 @@ def decompose(tensor: torch.Tensor) -> Decomposition | None:
     if layout == "sparse_coo":
         return functools.partial(_coordinates, shape, tensor.is_coalesced()), {"indices": tensor._indices(), "values": tensor._values()}
     if layout in (*_BY_ROWS, *_BY_COLUMNS):
-        outer, inner = (tensor.crow_indices(), tensor.col_indices()) if layout in _BY_ROWS else (tensor.ccol_indices(), tensor.row_indices())
+        outer = tensor.crow_indices() if layout in _BY_ROWS else tensor.ccol_indices()
+        inner = tensor.col_indices() if layout in _BY_ROWS else tensor.row_indices()
         return functools.partial(_compressed, shape, layout), {"outer": outer, "inner": inner, "values": tensor.values()}
     if hasattr(tensor, "__tensor_flatten__") and not tensor.is_nested:
         components, context = _wrapped(tensor)
@@ -88,12 +89,12 @@ def _wrapped(tensor: Any) -> tuple[Components, Any]:
 
 
 def _coordinates(shape: tuple[int, ...], is_coalesced: bool, components: Components) -> torch.Tensor:
-    tensor = torch.sparse_coo_tensor(components["indices"], components["values"], shape)
-    return tensor.coalesce() if is_coalesced else tensor
+    return torch.sparse_coo_tensor(components["indices"], components["values"], shape)._coalesced_(is_coalesced)
 
 
 def _compressed(shape: tuple[int, ...], layout: str, components: Components) -> torch.Tensor:
-    return torch.sparse_compressed_tensor(components["outer"], components["inner"], components["values"], shape, layout=getattr(torch, layout))
+    outer, inner, values = components["outer"], components["inner"], components["values"]
+    return torch.sparse_compressed_tensor(outer, inner, values, shape, layout=getattr(torch, layout))
 
 
 def _subclass(kind: Any, context: Any, shape: tuple[int, ...], strides: tuple[int, ...], components: Components) -> torch.Tensor:
