@@ -180,6 +180,13 @@ def test_a_shard_that_is_not_dense_is_refused_so_that_the_run_steps_down():
     assert own_errors.explanation(caught.value)
 
 
+def test_a_shard_that_wraps_its_own_elements_is_dense():
+    """As a weight for float8 training does, beside a cached scale."""
+    shard, found = Part(Scaled(torch.ones(5), torch.ones(())), [10], [0]), {}
+    skeleton.split(shard, "weight", found)
+    assert found == {"weight": shard}
+
+
 # ---- optimizers
 
 FUSED = pytest.mark.skipif(torch.__version__ < "2.4", reason="needs a fused AdamW on CPUs")

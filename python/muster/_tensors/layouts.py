@@ -21,8 +21,8 @@ def is_dense(tensor: torch.Tensor) -> bool:
         return False
     if type(tensor) is torch.Tensor or not hasattr(tensor, "__tensor_flatten__"):
         return True
-    inner = list(_wrapped(tensor)[0].values())
-    return len(inner) == 1 and (inner[0].dtype, inner[0].shape) == (tensor.dtype, tensor.shape) and is_dense(inner[0])
+    wrapped = _wrapped(tensor)[0].values()  # a weight for float8 training wraps its unrounded self, and perhaps a cached scale
+    return any((each.dtype, each.shape) == (tensor.dtype, tensor.shape) and is_dense(each) for each in wrapped)
 
 
 def is_writable(tensor: torch.Tensor) -> bool:

@@ -115,7 +115,7 @@ public final class Models {
         notes.add(
             "left out "
                 + key.substring(prefix.length())
-                + ": safetensors holds only tensors, so load_state_dict needs strict=False"));
+                + ": safetensors holds only dense tensors, so load_state_dict needs strict=False"));
     if (!tensors.isEmpty() && tensors.stream().allMatch(t -> t.name().startsWith("module."))) {
       notes.add("all keys begin with \"module.\"; --model " + name + ".module exports without it");
     }
