@@ -21,8 +21,8 @@ def is_dense(tensor: torch.Tensor) -> bool:
         return False
     if type(tensor) is torch.Tensor or not hasattr(tensor, "__tensor_flatten__"):
         return True
-    wrapped = _wrapped(tensor)[0].values()  # a weight for float8 training wraps its unrounded self, and perhaps a cached scale
-    return any((each.dtype, each.shape) == (tensor.dtype, tensor.shape) and is_dense(each) for each in wrapped)
+    first = next(iter(_wrapped(tensor)[0].values()), None)  # a weight for float8 training wraps its unrounded self, then a cached scale
+    return first is not None and (first.dtype, first.shape) == (tensor.dtype, tensor.shape) and is_dense(first)
 
 
 def is_writable(tensor: torch.Tensor) -> bool:
