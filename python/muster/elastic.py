@@ -238,7 +238,7 @@ class Worker:
             cause = error.__cause__ if isinstance(error, StateError) else error
             if cause is None or not (self._goes_on(cause, run) or self._agent.gives_up(run.generation)):
                 if isinstance(error, StateError):
-                    if cause and run.script_state and run.step_down and not run.step:  # an unchanged script may never do either
+                    if cause and run.script_state and run.step_down and not run.step:  # under torchrun, nothing would load it
                         run.step_down(f"its state cannot be saved and loaded: {own_errors.summary(cause)}")
                     self._failed_for_good(error, run)
                 if run.script_state and run.script_state.can_step_down() and not run.is_new_start:

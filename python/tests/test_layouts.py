@@ -165,6 +165,12 @@ def test_a_change_to_a_large_sparse_buffer_is_not_taken_for_undone():
     assert state.held(1) == -1
 
 
+def test_an_expanded_buffer_refuses_saved_rows_that_differ(tmp_path):
+    saved, model = with_buffer(torch.arange(15.0).view(3, 5)), with_buffer(made("expanded", 5))
+    with pytest.raises(RuntimeError, match="more than one element"):
+        through_file(tmp_path, State({"model": saved}), State({"model": model}))
+
+
 def test_a_state_may_hold_a_loss_with_its_history():
     holder = Holder({"best": torch.ones(2, requires_grad=True).sum()})
     state = State({"tracker": holder})

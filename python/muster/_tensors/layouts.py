@@ -56,7 +56,9 @@ def overwrite(tensor: torch.Tensor, value: torch.Tensor) -> None:
     mode: Any = torch.inference_mode() if tensor.is_inference() else contextlib.nullcontext()
     with mode:
         for dimension in _expanded_dimensions(tensor):
-            tensor, value = tensor.narrow(dimension, 0, 1), value.narrow(dimension, 0, 1)
+            first = value.narrow(dimension, 0, 1)
+            if torch.equal(first.expand_as(value), value):  # otherwise the tensor cannot hold the value, and `copy_` raises
+                tensor, value = tensor.narrow(dimension, 0, 1), first
         tensor.copy_(value)
 
 
