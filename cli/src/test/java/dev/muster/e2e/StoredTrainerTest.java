@@ -8,20 +8,26 @@ import dev.muster.protocol.run.GroupFormed;
 import dev.muster.protocol.run.RunFolder;
 import java.nio.file.Path;
 import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.List;
+import java.util.Optional;
 import java.util.regex.Pattern;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 
-/** A Trainer run that an earlier release stored resumes after an upgrade of transformers too. */
+/**
+ * Runs of frameworks that earlier releases stored resume, also after an upgrade of the framework.
+ */
 @Timeout(Await.TEST_SECONDS)
 @Tag("frameworks")
 @Tag("gate")
 @Tag("newest")
 class StoredTrainerTest {
-  private static final Pattern RESULT = Pattern.compile("RESULT ([0-9.]+)");
+  private static final Pattern RESULT = Pattern.compile("RESULT ([0-9. ]+)");
 
   @RegisterExtension final MusterRuns muster = new MusterRuns();
 
@@ -29,32 +35,72 @@ class StoredTrainerTest {
   @Test
   void givenCheckpointsOfOlderLibraries_whenTheLineIsRepeated_thenItEndsWithTheRecordedResult()
       throws Exception {
-    var archive = getClass().getResource("/stored/29a0adb9/named-trainer.tar.gz");
+    var run = resume("29a0adb9", "named-trainer", "llama", "--elastic");
+
+    assertThat(run.startSteps()).containsExactly(132L);
+    run.assertResult(0.1, 1941.51);
+  }
+
+  /** The second number is state in the script's own objects. Both are as under torchrun. */
+  @ParameterizedTest
+  @CsvSource({
+    "trainer-in-place, 63, 154.22, 158.20",
+    "lightning, 65, 49.24, 82.95",
+    "accelerate, 64, 48.74, 86.01"
+  })
+  void givenStateOfScriptsOwnObjects_whenTheLineIsRepeated_thenItEndsWithTheRecordedResult(
+      String archive, long step, double weights, double own) throws Exception {
+    var run = resume("bf99cbe1", archive, "stored", "--elastic");
+
+    assertThat(run.startSteps()).containsExactly(step);
+    run.assertResult(0.05, weights, own);
+  }
+
+  @Test
+  void givenFilesOfTrainersOwnSave_whenTheLineIsRepeated_thenItEndsWithTheRecordedResult()
+      throws Exception {
+    var run = resume("bf99cbe1", "trainer-from-memory", "stored");
+
+    assertThat(run.output()).contains("resumed from the snapshot of step 63");
+    run.assertResult(0.05, 154.22, 158.20);
+  }
+
+  private record Resumed(String output, List<Long> startSteps) {
+    void assertResult(double tolerance, double... expected) {
+      assertThat(RESULT.matcher(output).results().map(each -> each.group(1).split(" ")))
+          .as(output)
+          .isNotEmpty()
+          .allSatisfy(words ->
+              assertThat(Arrays.stream(words).mapToDouble(Double::parseDouble).toArray())
+                  .containsExactly(expected, within(tolerance)));
+    }
+  }
+
+  private Resumed resume(String release, String archive, String name, String... flags)
+      throws Exception {
+    var packed = getClass().getResource("/stored/%s/%s.tar.gz".formatted(release, archive));
     var tar =
-        new ProcessBuilder("tar", "xzf", Path.of(archive.toURI()).toString())
+        new ProcessBuilder("tar", "xzf", Path.of(packed.toURI()).toString())
             .directory(muster.directory().toFile())
             .inheritIO()
             .start();
     assertThat(tar.waitFor()).isZero();
-    muster.workIn(muster.directory().resolve("named-trainer"));
+    muster.workIn(muster.directory().resolve(archive));
     muster.environment("PYTHON_EXEC", Libraries.frameworks());
 
     // The folder around the run's has a unique name, by which its processes are found.
     var around = new RunFolder(muster.directory().resolve(ProcessTable.unique("stored")));
-    var folder = new RunFolder(around.root().resolve("llama"));
-    var line = "--name llama --checkpoints checkpoints --elastic --nproc-per-node 2 train.py";
+    var folder = new RunFolder(around.root().resolve(name));
     var words = new ArrayList<>(List.of("run", "--run-dir", folder.root().toString()));
-    words.addAll(List.of(line.split(" ")));
+    words.addAll(List.of(flags));
+    words.addAll(List.of("--name", name, "--checkpoints", "checkpoints"));
+    words.addAll(List.of("--nproc-per-node", "2", "train.py"));
 
     var run = muster.command(around, words.toArray(String[]::new));
 
     assertThat(run.awaitExit()).as(run.output()).isZero();
-    assertThat(new EventTail(folder.events()).poll())
-        .flatExtracting(event -> GroupFormed.in(event).stream().toList())
-        .extracting(GroupFormed::startStep)
-        .containsExactly(132L);
-    assertThat(RESULT.matcher(run.output()).results().map(each -> Double.valueOf(each.group(1))))
-        .isNotEmpty()
-        .allSatisfy(sum -> assertThat(sum).isCloseTo(1941.51, within(0.1)));
+    var groups = new EventTail(folder.events()).poll().stream().map(GroupFormed::in);
+    return new Resumed(
+        run.output(), groups.flatMap(Optional::stream).map(GroupFormed::startStep).toList());
   }
 }
