@@ -104,6 +104,31 @@ class NodesOfJobTest {
     assertThat(nodeOfEachRank()).as(job.notes()).containsExactly(A, B, C);
   }
 
+  /** A group of the new node alone would grow at once, end its own ranks, and so on for ever. */
+  @Test
+  void givenRanksThatEndWithTheirGroup_whenItGrows_thenTheirSuccessorsAreAwaited() {
+    job = new DrivenJob(nodes(1, 2, 2).with(new JobEvent.Resized(4, 2, 0, 2)));
+    joins(A, 2);
+    job.passes(SECOND);
+    allGetReady();
+    job.trains(5);
+    joins(B, 2);
+    allGetReady();
+
+    var ended = job.latestForm().group();
+    for (var member : ended.members()) {
+      job.says(
+          A,
+          new ToMaster.WorkerExited(
+              member.worker(), ended.generation(), Exit.FENCED, 5, 0, "[retires] ended"));
+    }
+    job.says(A, revokedHolding(A, ended.generation(), List.of(), List.of()));
+    allGetReady();
+
+    assertThat(job.groups()).as(job.notes()).isEqualTo(2);
+    assertThat(nodeOfEachRank()).containsExactly(A, A, B, B);
+  }
+
   @Test
   void givenOneNodeTooMany_whenANodeIsLost_thenItsWarmWorkersTakeAllRanksOfThatNode() {
     job = new DrivenJob(nodes(2, 2, 2));

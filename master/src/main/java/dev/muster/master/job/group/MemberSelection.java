@@ -156,14 +156,17 @@ final class MemberSelection {
     return shares.chosenNodes().stream().mapToLong(Node::registeredNs).max().orElseThrow();
   }
 
-  /** A group that can continue at its former size does not wait for a new node: it grows later. */
+  /**
+   * A group that can continue at its former size does not wait for a new node: it grows later. It
+   * does wait for its own nodes, whose ranks may have ended because it grows.
+   */
   private int awaited(boolean first) {
     boolean refilled =
         shares.followsNodes()
             && !first
             && !job.group().isEmpty()
             && fleet.count().survivors() + candidates() >= job.group().worldSize();
-    return refilled ? 0 : starting();
+    return refilled ? shares.startingRanks(job.group()::spans) : starting();
   }
 
   private int starting() {

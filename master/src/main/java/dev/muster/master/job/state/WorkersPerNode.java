@@ -79,7 +79,13 @@ public final class WorkersPerNode {
 
   /** Returns how many workers that are still starting will get a rank. */
   public int startingRanks() {
+    return startingRanks(_ -> true);
+  }
+
+  /** Returns the same for some of the nodes. */
+  public int startingRanks(Predicate<NodeId> counts) {
     return chosenNodes().stream()
+        .filter(node -> counts.test(node.id))
         .mapToInt(n -> Math.min(capacity(n), alive(n)) - Math.min(capacity(n), usable(n)))
         .sum();
   }
