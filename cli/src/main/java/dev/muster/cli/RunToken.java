@@ -10,6 +10,7 @@ import dev.muster.worker.checkpoint.storage.Storages;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.Optional;
+import java.util.concurrent.atomic.AtomicBoolean;
 
 /**
  * The token of a named run, which authenticates its nodes and signs its files in the storage.
@@ -17,6 +18,7 @@ import java.util.Optional;
  * @param shared false if only this host has it
  */
 record RunToken(Token token, boolean shared) {
+  private static final AtomicBoolean SAID = new AtomicBoolean();
 
   /**
    * Finds the token, or creates it. An object store is no place to keep one.
@@ -46,7 +48,7 @@ record RunToken(Token token, boolean shared) {
           "MUSTER_TOKEN is for joining an existing run, but any node of a named run may become its"
               + " master; create a token with muster token");
     }
-    if (given != null) {
+    if (given != null && !keepsOwn(store, home, given)) {
       return new RunToken(given, true);
     }
     if (!Storages.remote(store.place())) {
@@ -60,6 +62,25 @@ record RunToken(Token token, boolean shared) {
     }
     // It is kept, because an agent discards the snapshots that were made under another token.
     return new RunToken(source.from(RendezvousStore.at(home.toString())), false);
+  }
+
+  /** Released versions ignore a file name without a path. Their runs resume with the same line. */
+  private static boolean keepsOwn(RendezvousStore store, Path home, Token given)
+      throws IOException {
+    if (!Tokens.isFileName() || store.isEmpty() || RunSigning.of(store).isOf(given)) {
+      return false;
+    }
+    boolean hasOwn =
+        Storages.remote(store.place())
+            ? home != null && RendezvousStore.at(home.toString()).token().isPresent()
+            : store.token().isPresent();
+    if (hasOwn && !SAID.getAndSet(true)) {
+      System.err.println(
+          "muster: MUSTER_TOKEN is not used, because the run began with a token of its own; to"
+              + " replace that, stop the run, give the file as a path such as ./NAME, and run "
+              + ShellLine.muster("checkpoints", "sign", store.place()));
+    }
+    return hasOwn;
   }
 
   RendezvousStore signing(RendezvousStore store, String run) {

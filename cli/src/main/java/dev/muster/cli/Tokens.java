@@ -1,6 +1,7 @@
 package dev.muster.cli;
 
 import dev.muster.protocol.tls.Token;
+import java.io.File;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -21,7 +22,13 @@ public final class Tokens {
   public static Token given() {
     var text = System.getenv(VARIABLE);
     boolean meant = text != null && (text.startsWith(START) || text.contains("/"));
-    return meant ? read(text, VARIABLE) : null;
+    return meant || isFileName() ? read(text, VARIABLE) : null;
+  }
+
+  /** Returns whether the variable names a file in the working folder, without a path. */
+  static boolean isFileName() {
+    var text = System.getenv(VARIABLE);
+    return text != null && !text.contains("/") && new File(text).isFile();
   }
 
   /**
