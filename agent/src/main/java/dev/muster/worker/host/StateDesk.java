@@ -243,7 +243,9 @@ final class StateDesk implements AutoCloseable {
             new SavedStates(checkpoints.snapshots(), checkpoints.storage())
                 .open(m.restoreFrom(), m.restoreGeneration(), m.startStep())) {
       if (source.pieces().isEmpty()) {
-        throw new IOException("not in the memory of this host: " + source.absent());
+        throw new IOException(
+            "not in the memory of this host: generation=%d step=%d absent=%s"
+                .formatted(m.restoreGeneration(), m.startStep(), source.absent()));
       }
       var wanted = wanted(worker, m, source, arena);
       var loaded = Restore.load(source, MappedState.create(room(worker, wanted), wanted, arena));

@@ -266,8 +266,15 @@ class StateDeskTest {
 
   @Test
   void givenAStateThatNobodyHas_whenRecalled_thenTheAnswerSaysSo() throws Exception {
+    keep(ONE, 4, 0, 1);
+    persist(ONE, 4);
     desk.takes(ONE, new FromWorker.Recall(2, 5, "memory", 1, null, null));
-    assertThat(answer(ToWorker.Recalled.class).problem()).isNotEmpty();
+    var ofMemory = answer(ToWorker.Recalled.class);
+    assertThat(ofMemory).isEqualTo(new ToWorker.Recalled(2, 5, ofMemory.problem()));
+    assertThat(ofMemory.problem()).contains("memory of this host", "step=5", "generation=1");
+    desk.takes(ONE, new FromWorker.Recall(2, 5, "storage", 1, null, null));
+    assertThat(answer(ToWorker.Recalled.class).problem()).contains("step=5");
+    assertThat(recall(OTHER, "memory", 4, 0, 2)).as("the other state").containsExactly(400L, 401L);
   }
 
   @Test
