@@ -180,10 +180,14 @@ FRAMEWORKS = {
     "temporary folder": ("", "import tempfile\nfolder, value = tempfile.TemporaryDirectory(), 1", "creates a temporary folder"),
     "unused patch": ("import torch\ntorch.load = len", "import torch\nvalue = torch.save", ""),
     "used patch": ("import torch\ntorch.load = len", "from torch import load as value", "uses torch.load, which train.py:3 replaces"),
+    "draw after PyTorch's seed": ("import torch\ntorch.manual_seed(0)", "import rich.style\nvalue = 1", ""),
+    "draw after Python's seed": ("import random\nrandom.seed(0)", "import random, rich.style\nvalue = random.random()", "uses a global random generator"),
     "log handler": ("import logging\nlogging.basicConfig()", "import logging\nvalue = logging.root.hasHandlers()", ""),
 }
 STAND_INS = {
-    "torch.py": "load = save = 0\nclass default_generator:\n  initial_seed = int\n  def get_state(): return memoryview(b'')",
+    "torch.py": "load = save = 0\nmanual_seed = int\nclass default_generator:\n  initial_seed = int\n  def get_state(): return memoryview(b'')",
+    "rich/__init__.py": "",
+    "rich/style.py": "import itertools, random\n_id_generator = itertools.count(random.getrandbits(24))",
     "reader.py": "import os\nrank = os.environ['RANK']\ndef f(): pass",
     "session.py": "import uuid\nclass Session: name = uuid.uuid4()",
     "preparer.py": "import reader, sys\nsys.prepared = True\nimport peft",

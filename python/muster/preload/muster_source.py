@@ -27,7 +27,7 @@ SET = "set"  # an environment variable gets the same value everywhere; None dele
 VARY = "vary"  # an environment variable gets a value that is unknown here
 FILTER = "filter"  # a constant warnings filter
 ROUTINE = "routine"  # only an import that does the same is affected; name: PRINTS, LOGS or empty
-SEED = "seed"  # a global generator may be seeded
+SEED = "seed"  # the generator of `random` may be seeded, from which some frameworks draw at import
 HANDLER = "handler"  # a logger gets a handler; value: whether it is certain that the root logger does
 SETUP = "setup"  # a library might depend on it at import, but PyTorch, NumPy and the frameworks do not
 UNKNOWN = "unknown"  # any library might depend on it
@@ -380,7 +380,7 @@ class Source:
             return
         if any(function == name or function.startswith((name + ".", name + "(")) for name in HARMLESS):
             return
-        if "seed" in function.rpartition(".")[2]:
+        if "seed" in function.rpartition(".")[2] and package(function) not in ("torch", "numpy"):
             self._add(SEED, node, scope)
         if function == "logging.basicConfig" or function.endswith(".addHandler"):
             self._add(HANDLER, node, scope, value=function == "logging.basicConfig" and sure != MAYBE)
