@@ -4,8 +4,7 @@ import os
 import sys
 
 import torch
-from accelerate import PartialState
-from resumed_probe import done, step, zero_config
+from resumed_probe import add_zero, done, step, zero_config
 from transformers import LlamaConfig, LlamaForCausalLM, Trainer, TrainerCallback, TrainingArguments
 
 WORDS = set(sys.argv[1:])
@@ -68,12 +67,7 @@ options = {"max_steps": 11, "per_device_train_batch_size": 2, "gradient_accumula
 options |= {"logging_steps": 3, "save_steps": 5, "save_total_limit": 2, "disable_tqdm": True, "report_to": []}
 options |= {"use_cpu": not torch.cuda.is_available(), "dataloader_num_workers": int("workers" in WORDS)}
 if zero_config(WORDS):
-    auto = dict.fromkeys(("train_micro_batch_size_per_gpu", "gradient_accumulation_steps", "gradient_clipping"), "auto")
-    if options.pop("use_cpu"):  # which would turn DeepSpeed off
-        os.environ["ACCELERATE_USE_DEEPSPEED"] = "true"
-        PartialState(backend="gloo")
-        options["accelerator_config"] = {"use_configured_state": True}
-    options["deepspeed"] = zero_config(WORDS) | auto
+    add_zero(options, WORDS)
 if "fsdp1" in WORDS:
     options |= {"fsdp": True, "fsdp_config": {"version": 1, "state_dict_type": f"{'SHARDED' if 'sharded' in WORDS else 'FULL'}_STATE_DICT"}}
 if "compiled" in WORDS:

@@ -14,9 +14,12 @@ import traceback
 from pathlib import Path
 from unittest import mock
 
+import datasets  # noqa: F401 - like the other libraries, so that no rank imports it
 import lightning.pytorch.trainer.trainer
 import pytest
 import torch
+import torch._dynamo.repro.after_dynamo
+import torch._inductor.compile_fx
 import transformers.models.llama.modeling_llama
 import transformers.trainer
 from muster._restart import hooks, progress, stop
@@ -121,7 +124,7 @@ class Job:
         return list(map(int, (self.folder / "steps0").read_text().split()))
 
     def result(self, rank=0):
-        return json.loads((self.folder / f"result{rank}").read_text())
+        return json.loads((self.folder / f"result.{rank}").read_text())
 
     def checkpoints(self):
         return sorted(path.name for folder in ("out", "checkpoints") for path in (self.folder / folder).glob("*"))

@@ -23,7 +23,8 @@ parser.add_argument("--steps", type=int, default=12)
 parser.add_argument("--width", type=int, default=32)
 parser.add_argument("--layers", type=int, default=2)
 parser.add_argument("--pause", type=float, default=0.01, help="seconds in each step")
-parser.add_argument("--sharded", action="store_true")
+parser.add_argument("--sharded", action="store_true", help="with FSDP2, on a mesh in which each rank is a replica")
+parser.add_argument("--no-replicas", action="store_true", help="each rank has another shard instead")
 parser.add_argument("--fused", action="store_true", help="the optimizer, whose update is then queued before the gradients arrive")
 parser.add_argument("--split", action="store_true", help="the GPU always seems busy, so a part of each unfused update is queued")
 parser.add_argument("--mirrored", action="store_true", help="each rank has a growing state of its own, which another host keeps too")
@@ -153,7 +154,8 @@ def train(run):
     torch.cuda.reset_peak_memory_stats()
     parallel = model = made(run.device)
     if options.sharded:
-        mesh = dist.init_device_mesh("cuda", (run.world_size, 1), mesh_dim_names=("replicate", "shard"))
+        shape = (1, run.world_size) if options.no_replicas else (run.world_size, 1)
+        mesh = dist.init_device_mesh("cuda", shape, mesh_dim_names=("replicate", "shard"))
         for part in (*model, model):
             fully_shard(part, mesh=mesh)
     optimizer = torch.optim.AdamW(model.parameters(), lr=1e-3, fused=options.fused or None)
@@ -187,7 +189,8 @@ def train(run):
     assert len(seen) == options.steps or not options.mirrored
     report_memory(run, "training")
     current.ranks = run.world_size
-    current.parameters = [(p.to_local() if options.sharded else p).detach().cpu() for p in model.parameters()]
+    whole = [p.full_tensor() if options.no_replicas else p.to_local() if options.sharded else p for p in model.parameters()]
+    current.parameters = [p.detach().cpu() for p in whole]
 
 
 def expected(ranks):

@@ -18,7 +18,7 @@ import org.junit.jupiter.api.extension.RegisterExtension;
 class DeepSpeedGuideTest {
   private static final String LOSS = "(\\[rank \\d] last loss \\S+)";
 
-  @RegisterExtension final MusterRuns muster = new MusterRuns();
+  @RegisterExtension final MusterRuns muster = new MusterRuns().startsCold();
 
   @Test
   void givenTheExample_whenRankIsKilled_thenItEndsAsWithoutTheKill() throws IOException {

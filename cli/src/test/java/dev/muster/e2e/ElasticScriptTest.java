@@ -52,7 +52,7 @@ class ElasticScriptTest {
 
   /** One run, for each begins with seconds of imports. */
   @Test
-  @Tag("smoke")
+  @Tag("gate")
   void givenRanksThatDieHangAndDieAllAtOnce_whenReplaced_thenNoBitDiffers() {
     muster.environment("PYTHON_EXEC", Torch.python());
     var run =
@@ -147,6 +147,7 @@ class ElasticScriptTest {
 
   @Test
   void givenAWorkerThatDiesWhileItImports_whenReplaced_thenTrainingBegins() {
+    muster.startsCold();
     var run = train(20, 0);
     run.awaitEvent("worker.launched");
     long importing =

@@ -3,6 +3,7 @@ package dev.muster.e2e;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.muster.protocol.run.Result;
+import dev.muster.protocol.run.RunFolder;
 import java.io.File;
 import java.io.IOException;
 import java.io.UncheckedIOException;
@@ -18,6 +19,8 @@ import java.util.concurrent.TimeUnit;
 /**
  * Runs of a script in {@code src/test/resources/frameworks}, under Muster and under torchrun. The
  * script imports {@code probe.py}, which kills ranks at exact points and leaves the results.
+ *
+ * <p>The undisturbed run is that of {@link ForkedTorchrun}, unless a test asks for the real one.
  */
 final class FrameworkRuns {
   static final Path SCRIPTS = Path.of("src/test/resources/frameworks").toAbsolutePath();
@@ -28,6 +31,8 @@ final class FrameworkRuns {
   private final List<String> flags = new ArrayList<>();
   private int ranks = Torch.RANKS;
   private int hosts = 1;
+  private boolean realTorchrun;
+  private List<String> libraries = List.of();
   private Map<String, String> expected; // null until torchrun has run
 
   /** With the Python that has the frameworks. */
@@ -41,6 +46,7 @@ final class FrameworkRuns {
     environment("HF_HUB_OFFLINE", "1");
     environment("HF_HUB_DISABLE_TELEMETRY", "1");
     environment("PROBE_AWAITS_SPARE", "1");
+    environment("PROBE_ENDS_QUICKLY", "1");
   }
 
   static String python() {
@@ -62,6 +68,25 @@ final class FrameworkRuns {
   FrameworkRuns onEmulatedGpus() {
     environment.putAll(EmulatedGpus.environment());
     return libraries("frameworks");
+  }
+
+  /** Starts torchrun itself, which takes three imports of PyTorch. */
+  FrameworkRuns realTorchrun() {
+    realTorchrun = true;
+    return this;
+  }
+
+  /** Starts both launchers as a user does for the first time. Each framework has such a test. */
+  FrameworkRuns cold() {
+    muster.startsCold();
+    return realTorchrun().environment("PROBE_ENDS_QUICKLY", "");
+  }
+
+  /** Names libraries that the script imports in a function. */
+  FrameworkRuns importing(String... names) {
+    libraries = List.of(names);
+    muster.importing(libraries);
+    return this;
   }
 
   FrameworkRuns ranks(int count) {
@@ -92,24 +117,45 @@ final class FrameworkRuns {
    * @param kills such as {@code 1@step=13}, or {@code 0@evaluating} for {@code probe.mark}
    */
   MusterProcess elastic(String... kills) {
+    return muster.run(line(kills).toArray(String[]::new));
+  }
+
+  /** Starts one node of a named run, which has this folder. */
+  MusterProcess node(RunFolder folder, String... flagsOfNode) {
+    var words = new ArrayList<>(List.of("run"));
+    words.addAll(List.of(flagsOfNode));
+    words.addAll(line());
+    return muster.command(folder, words.toArray(String[]::new));
+  }
+
+  private List<String> line(String... kills) {
     environment.forEach(muster::environment);
     muster.environment("PROBE_KILLS", String.join(" ", kills));
     var words = new ArrayList<>(List.of("--elastic", "--nproc-per-node", "" + ranks / hosts));
     words.addAll(flags);
     words.addAll(command);
-    return muster.run(words.toArray(String[]::new));
+    return words;
   }
 
   /** Returns each rank's result of an undisturbed run, which is made once, in its own folder. */
   Map<String, String> underTorchrun() {
     if (expected == null) {
       try {
-        expected = results(torchrun(Files.createTempDirectory(muster.directory(), "torchrun")));
+        var folder = Files.createTempDirectory(muster.directory(), "torchrun");
+        expected = results(realTorchrun ? torchrun(folder) : forked(folder));
       } catch (IOException | InterruptedException e) {
         throw new AssertionError(e);
       }
     }
     return expected;
+  }
+
+  private Path forked(Path folder) throws IOException {
+    var log = Files.createFile(folder.resolve("torchrun.log"));
+    var imports = Imports.of(Path.of(command.getFirst()), command).and(libraries);
+    boolean succeeded = ForkedTorchrun.run(imports, environment, ranks, command, log);
+    assertThat(succeeded).as(Files.readString(log)).isTrue();
+    return folder;
   }
 
   private Path torchrun(Path folder) throws IOException, InterruptedException {

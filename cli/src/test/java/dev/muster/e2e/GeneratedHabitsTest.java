@@ -18,6 +18,7 @@ import org.junit.jupiter.params.provider.MethodSource;
 @Tag("habits")
 class GeneratedHabitsTest {
   private static final List<String> POINTS = List.of("forward", "update", "tail");
+  private static final List<String> FRAMEWORKS = List.of("transformers", "lightning", "accelerate");
   private static final int KILLS = 3;
 
   @RegisterExtension final MusterRuns muster = new MusterRuns();
@@ -37,6 +38,7 @@ class GeneratedHabitsTest {
     var kills = IntStream.range(0, KILLS).mapToObj(at -> kill(dice, 2 + 3 * at + dice.nextInt(3)));
     var runs =
         new FrameworkRuns(muster, "generated_habits.py", "" + seed)
+            .importing(FRAMEWORKS.get(seed % FRAMEWORKS.size()))
             .withoutSpares()
             .environment(
                 "PYTHONPATH",

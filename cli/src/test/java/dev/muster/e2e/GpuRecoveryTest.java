@@ -140,6 +140,15 @@ class GpuRecoveryTest {
     assertThat(run.output()).doesNotContain("OutOfMemoryError");
   }
 
+  @Test
+  void givenShardedModel_whenRankIsKilled_thenTheOtherStaysAndLoadsTheSnapshot() {
+    var often = "-Dmuster.checkpoint.memory-every=4";
+    var run =
+        gpus.train(2, "--sharded --no-replicas --steps 20", often, "--fail", "rank=1@step=11");
+    gpus.assertDeaths(run, 1);
+    assertThat(run.awaitResult().recoveries().getFirst().stepsRedone()).isLessThan(8);
+  }
+
   /** Both agents take their first GPU, which is the same one here. */
   @Test
   void givenTwoHosts_whenRanksDieAtAnyMoment_thenNoOtherDoes() {

@@ -27,6 +27,7 @@ class GpuWaitsTest {
   static FrameworkRuns onOneHost(MusterRuns muster, String... arguments) {
     var script = arguments[0].equals("loop") ? "gpu_waits_loop.py" : "gpu_waits.py";
     return new FrameworkRuns(muster, script, arguments)
+        .importing(arguments[0].equals("fsdp") ? "transformers" : "torch")
         .onEmulatedGpus()
         .withoutSpares()
         .environment("PYTHONPATH", Path.of("..", "python").toAbsolutePath().normalize().toString())

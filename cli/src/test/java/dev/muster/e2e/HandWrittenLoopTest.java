@@ -29,7 +29,7 @@ class HandWrittenLoopTest {
   }
 
   private void assertRecoversInPlace(FrameworkRuns runs, String... kills) {
-    var run = runs.elastic(kills);
+    var run = runs.cold().elastic(kills);
 
     runs.assertSameAsTorchrun(run);
     runs.assertSucceeded(run, kills.length);

@@ -41,7 +41,7 @@ class LightningConformanceTest {
 
   @Test
   void givenTheOldestLightning_whenKilledAndStopped_thenItEndsAsUnderTorchrun() {
-    var runs = new FrameworkRuns(muster, SCRIPT).libraries("oldest");
+    var runs = new FrameworkRuns(muster, SCRIPT).realTorchrun().libraries("oldest");
     assertResumes(runs, stoppedAfterKillsInPlace(runs));
   }
 
@@ -49,13 +49,13 @@ class LightningConformanceTest {
   @Tag("gate")
   @Tag("newest")
   void givenTodaysLightning_whenKilledAndStopped_thenItEndsAsUnderTorchrun() {
-    var runs = new FrameworkRuns(muster, SCRIPT);
+    var runs = new FrameworkRuns(muster, SCRIPT).cold();
     assertResumes(runs, stoppedAfterKillsInPlace(runs));
   }
 
   @Test
   void givenFsdp2_whenKilledAndStopped_thenItEndsAsUnderTorchrun() {
-    var runs = new FrameworkRuns(muster, SCRIPT, "fsdp").withoutSpares();
+    var runs = new FrameworkRuns(muster, SCRIPT, "fsdp").realTorchrun().withoutSpares();
     assertResumes(runs, stoppedAfterKills(runs));
   }
 
@@ -183,8 +183,8 @@ class LightningConformanceTest {
   }
 
   private FrameworkRuns withSitePackages(FrameworkRuns runs) throws IOException {
-    return runs.environment(
-        "PYTHONPATH", sitePackages() + File.pathSeparator + FrameworkRuns.SCRIPTS);
+    return runs.realTorchrun()
+        .environment("PYTHONPATH", sitePackages() + File.pathSeparator + FrameworkRuns.SCRIPTS);
   }
 
   private static Path installed(String python, String name) {

@@ -21,10 +21,12 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.api.parallel.ResourceLock;
 
 /** Host d shares the working folder with a, b and c, and runs no process of their run. */
 @Timeout(Await.TEST_SECONDS)
 @Tag("hosts")
+@ResourceLock(MusterRuns.SEVERAL_MASTERS)
 class LoginNodeTest {
   private static final List<String> NODES = List.of("a", "b", "c");
 

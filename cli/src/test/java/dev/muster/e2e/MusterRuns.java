@@ -10,6 +10,7 @@ import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.function.Supplier;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.extension.AfterEachCallback;
@@ -18,15 +19,39 @@ import org.junit.jupiter.api.extension.ExtensionContext;
 /**
  * The runs of one test in a temporary folder: {@code @RegisterExtension final MusterRuns muster =
  * new MusterRuns();}. After a failed test it prints what they left behind; it always ends their
- * processes. The journal of every run that has ended must lead to the same decisions again.
+ * processes. The journal of every run that has ended must lead to the same decisions again, and the
+ * runs must show what the support table says of the test.
+ *
+ * <p>A script's ranks are forked from their first start on, as in a user's second run; see {@link
+ * Imports}.
  */
 final class MusterRuns implements AfterEachCallback {
+  /**
+   * The lock of tests with several masters. They run one at a time and get more of the cores,
+   * because a master that waits seconds for a core is taken for lost.
+   */
+  static final String SEVERAL_MASTERS = "masters";
+
   private final List<MusterProcess> runs = new ArrayList<>();
+  private final List<Supplier<RunEvidence>> evidence = new ArrayList<>();
   private final Map<String, String> environment = new HashMap<>();
   private String input = "";
   private List<String> wrapper = List.of();
   private Path directory;
   private Path elsewhere;
+  private boolean cold;
+  private List<String> libraries = List.of();
+
+  /** Ranks import their libraries themselves, and Muster records that, as in a first run. */
+  MusterRuns startsCold() {
+    cold = true;
+    return this;
+  }
+
+  /** Names libraries of the script that {@link Imports} cannot find. */
+  void importing(List<String> names) {
+    libraries = names;
+  }
 
   /** Of the commands that are started from now on. */
   void environment(String name, String value) {
@@ -70,10 +95,19 @@ final class MusterRuns implements AfterEachCallback {
 
   private MusterProcess start(RunFolder folder, List<String> arguments) {
     try {
-      environment.putIfAbsent("XDG_CACHE_HOME", directory().resolve("cache").toString());
+      var cache = directory().resolve("cache");
+      environment.putIfAbsent("XDG_CACHE_HOME", cache.toString());
+      var working = elsewhere == null ? directory() : elsewhere;
+      var python = python(arguments);
+      var script = arguments.stream().filter(word -> word.endsWith(".py")).findFirst();
+      var file = script.map(working::resolve).filter(Files::isRegularFile);
+      if (file.isPresent() && !cold) {
+        var imports = Imports.of(file.get(), arguments).and(libraries);
+        imports.seed(cache, python, arguments.contains("--elastic"));
+      }
       var run =
           new MusterProcess(
-              elsewhere == null ? directory() : elsewhere,
+              working,
               folder,
               directory().resolve("command-" + runs.size() + ".log"),
               input,
@@ -81,10 +115,21 @@ final class MusterRuns implements AfterEachCallback {
               wrapper,
               arguments);
       runs.add(run);
+      var line = String.join(" ", arguments) + " " + environment.getOrDefault("OPTIONS", "");
+      var source = file.isPresent() ? Files.readString(file.get()) : "";
+      evidence.add(() -> new RunEvidence(python, line, source, run.output(), run.events()));
       return run;
     } catch (IOException e) {
       throw new UncheckedIOException(e);
     }
+  }
+
+  private String python(List<String> arguments) {
+    var inherited = System.getenv().getOrDefault("PYTHON_EXEC", "python3");
+    return arguments.stream()
+        .filter(word -> word.matches("/.*/python3?"))
+        .findFirst()
+        .orElse(environment.getOrDefault("PYTHON_EXEC", inherited));
   }
 
   /** The working directory of the commands. */
@@ -101,11 +146,18 @@ final class MusterRuns implements AfterEachCallback {
   public void afterEach(ExtensionContext test) {
     test.getExecutionException()
         .ifPresent(failure -> runs.forEach(run -> System.err.println(run.story())));
+    runs.stream() // explains a slow test
+        .flatMap(run -> run.output().lines().filter(line -> line.startsWith("each rank imports")))
+        .forEach(System.out::println);
     var orphans = test.getExecutionException().isEmpty() ? orphans() : "";
     var differences = test.getExecutionException().isEmpty() ? differences() : "";
     runs.forEach(MusterProcess::close);
-    if (directory != null) {
-      Folders.delete(directory);
+    try {
+      SupportClaims.check(test, () -> evidence.stream().map(Supplier::get).toList());
+    } finally {
+      if (directory != null) {
+        Folders.delete(directory);
+      }
     }
     if (!orphans.isEmpty()) {
       throw new AssertionError("processes outlived their run: " + orphans);

@@ -23,10 +23,12 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
+import org.junit.jupiter.api.parallel.ResourceLock;
 
 /** The same line on several nodes and several times. The nodes are processes on loopback. */
 @Timeout(Await.TEST_SECONDS)
 @Tag("hosts")
+@ResourceLock(MusterRuns.SEVERAL_MASTERS)
 class NamedRunTest {
   @RegisterExtension final MusterRuns muster = new MusterRuns();
 

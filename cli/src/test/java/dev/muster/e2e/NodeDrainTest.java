@@ -21,10 +21,12 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
+import org.junit.jupiter.api.parallel.ResourceLock;
 
 /** Nodes with a memory of their own leave a PyTorch script of two ranks on notice. */
 @Timeout(Await.TEST_SECONDS)
 @Tag("hosts")
+@ResourceLock(MusterRuns.SEVERAL_MASTERS)
 class NodeDrainTest {
   @RegisterExtension final MusterRuns muster = new MusterRuns();
 

@@ -19,7 +19,7 @@ class OwnErrorsTest {
   private static final int ERRORS = 50;
   private static final int RUNS_MAX = 40;
 
-  @RegisterExtension final MusterRuns muster = new MusterRuns();
+  @RegisterExtension final MusterRuns muster = new MusterRuns().startsCold();
 
   @ParameterizedTest
   @ValueSource(ints = {100, 200, 300, 400})

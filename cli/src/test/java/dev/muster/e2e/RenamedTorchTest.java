@@ -42,6 +42,7 @@ class RenamedTorchTest {
     return new FrameworkRuns(muster, script)
         .environment("PYTHON_EXEC", python)
         .environment("PYTHONPATH", path)
+        .realTorchrun()
         .withoutSpares();
   }
 

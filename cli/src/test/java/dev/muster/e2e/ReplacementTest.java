@@ -15,7 +15,7 @@ class ReplacementTest {
   @RegisterExtension final MusterRuns muster = new MusterRuns();
 
   @Test
-  @Tag("smoke")
+  @Tag("gate")
   void givenNoSpare_whenRankZeroDies_thenANewProcessTakesItsPlaceAndNothingIsLeftAtTheEnd() {
     var run = muster.run(SmallModel.flags(4, 200, "--spares", "0", "--fail", "rank=0@step=100"));
     var before = MusterProcess.pids(run.awaitRecoveries(0));

@@ -29,10 +29,12 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.api.parallel.ResourceLock;
 
 /** Real masters and agents of a named run, whose supervisors this test replaces. */
 @Timeout(Await.TEST_SECONDS)
 @Tag("hosts")
+@ResourceLock(MusterRuns.SEVERAL_MASTERS)
 class RoundsTest {
   private static final Duration PATIENCE = Duration.ofSeconds(Long.getLong("patience", 300));
   private static final String JOB =

@@ -30,10 +30,12 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.api.parallel.ResourceLock;
 
 /** Three hosts, each with a master and an agent. {@link LoginNodeTest} loses a leader's host. */
 @Timeout(Await.TEST_SECONDS)
 @Tag("hosts")
+@ResourceLock(MusterRuns.SEVERAL_MASTERS)
 class SeveralMastersTest {
   private static final String MASTERS = "a:7400,b:7400,c:7400";
   private static final Pattern LEADS = Pattern.compile("this master leads: term=(\\d+)");

@@ -19,7 +19,7 @@ final class Torch {
   static final int RANKS = 2;
 
   /** That of the distribution, whose PyTorch is 1.13 on Debian 12: the oldest that is supported. */
-  private static final String OLDEST = "/usr/bin/python3";
+  static final String OLDEST = "/usr/bin/python3";
 
   private static final Map<String, Optional<String>> VERSIONS = new HashMap<>();
 

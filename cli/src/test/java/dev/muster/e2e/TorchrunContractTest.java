@@ -38,7 +38,7 @@ class TorchrunContractTest {
 
   private static final List<String> WAYS = List.of("started", "forked");
 
-  @RegisterExtension final MusterRuns muster = new MusterRuns();
+  @RegisterExtension final MusterRuns muster = new MusterRuns().startsCold();
 
   private Torch.Ended torchrun(List<String> words) throws Exception {
     return Torch.run(muster.directory(), FreePort.pick(), words);

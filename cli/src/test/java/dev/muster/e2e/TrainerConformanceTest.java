@@ -53,7 +53,7 @@ class TrainerConformanceTest {
   @Tag("gate")
   @Tag("newest")
   void givenTodaysTransformers_whenKilledAndStopped_thenItEndsAsUnderTorchrun() {
-    assertConforms(Libraries.frameworks());
+    assertConforms(new FrameworkRuns(muster, SCRIPT).cold());
   }
 
   @Test
@@ -62,6 +62,7 @@ class TrainerConformanceTest {
     var copy = transformersWith("_save_checkpoint", "_write_checkpoint");
     var runs =
         new FrameworkRuns(muster, SCRIPT, "restarted")
+            .realTorchrun()
             .withoutSpares()
             .environment("PYTHONPATH", copy + File.pathSeparator + FrameworkRuns.SCRIPTS);
 
@@ -77,7 +78,11 @@ class TrainerConformanceTest {
   }
 
   private void assertConforms(String python) {
-    var runs = new FrameworkRuns(muster, SCRIPT).environment("PYTHON_EXEC", python);
+    assertConforms(
+        new FrameworkRuns(muster, SCRIPT).realTorchrun().environment("PYTHON_EXEC", python));
+  }
+
+  private void assertConforms(FrameworkRuns runs) {
     muster.environment("STOP_AT", "" + STOP_AT);
     var first = runs.elastic("1@step=4", "*@step=11");
     var waiting = muster.directory().resolve("awaits-stop");

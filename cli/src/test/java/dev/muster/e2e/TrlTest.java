@@ -37,6 +37,7 @@ class TrlTest {
     var runs =
         new FrameworkRuns(muster, "trl_pretrained.py")
             .libraries("complete")
+            .cold()
             .environment("HF_HUB_CACHE", cache.get().lines().toList().getLast());
 
     var run = runs.elastic("1@step=3");

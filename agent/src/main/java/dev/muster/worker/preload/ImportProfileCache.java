@@ -25,6 +25,9 @@ final class ImportProfileCache {
   private static final int KEY_CHARACTERS = 32;
   private static final long BYTES_MAX = 4 << 20;
 
+  /** Stands in for a missing profile. Tests write it, so that a first start is forked too. */
+  private static final String SEED = "seed.json";
+
   private final Path folder; // null: nowhere
 
   ImportProfileCache(Path folder) {
@@ -46,7 +49,7 @@ final class ImportProfileCache {
     if (folder == null) {
       return ImportProfile.NOTHING;
     }
-    var file = file(key);
+    var file = Files.exists(file(key)) ? file(key) : folder.resolve(SEED);
     try {
       if (Files.exists(file) && Files.size(file) > BYTES_MAX) {
         return ImportProfile.NOTHING;

@@ -106,6 +106,7 @@ public enum Launcher {
         .in(folder)
         .python(script.python())
         .env(Map.of("STEPS", "" + steps, "COMPARED_STEP", "" + compared))
+        .env("XDG_CACHE_HOME", folder.resolve("cache")) // an import profile serves only its folder
         .env(Map.of("HF_HUB_OFFLINE", "1", "HF_HUB_DISABLE_TELEMETRY", "1"))
         .start(folder.resolve("launcher.log"));
   }

@@ -3,38 +3,41 @@ package dev.muster.cli.build;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.muster.e2e.Manual;
+import dev.muster.e2e.RunEvidence;
+import dev.muster.e2e.SupportClaims;
+import dev.muster.e2e.SupportTable;
+import dev.muster.e2e.SupportTable.Claim;
+import dev.muster.e2e.SupportTable.Column;
+import dev.muster.protocol.run.Event;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.util.List;
-import java.util.regex.Pattern;
+import java.util.Map;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 
-/** Each claim of the support table names a test that exists, and a version that CI installs. */
+/**
+ * Each claim of the support table names a test of real runs, and a version that CI installs. That
+ * test fails unless its runs show the claim; see {@link SupportClaims}.
+ */
 class SupportTableTest {
-  private static final String PAGE = Manual.read("docs/support.md");
-  private static final Pattern CLAIM = Pattern.compile("\\[([^]]+)]\\[([^]]+)](†?)");
   private static final String DEBIANS_PYTORCH = "torch==1.13.";
-
-  private static List<List<String>> rows(String heading) {
-    var rows =
-        PAGE.split("## " + heading)[1]
-            .split("\n## ")[0]
-            .lines()
-            .filter(line -> line.startsWith("| "))
-            .skip(2)
-            .map(line -> List.of(line.substring(2).split(" \\| ?")))
-            .toList();
-    assertThat(rows).isNotEmpty();
-    return rows;
-  }
+  private static final String SOURCE = "from transformers import Trainer";
+  private static final String ON_CPUS = "devices  CPU, 2 cores";
 
   @Test
   void givenEachResult_thenItNamesItsTestOrClaimsNothing() {
-    var levels = rows("Recovery levels").stream().map(List::getFirst).toList();
-    for (var row : rows("Support table")) {
-      assertThat(row).hasSize(7);
-      row.subList(2, 4).forEach(device -> assertTested(device, levels));
-      row.subList(4, 6).forEach(resizing -> assertTested(resizing, List.of("yes")));
+    var levels = SupportTable.rows("Recovery levels").stream().map(List::getFirst).toList();
+    for (var claim : SupportTable.claims()) {
+      if (claim.column() != Column.VERSION) {
+        boolean isLevel = claim.column() == Column.CPU || claim.column() == Column.GPU;
+        assertThat(claim.value()).isIn(isLevel ? levels : List.of("yes"));
+      }
+      assertThat(Manual.read("docs/" + claim.file()))
+          .containsPattern("@(Parameterized)?Test[^;]*void " + claim.method() + "\\(")
+          .containsPattern("@RegisterExtension\\s+final MusterRuns|SupportClaims\\.check")
+          .doesNotContain("@Disabled");
     }
   }
 
@@ -46,38 +49,60 @@ class SupportTableTest {
         pins.append(Files.readString(set));
       }
     }
-    for (var row : rows("Support table")) {
-      if (row.getLast().equals("built in")) {
-        continue;
-      }
-      var words = List.of(row.getLast().split(",? "));
-      for (var version : words.subList(1, words.size())) {
-        var claim = CLAIM.matcher(version);
-        assertThat(claim.matches()).as(version).isTrue();
-        assertThat(pins).contains("\n%s==%s.".formatted(words.getFirst(), claim.group(1)));
-        requireTest(claim.group(2));
-      }
-    }
+    assertThat(SupportTable.claims())
+        .filteredOn(claim -> claim.column() == Column.VERSION)
+        .isNotEmpty()
+        .allSatisfy(
+            claim -> assertThat(pins).contains("\n" + claim.value().replace(" ", "==") + "."));
   }
 
-  private static void assertTested(String cell, List<String> results) {
-    if (cell.equals("no") || cell.equals("not tested")) {
-      return;
-    }
-    var claim = CLAIM.matcher(cell);
-    assertThat(claim.matches()).as("%s links to a test", cell).isTrue();
-    assertThat(claim.group(1)).isIn(results);
-    boolean mocksTheAgent = requireTest(claim.group(2)).endsWith(".py");
-    assertThat(claim.group(3)).as(cell).isEqualTo(mocksTheAgent ? "†" : "");
+  @ParameterizedTest
+  @CsvSource(
+      delimiter = '|',
+      value = {
+        "Trainer, DDP              | CPU    | in place           | a c | 4 | ''     | true",
+        "Trainer, DDP              | CPU    | in place           | c d | 4 | memory | false",
+        "Trainer, DDP              | CPU    | in place           | a c | 4 | memory | false",
+        "Trainer, DDP              | CPU    | in place           | a c | 0 | ''     | false",
+        "Trainer, DDP              | GPU    | in place           | a c | 4 | ''     | false",
+        "Lightning, DDP            | CPU    | in place           | a c | 4 | ''     | false",
+        "Trainer, DeepSpeed ZeRO 2 | CPU    | in place           | a c | 4 | ''     | false",
+        "JAX, data parallelism     | CPU    | in place           | a c | 4 | ''     | false",
+        "Trainer, DDP              | CPU    | in place, rollback | a c | 4 | memory | true",
+        "Trainer, DDP              | CPU    | from memory        | c d | 4 | memory | true",
+        "Trainer, DDP              | CPU    | own checkpoint     | c d | 0 | ''     | false",
+        "Trainer, DDP              | SHRINK | yes                | a   | 4 | ''     | true",
+        "Trainer, DDP              | SHRINK | yes                | c   | 0 | ''     | false",
+        "Trainer, DDP              | GROW   | yes                | a   | 4 | ''     | false"
+      })
+  void givenRecoveryOfTrainerOnCpus_thenItShowsOnlyItsOwnCell(
+      String setup,
+      Column column,
+      String value,
+      String members,
+      int step,
+      String source,
+      boolean shown) {
+    var exited = new Event(0, "worker.exited", "", Map.of());
+    var trains = new Event(0, "job.detail", "", Map.of("doing", "training"));
+    var neverTrains = formed("a z", 4, "");
+    var events =
+        List.of(
+            formed("a b", 0, ""),
+            trains,
+            exited,
+            neverTrains,
+            formed(members, step, source),
+            trains);
+    var run = new RunEvidence("python3", "run --elastic train.py", SOURCE, ON_CPUS, events);
+
+    assertThat(run.shows(new Claim(setup, column, value, "", "", ""))).isEqualTo(shown);
   }
 
-  /** Returns the file of a link, whose title must be a test in that file. */
-  private static String requireTest(String label) {
-    var link = Pattern.compile("\\[" + Pattern.quote(label) + "]: (\\S+) \"(\\w+)\"").matcher(PAGE);
-    assertThat(link.find()).as("the link %s is defined", label).isTrue();
-    assertThat(Manual.read("docs/" + link.group(1)))
-        .containsPattern("(@(Parameterized)?Test[^;]*void|\ndef) " + link.group(2) + "\\(")
-        .doesNotContain("@Disabled");
-    return link.group(1);
+  private static Event formed(String members, int step, String source) {
+    var fields =
+        Map.<String, Object>of(
+            "members", List.of(members.split(" ")), "startStep", step, "source", source);
+    return new Event(0, "generation.formed", "", fields);
   }
 }

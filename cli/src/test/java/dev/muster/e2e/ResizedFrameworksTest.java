@@ -1,0 +1,92 @@
+package dev.muster.e2e;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.within;
+
+import dev.muster.cli.rendezvous.RunPointer;
+import dev.muster.protocol.NodeId;
+import java.io.File;
+import java.nio.file.Path;
+import java.util.List;
+import java.util.Map;
+import java.util.SortedMap;
+import java.util.TreeMap;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.extension.RegisterExtension;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
+
+/** Unchanged scripts keep their global batch at another world size. */
+@Timeout(Await.TEST_SECONDS)
+@Tag("resumes")
+class ResizedFrameworksTest {
+  private static final int STEPS = 12;
+
+  /** Trainer rounds a loss to four digits. Another batch changes it in the second. */
+  private static final double ROUNDING = 2e-4;
+
+  @RegisterExtension final MusterRuns muster = new MusterRuns();
+  private final String name = ProcessTable.unique("resized");
+
+  @ParameterizedTest
+  @ValueSource(strings = {"trainer", "lightning"})
+  void givenNoReplacement_whenRankIsLost_thenTheOtherHasTheLossesOfTwo(String framework) {
+    var runs = new FrameworkRuns(muster, "resized.py", framework).withoutSpares();
+    runs.environment("LAST_STEP", "" + STEPS).flags("--min-workers", "1", "--no-replace");
+
+    runs.assertSucceeded(runs.elastic("1@step=5"), 1);
+
+    assertThat(runs.processesOf(0)).hasSize(1);
+    assertThat(losses(runs.results())).hasSize(STEPS);
+    assertSameLosses(runs);
+  }
+
+  @ParameterizedTest
+  @ValueSource(strings = {"trainer", "trainer zero2", "trainer zero3"})
+  void givenTwoRanks_whenNodeJoins_thenTheLossesStayTheSame(String line) {
+    var runs = new FrameworkRuns(muster, "resized.py", line.split(" ")).withoutSpares();
+    if (line.contains("zero")) {
+      var helpers = Path.of("../python/tests/frameworks").toAbsolutePath().normalize();
+      runs.libraries("deepspeed").importing("deepspeed").environment("DS_ACCELERATOR", "cpu");
+      runs.environment("PYTHONPATH", FrameworkRuns.SCRIPTS + File.pathSeparator + helpers);
+    }
+    var first = node(runs, 0);
+    first.awaitStep(3);
+    var second = node(runs, 1);
+    long step = first.awaitProgress("four ranks", now -> now.ranks().size() == 4).step();
+    first.awaitProgress("their steps", now -> now.ranks().size() == 4 && now.step() > step + STEPS);
+    var nodes = List.of(first, second);
+    nodes.forEach(node -> ProcessTable.signal(node.pid(), "TERM"));
+    assertThat(nodes).extracting(MusterProcess::awaitExit).containsOnly(143);
+
+    assertThat(runs.lines("result.0")).filteredOn(entry -> entry.startsWith("1 ")).hasSize(1);
+    runs.ranks(line.contains("zero") ? 2 : 4); // in place, the global batch is that of all nodes
+    assertSameLosses(runs.environment("LAST_STEP", "" + losses(runs.results()).lastKey()));
+  }
+
+  private MusterProcess node(FrameworkRuns runs, int rank) {
+    var flags =
+        "--name %s --checkpoints saved --nnodes 1:2 --node-rank %d --listen 127.0.0.1:0"
+            + " --max-restarts 0 --no-node-trials -Dmuster.job.last-call=200ms";
+    var home = muster.directory().resolve("runs").resolve(name);
+    var folder = new RunPointer(name, "").nodeFolder(home, new NodeId("n" + rank));
+    return runs.node(folder, flags.formatted(name, rank).split(" "));
+  }
+
+  private static void assertSameLosses(FrameworkRuns runs) {
+    var expected = losses(runs.underTorchrun());
+    assertThat(losses(runs.results()))
+        .containsOnlyKeys(expected.keySet())
+        .allSatisfy((step, loss) ->
+            assertThat(loss).as("step %d", step).isCloseTo(expected.get(step), within(ROUNDING)));
+  }
+
+  private static SortedMap<Integer, Double> losses(Map<String, String> results) {
+    var losses = new TreeMap<Integer, Double>();
+    for (var line : results.get("result.0").lines().toList()) {
+      losses.put(Integer.valueOf(line.split(" ")[0]), Double.valueOf(line.split(" ")[1]));
+    }
+    return losses;
+  }
+}
