@@ -59,12 +59,16 @@
     <google.java.format.version>2.0.0</google.java.format.version>
     <native.classifier>linux-x86_64</native.classifier>
     <jvm.flags>--add-exports=java.base/jdk.internal.misc=ALL-UNNAMED --add-modules=jdk.incubator.vector --enable-native-access=ALL-UNNAMED --sun-misc-unsafe-memory-access=allow</jvm.flags>
+    <!-- the JUnit side of .ci/run, whose scripts/suite/build.py starts JVMs as Surefire does here -->
+    <suite.fixtures>${project.basedir}/../scripts/suite/src/fixtures</suite.fixtures>
     <test.jvm.flags/>
+    <!-- Quick tests end before the optimizing compiler pays. Modules that compute with the Vector API need it. -->
+    <test.jit>-XX:TieredStopAtLevel=1</test.jit>
     <test.forks>2</test.forks>
     <!-- JUnit tags: tests in one JVM run unless they are "slow", tests of real runs only if they are "smoke"; see the profiles -->
     <test.units>!slow</test.units>
     <test.runs>smoke</test.runs>
-    <test.note>Slow tests and most tests of real runs were not selected: .ci/run all runs every test.</test.note>
+    <test.note>These were the quick Java tests. .ci/run all runs the whole suite, with the Python tests.</test.note>
   </properties>
 
   <dependencyManagement>
@@ -130,6 +134,7 @@
 
   <dependencies>
     <dependency><groupId>org.junit.jupiter</groupId><artifactId>junit-jupiter</artifactId><scope>test</scope></dependency>
+    <dependency><groupId>org.junit.platform</groupId><artifactId>junit-platform-launcher</artifactId><scope>test</scope></dependency>
     <dependency><groupId>org.assertj</groupId><artifactId>assertj-core</artifactId><scope>test</scope></dependency>
   </dependencies>
 
@@ -143,18 +148,30 @@
       <id>all</id>
       <activation><property><name>test</name></property></activation>
       <properties>
+        <test.jit/>
         <test.units>any() | none()</test.units>
         <test.runs>any() | none()</test.runs>
         <test.note>No test was left out for its tags.</test.note>
       </properties>
     </profile>
-    <profile><!-- no test but those of the tags in -Dtest.units and -Dtest.runs; see .ci/parts -->
-      <id>part</id>
-      <properties>
-        <test.units>any() &amp; none()</test.units>
-        <test.runs>any() &amp; none()</test.runs>
-        <test.note>Only the tests of one part were selected.</test.note>
-      </properties>
+    <profile><!-- .ci/run starts further tests on this build -->
+      <id>tests</id>
+      <activation><property><name>maven.test.skip</name><value>!true</value></property></activation>
+      <build>
+        <plugins>
+          <plugin>
+            <artifactId>maven-dependency-plugin</artifactId>
+            <executions>
+              <execution>
+                <id>test-class-path</id>
+                <phase>package</phase>
+                <goals><goal>build-classpath</goal></goals>
+                <configuration><outputFile>${project.build.directory}/test.classpath</outputFile><silent>true</silent></configuration>
+              </execution>
+            </executions>
+          </plugin>
+        </plugins>
+      </build>
     </profile>
     <profile><!-- ./muster package maven: what others depend on, with sources and Javadoc -->
       <id>release</id>
@@ -196,18 +213,19 @@
           <executions>
             <execution><!-- fixtures (fuzzers, sample messages, random drills) serve a module's tests and ./muster bench, and are in no production jar -->
               <id>default-testCompile</id>
-              <configuration><compileSourceRoots><root>${project.basedir}/src/test/java</root><root>${project.basedir}/src/fixtures/java</root></compileSourceRoots></configuration>
+              <configuration><compileSourceRoots><root>${project.basedir}/src/test/java</root><root>${project.basedir}/src/fixtures/java</root><root>${suite.fixtures}/java</root></compileSourceRoots></configuration>
             </execution>
           </executions>
         </plugin>
         <plugin>
           <artifactId>maven-surefire-plugin</artifactId><version>3.6.1</version>
           <configuration>
-            <argLine>${jvm.flags} ${test.jvm.flags} -Xmx1g -XX:+UseSerialGC</argLine>
+            <argLine>${jvm.flags} ${test.jvm.flags} ${test.jit} -Xmx1g -XX:+UseSerialGC</argLine>
             <forkCount>${test.forks}</forkCount>
             <groups>${test.units}</groups>
             <!-- without a region or credentials the AWS SDK would ask the cloud's metadata service -->
             <environmentVariables><AWS_EC2_METADATA_DISABLED>true</AWS_EC2_METADATA_DISABLED></environmentVariables>
+            <additionalClasspathElements><element>${suite.fixtures}/resources</element></additionalClasspathElements>
             <trimStackTrace>false</trimStackTrace>
           </configuration>
         </plugin>
@@ -223,7 +241,7 @@
             <propertyExpansion>org.checkstyle.google.suppressionfilter.config=${maven.multiModuleProjectDirectory}/.ci/checkstyle-suppressions.xml</propertyExpansion>
             <includeTestSourceDirectory>true</includeTestSourceDirectory>
             <includeResources>false</includeResources>
-            <testSourceDirectories><dir>src/test/java</dir><dir>src/fixtures/java</dir></testSourceDirectories>
+            <testSourceDirectories><dir>src/test/java</dir><dir>src/fixtures/java</dir><dir>scripts/suite/src/fixtures/java</dir></testSourceDirectories>
             <includeTestResources>false</includeTestResources>
             <violationSeverity>warning</violationSeverity>
             <consoleOutput>true</consoleOutput>

@@ -8,13 +8,8 @@
 
   <properties>
     <skipTests>false</skipTests>
-    <of.runs>**/kills/CampaignTest.java</of.runs>
-    <of.worlds>**/elastic/ElasticTest.java</of.worlds>
-    <of.ends>**/ends/EndsTest.java</of.ends>
-    <of.gpus>**/gpu/GpuBenchTest.java</of.gpus>
-    <of.resumes>**/frameworks/ResumeComparisonTest.java</of.resumes>
-    <of.installations>**/install/*Test.java</of.installations>
-    <of.clusters>**/clusters/*ScenarioTest.java</of.clusters>
+    <!-- real runs, which .ci/run starts -->
+    <of.runs>**/kills/CampaignTest.java, **/elastic/ElasticTest.java, **/ends/EndsTest.java, **/gpu/GpuBenchTest.java, **/frameworks/ResumeComparisonTest.java, **/install/*Test.java, **/clusters/*ScenarioTest.java</of.runs>
   </properties>
 
   <dependencies>
@@ -59,32 +54,7 @@
         <executions>
           <execution>
             <id>default-test</id>
-            <configuration><excludes><exclude>${of.runs}</exclude><exclude>${of.worlds}</exclude><exclude>${of.ends}</exclude><exclude>${of.installations}</exclude><exclude>${of.gpus}</exclude><exclude>${of.resumes}</exclude><exclude>${of.clusters}</exclude></excludes></configuration>
-          </execution>
-          <execution><!-- on the jar of the command, as the runs that it tests -->
-            <id>runs</id>
-            <phase>integration-test</phase>
-            <goals><goal>test</goal></goals>
-            <configuration>
-              <includes><include>${of.runs}</include><include>${of.worlds}</include><include>${of.ends}</include><include>${of.installations}</include><include>${of.gpus}</include><include>${of.resumes}</include></includes>
-              <groups>${test.runs}</groups>
-              <runOrder>reversealphabetical</runOrder><!-- InstalledTest, the longest, starts at once -->
-              <reportsDirectory>${project.build.directory}/surefire-runs</reportsDirectory>
-              <systemPropertyVariables>
-                <muster.class.path>${maven.multiModuleProjectDirectory}/cli/target/muster.jar${path.separator}${project.build.outputDirectory}${path.separator}${project.build.testOutputDirectory}</muster.class.path>
-              </systemPropertyVariables>
-            </configuration>
-          </execution>
-          <execution><!-- one at a time: a cluster that trains needs both cores -->
-            <id>clusters</id>
-            <phase>integration-test</phase>
-            <goals><goal>test</goal></goals>
-            <configuration>
-              <includes><include>${of.clusters}</include></includes>
-              <groups>${test.runs}</groups>
-              <forkCount>1</forkCount>
-              <reportsDirectory>${project.build.directory}/surefire-runs</reportsDirectory>
-            </configuration>
+            <configuration><excludes><exclude>${of.runs}</exclude></excludes></configuration>
           </execution>
         </executions>
       </plugin>

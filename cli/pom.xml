@@ -9,7 +9,6 @@
   <properties>
     <skipTests>false</skipTests>
     <of.runs>**/e2e/*Test.java</of.runs>
-    <of.masters>**/SeveralMastersTest.java, **/RoundsTest.java, **/NamedRunTest.java, **/LoginNodeTest.java, **/NodeDrainTest.java</of.masters>
     <!-- off, check or apply; see FormatTest and ./format -->
     <muster.format>check</muster.format>
     <!-- what google-java-format uses of the compiler -->
@@ -57,27 +56,9 @@
             <goals><goal>test</goal></goals>
             <configuration>
               <includes><include>${of.runs}</include></includes>
-              <excludes><exclude>${of.masters}</exclude></excludes>
               <groups>${test.runs}</groups>
               <forkCount>3</forkCount><!-- on two cores: runs also wait -->
-              <runOrder>reversealphabetical</runOrder><!-- the last classes are short ones, so the forks end together -->
               <argLine>${jvm.flags} ${test.jvm.flags} -Xmx1g -XX:+UseSerialGC -XX:TieredStopAtLevel=1</argLine><!-- these JVMs only watch processes -->
-              <reportsDirectory>${project.build.directory}/surefire-runs</reportsDirectory>
-              <classesDirectory>${project.build.directory}/muster.jar</classesDirectory>
-              <systemPropertyVariables>
-                <muster.class.path>${project.build.directory}/muster.jar${path.separator}${project.build.testOutputDirectory}</muster.class.path>
-              </systemPropertyVariables>
-            </configuration>
-          </execution>
-          <execution><!-- one at a time: a master that waits seconds for a core is taken for lost -->
-            <id>masters</id>
-            <phase>integration-test</phase>
-            <goals><goal>test</goal></goals>
-            <configuration>
-              <includes><include>${of.masters}</include></includes>
-              <groups>${test.runs}</groups>
-              <forkCount>1</forkCount>
-              <argLine>${jvm.flags} ${test.jvm.flags} -Xmx1g -XX:+UseSerialGC -XX:TieredStopAtLevel=1</argLine>
               <reportsDirectory>${project.build.directory}/surefire-runs</reportsDirectory>
               <classesDirectory>${project.build.directory}/muster.jar</classesDirectory>
               <systemPropertyVariables>

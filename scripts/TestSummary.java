@@ -15,12 +15,11 @@ import org.w3c.dom.Element;
  * classes. Reads Surefire's reports.
  *
  * <pre>
- * java TestSummary.java CHECKOUT SINCE NOTE [--strict] [--times=FILE]
+ * java TestSummary.java CHECKOUT SINCE NOTE
  * </pre>
  *
  * <p>SINCE is the start of the build, such as 2026-01-31T12:00:00Z; older reports are ignored. NOTE
- * says which tests the build selected. With --strict, it fails unless there are tests and all have
- * passed. FILE gets the seconds of each class.
+ * says which tests the build selected.
  */
 public final class TestSummary {
   private final Map<String, List<String>> skipped = new TreeMap<>();
@@ -43,16 +42,6 @@ public final class TestSummary {
       }
     }
     summary.print(arguments[2]);
-    for (var argument : arguments) {
-      if (argument.startsWith("--times=")) {
-        Files.write(Path.of(argument.substring("--times=".length())), summary.times("%s\t%.1f"));
-      }
-    }
-    if (List.of(arguments).contains("--strict")
-        && (summary.passed == 0 || summary.failed > 0 || !summary.skipped.isEmpty())) {
-      System.out.println("Every test must run and pass here. Install what a skipped one needs.");
-      System.exit(1);
-    }
   }
 
   /** Each class with its seconds, the slowest first. */

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import dev.muster.cli.process.Programs;
 import java.io.File;
 import java.nio.charset.StandardCharsets;
+import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
@@ -13,29 +14,36 @@ import org.junit.jupiter.api.Assumptions;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.parallel.Execution;
+import org.junit.jupiter.api.parallel.ExecutionMode;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** The tests of the package in python/, under pytest. */
 @Timeout(Await.TEST_SECONDS)
+@Execution(ExecutionMode.CONCURRENT)
 class PythonClientTest {
-  /** The reports lie where the summary of the build finds what pytest skipped. */
-  private static final String REPORT = "--junitxml=../cli/target/surefire-runs/TEST-python-";
-
   private static final String RESUMED = "tests/frameworks/test_resumed.py";
 
   @Test
   @Tag("gate")
   @Tag("scripts")
   void givenThePackage_whenItsQuickTestsRun_thenAllPass() throws Exception {
-    pytest(Torch.python(), "tests", "-m", "not slow", REPORT + "quick.xml");
+    pytest(Torch.python(), "tests", "-m", "not slow", report("quick"));
+  }
+
+  @Test
+  @Tag("gate")
+  @Tag("scripts")
+  void givenTheRunnerOfThisSuite_whenItsTestsRun_thenAllPass() throws Exception {
+    pytest(Torch.python(), "../scripts/suite/tests", report("suite"));
   }
 
   @Test
   @Tag("scripts")
   @Timeout(2 * Await.TEST_SECONDS) // they take a quarter of an hour beside other real runs
   void givenThePackage_whenItsSlowTestsRun_thenAllPass() throws Exception {
-    pytest(Torch.python(), "tests", "-m", "slow", REPORT + "slow.xml");
+    pytest(Torch.python(), "tests", "-m", "slow", report("slow"));
   }
 
   @Test
@@ -45,13 +53,13 @@ class PythonClientTest {
     // Its ranks are forks of pytest, which must not have the state that the other files leave.
     var forking = "tests/frameworks/test_restarted_loops.py";
     var python = FrameworkRuns.python();
-    pytest(python, forking, REPORT + "restarted.xml");
+    pytest(python, forking, report("restarted"));
     pytest(
         python,
         "tests/frameworks",
         "--ignore=" + forking,
         "--ignore=" + RESUMED,
-        REPORT + "frameworks.xml");
+        report("frameworks"));
   }
 
   @Test
@@ -65,7 +73,7 @@ class PythonClientTest {
         RESUMED,
         "-k",
         "not on_gpus",
-        REPORT + "resumed.xml");
+        report("resumed"));
   }
 
   @Test
@@ -75,12 +83,7 @@ class PythonClientTest {
     var variables = new HashMap<>(EmulatedGpus.environment());
     variables.put("DS_ACCELERATOR", "cuda"); // its search would start the driver before the forks
     pytest(
-        variables,
-        Libraries.python("deepspeed"),
-        RESUMED,
-        "-k",
-        "on_gpus",
-        REPORT + "resumed-gpus.xml");
+        variables, Libraries.python("deepspeed"), RESUMED, "-k", "on_gpus", report("resumed-gpus"));
   }
 
   @Test
@@ -101,7 +104,13 @@ class PythonClientTest {
   @Tag("pythons")
   void givenLaterPython_whenTheQuickTestsAndThoseOfTheWalkRun_thenAllPass(String set)
       throws Exception {
-    pytest(Libraries.python(set), "tests", "-k", "not slow or test_walk", REPORT + set + ".xml");
+    pytest(Libraries.python(set), "tests", "-k", "not slow or test_walk", report(set));
+  }
+
+  /** Returns the flag that puts pytest's report where {@code .ci/run} counts its tests. */
+  private static String report(String name) {
+    var folder = Path.of(System.getProperty("muster.test.reports", "target/surefire-runs"));
+    return "--junitxml=" + folder.resolve("TEST-python-" + name + ".xml").toAbsolutePath();
   }
 
   private static void pytest(String python, String... flags) throws Exception {

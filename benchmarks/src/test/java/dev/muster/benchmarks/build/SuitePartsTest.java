@@ -68,7 +68,7 @@ class SuitePartsTest {
   @Test
   void givenPythonTests_whenPytestIsCalled_thenEachIsInOneOfItsFolders() throws IOException {
     assertThat(files("glob:**/test_*.py").stream().map(file -> file.getParent().toString()))
-        .containsOnly("python/tests", "python/tests/frameworks", "emulator");
+        .containsOnly("python/tests", "python/tests/frameworks", "emulator", "scripts/suite/tests");
   }
 
   /** The properties {@code of.*} of a module's pom.xml select its real runs. */

@@ -12,10 +12,12 @@ import java.util.stream.Collectors;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.parallel.Isolated;
 
 /** The manifests in a real Kubernetes. Most checks share one cluster, which is slow to start. */
 @Timeout(900)
 @Tag("clusters")
+@Isolated("a cluster that trains needs both cores")
 class KubernetesScenarioTest {
   private static final List<String> ODD_WORDS =
       List.of("$(HOME)", "$$", "a \"b\" \\c: #d", "x\ny", "no", "1e3", "", "@odd.sh", "--");

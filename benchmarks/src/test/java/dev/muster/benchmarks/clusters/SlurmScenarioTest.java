@@ -9,10 +9,12 @@ import java.nio.file.Path;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.parallel.Isolated;
 
 /** The commands of the guide, typed by an ordinary user on the login node of a real Slurm. */
 @Timeout(900)
 @Tag("clusters")
+@Isolated("a cluster that trains needs both cores")
 class SlurmScenarioTest {
   private static final Path GUIDE =
       Path.of(System.getProperty("muster.home", ".."), "docs/guides/slurm.md");

@@ -1,0 +1,127 @@
+"""python -m suite JDK CACHE WORD…: the words are those of `.ci/run`, which has installed the system's packages."""
+
+from __future__ import annotations
+
+import os
+import shutil
+import signal
+import subprocess
+import sys
+from fnmatch import fnmatchcase
+from pathlib import Path
+
+from . import changes, parts, results, schedule, table
+from .build import MAVEN_FLAGS, WITHOUT_TESTS, Build
+from .parts import GATE, VERIFY_JOB, Job
+from .results import Memory, Result, git
+from .runner import Runner
+
+HOME = Path(__file__).resolve().parents[2]
+REPORTS = HOME / "target/test-reports"
+TEST_SOURCES = ("*/src/test/*.java", "*/src/test/*.py", "*/src/fixtures/*.java")
+
+
+class Suite:
+    """One call of `.ci/run`."""
+
+    def __init__(self, jdk: Path, cache: Path) -> None:
+        self._build = Build(HOME, jdk, cache)
+        self._files = results.tree(HOME)
+        self._name = results.describe(HOME, self._files)
+        self._memory = Memory(cache / "results", self._files)
+        self._results: dict[str, Result] = {}  # those that count for this call
+        self._has_changed = False
+
+    def changed_parts(self, commit: str) -> list[str]:
+        files = git(HOME, "diff", "--name-only", "--no-renames", "-z", commit, self._files).split("\0")[:-1]
+        if not files:
+            return []
+        self._build_once()
+        paths = git(HOME, "ls-files", "-coz", "--exclude-standard", *TEST_SOURCES).split("\0")
+        sources = {path: (HOME / path).read_text(errors="replace") for path in paths if (HOME / path).is_file()}
+        known = changes.Changes(changes.rules((HOME / ".ci/paths").read_text()), parts.names(HOME), self._build.methods(), sources)
+        causes: dict[str, str] = {}
+        for file in files:
+            causes = dict.fromkeys(known.parts_of(file), file) | causes
+        chosen = [part for part in parts.names(HOME) if part in causes]
+        print(*(f"{part:<11} for {causes[part]}" for part in chosen), sep="\n", flush=True)
+        return chosen
+
+    def run(self, chosen: list[str], resumes: bool, pattern: str = "") -> bool:
+        """Returns whether all parts are green.
+
+        resumes: whether jobs that were green with the same files are left out; pattern: only the classes whose name contains it"""
+        jobs = [VERIFY_JOB] if GATE in chosen and not pattern else []
+        if resumes:
+            self._results = self._memory.green()
+        with subprocess.Popen(["nice", "-n", "10", ".ci/install", *chosen], cwd=HOME, stdin=subprocess.DEVNULL) as installation:
+            if jobs and VERIFY_JOB.key not in self._results:  # it needs no library, so it does not wait for them
+                self._verify()
+            self._build_once()
+        if installation.returncode:
+            raise RuntimeError("the libraries of these parts could not be installed; see above")
+        parts.require_known(self._build.methods(), parts.names(HOME))
+        jobs += [job for job in parts.jobs(self._build.methods(), chosen) if not pattern or fnmatchcase(job.name, f"*{pattern}*")]
+        chosen = [part for part in chosen if not pattern or any(job.part == part for job in jobs)]
+        pending = [job for job in jobs if job.key not in self._results]
+        try:
+            Runner(self._start, REPORTS, self._ended).run(schedule.order(pending, chosen, self._memory.last_seconds()))
+        finally:
+            table.write_times(HOME / "target/test-times", jobs, self._results)
+            what = "files that changed meanwhile" if self._has_changed else self._name
+            print(
+                f"\nThe results for {what}; target/test-times has each class's time.", *table.lines(chosen, jobs, self._results), sep="\n"
+            )
+        return bool(chosen) and all(table.state([job for job in jobs if job.part == part], self._results) == "green" for part in chosen)
+
+    def _start(self, job: Job) -> tuple[list[str], Path, dict[str, str]]:
+        command = f"{job.command} {MAVEN_FLAGS}" if job == VERIFY_JOB else job.command
+        return self._build.server(job) if job.methods else (["sh", "-c", command], HOME, dict(os.environ))
+
+    def _ended(self, job: Job, result: Result) -> None:
+        if job == VERIFY_JOB:
+            for folder in self._build.reports():
+                result.add_reports(folder)
+        self._results[job.key] = result
+        self._has_changed = self._has_changed or results.tree(HOME) != self._files
+        if not self._has_changed:
+            self._memory.add(job, result)
+
+    def _verify(self) -> None:
+        for folder in self._build.reports():
+            shutil.rmtree(folder, ignore_errors=True)
+        Runner(self._start, REPORTS, self._ended, to_terminal=True).run([VERIFY_JOB])
+        if not self._results[VERIFY_JOB.key].errors:  # else Maven has left out the later modules
+            self._build.list_tests(self._files)
+
+    def _build_once(self) -> None:
+        if not self._build.is_of(self._files):
+            print("Building ...", flush=True)
+            if subprocess.run(WITHOUT_TESTS, shell=True, cwd=HOME, stdin=subprocess.DEVNULL, check=False).returncode:
+                raise RuntimeError("the build has failed; see above")
+            self._build.list_tests(self._files)
+
+
+def main(jdk: str, cache: str, first: str, *rest: str) -> bool:
+    suite, known = Suite(Path(jdk), Path(cache)), parts.names(HOME)
+    if first == "all":
+        return suite.run(known, resumes=not rest)
+    if first == "only":
+        return suite.run([part for part in known if part in rest[1:] or not rest[1:]], resumes=False, pattern=rest[0])
+    if first != "changed":
+        return suite.run(list(dict.fromkeys((first, *rest))), resumes=False)
+    chosen = suite.changed_parts(rest[0] if rest else "HEAD")
+    if not chosen:
+        print("No file has changed, so no test is run.")
+    return not chosen or suite.run(chosen, resumes=True)
+
+
+if __name__ == "__main__":
+    for number in (signal.SIGTERM, signal.SIGHUP):
+        signal.signal(number, signal.default_int_handler)
+    try:
+        sys.exit(0 if main(*sys.argv[1:]) else 1)
+    except KeyboardInterrupt:
+        sys.exit("Interrupted. `.ci/run all` continues with the classes that are not green yet.")
+    except RuntimeError as error:
+        sys.exit(f".ci/run: {error}")
