@@ -6,6 +6,10 @@
   <name>Muster collectives</name>
   <description>Moves bytes between ranks; knows no actors</description>
 
+  <properties>
+    <test.jit/>
+  </properties>
+
   <dependencies>
     <!-- only for protocol.auth; ArchitectureTest checks that -->
     <dependency><groupId>dev.muster</groupId><artifactId>muster-protocol</artifactId></dependency>

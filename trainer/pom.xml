@@ -6,6 +6,10 @@
   <name>Muster trainer</name>
   <description>Reference trainers: a byte-level GPT on JavaCPP PyTorch and a small plain-Java model</description>
 
+  <properties>
+    <test.jit/>
+  </properties>
+
   <dependencies>
     <dependency><groupId>dev.muster</groupId><artifactId>muster-worker</artifactId></dependency>
     <dependency><groupId>org.bytedeco</groupId><artifactId>javacpp</artifactId></dependency>

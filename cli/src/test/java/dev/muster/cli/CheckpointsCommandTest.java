@@ -22,10 +22,13 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** The checkpoint commands on real files: what they print, and their exit codes. */
+@Tag("slow")
+@Tag("gate")
 class CheckpointsCommandTest {
   private static final int RANKS = 2;
   private static final long ROWS = 6;

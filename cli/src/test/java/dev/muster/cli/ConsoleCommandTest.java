@@ -9,10 +9,13 @@ import java.io.StringWriter;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** {@code muster console} and {@code muster top} of runs whose master is gone. */
+@Tag("slow")
+@Tag("gate")
 class ConsoleCommandTest {
   private static final String EVENTS =
       """

@@ -12,12 +12,15 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Map;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
 /** What {@code muster plan} makes of {@code --model}. */
+@Tag("slow")
+@Tag("gate")
 class PlanModelTest {
   @TempDir Path temp;
   private final StringWriter out = new StringWriter();

@@ -22,9 +22,12 @@ import dev.muster.protocol.run.RunState;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** The job core against modelled agents, in virtual time. */
+@Tag("slow")
+@Tag("gate")
 class JobTest {
   private static final long SECOND = 1_000_000_000L;
 

@@ -19,11 +19,14 @@ import java.util.concurrent.Executors;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.IntFunction;
 import java.util.stream.IntStream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
 /** What goes between ranks that hold parts, as Megatron-LM and DeepSpeed expect it of theirs. */
+@Tag("slow")
+@Tag("gate")
 class PartExchangesTest {
   private static IntFunction<Communicator> ranks(String mesh, int worldSize, long bytes) {
     var groups = new LocalGroups();

@@ -6,9 +6,12 @@ import dev.muster.protocol.topology.Mesh;
 import dev.muster.worker.NamedTensor;
 import dev.muster.worker.Trainer;
 import java.util.Map;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** What a rank of a GPT in parts holds after it was given another place, or another layout. */
+@Tag("slow")
+@Tag("gate")
 class PartPlaceTest {
   private static final long SEED = 7;
 

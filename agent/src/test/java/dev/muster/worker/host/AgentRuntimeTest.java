@@ -38,6 +38,7 @@ import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
@@ -47,6 +48,8 @@ import org.junit.jupiter.api.io.TempDir;
  * the socket.
  */
 @Timeout(60)
+@Tag("slow")
+@Tag("gate")
 class AgentRuntimeTest {
   private static final NodeId NODE = new NodeId("n0");
   private static final WorkerId WORKER = new WorkerId(NODE, 0);

@@ -6,11 +6,14 @@ import dev.muster.worker.os.Gone;
 import dev.muster.worker.os.Posix;
 import dev.muster.worker.os.ProcessStat;
 import java.util.concurrent.CompletableFuture;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
 /** Processes whose parents end below this one. */
 @Timeout(60)
+@Tag("slow")
+@Tag("gate")
 class SubreaperTest {
   private static long orphan(String program) throws Exception {
     var parent = new ProcessBuilder("sh", "-c", program + " >/dev/null 2>&1 & echo $!").start();

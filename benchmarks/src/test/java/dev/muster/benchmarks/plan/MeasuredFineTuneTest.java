@@ -8,9 +8,12 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.Locale;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
+@Tag("slow")
+@Tag("gate")
 class MeasuredFineTuneTest {
   @Test
   void givenTheRecordedPeaksOfTheAllocator_whenPlanned_thenEachIsWithinTenPercent(

@@ -14,6 +14,8 @@ import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.MethodSource;
 
 /** The rendezvous of a named run through races and faults. A failure names its seed. */
+@Tag("slow")
+@Tag("gate")
 class ParticipantTest {
   private static final long MINUTE_NS = 60_000_000_000L;
 
@@ -190,7 +192,6 @@ class ParticipantTest {
 
   /** S3 bills every LIST and PUT: https://aws.amazon.com/s3/pricing/. */
   @Test
-  @Tag("slow")
   void givenCalmRun_thenRequestsDoNotGrowWithTheNodes() {
     long ofThreeHolders = 3 * (120 + 60 + 30); // heartbeats, listings, audits
     assertThat(requestsOfCalmMinute(20)).isLessThanOrEqualTo(ofThreeHolders);

@@ -15,6 +15,8 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
+@Tag("slow")
+@Tag("gate")
 class TcpTransportTest extends BulkTransportContract {
   @Override
   Carrier.Factory carriers() {
@@ -27,7 +29,6 @@ class TcpTransportTest extends BulkTransportContract {
   }
 
   @Test
-  @Tag("slow")
   void givenGibibytesMapped_whenFetched_thenAllOfThemArrive(@TempDir Path folder) throws Exception {
     assertGibibytesArrive(folder);
   }

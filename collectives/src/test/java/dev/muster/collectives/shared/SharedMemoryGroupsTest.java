@@ -24,9 +24,10 @@ import org.junit.jupiter.api.Nested;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
+@Tag("slow")
+@Tag("gate")
 class SharedMemoryGroupsTest {
   @Nested
-  @Tag("slow")
   class Collectives extends CollectivesContract {
     @Override
     protected Groups groups() {
@@ -59,7 +60,6 @@ class SharedMemoryGroupsTest {
   }
 
   @Nested
-  @Tag("slow")
   class Agreement extends AgreementContract {
     @Override
     protected Groups groups() {

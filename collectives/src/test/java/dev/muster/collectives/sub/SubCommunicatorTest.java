@@ -18,9 +18,10 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** A group of some ranks of another one does what a group of its own does, bit by bit. */
+@Tag("slow")
+@Tag("gate")
 class SubCommunicatorTest {
   @Nested
-  @Tag("slow")
   class Operations extends OperationsContract {
     @Override
     protected Groups groups() {

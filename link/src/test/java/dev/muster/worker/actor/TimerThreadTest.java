@@ -11,8 +11,11 @@ import org.apache.pekko.actor.typed.Props;
 import org.apache.pekko.actor.typed.javadsl.Adapter;
 import org.apache.pekko.actor.typed.javadsl.Behaviors;
 import org.apache.pekko.event.Logging;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
+@Tag("slow")
+@Tag("gate")
 class TimerThreadTest {
   @Test
   void dropsTasksOfTerminatedSystemAndRunsOthersOnItsThread() throws Exception {

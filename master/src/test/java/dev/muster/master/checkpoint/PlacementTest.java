@@ -17,8 +17,11 @@ import java.util.List;
 import java.util.Map;
 import java.util.Random;
 import java.util.Set;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
+@Tag("slow")
+@Tag("gate")
 final class PlacementTest {
   private static final List<String> NO_LAYERS = List.of();
   private static final List<String> POWER_AND_RACK = List.of("power", "rack");

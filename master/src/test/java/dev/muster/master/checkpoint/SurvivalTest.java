@@ -7,8 +7,11 @@ import dev.muster.protocol.NodeId;
 import java.math.BigInteger;
 import java.util.ArrayList;
 import java.util.List;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
+@Tag("slow")
+@Tag("gate")
 final class SurvivalTest {
 
   @Test

@@ -14,8 +14,11 @@ import java.util.Random;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.stream.IntStream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
+@Tag("slow")
+@Tag("gate")
 class DeadHostDetectorTest {
   private static final long MS = 1_000_000;
   private static final long SILENCE_NS = 600 * MS;

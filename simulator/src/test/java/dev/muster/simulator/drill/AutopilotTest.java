@@ -2,9 +2,12 @@ package dev.muster.simulator.drill;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
+@Tag("slow")
+@Tag("gate")
 class AutopilotTest {
   /** The same failures, drawn by the same seed. */
   @ParameterizedTest

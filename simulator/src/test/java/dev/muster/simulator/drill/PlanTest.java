@@ -9,10 +9,13 @@ import dev.muster.simulator.fault.PlanFile;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** A run is its plan: replaying that needs neither generator nor conditions. */
+@Tag("slow")
+@Tag("gate")
 class PlanTest {
   private static final String DRILL =
       """

@@ -6,6 +6,7 @@ import static org.assertj.core.api.Assertions.within;
 import dev.muster.master.account.TimeClass;
 import dev.muster.simulator.drill.DrillReader;
 import java.util.Locale;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
@@ -15,6 +16,8 @@ import org.junit.jupiter.params.provider.CsvSource;
  * used for the first time; profile {@code dlrover-a100}. A step is so short that nothing of a save
  * goes on behind it, as with theirs. Muster keeps two snapshots, so two saves find new memory.
  */
+@Tag("slow")
+@Tag("gate")
 class SaveCardTest {
   private static final double BETWEEN = 10; // s of steps
 

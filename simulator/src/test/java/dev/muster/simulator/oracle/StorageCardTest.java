@@ -9,10 +9,13 @@ import dev.muster.simulator.drill.DrillReader;
 import dev.muster.simulator.drill.DrillRun;
 import dev.muster.simulator.drill.HostKind;
 import java.util.ArrayList;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
 /** DLRover's card of the speed of storage, with checkpoints that the job makes itself. */
+@Tag("slow")
+@Tag("gate")
 class StorageCardTest {
   /** 18 and 24 GB at 100 MB/s: 180 and 240 s; 151 and 242 were measured. */
   @ParameterizedTest

@@ -14,11 +14,14 @@ import java.util.List;
 import java.util.Random;
 import java.util.stream.Collectors;
 import java.util.stream.IntStream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
 /** The real master and agents keep tensor-parallel groups inside nodes, whatever is lost. */
+@Tag("slow")
+@Tag("gate")
 class TensorGroupsDrillTest {
   private static final int SEEDS = Integer.getInteger("muster.seeds", 1);
   private static final int LOSSES = 20;

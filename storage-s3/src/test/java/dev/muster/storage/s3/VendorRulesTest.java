@@ -29,6 +29,8 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** Rules of Amazon S3 and R2 that S3Proxy does not have. */
+@Tag("slow")
+@Tag("gate")
 class VendorRulesTest {
   @RegisterExtension static final Store STORE = Store.anonymous();
 
@@ -68,7 +70,6 @@ class VendorRulesTest {
   // https://docs.aws.amazon.com/AmazonS3/latest/userguide/optimizing-performance-design-patterns.html:
   // S3 answers 503 until it has scaled to a new request rate.
   @Test
-  @Tag("slow")
   void givenSlowDownBeyondTheRetriesOfTheSdk_thenCheckpointIsWritten() throws IOException {
     var parts = new AtomicInteger();
     try (var gateway =
@@ -85,7 +86,6 @@ class VendorRulesTest {
   // https://developers.cloudflare.com/r2/platform/limits: one write per second and key, then 429.
   // Here a second passes for a key whenever a write to it has been refused.
   @Test
-  @Tag("slow")
   void givenOneWritePerSecondAndKey_thenNodesShareNoKeyAndLeaveNone() throws IOException {
     var busy = ConcurrentHashMap.<String>newKeySet();
     var refused = new CopyOnWriteArrayList<String>();
@@ -128,7 +128,6 @@ class VendorRulesTest {
 
   // The SDK resolves such a profile only with its modules sso and ssooidc.
   @Test
-  @Tag("slow")
   void givenSsoLogin_thenItsRoleSignsTheRequests(@TempDir Path home) throws Exception {
     var cache = Files.createDirectories(home.resolve(".aws/sso/cache"));
     Files.writeString(

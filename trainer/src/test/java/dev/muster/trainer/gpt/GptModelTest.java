@@ -18,11 +18,14 @@ import java.util.Arrays;
 import java.util.HashMap;
 import java.util.List;
 import org.bytedeco.pytorch.global.torch;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.condition.DisabledIf;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
+@Tag("slow")
+@Tag("gate")
 class GptModelTest {
   private static final int CONTEXT = 6;
   private static final GptConfig CONFIG = new GptConfig(2, 2, 8, CONTEXT, "cpu");

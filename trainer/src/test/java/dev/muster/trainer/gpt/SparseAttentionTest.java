@@ -14,11 +14,14 @@ import org.bytedeco.pytorch.Scalar;
 import org.bytedeco.pytorch.Tensor;
 import org.bytedeco.pytorch.TensorOptional;
 import org.bytedeco.pytorch.global.torch;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
 /** Attention by blocks is dense attention that is told what not to look at. */
+@Tag("slow")
+@Tag("gate")
 class SparseAttentionTest {
   private static final int HEADS = 2;
   private static final int WIDTH = 4;

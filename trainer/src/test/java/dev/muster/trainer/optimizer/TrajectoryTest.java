@@ -22,6 +22,7 @@ import java.util.TreeMap;
 import java.util.concurrent.Callable;
 import java.util.concurrent.Executors;
 import java.util.stream.IntStream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 
@@ -29,6 +30,8 @@ import org.junit.jupiter.params.provider.EnumSource;
  * A hundred steps of each optimizer beside its {@link Formula}, whole and shared by ranks, which
  * save what they have in the middle; another number of ranks goes on from there.
  */
+@Tag("slow")
+@Tag("gate")
 class TrajectoryTest {
   private static final int STEPS = 100;
   private static final int SAVED = 37;

@@ -29,10 +29,13 @@ import java.util.concurrent.CountDownLatch;
 import java.util.function.Consumer;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** The worker's own runtime with NCCL beside its groups, on stand-ins for GPUs. */
+@Tag("slow")
+@Tag("gate")
 class GpuGroupsTest {
   private static final int WORLD = 3;
   private static final long STEPS = 4;

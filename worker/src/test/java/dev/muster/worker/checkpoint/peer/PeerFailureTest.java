@@ -30,12 +30,15 @@ import java.util.concurrent.ExecutionException;
 import java.util.concurrent.FutureTask;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Peers that say nonsense, hang, go away or have no room. */
 @Timeout(120)
+@Tag("slow")
+@Tag("gate")
 class PeerFailureTest {
   private static final long MIB = 1 << 20;
 

@@ -15,6 +15,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.function.Function;
 import java.util.stream.IntStream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
@@ -23,6 +24,8 @@ import org.junit.jupiter.params.provider.CsvSource;
  * A small decoder saved under one layout of tensor, pipeline, data and expert parallelism, and
  * loaded under another: each rank has every byte of its parts.
  */
+@Tag("slow")
+@Tag("gate")
 class ReshardingTest {
   private static final int LAYERS = 8;
   private static final long WIDTH = 16;
