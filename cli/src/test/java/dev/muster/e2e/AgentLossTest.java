@@ -80,12 +80,14 @@ class AgentLossTest {
       var victim = training(run, workers, 60).ranks().getFirst().node();
       var pids = of(victim, workers).stream().map(LiveWorkers.Worker::pid).toList();
       assertThat(pids).hasSize(2);
+      ProcessTable.signal(run.pid(), "STOP"); // or its new agent could register before the loss
       long killedNs = System.nanoTime();
       ProcessTable.kill(run.agentPid(victim));
       assertGone("agent killed", pids, killedNs);
       assertThat(run.awaitEvent("node.lost").fields())
           .containsEntry("node", victim)
           .containsEntry("workers", 2);
+      ProcessTable.signal(run.pid(), "CONT");
     }
     assertNoStepLost(run);
   }
@@ -195,7 +197,7 @@ class AgentLossTest {
       assertThat(Await.that(GONE, () -> !ProcessTable.runs(frozen.pid())))
           .as("it ends itself")
           .isTrue();
-      node.stream().filter(ProcessTable::runs).forEach(pid -> ProcessTable.signal(pid, "CONT"));
+      node.forEach(pid -> ProcessTable.signalIfAlive(pid, "CONT"));
       assertThat(Commits.of(run, victim)).isEqualTo(counted);
     }
     var result = run.awaitResult();

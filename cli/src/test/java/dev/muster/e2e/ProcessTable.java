@@ -67,6 +67,17 @@ public final class ProcessTable {
     return ProcessHandle.of(pid).map(ProcessHandle::destroyForcibly).orElse(false);
   }
 
+  /** Signals one of several processes, which may end when another of them continues. */
+  static void signalIfAlive(long pid, String signal) {
+    try {
+      signal(pid, signal);
+    } catch (AssertionError failed) {
+      if (runs(pid)) {
+        throw failed;
+      }
+    }
+  }
+
   /**
    * @param signal name without SIG, for example STOP
    */

@@ -116,7 +116,7 @@ class ReusedFolderTest {
 
           // The command stays suspended, or it would race with its agent's next checkpoint.
           var services = ProcessHandle.of(earlier.pid()).orElseThrow().descendants();
-          services.forEach(each -> ProcessTable.signal(each.pid(), "CONT"));
+          services.forEach(each -> ProcessTable.signalIfAlive(each.pid(), "CONT"));
           earlier.await(
               "a checkpoint is refused",
               () -> {
@@ -171,13 +171,13 @@ class ReusedFolderTest {
   private static void whileSuspended(MusterProcess run, Runnable action) {
     var command = ProcessHandle.of(run.pid()).orElseThrow();
     var processes = Stream.concat(Stream.of(command), command.descendants()).toList();
-    processes.forEach(each -> ProcessTable.signal(each.pid(), "STOP"));
+    processes.forEach(each -> ProcessTable.signalIfAlive(each.pid(), "STOP"));
     try {
       action.run();
     } finally {
       processes.stream()
           .filter(ProcessHandle::isAlive)
-          .forEach(each -> ProcessTable.signal(each.pid(), "CONT"));
+          .forEach(each -> ProcessTable.signalIfAlive(each.pid(), "CONT"));
     }
   }
 
