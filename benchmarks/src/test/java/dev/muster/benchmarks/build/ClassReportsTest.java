@@ -41,7 +41,7 @@ class ClassReportsTest {
     }
   }
 
-  @Disabled("for now")
+  @Disabled("a sample")
   static class Off {
     @Test
     void neverRuns() {
@@ -76,6 +76,6 @@ class ClassReportsTest {
 
   @Test
   void givenDisabledClass_thenItCountsAsSkipped() throws IOException {
-    assertThat(report(Off.class)).singleElement().asString().matches("skipped\t.*\tfor now");
+    assertThat(report(Off.class)).singleElement().asString().matches("skipped\t.*\ta sample");
   }
 }
