@@ -10,8 +10,9 @@ import org.bytedeco.pytorch.global.torch.ScalarType;
 
 /** The few things about JavaCPP PyTorch that everything here needs. */
 final class Torch {
-  static final TensorOptions FLOAT32 = new TensorOptions(ScalarType.Float);
-  static final TensorOptions INT64 = new TensorOptions(ScalarType.Long);
+  // Retained, since a PointerScope that is open when this class is first used would free them.
+  static final TensorOptions FLOAT32 = new TensorOptions(ScalarType.Float).retainReference();
+  static final TensorOptions INT64 = new TensorOptions(ScalarType.Long).retainReference();
 
   static {
     // One thread per rank: ranks are what runs in parallel, and one thread adds in one order. The
