@@ -62,6 +62,7 @@ nav:
       - docs/guides/monitoring.md
       - docs/guides/fault-tolerance.md
       - docs/guides/checkpoints.md
+      - docs/guides/data.md
       - docs/guides/silent-failures.md
       - docs/guides/overhead.md
   - Plan and simulate:

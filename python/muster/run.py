@@ -10,12 +10,15 @@ from typing import Any, Iterable, Iterator, Optional
 import torch
 
 from ._agent.page import Phase
+from ._checks.findings import Findings
 from ._checks.gradients import GradientCheck
 from ._checks.replica_watch import ReplicaWatch
 from ._checks.skipping import Skipping
+from ._data import registered_loader
 from ._data.layout import BATCH_VARIABLE, VARIABLE, Batch, evenly, share, sizes
 from ._data.micro_batch import MicroBatch
-from ._groups import completion
+from ._data.reading_wait import ReadingWait
+from ._groups import completion, store_client
 from ._overhead.budget import BOOKKEEPING, charged
 from ._private_names.torch import RECOVERY
 from ._run.reporter import Reporter
@@ -31,6 +34,7 @@ from ._state.tail import Stage
 from ._tensors.memory import has_size
 from ._walk import late_code, outer_generators
 from ._walk.unregistered import UnregisteredState
+from .preload.muster_store import StoreConnection
 
 COLLECTED_ELEMENTS_MIN = 1 << 20  # a smaller former model can wait for Python's next garbage collection
 UNREADABLE, INCOMPLETE = "[unreadable]", "[incomplete]"  # as in the Java class RestoreProblem
@@ -114,6 +118,8 @@ class Run:
         self.skipping = Skipping(self, agent)
         in_parts = bool(agent and sharded and self.world_size > 1)
         self._restorer, self._gate = Restorer(self, agent, saver, in_parts), UpdateGate(self, agent, saver, in_parts)
+        self.findings = Findings(agent, self.generation)
+        self.reading_wait = ReadingWait(self.world_size, self._connect_store, self._shows_progress)
         self._reporter = Reporter(self, agent)
         self.asked: Optional[int] = None  # newest step that others may hold; known once it was left
         self._replicas = ReplicaWatch(self, agent, former and former._replicas)
@@ -138,6 +144,18 @@ class Run:
         self.outer_generators = outer_generators.of_loop(train)
         if self.rank == 0:
             self._unregistered = UnregisteredState(train, self._objects, (self, self._agent))
+
+    def _connect_store(self):
+        return StoreConnection(*store_client.locate(self.form)) if self._agent else None
+
+    def _shows_progress(self):
+        if self._agent:
+            self._agent.page.progressed()
+            if self._agent.over(self.generation):
+                raise GroupEnded()
+
+    def _follow_loader(self, value):
+        return registered_loader.RegisteredLoader(value, self, bool(self._agent)) if registered_loader.can_follow(value) else None
 
     def _objects(self):
         return [*self.state.objects.values(), *self.state.optimizers, *(self.own.objects() if self.own else ())]
@@ -187,7 +205,7 @@ class Run:
         Call it once: before wrapping the model in DDP, but after `fully_shard`.
 
         Args:
-            **objects: Random number generators, and anything with `state_dict`. New names start fresh; `name=None` drops a
+            **objects: Data loaders, random number generators, and anything with `state_dict`. New names start fresh; `name=None` drops a
                 saved one. Other mismatches stop the run.
 
         Note:
@@ -199,7 +217,7 @@ class Run:
         """
         self._undo_ddp_sync()
         objects, self._registered = {**self._registered, **objects, **self.skipping.objects()}, {}
-        given = perrank.sort(objects, self.sharded)
+        given = perrank.sort(objects, self.sharded, self._follow_loader)
         for note in given.notes:
             self.say(note)
         own_only = [name for name in given.own if name not in given.shared]
@@ -318,7 +336,8 @@ class Run:
         self.running_statistics = running_statistics.Statistics([])  # it would keep the model's memory in the next group
         if self.script_state:
             self.script_state.leaves()
-        self._reporter.loss.leaves()
+        self._reporter.leaves()
+        registered_loader.release()
         self.skipping.leaves()
         self._undo_ddp_sync()
         self._undo_ddp_sync, self._registered = lambda: None, {}  # both would keep the model's memory in the next group

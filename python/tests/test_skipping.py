@@ -13,8 +13,8 @@ import muster
 import pytest
 import torch
 from muster._checks import bad_batches
+from muster._data.positions import DataPosition
 from muster._state.validation import StateError
-from muster.adapters._positions import DataPosition
 from processes import ranks
 from torch.utils.data import DataLoader, IterableDataset
 

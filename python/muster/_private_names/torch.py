@@ -130,6 +130,13 @@ BAD_BATCHES = Feature(
     "torch.utils.data.dataloader:_BaseDataLoaderIter._num_yielded",
 )
 
+REDONE_BATCHES = Feature(
+    "the batches of redone steps are compared only for a loader whose position Muster keeps",
+    "torch.utils.data.dataloader:_BaseDataLoaderIter._next_index",
+    "torch.utils.data.dataloader:_BaseDataLoaderIter._index_sampler",
+    "torch.utils.data.dataloader:_BaseDataLoaderIter._num_yielded",
+)
+
 LOADING_IN_PLACE = Feature(
     "a restore takes more time and memory",
     "torch:UntypedStorage._new_with_weak_ptr",
@@ -173,6 +180,7 @@ OF_WORKERS = (
     COLLECTIVE_CHECK,
     COLLECTIVE_STATE_DICTS,
     BAD_BATCHES,
+    REDONE_BATCHES,
     LOADING_IN_PLACE,
     RELOADED_SCHEDULERS,
 )

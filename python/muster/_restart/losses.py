@@ -15,13 +15,15 @@ class LossReader:
 
     def __init__(self) -> None:
         self.newest = float("nan")
+        self.is_current = False  # `read` has returned the loss of the step that it was given
         self._due = 0.0
         self._copy: tuple[torch.Tensor, Any] | None = None  # with the event that follows it
 
     def read(self, parts: list[Any]) -> float | None:
         """Takes the numbers or tensors whose sum is the loss of a step. Returns a loss that has become known, if any."""
         value = None
-        if parts and all(not torch.is_tensor(part) or part.device.type == "cpu" for part in parts):
+        self.is_current = bool(parts) and all(not torch.is_tensor(part) or part.device.type == "cpu" for part in parts)
+        if self.is_current:
             value = sum(float(part.detach().float().mean() if torch.is_tensor(part) else part) for part in parts)
         elif self._copy:
             if self._copy[1].query():

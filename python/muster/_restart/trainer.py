@@ -107,7 +107,7 @@ def _choose(args: Any, training: Training, asked: Any) -> tuple[Any, str]:
     return asked, ""
 
 
-def _step_of(checkpoint: Any) -> float:
+def step_of(checkpoint: Any) -> float:
     """One that cannot be read counts as newer than any snapshot, so that Trainer reports it."""
     try:
         return int(json.loads(Path(checkpoint, STATE).read_bytes())["global_step"]) if checkpoint else 0
@@ -172,7 +172,7 @@ class Events:
     def choose(self, asked: Any) -> Any:
         """The newer of the snapshot and the script's checkpoint."""
         own, line = _choose(self._trainer.args, self._training, asked) or (asked, "")
-        snapshot = self.memory and self.memory.checkpoint(_step_of(own))
+        snapshot = self.memory and self.memory.checkpoint(step_of(own))
         if line and not snapshot:
             rank.say_for_all(line)
         return snapshot or own

@@ -9,6 +9,10 @@ import zlib
 from pathlib import Path
 from typing import Any
 
+from .._agent import script
+from .._checks.fetches import fetches
+from .._checks.findings import Findings
+from .._checks.redone_steps import RedoneSteps
 from . import progress, rank
 from .losses import LossReader
 from .rank import tolerated
@@ -33,6 +37,8 @@ class Training:
         self._folder = rank.this().run_folder / "restart"
         self._losses = LossReader()
         self._step_file: int | None = None
+        self._redone: RedoneSteps | None = None
+        fetches.watch()
 
     @tolerated("count the steps that a restart has lost")
     def begins(self, step: int | None, advice: str) -> int:
@@ -62,8 +68,19 @@ class Training:
         rank.this().heap.stepped()
         reporter = progress.reporter(is_inferred)
         if not reporter.by_script:
-            reporter.step(step, self._read(loss), units, of, self._losses.newest)
+            value = self._read(loss)
+            reporter.step(step, value, units, of, self._losses.newest)
+            self._compare(step, value if self._losses.is_current else None)
         self.reaches(step)
+
+    @tolerated("compare redone steps with their first time")
+    def _compare(self, step: int, loss: float | None) -> None:
+        if self._redone is None:
+            agent = script.connected()
+            place = agent.generation, rank.this().number, int(os.environ["WORLD_SIZE"])
+            folder = os.path.dirname(agent.welcome["controlPage"])
+            self._redone = RedoneSteps(Findings(agent, agent.generation), folder, place, f"{self._step_name} {self._identity}")
+        self._redone.committed(step, loss)
 
     def reaches(self, step: int) -> None:
         if self._step_file is not None:
@@ -75,6 +92,8 @@ class Training:
 
     def ends(self) -> None:
         progress.finish()
+        if self._redone:
+            self._redone.close()
         if self._step_file is not None:
             os.close(self._step_file)
             self._step_file = None

@@ -6,6 +6,7 @@ from collections.abc import Callable
 from typing import Any
 
 from .._agent.page import Phase
+from .._checks.redone_steps import RedoneSteps
 from .._data.nonfinite_loss import LossWatch
 from .._overhead.budget import DEFAULT, budget
 from .reported_loss import ReportedLoss
@@ -24,6 +25,13 @@ class Reporter:
         self._reached: set[str] = set()
         self.samples: Any = None
         self.loss = ReportedLoss()
+        place = run.generation, run.rank, run.world_size
+        self._redone: Any = agent and RedoneSteps(run.findings, agent.folder, place, "in place", compares=not run.form.get("skipped"))
+
+    def leaves(self) -> None:
+        self.loss.leaves()
+        if self._redone:
+            self._redone.close()
 
     def phase(self, phase: Phase) -> None:
         if self._agent:
@@ -46,6 +54,7 @@ class Reporter:
         """Until a late loss arrives, the control page shows the one before."""
         run, agent, is_late = self._run, self._agent, self.loss.is_late()
         step, step_ns, loss, watch = run.step, run.step_ns, self.loss.known, run.skipping.committed()
+        self._redone.committed(step, None if is_late else loss)
         budget.committed()
         agent.page.overhead(*budget.spent_ns[1:])
         agent.page.applied(step, step_ns, float("nan") if loss is None else loss, units * 1e9 / step_ns)
@@ -54,6 +63,7 @@ class Reporter:
 
         def amend(late: float) -> None:
             agent.page.applied(step, step_ns, late, units * 1e9 / step_ns)
+            self._redone.amend(step, late)
             if self.samples:
                 agent.samples.amend(run.generation, step, late)
             self._judge_loss(step, late, watch)

@@ -85,8 +85,10 @@ class Sorted(NamedTuple):
     notes: list[str]
 
 
-def sort(objects: dict[str, Any], sharded: bool) -> Sorted:
-    """Called by all ranks."""
+def sort(objects: dict[str, Any], sharded: bool, follow: Callable[[Any], Any] = lambda _: None) -> Sorted:
+    """Called by all ranks.
+
+    follow: returns what keeps the position of a data loader, or None for any other object"""
     early = {name for name, value in objects.items() if isinstance(value, Early)}
     objects = {name: value.value if name in early else value for name, value in objects.items()}
     found = Sorted({}, {}, [name for name, value in objects.items() if value is None], [], [], [])
@@ -100,7 +102,8 @@ def sort(objects: dict[str, Any], sharded: bool) -> Sorted:
         value = given.value if isinstance(given, PerRank) else given
         if isinstance(value, (torch.nn.Module, torch.optim.Optimizer)) and not _is_metric(value):
             found.trained.append(value)
-        adapted, state = _adapted(name, value, sharded, found)
+        position = follow(given)
+        adapted, state = (position, None) if position else _adapted(name, value, sharded, found)
         own = Own(adapted, Kind.BOUND, given.resize, given.early) if isinstance(given, PerRank) else _recognized(value, adapted, sharded)
         if own is None:
             found.shared[name] = adapted

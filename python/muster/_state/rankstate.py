@@ -245,14 +245,14 @@ class RankState:
             if isinstance(own.value, (rng.Defaults, rng.Generator)):
                 self._pending[name] = bytes(value)
         known = {*values, RANDOM} if self._lacks_random else values  # initial generators must not pass for a record
-        others = [name for name, own in self._own.items() if name not in known and not isinstance(own.value, DataLoader)]
+        others = [name for name, own in self._own.items() if name not in known and not isinstance(own.given, DataLoader)]
         self._restored = _digests(self._values([name for name in self._built if self._own[name].kind is Kind.SOURCE]))
         self._files.replace(self._commit({**self._values(others), **values}, self._run.step, generation, self.tail_pending, {}))
 
     def resumes(self) -> None:
         """The next step follows: what the script drew since `restore`, for a loader's seed say, does not count."""
         if self._first is None:
-            sources = [n for n, own in self._own.items() if own.kind is Kind.SOURCE or isinstance(own.value, DataLoader)]
+            sources = [n for n, own in self._own.items() if own.kind is Kind.SOURCE or isinstance(own.given, DataLoader)]
             self._first = _digests(self._values(sources))  # first: a StatefulDataLoader draws a seed when it is asked
             self._share_generators()
         for name, value in self._pending.items():
@@ -389,7 +389,7 @@ class RankState:
     def _watch_sources(self, values: dict[str, Value]) -> None:
         for name, first in (self._first or {}).items():
             value = self._own[name].value
-            fetched = isinstance(value, DataLoader) or first != self._restored.get(name)
+            fetched = isinstance(self._own[name].given, DataLoader) or first != self._restored.get(name)
             if self._steps == 1 and fetched and first == digest(self._open[-1].values[name]) != digest(values[name]):
                 self._ahead.append(name)  # as in zip(loader, run.steps()): the batch is the next step's
             if self._steps == STILL_STEPS and isinstance(value, IterableDataset) and first == digest(values[name]):
@@ -479,7 +479,7 @@ def _is_complete(record: Record) -> bool:
 
 
 def _is_costly(own: Own) -> bool:
-    return isinstance(own.value, (DataLoader, zero.ZeroShard))
+    return isinstance(own.given, DataLoader) or isinstance(own.value, zero.ZeroShard)
 
 
 def _digests(values: dict[str, Value]) -> dict[str, Value]:

@@ -15,8 +15,10 @@ import pytest
 import torch
 from accelerate import Accelerator
 from accelerate.data_loader import prepare_data_loader
+from muster._data.marks import Verdict
+from muster._data.positions import DataPosition
+from muster._data.reading_wait import ReadingWait
 from muster._state import records, rng
-from muster.adapters._positions import DataPosition
 from muster.adapters._tensorboard import purge
 from tensorboard.backend.event_processing.plugin_event_accumulator import EventAccumulator
 from torch.utils.data import DataLoader, Dataset, DistributedSampler, IterableDataset
@@ -105,7 +107,8 @@ def built(make: Callable[[], Any]) -> Any:
 def entered(rank: int = 0, world_size: int = 1) -> Any:
     said: list[str] = []
     step = {"step": 0, "tail_pending": False, "_in_step": True, "skipping": mock.Mock(budget=0)}
-    return types.SimpleNamespace(rank=rank, world_size=world_size, said=said, say=said.append, **step)
+    checks = {"findings": mock.Mock(), "reading_wait": ReadingWait(1, lambda: None, lambda: None)}
+    return types.SimpleNamespace(rank=rank, world_size=world_size, said=said, say=said.append, **step, **checks)
 
 
 def steps(loader: Any, position: DataPosition, run: Any, saved: Any = None) -> Iterator[tuple[Any, Any]]:
@@ -132,7 +135,92 @@ def test_a_new_process_continues_exactly(name: str) -> None:
         run = entered()
         assert [each for each, _ in steps(built(make), DataPosition(), run, states[step - 1])] == expected[step:], step
         said += run.said
+        assert verdicts(run) <= {Verdict.SAME} and not run.findings.say.called, step
     assert bool(said) == (name in REREADING)
+
+
+def verdicts(run: Any) -> set[Verdict]:
+    return {call.args[0] for call in run.findings.batches.call_args_list}
+
+
+FAULTS = {"early": [0, 1, *range(SAMPLES)], "late": list(range(2, SAMPLES)), "order": list(range(SAMPLES))[::-1]}
+
+
+class Listed(IterableDataset):
+    def __init__(self, numbers: Any) -> None:
+        self.numbers = list(numbers)
+
+    def __iter__(self) -> Iterator[int]:
+        return iter(self.numbers)
+
+
+class WithState(Listed):
+    """slip: by how many samples a loaded state is off"""
+
+    def __init__(self, numbers: Any, slip: int = 0) -> None:
+        super().__init__(numbers)
+        self.read, self.slip = 0, slip
+
+    def __iter__(self) -> Iterator[int]:
+        while self.read < len(self.numbers):
+            self.read += 1
+            yield self.numbers[self.read - 1]
+        self.read = 0
+
+    def state_dict(self) -> dict[str, int]:
+        return {"read": self.read}
+
+    def load_state_dict(self, state: dict[str, int]) -> None:
+        self.read = state["read"] and state["read"] + self.slip
+
+
+ORDERED: dict[str, Callable[[Any], Any]] = {
+    "sampler": lambda numbers: DataLoader(range(SAMPLES), 2, sampler=list(numbers)),
+    "stream": lambda numbers: DataLoader(Listed(numbers), 2),
+    "stream with workers": lambda numbers: DataLoader(Listed(numbers), 2, num_workers=1),
+    "stream with a state": lambda numbers: DataLoader(WithState(numbers), 2),
+    "stateful": lambda numbers: StatefulDataLoader(WithState(numbers), 2),
+    "dispatched": lambda numbers: accelerated(DataLoader(Listed(numbers), 2)),
+}
+
+
+@pytest.mark.parametrize("fault", FAULTS)
+@pytest.mark.parametrize("name", ORDERED)
+def test_data_that_is_early_or_late_or_in_another_order_is_found(name: str, fault: str) -> None:
+    states = [state for _, state in steps(built(lambda: ORDERED[name](range(SAMPLES))), DataPosition(), entered())]
+    run = entered()
+    next(steps(built(lambda: ORDERED[name](FAULTS[fault])), DataPosition(), run, states[3]))
+    assert verdicts(run) == {Verdict.DIFFERENT}
+    assert run.findings.batches.call_args.args[2] == 4 * 2
+
+
+@pytest.mark.parametrize("slip", [-2, 2])
+@pytest.mark.parametrize("kind", [DataLoader, StatefulDataLoader])
+def test_a_state_that_leads_elsewhere_is_given_up_for_reading_again(kind: type, slip: int) -> None:
+    def make() -> Any:
+        return kind(WithState(range(SAMPLES), slip), 2)
+
+    used, states = zip(*steps(built(make), DataPosition(), entered()))
+    run = entered()
+    assert [each for each, _ in steps(built(make), DataPosition(), run, states[3])] == list(used[4:])
+    assert verdicts(run) == {Verdict.SAME} and "read again" in run.findings.say.call_args.args[0]
+
+
+def test_a_position_of_an_earlier_release_is_continued_without_a_check() -> None:
+    used, states = zip(*steps(built(SKIPPING["stream"]), DataPosition(), entered()))
+    earlier = {key: value for key, value in pickle.loads(states[3][0]).items() if key not in ("check", "source")}
+    run, saved = entered(), (records.dumps(earlier), states[3][1])
+    assert [each for each, _ in steps(built(SKIPPING["stream"]), DataPosition(), run, saved)] == list(used[4:])
+    assert verdicts(run) == {Verdict.UNKNOWN}
+
+
+def test_a_recovery_that_gets_slower_with_each_step_is_announced(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("muster._data.positions.SLOW_NS", 1)
+    slow, quick = entered(), entered()
+    list(steps(built(REREADING["shuffle buffer"]), DataPosition(), slow))
+    list(steps(built(SKIPPING["stateful stream"]), DataPosition(), quick))
+    assert "takes longer with each step, because the dataset's state leaves out its shuffle buffer" in slow.findings.say.call_args.args[0]
+    assert not quick.findings.say.called
 
 
 def test_random_numbers_that_are_lost_with_persistent_workers_are_reported() -> None:

@@ -13,9 +13,9 @@ from typing import Any
 
 import torch
 
+from ..._data.positions import DataPosition
 from ..._restart import rank, stop
 from ..._walk.graph import Roots
-from .._positions import DataPosition
 from . import zero
 from .objects import ScriptObjects
 from .snapshots import Snapshots

@@ -17,6 +17,9 @@ from typing import Any
 
 import torch
 
+from ..._agent import script
+from ..._checks.findings import Findings
+from ..._data.reading_wait import ReadingWait
 from ..._groups.spread import gather
 from ..._restart import own_errors, progress, rank
 from ..._resume import store
@@ -46,6 +49,8 @@ class LoaderRun:
         self.rank, self.world_size, self.step = rank.this().number, int(os.environ["WORLD_SIZE"]), 0
         self.skipping, self.say = self, rank.say_for_all
         self.positions: dict[str, PerRank] = {}
+        self.findings = Findings(script.connected(), script.connected().generation)
+        self.reading_wait = ReadingWait(self.world_size, progress.connect_store, lambda: None)  # hang detection begins with a step
 
     def register(self, **positions: PerRank) -> None:
         self.positions.update(positions)

@@ -11,13 +11,13 @@ from typing import Any, Callable
 
 from transformers import Trainer, TrainerState
 
+from ..._data.positions import DataPosition
 from ..._patching import Patches
 from ..._private_names import missing
 from ..._private_names.transformers import SNAPSHOTS
 from ..._restart import rank
 from .. import _accelerate_state as accelerate_state
-from .._positions import DataPosition
-from .._transformers import objects, support
+from .._transformers import objects, own_skip, support
 from .._transformers.batch import GlobalBatch
 from .._transformers.loader import Loader
 from .._transformers.progress import SUMS, Origin
@@ -90,6 +90,7 @@ class TrainerSnapshots:
     def checkpoint(self, own_step: float) -> str | None:
         """The snapshot as a `resume_from_checkpoint`, unless the script's own is newer."""
         trainer, snapshots, resuming = self._trainer, self.snapshots, self._resuming
+        own_skip.note_source(self._position, trainer, own_step)
         is_resized = snapshots.world_size != trainer.args.world_size
         if not (is_resized and self._can_convert()):
             snapshots.prefer_newer(own_step)
@@ -105,6 +106,7 @@ class TrainerSnapshots:
             self._keep_global_batch(record["first_world_size"])
         self._epoch, self._steps, self._origin = record["epoch"], record["steps"], Origin(*record["origin"])
         snapshots.resume_position("data")
+        own_skip.follow(self._position, trainer, snapshots.step)
         trainer_files.read_at_resume(trainer, resuming)
         resuming.wrap(TrainerState, "load_from_json", self._load_state)
         for option in ("restore_callback_states_from_checkpoint", "eval_on_start"):

@@ -6,11 +6,11 @@ import pickle
 from collections.abc import Callable, Iterator
 from typing import Any
 
+from ..._data.positions import DataPosition
 from ..._patching import Patches
 from ..._state import records
 from ..._state.rng import Defaults
 from ...run import Run
-from .._positions import DataPosition
 from .hooks import HOST
 from .package import Package
 

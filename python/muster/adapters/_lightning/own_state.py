@@ -7,10 +7,10 @@ from typing import Any
 import torch
 from torch.utils.data import DataLoader
 
+from ..._data.draws import LINKS
 from ..._walk.graph import Roots
 from ..._walk.script_state import ScriptState
 from ...run import Run
-from .._draws import LINKS
 from . import values
 from .attributes import Attributes
 from .buffers import Buffers

@@ -10,7 +10,7 @@ from typing import Any, Callable
 
 from torch.utils.data import DataLoader, IterableDataset
 
-from .._positions import DataPosition
+from ..._data.positions import DataPosition
 
 
 class Source:
@@ -32,6 +32,7 @@ class Pass:
     """
 
     source_of: Callable[[Any], Source | None] = staticmethod(lambda _: None)  # set while the loop runs in a group
+    begins: Callable[[Callable[[], Pass]], Iterator[Any]] | None = None  # set while a `Repeater` runs its generator
     is_reading = False  # loaders that are iterated meanwhile are parts of the one that is read
 
     def __init__(self, loader: Any, number: int | None = None, count: int = 0, finished: bool = False) -> None:
@@ -100,7 +101,11 @@ def follow(kind: Any, begin: Begin | None = None) -> None:
     def iterate(loader: Any) -> Any:
         if Pass.is_reading or not (begin or Pass.source_of(loader)):
             return plain(loader)
-        return Pass(loader) if begin else Pass(loader).open()
+
+        def new_pass() -> Pass:
+            return Pass(loader) if begin else Pass(loader).open()
+
+        return Pass.begins(new_pass) if Pass.begins else new_pass()
 
     kind.__iter__ = iterate
 

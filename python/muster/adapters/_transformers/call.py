@@ -9,15 +9,16 @@ import torch
 import transformers
 
 from ... import adapters
+from ..._data.positions import DataPosition
 from ..._groups.spread import gather
 from ..._patching import Patches
 from ..._restart.fallback import retire
+from ..._restart.trainer import step_of
 from ..._walk.script_state import ScriptState
 from ...run import Run
 from .. import _accelerate_state as accelerate_state
 from .._ddp import FormerWrappers
-from .._positions import DataPosition
-from . import checkpoints
+from . import checkpoints, own_skip
 from .callbacks import Callbacks
 from .loop import Kept, TrainingLoop
 from .objects import OF_THE_PROCESS, WRAPPERS
@@ -45,6 +46,7 @@ class TrainCall:
         script = ScriptState()
         callbacks = Callbacks(trainer, script)
         self._kept = Kept(script, callbacks, TensorBoard(trainer, callbacks), DataPosition(), FrozenBase(), FormerWrappers())
+        own_skip.note_source(self._kept.position, trainer, 0 if checkpoint is True else step_of(checkpoint))
         self._settings: Settings | None = None
         self._main = (False, False)  # whether this process was the first of the world, and of its host
         self._unsharded: Unsharded | None = None

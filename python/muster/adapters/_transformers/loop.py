@@ -17,6 +17,7 @@ import torch
 from transformers import Trainer
 
 from ... import adapters
+from ..._data.positions import DataPosition
 from ..._patching import Patches
 from ..._state import added_groups
 from ..._state.collective_state_dict import collectives
@@ -26,8 +27,7 @@ from ..._walk.script_state import ScriptState
 from ...run import Run
 from .. import _accelerate_state as accelerate_state
 from .._ddp import FormerWrappers
-from .._positions import DataPosition
-from . import checkpoints, objects
+from . import checkpoints, objects, own_skip
 from .batch import GlobalBatch
 from .callbacks import STEP_END, Callbacks
 from .loader import Loader
@@ -195,6 +195,7 @@ class TrainingLoop:
         self._restore()
         if run.form.get("restoreFrom"):
             kept.base.check(self._saved["frozen"], run.step)
+        own_skip.follow(kept.position, trainer, run.step)
         if self._saved["global_batch"] != self._batch.samples:
             epoch, _, *rest = self._saved["position"]
             steps = math.ceil(kept.position.batches(self._loader.wrapped) / trainer.args.gradient_accumulation_steps)

@@ -32,6 +32,7 @@ final class FrameworkRuns {
   private int ranks = Torch.RANKS;
   private int hosts = 1;
   private boolean realTorchrun;
+  private boolean inPlace = true;
   private List<String> libraries = List.of();
   private Map<String, String> expected; // null until torchrun has run
 
@@ -106,6 +107,12 @@ final class FrameworkRuns {
     return this;
   }
 
+  /** Leaves out {@code --elastic}. */
+  FrameworkRuns restartedAsWhole() {
+    inPlace = false;
+    return this;
+  }
+
   /** Kills then wait for no spare. */
   FrameworkRuns withoutSpares() {
     return flags("--spares", "0").environment("PROBE_AWAITS_SPARE", "");
@@ -131,7 +138,8 @@ final class FrameworkRuns {
   private List<String> line(String... kills) {
     environment.forEach(muster::environment);
     muster.environment("PROBE_KILLS", String.join(" ", kills));
-    var words = new ArrayList<>(List.of("--elastic", "--nproc-per-node", "" + ranks / hosts));
+    var words = new ArrayList<>(inPlace ? List.of("--elastic") : List.<String>of());
+    words.addAll(List.of("--nproc-per-node", "" + ranks / hosts));
     words.addAll(flags);
     words.addAll(command);
     return words;

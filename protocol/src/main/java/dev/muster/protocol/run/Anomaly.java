@@ -60,6 +60,12 @@ public record Anomaly(
   /** A recovery could not restore some of a script's objects, so the result is in doubt. */
   public static final String STATE_LOST = "state-lost";
 
+  /** After a recovery the data is in another order, so the result is in doubt. */
+  public static final String DATA_DIFFERS = "data-differs";
+
+  /** A redone step had the batch of the first time, but another loss. */
+  public static final String LOSS_DIFFERS = "loss-differs";
+
   /** The ranks have taken edited code or arguments. */
   public static final String RELOAD = "reload";
 

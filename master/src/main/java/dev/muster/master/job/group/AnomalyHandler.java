@@ -68,11 +68,7 @@ public final class AnomalyHandler {
         }
         log.record(found, "", fx);
       }
-      case Anomaly.STATE_LOST -> {
-        log.record(found, "", fx);
-        log.doubt(found.text(), fx);
-      }
-      default -> log.record(found, "", fx);
+      default -> log.report(found, fx);
     }
     return Optional.empty();
   }

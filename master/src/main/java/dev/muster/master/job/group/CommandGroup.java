@@ -139,20 +139,26 @@ public final class CommandGroup implements GroupLife {
 
   @Override
   public void anomaly(ToMaster.Anomaly found, Effects<JobEvent> fx) {
-    long number = anomalies.record(found, "", fx);
-    if (found.kind().equals(Anomaly.COLLECTIVE_MISMATCH)
-        && state.phase() == Phase.TRAINING
-        && state.isNewest(found.generation())) {
-      Mismatches.charge(found, state.group(), ending, fx)
-          .ifPresent(cause -> {
-            anomalies.amend(number, "all ranks are restarted");
-            revoke(cause, cause, graceNs(), fx);
-          });
+    if (found.kind().equals(Anomaly.COLLECTIVE_MISMATCH)) {
+      mismatch(found, fx);
+    } else {
+      anomalies.report(found, fx);
     }
     if (found.kind().equals(Anomaly.LOSS_SPIKE)
         && losses.spiked(found, state.spec().checks().lossSpike(), false, _ -> OptionalLong.empty())
             instanceof BadStepPolicy.Decision.Stop(var reason)) {
       ending.diverged(reason, fx);
+    }
+  }
+
+  private void mismatch(ToMaster.Anomaly found, Effects<JobEvent> fx) {
+    long number = anomalies.record(found, "", fx);
+    if (state.phase() == Phase.TRAINING && state.isNewest(found.generation())) {
+      Mismatches.charge(found, state.group(), ending, fx)
+          .ifPresent(cause -> {
+            anomalies.amend(number, "all ranks are restarted");
+            revoke(cause, cause, graceNs(), fx);
+          });
     }
   }
 

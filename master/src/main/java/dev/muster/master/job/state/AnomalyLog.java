@@ -28,6 +28,13 @@ public final class AnomalyLog {
   private static final int EVIDENCE_MAX = 24;
   private static final int TEXT_CHARS_MAX = 2000;
   private static final int VALUE_CHARS_MAX = 500;
+  private static final List<String> WRONG_STEPS =
+      List.of(
+          Anomaly.REPLICAS_DIFFER,
+          Anomaly.STEP_SUSPECT,
+          Anomaly.DEVICE_WRONG,
+          Anomaly.COLLECTIVE_MISMATCH,
+          Anomaly.LOSS_SPIKE);
 
   private final JobView job;
   private final AgentCommands orders;
@@ -94,6 +101,21 @@ public final class AnomalyLog {
     }
     fx.note(event(anomaly, found.soundStep()));
     return recorded++;
+  }
+
+  /**
+   * Records an anomaly that has no remedy. A step that is redone because a device computed it
+   * wrongly is meant to have another loss.
+   */
+  public void report(ToMaster.Anomaly found, Effects<JobEvent> fx) {
+    if (found.kind().equals(Anomaly.LOSS_DIFFERS)
+        && WRONG_STEPS.stream().anyMatch(counts::containsKey)) {
+      return;
+    }
+    record(found, "", fx);
+    if (found.kind().equals(Anomaly.STATE_LOST) || found.kind().equals(Anomaly.DATA_DIFFERS)) {
+      doubt(found.text(), fx);
+    }
   }
 
   /** Replaces the remedy that was intended by what has been done. */

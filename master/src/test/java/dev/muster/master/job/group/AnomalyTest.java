@@ -455,6 +455,26 @@ class AnomalyTest {
   }
 
   @Test
+  void givenOtherDataAfterRecovery_whenReported_thenTrainingContinuesInDoubt() {
+    trains(false, 50);
+    finds(Anomaly.DATA_DIFFERS, 50, 50);
+    var result = finishes();
+    assertThat(result.generations()).isEqualTo(1);
+    assertThat(result.inDoubt()).hasSize(1);
+  }
+
+  @Test
+  void givenAnotherLossOfRedoneStep_whenWrongStepWasFoundBefore_thenOnlyTheFirstIsRecorded() {
+    trains(false, 50);
+    finds(Anomaly.LOSS_DIFFERS, 48, 48);
+    finds(Anomaly.LOSS_SPIKE, 49, 49);
+    finds(Anomaly.LOSS_DIFFERS, 50, 50);
+    var result = finishes();
+    assertThat(result.anomalyCounts()).containsEntry(Anomaly.LOSS_DIFFERS, 1L);
+    assertThat(result.inDoubt()).isEmpty();
+  }
+
+  @Test
   void givenParametersThatDiffer_whenTheRunEnds_thenItsResultIsInDoubt() {
     trains(false, 50);
     var result = finishes("00", "01", "00");

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import copy
+import functools
 import itertools
 import pickle
 import types
@@ -14,7 +15,11 @@ import torch
 from torch.utils.data import DataLoader, IterableDataset, get_worker_info
 
 from .._state import records
-from ._draws import Draws, parts_of, set_state, state_of
+from .._state.collective_state_dict import collectives
+from .draws import Draws, parts_of, set_state, state_of
+from .marks import chained, mark_of_indices
+
+OWN_STATE_BYTES_MAX = 1 << 20  # a larger one is not copied for each batch
 
 # The stages of a `datasets.IterableDataset` whose `state_dict` loses no examples. A shuffle buffer is not among them.
 EXACT_STAGES = {
@@ -42,11 +47,11 @@ class Anchor(NamedTuple):
 
 
 def reader_of(loader: Any) -> Reader:
-    if not isinstance(loader, DataLoader):
-        return Reader(loader)
-    if any(each.__name__ == "StatefulDataLoader" for each in type(loader).__mro__):
+    if isinstance(loader, DataLoader) and any(each.__name__ == "StatefulDataLoader" for each in type(loader).__mro__):
         return _StatefulReader(loader)
-    if type(loader).__iter__ is not DataLoader.__iter__:
+    if hasattr(type(loader), "state_dict") and hasattr(type(loader), "load_state_dict"):
+        return _OwnStateReader(loader)
+    if not isinstance(loader, DataLoader) or type(loader).__iter__ is not DataLoader.__iter__:
         return Reader(loader)
     return _StreamReader(loader) if isinstance(loader.dataset, IterableDataset) else _IndexReader(loader)
 
@@ -57,10 +62,11 @@ class Reader:
     anchor: the latest point that is not after the next batch
     cause: why that may be far behind, for the user
     loses_draws: it has worker processes whose random number generators are in no anchor
+    skips_indices: it gets to any batch without reading the data before it
     """
 
     cause = "the loader cannot skip batches"
-    has_workers = loses_draws = False
+    has_workers = loses_draws = skips_indices = False
     is_stream = True
 
     def __init__(self, loader: Any) -> None:
@@ -85,8 +91,69 @@ class Reader:
         """Where the next epoch begins in a new process."""
         return Anchor()
 
+    def beginning(self) -> Anchor:
+        """Right after `open`: where this epoch can be begun again."""
+        return self.anchor
+
+    def order(self, batches: int) -> int | None:
+        """The chain of the sampler's indices for so many batches, once they are read or skipped. Each can be had once."""
+        return None
+
     def read(self) -> Any:
         return next(self._batches)
+
+
+class _OwnStateReader(Reader):
+    """Reads a loader that has a `state_dict`, such as those of litdata and MosaicML. Their order depends on an epoch that they count
+    themselves, so each epoch begins from the state in which the one before has ended."""
+
+    cause = "no state of the loader is known at this position"
+
+    def __init__(self, loader: Any) -> None:
+        super().__init__(loader)
+        self._has_state, self._is_through = True, False
+
+    def open(self, anchor: Anchor | None) -> None:
+        if anchor and anchor.state:
+            self._batches = iter(())  # ends the former workers first
+            self.loader.load_state_dict(pickle.loads(anchor.state))
+        self._may_be_spent = bool(anchor and anchor.state and not anchor.batch)
+        self.anchor = anchor or self.following()
+        self._read, self._is_through, self._batches = self.anchor.batch, False, iter(self.loader)
+
+    def following(self) -> Anchor:
+        is_whole = self._is_through or self._read == length_of(self.loader)
+        return Anchor(state=self.anchor.state) if is_whole and self._has_state else Anchor()
+
+    def read(self) -> Any:
+        may_be_spent, self._may_be_spent = self._may_be_spent, False
+        try:
+            batch = next(self._batches)
+        except StopIteration:
+            if may_be_spent:  # the loader has resumed the end of the epoch before
+                self._batches = iter(self.loader)
+                return self.read()
+            self._is_through = True
+            raise
+        self._read += 1
+        state = self._state() if self._has_state else None
+        self._has_state = state is not None
+        if state:
+            self.anchor = Anchor(self._read, state)
+        return batch
+
+    def _state(self) -> bytes | None:
+        before = collectives()
+        try:
+            own = self.loader.state_dict()
+            state = records.dumps(own)
+        except Exception as error:  # noqa: BLE001 - the script may never call it
+            self.cause = f"the loader's state_dict raised {error!r:.100}"
+            return None
+        if not own or collectives() != before or len(state) > OWN_STATE_BYTES_MAX:
+            self.cause = "the loader's state_dict is empty, is larger than 1 MiB, or runs a collective"
+            return None
+        return state
 
 
 class _LoaderReader(Reader):
@@ -143,6 +210,8 @@ class _LoaderReader(Reader):
 class _IndexReader(_LoaderReader):
     """Skips indices. Workers take batches in turn, so it begins where it is the first worker's turn."""
 
+    skips_indices = True
+
     def __init__(self, loader: Any) -> None:
         super().__init__(loader)
         self._copy = copy.copy(loader)  # the script's own loader stays as it is
@@ -160,6 +229,9 @@ class _IndexReader(_LoaderReader):
 
     def nearest(self, batch: int) -> Anchor:
         return Anchor(batch - batch % max(1, self.loader.num_workers))
+
+    def order(self, batches: int) -> int | None:
+        return self._indices.orders.pop(batches, None)
 
     def _move_anchor(self) -> None:
         if self._read % max(1, self.loader.num_workers) == 0:
@@ -189,6 +261,9 @@ class _StreamReader(_LoaderReader):
     def following(self) -> Anchor:
         continues = not self.cause and not self._is_hugging_face  # whose iterators always begin anew
         return Anchor(state=records.dumps(self._dataset.state_dict())) if continues else super().following()
+
+    def beginning(self) -> Anchor:
+        return self.anchor if self.cause else self.following()
 
     def read(self) -> Any:
         with _resuming_once(self._dataset, self._is_hugging_face and self.anchor.state is not None):
@@ -236,27 +311,37 @@ class _StatefulReader(_LoaderReader):
 
 
 class _Skipping:
-    """Stands in for a loader's sampler, and leaves out its first indices once."""
+    """Stands in for a loader's sampler, and leaves out its first indices once.
+
+    orders: by the number of batches, the chain of their indices
+    """
 
     def __init__(self, loader: Any, name: str) -> None:
         self._loader, self._name = loader, name
         self._indices: Iterator[Any] = iter(())
-        self.skipped = 0
+        self.skipped = self._count = self._chain = 0
+        self.orders: dict[int, int] = {}
 
     def __len__(self) -> int:
         return len(getattr(self._loader, self._name))
 
     def __iter__(self) -> Iterator[Any]:
         self._indices = iter(getattr(self._loader, self._name))
+        self._count, self._chain, self.orders = 0, 0, {}
         return self._rest()
 
     def _rest(self) -> Iterator[Any]:
         self.skip()
-        yield from self._indices
+        for indices in self._indices:
+            self._count += 1
+            self._chain = self.orders[self._count] = chained(self._chain, mark_of_indices(indices))
+            yield indices
 
     def skip(self) -> None:
         count, self.skipped = self.skipped, 0
-        next(itertools.islice(self._indices, count, count), None)
+        if count:
+            self._chain = functools.reduce(chained, map(mark_of_indices, itertools.islice(self._indices, count)), 0)
+            self._count, self.orders[count] = count, self._chain
 
 
 class _InWorker:
@@ -298,6 +383,13 @@ def _resuming_once(dataset: Any, loaded: bool) -> Iterator[None]:
     finally:
         if loaded:
             dataset.load_state_dict(None)
+
+
+def length_of(loader: Any) -> int | None:
+    try:
+        return len(loader)
+    except (TypeError, NotImplementedError):
+        return None
 
 
 def _is_hugging_face(dataset: Any) -> bool:

@@ -1,35 +1,42 @@
 """The position in the training data, as state of each rank.
 
 A recovery opens the epoch again with the random numbers that it was first opened with, and goes to the nearest point
-before the position at which the loader can begin; see `_readers`. Accelerate's loaders read ahead and communicate, so
-they are always made to iterate anew, and the position is kept beneath them.
+before the position at which the loader can begin; see `readers` and `seeking`. Accelerate's loaders read ahead and
+communicate, so they are always made to iterate anew, and the position is kept beneath them.
 """
 
 from __future__ import annotations
 
 import contextlib
 import itertools
-import pickle
 from collections.abc import Iterator
 from typing import Any, Callable
 
+from .._checks.fetches import fetches
+from .._checks.findings import SEED
 from .._state.perrank import PerRank
 from .._state.plain import PlainState
-from ._draws import parts_of
-from ._passes import Pass, Place
-from ._readers import Anchor, Reader, reader_of
+from .draws import parts_of
+from .marks import Verdict
+from .passes import Pass, Place
+from .readers import Anchor, Reader, length_of, reader_of
+from .seeking import Seeker
 
 COUNTERS = ("epoch", "_epoch", "seed")  # attributes by which samplers vary their order
+SLOW_BATCHES, SLOW_NS = 1000, 30_000_000_000  # that a recovery may read again before the user is told
+DISTRUSTED = "the loader's own state does not lead to the batch of the first time, so the epoch's data is read again up to the position"
 
 
 class DataPosition:
     """Where the training loader stands. Keep one for all entries into training, and register `state(run)` in each.
 
     epoch: of the position; None before the first one has begun
+    source: a plain value that says how the script has built its data; it is saved with the position
     """
 
     def __init__(self) -> None:
         self.epoch: int | None = None
+        self.source: Any = None
         self._run: Any = None
         self._restored: dict[str, Any] | None = None  # is the position until a pass is open
         self._epoch: _Epoch | None = None
@@ -44,10 +51,21 @@ class DataPosition:
         return PerRank(PlainState(self._get, self._set), resize=_of_another_rank, early=True)
 
     def _get(self) -> dict[str, Any] | None:
-        return self._epoch.state() if self._epoch else self._restored
+        return {**self._epoch.state(), "source": self.source} if self._epoch else self._restored
 
     def _set(self, state: dict[str, Any] | None) -> None:
         self._restored, self._epoch, self.epoch = state, None, state["epoch"] if state else None
+
+    def restored_source(self) -> Any:
+        """The `source` of the process that has saved the restored position."""
+        return self._restored and self._restored.get("source")
+
+    def begin_before(self, batches: int) -> None:
+        """The script has skipped data by itself, so that its stream now begins so many batches before the restored position."""
+        saved = self._restored
+        if saved and 0 <= batches <= saved["batches"]:
+            place = Place.of(saved)
+            saved.update(Place(place.opened, place.first, Anchor(), ()).plain(), batches=batches)
 
     def batches(self, loader: Any) -> int:
         """How many batches of this loader the restored position is into its epoch. Counts samples if the world size differs."""
@@ -56,7 +74,7 @@ class DataPosition:
             return 0
         batches, rest = divmod(saved["batches"] * saved["unit"], _Shape(loader, self._run.world_size).unit)
         if saved["length"] is not None and saved["batches"] >= saved["length"]:
-            return int(_length(loader) or batches)
+            return int(length_of(loader) or batches)
         if rest:
             self._say(f"the position in the data is within a batch of the new size, so {rest} samples are used again")
         return int(batches)
@@ -127,26 +145,32 @@ class _Epoch:
         self._run, self._loader, self._used, self._opened = run, loader, used, opened
         self._layout = run.rank, run.world_size
         self._shape = shape = _Shape(loader, run.world_size)
-        self._length = _length(loader)
+        self._length = length_of(loader)
         self._reader: Reader = before._reader if before and before._reader.loader is shape.base else reader_of(shape.base)
-        self._pass = Pass(self._reader, keeps=self._reader.has_workers or self._reader.is_stream, budget=run.skipping.budget)
+        self._pass = self._new_pass()
         self._counters = _counters(loader, shape)
         self._counted: dict[str, int] = {}  # when the pass was opened
         self._head: list[Any] = []  # the first batches of `base`, with which Accelerate's dispatcher fills up the last
         self._delivered = 0
         self._step = run.step
+        self._is_slow = isinstance(shape.base, (range, list, tuple))  # the user knows, or has no need to
+        fetches.is_followed = True
+
+    def _new_pass(self) -> Pass:
+        reader, run = self._reader, self._run
+        return Pass(reader, reader.has_workers or reader.is_stream, run.skipping.budget, run.reading_wait.shows_progress)
 
     def state(self) -> dict[str, Any]:
         batches = min(self._used(), self._delivered) if self._used else self._delivered
         ended = self._loader.end_of_dataloader if self._shape.is_wrapped else self._pass.exhausted
-        opened, first, anchor, ahead = self._pass.place(min(batches * self._shape.reads, self._pass.read))
+        place = self._pass.place(min(batches * self._shape.reads, self._pass.read))
         return {
             "epoch": self.number,
             "batches": batches,
             "unit": self._shape.unit,
             "length": self._delivered if ended else self._length,
             "layout": self._layout,
-            "place": (opened, first, anchor and tuple(anchor), ahead),  # stored pickles name no private class
+            **place.plain(),
             "following": tuple(self._reader.following()),
             "generators": self._pass.draws.take_own(),
             "counters": (self._counted, self._count()),
@@ -196,8 +220,9 @@ class _Epoch:
             return iter(())
         self._set_counters(before)
         self._pass.draws.load(saved["generators"])
-        opened, first, anchor, ahead = saved["place"]
-        place = Place(opened, first, Anchor(*anchor), ahead)
+        place = Place.of(saved)
+        if saved.get("loses_draws") and not self._reader.is_stream:  # `iterate` has said that the batches may differ
+            place = place._replace(seen=None, overlap=None, last=None)
         if saved.get("borrowed") or saved["unit"] != self._shape.unit:
             place, former = self._converted(place, saved, say), None
         return self._iterate(lambda: self._seek(place, batches, former, say), batches, synchronizes=False)
@@ -209,24 +234,29 @@ class _Epoch:
         if self._reader.is_stream and not dealt and world_size != self._run.world_size:
             say("each rank reads its own part of the stream, so with another world size this epoch repeats some samples and omits others")
         same_batches = shape.dispatches and not rank and shape.reads and saved["unit"] // world_size == shape.unit // shape.reads
-        return place._replace(anchor=place.anchor if same_batches else None, ahead=())
+        return Place(place.opened, place.first, place.anchor if same_batches else None, ())
 
     def _seek(self, place: Place | None, batches: int, former: _Epoch | None, say: Callable[[str], None]) -> None:
+        run, shape = self._run, self._shape
+        with contextlib.nullcontext() if self._reader.skips_indices else run.reading_wait.reading():
+            verdict = self._arrive(place, batches, former, say)
+        fetches.is_verified = verdict in (Verdict.SAME, Verdict.AUGMENTED)
+        run.findings.batches(verdict, run.step, batches * shape.unit, SEED)
+
+    def _arrive(self, place: Place | None, batches: int, former: _Epoch | None, say: Callable[[str], None]) -> Verdict:
         shape = self._shape
         batch = batches * shape.reads
         if place and former and former._is_like(self) and former._pass.rewind(place, batch):
             self._pass, self._reader, self._head = former._pass, former._reader, former._head if batches else []
-            return
+            return place.seen.compare(self._pass.seen[batch], is_whole=True) if place.seen else Verdict.UNKNOWN
         anchor = (place and place.anchor) or self._reader.nearest(batch)
-        heads = shape.reads if self._needs_head(batches) else 0
-        if heads and anchor.batch:
-            with self._pass.draws.replaying(place.opened if place else pickle.dumps({})):
-                head = reader_of(shape.base)
-                head.open(Anchor())
-                self._head = [head.read() for _ in range(heads)]
         if batch - anchor.batch > getattr(shape.base, "num_workers", 0):
             say(f"the epoch's data is read again up to the position of training, because {self._reader.cause}")
-        self._head += self._pass.resume(place, batch, heads - len(self._head))
+        arrival = Seeker(self._new_pass, batch, shape.reads if self._needs_head(batches) else 0).seek(place)
+        self._pass, self._head = arrival.found, arrival.head
+        if arrival.distrusts:
+            self._run.findings.say(DISTRUSTED)
+        return arrival.verdict
 
     def _is_like(self, other: _Epoch) -> bool:
         """Whether the other can read on from this one's loader. If that is another object, the next epoch would lack what this
@@ -247,7 +277,7 @@ class _Epoch:
             with self._reading():
                 start()
             self._opened(self)
-            return self._with_head() if self._shape.dispatches else self._pass
+            return self._with_head() if self._shape.dispatches else self._reported()
 
         return self._counting(self._wrapped(opened, self._needs_head(batches), synchronizes) if self._shape.is_wrapped else opened())
 
@@ -255,9 +285,15 @@ class _Epoch:
         script = getattr(self._run, "script_state", None)
         return script.reading(self._pass.draws.generators()) if script else contextlib.nullcontext()
 
+    def _reported(self) -> Iterator[Any]:
+        read, size = self._pass, self._shape.unit // self._run.world_size // max(1, self._shape.reads)
+        for batch in read:
+            fetches.delivered(read.read, size, read.seen[read.read].last)
+            yield batch
+
     def _with_head(self) -> Iterator[Any]:
         yield from list(self._head)
-        for batch in self._pass:
+        for batch in self._reported():
             if self._pass.read <= self._shape.reads:
                 self._head.append(batch)
             yield batch
@@ -286,7 +322,8 @@ class _Epoch:
             if self._step != self._run.step:  # a recovery goes back to the last commit, or to the batch before it
                 self._step = self._run.step
                 used = min(self._used(), self._delivered) if self._used else self._delivered
-                self._pass.forget_before((used - 2) * self._shape.reads)
+                self._pass.forget_before((used - 2) * self._shape.reads - 1)
+                self._warn_if_slow()
             self._delivered += 1
             is_prefetched = self._used is not None and self._length is None  # Lightning uses it when it asks for the next
             if not is_prefetched:
@@ -294,6 +331,18 @@ class _Epoch:
             yield batch
             if is_prefetched:
                 self._announce_batch()
+
+    def _warn_if_slow(self) -> None:
+        """What workers take to read is hidden behind the steps."""
+        behind, reading_ns = self._pass.behind(), self._pass.reading_ns
+        is_costly = self._reader.has_workers or reading_ns >= SLOW_NS // 30
+        is_long = reading_ns >= SLOW_NS or (behind >= SLOW_BATCHES and is_costly)
+        if is_long and behind > 1 and not (self._is_slow or self._reader.skips_indices):
+            self._is_slow = True
+            self._run.findings.say(
+                "a recovery reads this epoch's data again up to its position, and so takes longer with each step,"
+                f" because {self._reader.cause}; a StatefulDataLoader on a stream without a shuffle buffer resumes at once"
+            )
 
     def _announce_batch(self) -> None:
         """Tells the step what is unusual about the batch that was delivered last."""
@@ -305,7 +354,7 @@ class _Epoch:
                 raise self._pass.errors[number]
             run.skipping.stands_in(self._pass.errors[number])
         if run._in_step and 1 < self._delivered == self._length:
-            samples = _length(getattr(shape.base, "dataset", None)) or 1
+            samples = length_of(getattr(shape.base, "dataset", None)) or 1
             run.skipping.is_short(samples % shape.unit / shape.unit or 1)
 
 
@@ -323,13 +372,6 @@ class _Opening:
 
     def __iter__(self) -> Iterator[Any]:
         return self._open()
-
-
-def _length(loader: Any) -> int | None:
-    try:
-        return len(loader)
-    except (TypeError, NotImplementedError):
-        return None
 
 
 def _counters(loader: Any, shape: _Shape) -> dict[str, tuple[dict[str, Any], str]]:

@@ -1,0 +1,47 @@
+"""What a rank reports when repeated work differs from the first time."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Any
+
+from .._data.marks import Verdict
+from .._restart.notes import Notes
+
+DATA_DIFFERS, LOSS_DIFFERS = "data-differs", "loss-differs"  # as in the Java class Anomaly
+AUGMENTED = "after the recovery the samples are the same as the first time, but their random augmentation differs"
+SEED = "Seed each shuffle of the data, and derive its order only from that seed and the epoch"
+RESTORE = "Save the position in the data with the checkpoint, as a StatefulDataLoader can, and seed each shuffle"
+
+
+class Findings:
+    """Any rank may report. The texts name no rank, so that the master shows each once."""
+
+    def __init__(self, agent: Any, generation: int) -> None:
+        self._agent, self._generation = agent, generation
+
+    def batches(self, verdict: Verdict, step: int, samples: int, advice: str) -> None:
+        """step: the last one before the batches that were compared
+        samples: that all ranks had trained on in this epoch; 0 if not known"""
+        if verdict is Verdict.AUGMENTED:
+            self.say(AUGMENTED)
+        elif verdict is Verdict.DIFFERENT:
+            extent = f"up to {samples:,} samples" if samples else "the samples that were trained on"
+            text = f"after step {step} the data is not in the order of the first time, so in this epoch {extent} may be repeated"
+            self._report(DATA_DIFFERS, step, f"{text}, and as many missed. {advice}", {})
+
+    def loss(self, step: int, first: float, again: float) -> None:
+        text = (
+            f"step {step} was redone, and its loss is not that of the first time, so the result can differ from an undisturbed run's."
+            " The script may have random numbers or other state that the recovery has not restored"
+        )
+        self._report(LOSS_DIFFERS, step, text, {"firstLoss": f"{first:.6g}", "loss": f"{again:.6g}"})
+
+    def say(self, line: str) -> None:
+        """Once on each host."""
+        if Notes(Path(self._agent.welcome["controlPage"]).parent).is_news(line):
+            self._agent.link.send("tuned", text=line)
+
+    def _report(self, kind: str, step: int, text: str, evidence: dict[str, str]) -> None:
+        place = {"generation": self._generation, "step": step, "soundStep": step}
+        self._agent.link.send("anomaly", kind=kind, ranks=[], text=text, evidence=evidence, **place)

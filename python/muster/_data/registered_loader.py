@@ -1,0 +1,78 @@
+"""A `DataLoader` that a script passes to `run.restore`. The script iterates it as usual, and a `DataPosition` keeps its place."""
+
+from __future__ import annotations
+
+import functools
+from collections.abc import Iterator
+from typing import Any
+
+from torch.utils.data import DataLoader
+
+from .positions import DataPosition
+
+KEY = "muster.position"  # a state without it is the loader's own, as earlier releases have saved it
+
+_followed: dict[int, RegisteredLoader] = {}  # by the id of the loader
+_patched: set[type] = set()
+
+
+def can_follow(value: Any) -> bool:
+    """Accelerate's loaders only claim the class, and keep their own state."""
+    return issubclass(type(value), DataLoader) and "base_dataloader" not in vars(value)
+
+
+def release() -> None:
+    """The training function has ended, and loaders iterate by themselves again."""
+    _followed.clear()
+
+
+class RegisteredLoader:
+    """Stands in for the loader among the objects of `run.restore`.
+
+    follows: False without Muster's agent, where nothing is restored
+    """
+
+    def __init__(self, loader: Any, run: Any, follows: bool) -> None:
+        self._loader, self._position = loader, DataPosition()
+        self._state = self._position.state(run).value
+        self._own_state: Any = None  # until the first pass
+        self._continues = False
+        self.intercepted: type | None = next(kind for kind in type(loader).__mro__ if "__iter__" in vars(kind))
+        if follows:
+            _intercept(self.intercepted)
+            _followed[id(loader)] = self
+
+    def state_dict(self) -> Any:
+        position = self._state.state_dict()
+        return self._own_state if position is None and self._own_state else {KEY: position}
+
+    def load_state_dict(self, state: Any) -> None:
+        if isinstance(state, dict) and KEY in state:
+            self._state.load_state_dict(state[KEY])
+            self._continues = bool(state[KEY]) and not state[KEY]["ended"]
+        else:
+            self._loader.load_state_dict(state)
+            self._own_state = state
+
+    def iterate(self) -> Iterator[Any]:
+        """The first pass after a restore continues the saved one."""
+        epoch, continues, self._continues = self._position.epoch, self._continues, False
+        intercepted, self.intercepted = self.intercepted, None
+        try:
+            return self._position.iterate(self._loader, 0 if epoch is None else epoch + (not continues))
+        finally:
+            self.intercepted = intercepted
+
+
+def _intercept(kind: Any) -> None:
+    if kind in _patched:
+        return
+    _patched.add(kind)
+    plain = kind.__iter__
+
+    @functools.wraps(plain)
+    def iterate(loader: Any) -> Any:
+        registered = _followed.get(id(loader))
+        return registered.iterate() if registered and registered.intercepted is kind else plain(loader)
+
+    kind.__iter__ = iterate
