@@ -7,6 +7,7 @@ import contextlib
 import copy
 import importlib
 import itertools
+import linecache
 import sys
 import textwrap
 from collections.abc import Iterator
@@ -20,6 +21,7 @@ import torch
 import torch.distributed as dist
 from accelerate.state import AcceleratorState, GradientState
 from muster._agent import script
+from muster._data.reading_wait import ReadingWait
 from muster._state.running_statistics import Statistics
 from muster.adapters._loops import variables
 from muster.adapters._loops.rewriting import rewrite
@@ -220,6 +222,7 @@ class Session:
     def ignore(self, *_: Any, **__: Any) -> None:
         pass
 
+    findings, reading_wait = mock.Mock(), ReadingWait(1, lambda: None, lambda: None)
     report = guard_parameters = agree_on_updates = register = say = ignore
 
 
@@ -243,6 +246,7 @@ def play(text: str, session: Session | None, interrupted_at: int = -1) -> tuple[
             raise Interrupted
 
     tree = ast.parse(SET_UP + text)
+    linecache.cache["train.py"] = 0, None, (SET_UP + text).splitlines(keepends=True), "train.py"
     code = compile((session and rewrite(tree, "train.py")) or tree, "train.py", "exec")
     while True:
         AcceleratorState._reset_state(reset_partial_state=True)
@@ -302,6 +306,62 @@ for index, batch in enumerate(loader):
         break
 """
     assert play(text, Session(survives), 0)[0] == play(text, None)[0]
+
+
+REPEATING = {
+    "yield from": "def again():\n while True:\n  yield from loader\nbatches = again()",
+    "next": """
+def again(iterable):
+    iterator = iter(iterable)
+    while True:
+        try:
+            yield next(iterator)
+        except StopIteration:
+            iterator = iter(iterable)
+batches = again(loader)""",
+    "epochs": """
+def again(source, scale=2):
+    for epoch in itertools.count(1):
+        for batch in source:
+            batch = batch * scale
+            yield batch / epoch
+batches = again(loader)""",
+    "two loaders": "def again():\n while True:\n  yield from loader\n  yield from held_out\nbatches = again()",
+}
+REMEMBERING = {
+    "a counter": "def again():\n n = 0\n while True:\n  for batch in loader:\n   n = n + 1\n   yield batch * n\nbatches = again()",
+    "a draw": "def again():\n while True:\n  k = torch.rand(())\n  for batch in loader:\n   yield batch * k\nbatches = again()",
+    "a list": "def again(rows):\n while True:\n  yield from rows\nbatches = again([torch.ones(1, 3), torch.zeros(1, 3)])",
+    "a begun one": REPEATING["yield from"] + "\nnext(batches)",
+    "two names": REPEATING["yield from"] + "\nsame = batches\nresult = [same]",
+}
+FETCHING = "\nfor step in range(12):\n batch = next(batches)\n mark()\n " + STEP
+
+
+@pytest.mark.parametrize("survives", [True, False])
+@pytest.mark.parametrize(
+    "text",
+    [
+        *(ACCELERATE + each + FETCHING for each in REPEATING.values()),
+        FABRIC + REPEATING["next"] + FETCHING.replace("accelerator", "fabric"),
+        ACCELERATE + REPEATING["next"] + f"\nfor step, batch in zip(range(12), again(loader)):\n mark()\n {STEP}",
+    ],
+    ids=[*REPEATING, "Fabric", "in the loop's head"],
+)
+def test_a_generator_that_repeats_a_loader_is_continued(text: str, survives: bool) -> None:
+    expected, marks = play(text, None)
+    for at in range(marks):
+        session = Session(survives)
+        found, passed = play(text, session, at)
+        assert (session.reason, found) == ("", expected), f"at mark {at}"
+        assert passed <= marks + 2
+
+
+@pytest.mark.parametrize("name", REMEMBERING)
+def test_a_generator_that_remembers_more_is_not_followed(name: str) -> None:
+    session = Session()
+    play(ACCELERATE + REMEMBERING[name] + FETCHING + "\n result", session)
+    assert "only repeats a loader" in session.reason and "stateless" not in session.reason
 
 
 def test_the_names_in_stored_checkpoints_stay(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -22,6 +22,7 @@ from ..._tensors.memory import size_of
 from ..._walk.nodes import attributes_of
 from ..._walk.ownership import assigned_names, declared_stateless, is_scripts
 from . import passes
+from .repeating import Repeater
 
 SCALARS = (type(None), bool, int, float, complex, str, bytes)
 CONTAINERS = (list, dict, set, collections.deque)
@@ -148,7 +149,7 @@ class Inventory:
         if isinstance(value, CONTAINERS):
             self.note(key, value)
             self.containers[key] = value
-        elif is_instance and hasattr(value, "__dict__") and not isinstance(value, (passes.Pass, passes.BarPass)):
+        elif is_instance and hasattr(value, "__dict__") and not isinstance(value, (passes.Pass, passes.BarPass, Repeater)):
             self.note(key, value)
             self.add(f"{path}.", vars(value))
         if isinstance(value, dict):
@@ -159,6 +160,8 @@ class Inventory:
                 self.add(f"{path}[{index}]", each)
         elif isinstance(value, passes.Pass):
             self.add(f"{path}.loader", value.loader)
+        elif isinstance(value, Repeater):
+            self.add(path, (value.function, *value.arguments.values(), *value.loaders()))
         elif (
             isinstance(value, Iterator)
             and type(value).__module__ in ("builtins", "itertools")

@@ -19,7 +19,7 @@ from ..._run.read_ahead import ReadAhead
 from ...preload.muster_hooks import when_imported
 from ...run import Run
 from .. import _ddp as ddp
-from . import passes
+from . import passes, repeating
 from .inventory import UnkeepableError
 from .rewriting import Plan
 from .state import FABRICS, LoopState
@@ -70,6 +70,8 @@ class Loop:
             return adapters.attempts()
         self._scopes = [Scope(access, self._plan.shared, only_globals=True), Scope(access, self._plan.frames[0])]
         try:
+            for scope in self._scopes:
+                scope.write(repeating.adopt(scope.read()))
             self._state = LoopState(self._plan, [scope.read() for scope in self._scopes], access.__globals__["__name__"])
             options = self._state.options()
         except Exception as error:  # noqa: BLE001  # the script's objects may raise anything when they are looked at
@@ -153,7 +155,7 @@ class Loop:
 
     def _items(self, number: int, iterable: Any) -> Iterator[Any]:
         if not self.jumping and self._point != END:
-            self._iterators[number] = iter(iterable)
+            self._iterators[number] = iter(repeating.adopted(iterable))
         elif number == 0 and self._state.follows_script:
             self._extend(iterable)
         items = self._iterators[number]
@@ -299,6 +301,8 @@ class Loop:
     def _describe(self, problem: UnkeepableError) -> str:
         text = str(problem).replace("`_iterators`", "its iterator")
         hint = " (pass it to muster.stateless if training does not change it)" if text.startswith("`") else ""
+        if "generator" in text.partition("cannot be copied")[2]:  # which holds a position, and so is never stateless
+            hint = "; Muster follows a generator that has not begun before the loop, and that only repeats a loader"
         return f"in the loop in {self._plan.where} {text}{hint}"
 
 
