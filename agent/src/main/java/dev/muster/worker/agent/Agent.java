@@ -410,6 +410,7 @@ public final class Agent implements Core<AgentEvent> {
           FromWorker.Filled _,
           FromWorker.Persist _,
           FromWorker.ListStates _,
+          FromWorker.Note _,
           FromWorker.Recall _ -> {} // the host does that, and says Saved
     }
   }

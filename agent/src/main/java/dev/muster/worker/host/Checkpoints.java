@@ -31,6 +31,7 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
+import java.util.Optional;
 import java.util.Queue;
 import java.util.Set;
 import java.util.concurrent.ConcurrentLinkedQueue;
@@ -338,6 +339,11 @@ final class Checkpoints implements AutoCloseable {
     } else if (order instanceof ToAgent.RecordDoubts doubts && job.checkpoint().persists()) {
       execute(() -> starts.record(doubts));
     }
+  }
+
+  /** Returns nothing unless the run is named. */
+  Optional<StoredNotes> notes() {
+    return stores.notes(storage());
   }
 
   CheckpointStorage opened() throws IOException {

@@ -87,6 +87,7 @@ final class StateDesk implements AutoCloseable {
       case FromWorker.Recall recall -> execute(() -> recall(worker, recall));
       case FromWorker.Persist persist -> execute(() -> persist(worker, persist));
       case FromWorker.ListStates list -> execute(() -> list(worker, list));
+      case FromWorker.Note note -> inParallel(worker, () -> note(worker, note));
       default -> false;
     };
   }
@@ -133,6 +134,11 @@ final class StateDesk implements AutoCloseable {
   private void list(WorkerId worker, FromWorker.ListStates m) {
     checkpoints.states(
         states -> answers.accept(worker, new ToWorker.StatesListed(m.generation(), states)));
+  }
+
+  private void note(WorkerId worker, FromWorker.Note m) {
+    var refused = new ToWorker.Noted(null, "only a named run stores notes");
+    answers.accept(worker, checkpoints.notes().map(notes -> notes.answer(m)).orElse(refused));
   }
 
   private void persist(WorkerId worker, FromWorker.Persist m) {

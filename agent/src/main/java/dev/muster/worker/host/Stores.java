@@ -4,6 +4,7 @@ import dev.muster.worker.checkpoint.storage.CheckpointStorage;
 import dev.muster.worker.checkpoint.storage.SmallFiles;
 import dev.muster.worker.checkpoint.storage.Storages;
 import java.io.IOException;
+import java.util.Optional;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ConcurrentMap;
 
@@ -55,6 +56,11 @@ final class Stores {
 
   void belongTo(String namedRunId) {
     runId = namedRunId;
+  }
+
+  /** Returns the notes in a place; nothing unless the run is named. */
+  Optional<StoredNotes> notes(String place) {
+    return Optional.ofNullable(runId).map(id -> new StoredNotes(of(place), id));
   }
 
   /** Returns the storage of a folder or URI. */

@@ -373,11 +373,13 @@ final class WorkerProcesses implements AutoCloseable {
         checks(a.job()));
   }
 
-  private static Map<String, String> checks(JobSpec job) {
+  private Map<String, String> checks(JobSpec job) {
     var checks = new TreeMap<>(job.checks().toMap());
     checks.put(TrainingChecks.HANG_FLOOR, Double.toString(job.hang().floorNs() / 1e9));
     checks.put("memory-every", Integer.toString(job.checkpoint().memoryEvery()));
     checks.put("persist-ns", Long.toString(job.checkpoint().persistNs()));
+    checks.put("working-folder", Path.of("").toAbsolutePath().toString());
+    checkpoints.notes().ifPresent(_ -> checks.put("stores-notes", "true"));
     return checks;
   }
 

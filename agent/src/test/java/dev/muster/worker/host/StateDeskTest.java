@@ -166,6 +166,28 @@ class StateDeskTest {
     }
   }
 
+  private ToWorker.Noted note(String name, String text) throws InterruptedException {
+    desk.takes(ONE, new FromWorker.Note(name, text));
+    return answer(ToWorker.Noted.class);
+  }
+
+  private void nameRun(String id) throws IOException {
+    Files.writeString(folder.resolve("run").resolve("run-id"), id);
+    checkpoints.belongTo(id);
+  }
+
+  @Test
+  void givenANamedRun_whenARankWritesANote_thenOnlyThatRunReadsIt() throws Exception {
+    assertThat(note("ended", "yes").problem()).contains("only a named run");
+    nameRun("first");
+    assertThat(note("ended", null)).isEqualTo(new ToWorker.Noted(null, null));
+    assertThat(note("ended", "yes").problem()).isNull();
+    assertThat(note("ended", null).text()).isEqualTo("yes");
+    assertThat(note("two words", "yes").problem()).contains("a note's name");
+    nameRun("second");
+    assertThat(note("ended", null)).isEqualTo(new ToWorker.Noted(null, null));
+  }
+
   @Test
   void givenTwoBuffers_whenTheRankDiesWhileWriting_thenTheSnapshotBeforeIsWhole() throws Exception {
     fill(5, false);

@@ -203,6 +203,14 @@ public sealed interface FromWorker extends LocalMessage {
   record ListStates(long generation) implements FromWorker {}
 
   /**
+   * Writes or reads a note beside the checkpoints of a named run. Answered by {@link
+   * ToWorker.Noted}.
+   *
+   * @param text null: the note is read
+   */
+  record Note(String name, @Nullable String text) implements FromWorker {}
+
+  /**
    * Wants the state that the {@link ToWorker.Form} names in its {@link LocalMessage#stateFile}.
    * Answered by {@link ToWorker.Recalled}.
    *

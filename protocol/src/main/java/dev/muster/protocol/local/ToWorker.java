@@ -262,6 +262,14 @@ public sealed interface ToWorker extends LocalMessage {
   record StatesListed(long generation, List<String> states) implements ToWorker {}
 
   /**
+   * Answer to {@link FromWorker.Note}.
+   *
+   * @param text null unless a note was read and found
+   * @param problem null unless the storage has failed
+   */
+  record Noted(@Nullable String text, @Nullable String problem) implements ToWorker {}
+
+  /**
    * Answer to {@link FromWorker.Recall}.
    *
    * @param problem empty: the file holds the state; or why not

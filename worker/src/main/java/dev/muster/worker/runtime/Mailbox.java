@@ -40,6 +40,7 @@ final class Mailbox {
           ToWorker.Reserved _,
           ToWorker.Persisted _,
           ToWorker.StatesListed _,
+          ToWorker.Noted _,
           ToWorker.Recalled _ -> {}
     }
     notifyAll();

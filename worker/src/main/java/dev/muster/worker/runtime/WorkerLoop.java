@@ -107,6 +107,7 @@ final class WorkerLoop {
               ToWorker.Reserved _,
               ToWorker.Persisted _,
               ToWorker.StatesListed _,
+              ToWorker.Noted _,
               ToWorker.Recalled _ ->
               throw new IllegalStateException("no order among the orders");
         }

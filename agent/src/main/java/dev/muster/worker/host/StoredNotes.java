@@ -1,0 +1,40 @@
+package dev.muster.worker.host;
+
+import dev.muster.protocol.local.FromWorker;
+import dev.muster.protocol.local.ToWorker;
+import java.io.IOException;
+import java.nio.charset.StandardCharsets;
+import java.util.UUID;
+import java.util.regex.Pattern;
+
+/**
+ * What the ranks of a named run note about their script. It is kept beside the checkpoints, since a
+ * requeue may bring the run to hosts without its run folders. The ranks sign their notes
+ * themselves. Blocks for as long as the storage takes; any thread.
+ *
+ * @param runId keeps a later run in the same location from reading them
+ */
+record StoredNotes(Stores.Opened storage, String runId) {
+  private static final Pattern NAME = Pattern.compile("[a-z0-9-]{1,64}");
+
+  /** Writes the note if the request has a text, and reads it otherwise. */
+  ToWorker.Noted answer(FromWorker.Note request) {
+    if (!NAME.matcher(request.name()).matches()) {
+      return new ToWorker.Noted(null, "a note's name has only small letters, digits and hyphens");
+    }
+    var run = UUID.nameUUIDFromBytes(runId.getBytes(StandardCharsets.UTF_8));
+    var path = "notes/" + run + "." + request.name();
+    try {
+      if (request.text() == null) {
+        var found = storage.smallFiles().read(path);
+        return new ToWorker.Noted(
+            found.map(bytes -> new String(bytes, StandardCharsets.UTF_8)).orElse(null), null);
+      }
+      storage.requireOwn();
+      storage.smallFiles().write(path, request.text().getBytes(StandardCharsets.UTF_8));
+      return new ToWorker.Noted(null, null);
+    } catch (IOException | RuntimeException e) { // the rank waits for an answer
+      return new ToWorker.Noted(null, e.toString());
+    }
+  }
+}
