@@ -12,8 +12,9 @@ from typing import NoReturn
 import pytest
 import torch
 import torch.distributed as dist
+from muster._groups.spread import gather
 from muster._launch import first_training
-from muster._launch.collectives import Recorder
+from muster._launch.collectives import Recorder, Replayer
 from muster._launch.digest import digest
 from muster._launch.host import HostNotes
 from muster._launch.program import Program
@@ -21,6 +22,8 @@ from muster._launch.rank_reads import RankReads
 from muster._launch.record import Outcome, Place, Record, Tie
 from muster._launch.spare import OutsideGuard
 from muster._patching import Patches
+from muster._restart.output_folder import OutputFolder
+from processes import ranks
 from torch.utils.data import Subset, TensorDataset
 
 PYTHON = Path(__file__).resolve().parents[1]
@@ -95,11 +98,44 @@ def test_a_collective_that_cannot_be_replayed_is_noticed() -> None:
         dist.barrier()
         dist.broadcast(torch.ones(2), 0)
         assert (recorder.ties(), [name for name, _ in recorder.results]) == ({}, ["broadcast"])
-        dist.reduce(torch.ones(2), 0)
+        dist.reduce(torch.ones(2), 0, async_op=True).wait()
         assert list(recorder.ties()) == [Tie.GROUP]
+        assert f"(reduce) that line {sys._getframe().f_lineno - 2} of test_launch.py calls" in recorder.ties()[Tie.GROUP]
     finally:
         patches.close()
         dist.destroy_process_group()
+
+
+def exchange(rank: int) -> list[object]:
+    own, gathered, objects, scattered = torch.tensor([rank + 1.0]), [torch.zeros(1), torch.zeros(1)], [None, None], [None]
+    summed, share, received, swapped = own.clone(), torch.zeros(1), torch.zeros(1), torch.zeros(2)
+    dist.gather(own, None if rank else gathered)
+    dist.gather_object(f"rank {rank}", objects if rank else None, dst=1)
+    dist.reduce(summed, 1)
+    dist.scatter(share, None if rank else [torch.tensor([5.0]), torch.tensor([6.0])])
+    dist.scatter_object_list(scattered, ["a", "b"])
+    dist.all_to_all_single(swapped, own * torch.tensor([1.0, 10.0]))
+    sender = dist.recv(received) if rank else dist.send(own, 1)
+    dist.all_reduce(own)
+    return [torch.cat([*gathered, summed * rank, share, received, swapped, own]).tolist(), objects, scattered, sender]
+
+
+@pytest.mark.skipif(torch.__version__ < "2.1", reason="it has no stand-in groups")
+def test_a_new_process_gets_the_results_of_its_own_rank() -> None:
+    def work(rank: int) -> None:
+        with Patches() as patches:
+            recorder = Recorder(patches)
+            first = exchange(rank)
+            assert set(recorder.ties()) == {Tie.MAIN, Tie.SIZE, Tie.RANK}
+        record = Record.of(1, Place(rank, rank, 2, 2), gather(Outcome({}, {}, b"", recorder.own_results)), recorder.results)
+        if rank:  # alone, so nothing can be sent
+            with Patches() as patches:
+                replayer = Replayer(patches, record.collectives, record.own_results[rank], lambda: None, pytest.fail)
+                assert exchange(rank) == first == [[0, 0, 3, 6, 1, 10, 20, 3], ["rank 0", "rank 1"], ["b"], 0]
+                replayer.finish()
+        dist.barrier()
+
+    assert ranks(2, work) == [0, 0]
 
 
 def test_a_spare_gives_up_before_it_destroys_a_file_of_the_ranks(tmp_path: Path) -> None:
@@ -181,3 +217,20 @@ def test_another_first_training_is_certain_only_with_the_same_libraries(tmp_path
     (tmp_path / "first-training").write_bytes(digest(first.inputs))  # as 29a0adb9 writes it
     assert not first_training.differs(first)
     assert first_training.differs(other) and not first_training.is_comparable()
+
+
+def test_the_state_of_a_first_training_does_not_reach_one_in_another_folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("MUSTER_FALLBACK_HOOKS", f"30:{tmp_path}")
+    first, other = (Record(1, 2, 2, {}, [{"the training data": digest(fold)}], [], []) for fold in range(2))
+    folders = [OutputFolder.of(f"out/fold{fold}") for fold in range(2)]
+    first_training.note_folder(first, folders[0], has_ended=False)
+    assert first_training.judge(other, folders[0]) == (False, "")
+    assert "fold0 is restored into one in" in first_training.judge(other, folders[1]).doubt
+
+    first_training.note_folder(first, folders[0], has_ended=True)
+    assert first_training.judge(other, folders[1]).is_another
+    assert not first_training.judge(first, folders[1]).is_another
+
+    first_training.note(first)
+    assert first_training.judge(first, folders[1]).is_another
+    assert first_training.judge(first, folders[0]) == (False, "")

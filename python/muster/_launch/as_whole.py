@@ -11,9 +11,8 @@ from typing import Any
 from .._agent import script
 from .._restart import hooks
 from ..preload import muster_hooks
+from .footprint import HOOKS_VARIABLE
 from .worker import ScriptWorker
-
-HOOKS_VARIABLE = "MUSTER_FALLBACK_HOOKS"  # what MUSTER_HOOKS would be
 
 
 class Unmanaged:

@@ -22,6 +22,15 @@ def frames() -> Iterator[FrameType]:
         frame = frame.f_back
 
 
+def script_line() -> str:
+    """Of the running call. For a script that is installed itself, the innermost line outside PyTorch."""
+    outside = [frame for frame in frames() if not frame.f_code.co_filename.startswith(PACKAGE)]
+    own = (frame for frame in outside if not is_installed(frame.f_code.co_filename))
+    others = (frame for frame in outside if str(frame.f_globals.get("__name__")).partition(".")[0] not in ("torch", "contextlib"))
+    found = next(own, None) or next(others, None)
+    return f"line {found.f_lineno} of {os.path.basename(found.f_code.co_filename)}" if found else "the script"
+
+
 def is_script_calling() -> bool:
     """Whether the script has made the running call, itself or through a library."""
     for path in (frame.f_code.co_filename for frame in frames()):

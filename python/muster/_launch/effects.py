@@ -9,7 +9,10 @@ from typing import NamedTuple
 
 from .children import Children
 from .files import RunFiles
+from .folders import Folders
+from .footprint import NO_FOOTPRINT, Footprint
 from .host import HostNotes
+from .own_output import OwnOutput
 from .record import Record
 from .sources import Sources
 
@@ -48,10 +51,18 @@ class Effects:
 
     record: of the ranks, if this process stands in
     resumes: the ranks run the script together, and then continue from a step
+    first: of the run's first prelude, if this is a later one
     """
 
     def __init__(
-        self, host: HostNotes, record: Record | None, generation: int, world_size: int, resumes: bool, say: Callable[[str], None]
+        self,
+        host: HostNotes,
+        record: Record | None,
+        generation: int,
+        world_size: int,
+        resumes: bool,
+        say: Callable[[str], None],
+        first: Footprint = NO_FOOTPRINT,
     ) -> None:
         self._host, self._say = host, say
         noted = host.noted(LAST_START)
@@ -65,7 +76,8 @@ class Effects:
         self._is_known_here = former is not None
         skips = self.start.skips and not host.has(NEEDS_EFFECTS)
         self.sources = Sources(host, self.start.repeats, record.sources if record else b"", say)
-        self.files = RunFiles(host, self.sources, self.start.began if skips else None)
+        self._folders, self.own_output = Folders(first, say), OwnOutput(host, first.absent, say)
+        self.files = RunFiles(host, self.sources, self._folders, self.start.began if skips else None)
         self.children = Children(host, skips)
         self._has_ended = False
 
@@ -75,8 +87,13 @@ class Effects:
             self._has_ended = True
             self.files.end()
             self.children.end()
+            self.own_output.end()
             for folder in self.files.new_folders()[:1] if self._is_known_here else ():
                 self._say(f"a new process has made the folder {folder}, so the run's output may be in two places")
+
+    def footprint(self) -> Footprint:
+        """Of this process, so far."""
+        return self._folders.footprint()._replace(absent=tuple(self.own_output.absent))
 
     def may_have_caused_failure(self) -> bool:
         """The script has failed. If an effect was left out, that may be why, and later processes on this host have all effects."""

@@ -20,6 +20,7 @@ import torch
 
 from .._patching import Patches
 from .callers import is_script_calling
+from .folders import Folders
 from .host import HostNotes
 from .paths import is_scratch, is_temporary, is_within, temporary_folder
 from .sources import SETTINGS, Sources
@@ -35,8 +36,8 @@ class RunFiles:
     has_skipped: a call of the script has been left out
     """
 
-    def __init__(self, host: HostNotes, sources: Sources, since: float | None) -> None:
-        self._host, self._sources, self._since = host, sources, since
+    def __init__(self, host: HostNotes, sources: Sources, folders: Folders, since: float | None) -> None:
+        self._host, self._sources, self._folders, self._since = host, sources, folders, since
         self._pid = os.getpid()
         self._emptied: set[str] = set()
         self._diverted: list[tuple[BinaryIO, str, Callable[[], Any]]] = []
@@ -46,12 +47,12 @@ class RunFiles:
         for module in (builtins, io):
             patches.wrap(module, "open", self._open)
         patches.wrap(torch, "save", self._save)
+        patches.wrap(os, "mkdir", self._mkdir)
         if since is not None:
             for owner, name in ((os, "remove"), (os, "unlink"), (os, "rmdir"), (shutil, "rmtree")):
                 patches.wrap(owner, name, self._remove)
             for name in ("rename", "replace"):
                 patches.wrap(os, name, self._rename)
-            patches.wrap(os, "mkdir", self._mkdir)
 
     def end(self) -> None:
         """What the script writes from now on reaches its files."""
@@ -145,9 +146,12 @@ class RunFiles:
 
     def _mkdir(self, plain: Callable[..., None], path: Any, *arguments: Any, **named: Any) -> None:
         whole = None if named.get("dir_fd") is not None else self._path(path)
-        if not (whole and os.path.isdir(whole) and self._is_the_runs(whole)):
+        if not whole:
             plain(path, *arguments, **named)
-            self.made.update([whole] if whole else [])
+        elif not (self._folders.follows_former(whole) or (os.path.isdir(whole) and self._is_the_runs(whole))):
+            plain(path, *arguments, **named)
+            self._folders.made(whole)
+            self.made.update([] if self._since is None else [whole])
 
 
 def _named(opened: Any, name: Any) -> Any:

@@ -3,25 +3,54 @@ state of its first one would then be restored into a later one."""
 
 from __future__ import annotations
 
-import contextlib
-import os
+import json
 import sys
-from pathlib import Path
+from typing import NamedTuple
 
-from .as_whole import HOOKS_VARIABLE
+from .._restart.output_folder import OutputFolder
 from .digest import DIGEST_BYTES, digest
+from .footprint import run_note
 from .record import Record
 
 # An upgrade of one of these may change the digests of the same script's arguments and data.
 LIBRARIES = ("accelerate", "datasets", "lightning", "numpy", "pandas", "pytorch_lightning", "torch", "transformers", "trl")
+ADVICE = "if the script now skips its first training, stop it and start a new run"
 
 
-def note(record: Record) -> None:
-    """The script begins a second training. The note is in the run folder, where `--resume` finds it too."""
-    with contextlib.suppress(OSError, KeyError):
-        draft = _path().with_name(f"first-training.{os.getpid()}")
-        draft.write_bytes(digest(record.inputs) + _versions())
-        draft.replace(_path())
+class Verdict(NamedTuple):
+    """is_another: the state is not this training's
+    doubt: a line for the user"""
+
+    is_another: bool = False
+    doubt: str = ""
+
+
+def note(record: Record, stores: bool = True) -> None:
+    """The script begins a second training."""
+    run_note("first-training").write(digest(record.inputs) + _versions(), stores)
+
+
+def note_folder(record: Record, folder: OutputFolder, has_ended: bool, stores: bool = True) -> None:
+    """The first training begins, or has ended."""
+    run_note("first-folder").write(json.dumps([folder, digest(record.inputs).hex(), has_ended]).encode(), stores)
+
+
+def judge(record: Record, folder: OutputFolder) -> Verdict:
+    """A training is about to get the saved state. Another folder alone proves nothing: the user may have chosen it, or chance."""
+    if differs(record):
+        changed = "the saved state is restored into a training whose arguments or data have changed, as an upgrade of the libraries can cause"
+        return Verdict(True) if is_comparable() else Verdict(doubt=f"{changed}; {ADVICE}")
+    noted = run_note("first-folder").read()
+    if not noted:
+        return Verdict()
+    first, inputs, has_ended = json.loads(noted)[:3]
+    first, has_other_inputs = OutputFolder(*first), inputs != digest(record.inputs).hex()
+    if first.is_same(folder):
+        changed = "the saved state of a training that has ended is restored into one with other arguments or data"
+        return Verdict(doubt=f"{changed}; {ADVICE}" if has_ended and has_other_inputs else "")
+    if (has_ended and has_other_inputs) or _noted():
+        return Verdict(True)
+    return Verdict(doubt=f"the saved state of the training in {first.path} is restored into one in {folder.path}; {ADVICE}")
 
 
 def differs(record: Record) -> bool:
@@ -42,11 +71,4 @@ def _versions() -> bytes:
 
 
 def _noted() -> bytes:
-    try:
-        return _path().read_bytes()
-    except (OSError, KeyError):
-        return b""
-
-
-def _path() -> Path:
-    return Path(os.environ[HOOKS_VARIABLE].partition(":")[2], "first-training")
+    return run_note("first-training").read() or b""

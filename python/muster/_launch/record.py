@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import enum
 import pickle
+from collections.abc import Sequence
 from typing import Any, NamedTuple
 
 from .._agent.torchrun import local_world_size
 from .._groups import signing
 from .._restart import ladder
+from .footprint import NO_FOOTPRINT, Footprint
 
 
 class Tie(enum.Enum):
@@ -40,18 +42,21 @@ class Outcome(NamedTuple):
     ties: each with its reason, a phrase that follows "because"
     inputs: digests of what training starts from, by their names in plain words
     generators: digest of the default random number generators
+    own_results: as `Record.collectives`, of the calls whose result is this rank's alone
     """
 
     ties: dict[Tie, str]
     inputs: dict[str, bytes]
     generators: bytes
+    own_results: Sequence[tuple[str, bytes]] = ()
+    footprint: Footprint = NO_FOOTPRINT
 
 
 class Record(NamedTuple):
     """The same on all ranks.
 
     generation: in which the ranks ran the prelude; it identifies the record
-    inputs, generators: by rank; a single entry stands for all ranks
+    inputs, generators, own_results: by rank; a single entry stands for all ranks
     collectives: the name and the pickled result of each collective
     began, seconds, sources: when the ranks first began the script, how long the prelude took, and `Sources.packed`; these
         are those of the rank that has the record
@@ -67,6 +72,8 @@ class Record(NamedTuple):
     began: float = 0.0
     seconds: float = 0.0
     sources: bytes = b""
+    own_results: Sequence[Sequence[tuple[str, bytes]]] = ((),)
+    footprint: Footprint = NO_FOOTPRINT
 
     @staticmethod
     def of(generation: int, place: Place, outcomes: list[Outcome], collectives: list[tuple[str, bytes]]) -> Record:
@@ -78,7 +85,11 @@ class Record(NamedTuple):
             ties.setdefault(Tie.RANK, f"the ranks differ in {differing}")
         generators = [outcome.generators for outcome in outcomes]
         generators = generators[:1] if len(set(generators)) == 1 else generators
-        return Record(generation, place.size, place.local_size, ties, inputs if differing else inputs[:1], generators, collectives)
+        record = Record(generation, place.size, place.local_size, ties, inputs if differing else inputs[:1], generators, collectives)
+        own_results = [outcome.own_results for outcome in outcomes]
+        return record._replace(
+            own_results=own_results if any(own_results) else ((),), footprint=Footprint.merged(outcome.footprint for outcome in outcomes)
+        )
 
     def suits_spares(self) -> bool:
         """Whether a process can run the prelude before it knows its rank."""

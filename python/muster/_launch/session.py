@@ -19,13 +19,15 @@ from .._patching import Patches
 from .._private_names.torch import RECOVERY
 from .._restart import ladder, own_errors
 from .._restart.fallback import FALLBACK
+from .._restart.output_folder import OutputFolder
 from ..adapters._registry import Adapters
 from ..preload import muster_resume
 from ..preload.muster_hooks import when_imported
 from ..preload.muster_store import StoreConnection
 from ..run import GroupEnded, Run
 from . import first_training
-from .as_whole import HOOKS_VARIABLE, Unmanaged
+from .as_whole import Unmanaged
+from .footprint import HOOKS_VARIABLE
 from .program import Program
 from .record import Tie
 from .start import Start, Way
@@ -102,6 +104,11 @@ class Session:
         if own and worker.stands_in:
             self._start.give_up(own)
         FALLBACK.if_own(error)
+        if not (self._has_begun or worker.as_whole or (error and worker.has_lost_peer(error))):
+            line = effects.own_output.stumbled(error)
+            if line:
+                worker.say(f"a new process has ended before training, after {line} had found this run's output; it starts again", anywhere=True)
+                worker.retire("the script has found the run's own output")
         if error and not worker.as_whole and not worker.has_lost_peer(error) and effects.may_have_caused_failure():
             cause = f"without that it raised {own_errors.summary(error)}"
             worker.say(f"new processes repeat what the script does to files, because {cause}", anywhere=True)
@@ -174,15 +181,16 @@ class Session:
         return self._start.prelude.place.size if self._start.prelude.reads_world_size() else None
 
     def attempts(
-        self, sharded: bool, backend: str | None, cpu: bool, inputs: Mapping[str, Any], reenter: bool, train: Any = None
+        self, sharded: bool, backend: str | None, cpu: bool, inputs: Mapping[str, Any], reenter: bool, train: Any = None, folder: Any = None
     ) -> Iterator[Attempt]:
         """One for each group, until training has ended in one.
 
-        train: the argument of `muster.elastic`"""
+        train: the argument of `muster.elastic`
+        folder: of the training's output"""
         worker, start = self._worker, self._start
         if not self.is_active():
             if self._result and os.getpid() == self._pid:
-                first_training.note(start.record)
+                first_training.note(start.record, stores=worker.form["rank"] == 0)
                 worker.say("the script trains a second time; after a failure in that part, it continues from the end of its first training")
             yield Attempt()
             return
@@ -190,13 +198,9 @@ class Session:
         if not worker.backend:
             worker.use(backend or ("gloo" if cpu else default_backend()))
         start.end(inputs, sharded, reenter)
-        if worker.form["startStep"] and first_training.differs(start.record):
-            if first_training.is_comparable():
-                worker.refuse("the saved state is that of the script's first training, and it now begins with another; start a new run")
-            worker.say(
-                "the saved state is restored into a training whose arguments or data have changed, as an upgrade of the libraries can"
-                " cause; if the script now skips its first training, stop it and start a new run"
-            )
+        output = OutputFolder.of(folder)
+        if start.way is Way.TOGETHER:  # any other process has been compared with the ranks
+            self._check_training(output)
         while True:
             run = worker.begin_training(start.roll, cpu)
             run.before_steps, run.step_down = start.effects.end, FALLBACK.restart_as_whole
@@ -211,9 +215,27 @@ class Session:
                         worker.leave(run, "its loop was left while the group ended")
                     raise
                 if worker.stage is not Stage.TRAINING:
+                    self._note_training(output, has_ended=self._result is not None)
                     return
             worker.leave(run, start.record.ties.get(Tie.GROUP))
             start.meet()
+
+    def _check_training(self, output: OutputFolder) -> None:
+        """A training must not get the state of another."""
+        form = self._worker.form
+        if form["startStep"] and form["localRank"] == 0:
+            verdict = first_training.judge(self._start.record, output)
+            if verdict.is_another:
+                FALLBACK.restart_as_whole("it now skips its first training, and the saved state is that training's")
+            if verdict.doubt:
+                self._worker.say(verdict.doubt)
+        elif not form["startStep"]:
+            self._note_training(output, has_ended=False)
+
+    def _note_training(self, output: OutputFolder, has_ended: bool) -> None:
+        form = self._worker.form
+        if form["localRank"] == 0:
+            first_training.note_folder(self._start.record, output, has_ended, stores=form["rank"] == 0)
 
     def _enters(self, run: Run) -> bool:
         try:

@@ -20,11 +20,13 @@ import torch.distributed as dist
 from .._agent import torchrun
 from .._groups.groups import forget_groups
 from .._groups.spread import gather
+from .._restart import run_note
 from ..preload.muster_repairs import read_rank
 from ..run import GroupEnded
 from .blocked import BlockedWatch
 from .collectives import Recorder, Replayer
 from .effects import Effects
+from .footprint import NO_FOOTPRINT, Footprint
 from .prelude import Prelude, can_stand_in
 from .record import Outcome, Place, Record, Tie
 from .roll_call import RollCall
@@ -60,6 +62,7 @@ class Start:
         self._worker = worker
         self._host = worker.host
         self._has_trained = False
+        run_note.use(worker.agent)
         offered = self._host.offered()
         form = self._begin_ahead(offered) if offered else self._begin_with_rank()
         torchrun.export(form)
@@ -70,13 +73,16 @@ class Start:
         record = None if self.way is Way.TOGETHER else self.record
         resumes = bool(form.get("startStep")) and not (self.way is Way.TOGETHER and self.roll.as_whole)
         say = functools.partial(worker.say, anywhere=True)
-        self.effects = Effects(self._host, record, form["generation"], form["worldSize"], resumes, say)
+        is_later = not record and not self.roll.as_whole and (resumes or form["generation"] > 1)
+        self._first = record.footprint if record else Footprint.noted() if is_later else NO_FOOTPRINT
+        self.effects = Effects(self._host, record, form["generation"], form["worldSize"], resumes, say, self._first)
         if resumes and not self.effects.start.skips:
             self.prelude.patches.wrap(shutil, "rmtree", self._remove_tree)
         if self.way is Way.TOGETHER:
             self._recorder = Recorder(self.prelude.patches)
         else:
-            self._replayer = Replayer(self.prelude.patches, self.record.collectives, self._barrier, self.give_up)
+            own = self.record.own_results[form["rank"] % len(self.record.own_results)]
+            self._replayer = Replayer(self.prelude.patches, self.record.collectives, own, self._barrier, self.give_up)
             self._blocked = BlockedWatch(self.record.seconds, self.give_up)
 
     def _begin_ahead(self, record: Record) -> dict[str, Any]:
@@ -161,7 +167,7 @@ class Start:
 
     def has_communicated(self) -> bool:
         """Whether the prelude has sent data so far."""
-        return self.way is Way.TOGETHER and bool(self._recorder.results or self._recorder.ties())
+        return self.way is Way.TOGETHER and bool(self._recorder.results or self._recorder.own_results or self._recorder.ties())
 
     def _barrier(self) -> None:
         if self.way is Way.ALONE and self.roll.newcomers > 1 and not self._worker.is_over():
@@ -216,12 +222,19 @@ class Start:
         self._outcome = self.prelude.end(inputs, ties)
         self._worker.prepare(sharded)
         self._worker.connect()
-        outcomes = gather(self._outcome)
+        outcomes = gather(self._outcome._replace(own_results=self._recorder.own_results, footprint=self.effects.footprint()))
         record = Record.of(self._worker.form["generation"], self.prelude.place, outcomes, self._recorder.results)
         seconds = time.monotonic() - self._began
         self.record = record._replace(began=self.effects.start.began, seconds=seconds, sources=self.effects.sources.packed())
+        self._note_footprint()
         for line in self.record.lines():
             self._worker.say(line)
+
+    def _note_footprint(self) -> None:
+        place, footprint = self.prelude.place, Footprint.merged([self._first, self.record.footprint])
+        self.record = self.record._replace(footprint=footprint)
+        if place.local_rank == 0 and footprint != self._first:
+            footprint.note(stores=place.rank == 0)
 
     def _end_ahead(self, sharded: bool) -> None:
         self._outside.end()

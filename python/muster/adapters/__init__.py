@@ -73,6 +73,7 @@ def attempts(
     cpu: bool = False,
     inputs: Mapping[str, Any] | None = None,
     reenter: bool = True,
+    output_folder: str | os.PathLike[str] | None = None,
 ) -> Iterator[AbstractContextManager[Run | None]]:
     """Like `train`, without callbacks: yield a context for each group. It gives the `Run`, or `None` if `active` is false.
 
@@ -82,10 +83,12 @@ def attempts(
         cpu: Train on the CPU although there is a GPU.
         inputs: Datasets and settings by name, such as "the training data". Processes compare samples of their contents.
         reenter: If false, all processes are replaced after a failure, and continue from the survivors' step.
+        output_folder: Tells this training from others of the same script. Default: the working folder.
     """
     if script.session is None:
         return iter([nullcontext()])
-    found: Iterator[AbstractContextManager[Run | None]] = script.session.attempts(sharded, backend, cpu, inputs or {}, reenter)
+    options = sharded, backend, cpu, inputs or {}, reenter
+    found: Iterator[AbstractContextManager[Run | None]] = script.session.attempts(*options, folder=output_folder)
     return found
 
 

@@ -1,0 +1,49 @@
+"""What the first prelude of a run has found and made in the file system."""
+
+from __future__ import annotations
+
+import json
+import os
+from collections.abc import Iterable
+from pathlib import Path
+from typing import NamedTuple
+
+from .._restart.run_note import RunNote
+
+HOOKS_VARIABLE = "MUSTER_FALLBACK_HOOKS"  # what MUSTER_HOOKS would be
+
+
+class Footprint(NamedTuple):
+    """It is stored as a list, so fields are only added.
+
+    absent: the checks that have found nothing, as `OwnOutput` names them
+    made: folders
+    dated: the folders that are named after the time, by what their names have in common in all processes
+    """
+
+    absent: tuple[str, ...] = ()
+    made: tuple[str, ...] = ()
+    dated: tuple[tuple[str, str], ...] = ()
+
+    @staticmethod
+    def merged(parts: Iterable[Footprint]) -> Footprint:
+        """Where ranks have read the clock in different seconds, the folder of the first one counts."""
+        absent, made, dated = ([entry for each in field for entry in each] for field in zip(*parts))
+        return Footprint(tuple(sorted(set(absent))), tuple(sorted(set(made))), tuple(sorted(dict(reversed(dated)).items())))
+
+    @staticmethod
+    def noted() -> Footprint:
+        """By an earlier start of this run."""
+        note = run_note("footprint").read()
+        absent, made, dated = json.loads(note)[:3] if note else NO_FOOTPRINT
+        return Footprint(tuple(absent), tuple(made), tuple(map(tuple, dated)))
+
+    def note(self, stores: bool) -> None:
+        run_note("footprint").write(json.dumps(self).encode(), stores)
+
+
+NO_FOOTPRINT = Footprint()
+
+
+def run_note(name: str) -> RunNote:
+    return RunNote(Path(os.environ[HOOKS_VARIABLE].partition(":")[2], name))
