@@ -193,3 +193,6 @@ IF_PRESENT = (
     "torch.nn:Module._metadata",  # of its state dict; tells an export which prefixes are DDP's
     "torch.testing._internal.distributed.fake_pg",  # `can_stand_in` reports its absence
 )
+
+# Attributes that a script sets for PyTorch to read, so that no probe finds them.
+OF_SCRIPTS = ("torch.nn:Module._ddp_params_and_buffers_to_ignore",)

@@ -16,6 +16,7 @@ from typing import Any, Callable, NoReturn
 from .._overhead.frame_stack import reserves_frame_stack
 from .._patching import Patches
 from .._private_names import lightning as private
+from .._state import ddp_ignored
 from . import lightning_resume, progress, rank, saves, stop
 from .rank import around, tolerated
 from .saves import Save
@@ -40,7 +41,7 @@ def attach(module: ModuleType, follow: Callable[..., Any]) -> None:
         events = callback(package, training, no_position)
         trainer.callbacks.append(events)
         try:
-            with events.with_snapshots(trainer, follow):
+            with events.with_snapshots(trainer, arguments[0] if arguments else named.get("model"), follow):
                 return original(trainer, *arguments, **named)
         finally:
             Training.current = None
@@ -101,9 +102,10 @@ class Events:
         self._memory: Any = None
 
     @contextlib.contextmanager
-    def with_snapshots(self, trainer: Any, follow: Callable[..., Any]) -> Iterator[None]:
+    def with_snapshots(self, trainer: Any, model: Any, follow: Callable[..., Any]) -> Iterator[None]:
         with Patches() as patches:
-            if {"DeepSpeedStrategy", "FSDPStrategy"} & {kind.__name__ for kind in type(trainer.strategy).__mro__}:
+            kinds = {kind.__name__ for kind in type(trainer.strategy).__mro__}
+            if {"DeepSpeedStrategy", "FSDPStrategy"} & kinds or ("DDPStrategy" in kinds and model is not None and ddp_ignored.trained(model)):
                 self._follow = functools.partial(follow, self._package, trainer, patches)
                 patches.wrap(getattr(trainer, "_checkpoint_connector", None), "_select_ckpt_path", self._select)
             try:

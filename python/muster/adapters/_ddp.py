@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import functools
 import inspect
+import os
 import weakref
 from typing import Any
 
@@ -11,6 +12,8 @@ import torch
 from torch.nn.parallel import DistributedDataParallel
 
 from .. import adapters
+from .._agent import script
+from .._state import ddp_ignored
 
 ARGUMENTS = "_muster_arguments"
 
@@ -39,7 +42,13 @@ def objection(wrapper: Any) -> str | None:
         named.get(name) for name in ("process_group", "device_mesh", "mixed_precision", "delay_all_reduce_named_params")
     ):
         return "its DDP wrapper has a process group or a gradient reduction of its own"
-    return "its DDP wrapper has a communication hook" if wrapper._comm_hooks else None
+    return "its DDP wrapper has a communication hook" if wrapper._comm_hooks else own_parameters(wrapper.module)
+
+
+def own_parameters(model: torch.nn.Module) -> str | None:
+    """Why no survivor could give a new rank its state. A run that an earlier release has saved continues, in doubt."""
+    found = ddp_ignored.trained(model) if int(os.environ.get("WORLD_SIZE", "1")) > 1 else {}
+    return ddp_ignored.described(found) if found and not (script.session and script.session.will_be_restored()) else None
 
 
 def detach(wrapper: Any) -> None:

@@ -1,5 +1,5 @@
-"""Resumes Lightning's Trainer from memory under its DeepSpeed and FSDP strategies. A snapshot is taken when the loop is about to
-fetch a step's first batch."""
+"""Resumes Lightning's Trainer from memory under its DeepSpeed and FSDP strategies, and under DDP if that ignores trained
+parameters. A snapshot is taken when the loop is about to fetch a step's first batch."""
 
 from __future__ import annotations
 
@@ -15,6 +15,8 @@ import torch
 from ..._patching import Patches
 from ..._private_names import lightning as private
 from ..._restart import rank
+from ..._state import ddp_ignored
+from .._lightning import support
 from .._lightning.batches import Batches
 from .._lightning.metrics import Metrics
 from .._lightning.own_state import OwnState
@@ -22,7 +24,7 @@ from .._lightning.package import Package
 from .._lightning.values import Packer
 from . import zero
 from .objects import ScriptObjects, other_models
-from .snapshots import Snapshots
+from .snapshots import Snapshots, warn_of_ignored
 
 Method = Callable[..., Any]
 
@@ -35,8 +37,9 @@ def follow(package_name: str, trainer: Any, patches: Patches, asked: Any) -> Lig
 
     asked: the script's `ckpt_path`"""
     package = Package(sys.modules[package_name])
+    warn_of_ignored(trainer.lightning_module)
     identity = repr((type(trainer.lightning_module).__name__, trainer.max_steps, trainer.max_epochs))
-    snapshots = Snapshots.claim(identity, trainer.strategy.root_device, _obstacle(package, trainer))
+    snapshots = Snapshots.claim(identity, trainer.strategy.root_device, _obstacle(package, trainer), support.output_folder(trainer))
     return LightningSnapshots(package, trainer, snapshots, asked, patches) if snapshots else None
 
 
@@ -69,6 +72,7 @@ class LightningSnapshots:
     def __init__(self, package: Package, trainer: Any, snapshots: Snapshots, asked: Any, patches: Patches) -> None:
         self._package, self._trainer, self.snapshots = package, trainer, snapshots
         self._is_deepspeed = isinstance(trainer.strategy, package.root.strategies.DeepSpeedStrategy)
+        self._is_ddp = isinstance(trainer.strategy, package.root.strategies.DDPStrategy) and not self._is_deepspeed
         snapshots.prefer_newer(_step_of(asked) if snapshots.step else 0)
         if snapshots.step:
             self._path = snapshots.unpack().path / CHECKPOINT
@@ -90,7 +94,12 @@ class LightningSnapshots:
             plain(self._path, **dict.fromkeys(named.keys() & {"weights_only"}, False))
         loaded = self._trainer._checkpoint_connector._loaded_checkpoint
         loaded["loops"]["fit_loop"]["state_dict"].pop("combined_loader", None)  # the record has the position
+        if self._is_ddp:
+            ddp_ignored.keep_own(self._trainer.lightning_module, loaded["state_dict"])
         warnings.filterwarnings("ignore", ".*resuming from a checkpoint that ended before the epoch ended")
+
+    def _ignored(self) -> ddp_ignored.IgnoredState:
+        return ddp_ignored.IgnoredState(self._trainer.lightning_module if self._is_ddp else None, self._trainer.optimizers)
 
     def _objects(self) -> ScriptObjects:
         trainer, module = self._trainer, self._trainer.lightning_module
@@ -105,8 +114,8 @@ class LightningSnapshots:
         self._metrics = Metrics(self._package, trainer, Packer())
         self.snapshots.watch(self._objects)
         plain()
-        sizes = [trainer.world_size] if self._is_deepspeed else []
-        self.snapshots.begins(trainer.global_step, module.parameters(), sizes, zero.SAME_RANKS, is_staged=not self._is_deepspeed)
+        sizes, is_staged = [trainer.world_size] if self._is_deepspeed else [], not (self._is_deepspeed or self._is_ddp)
+        self.snapshots.begins(trainer.global_step, module.parameters(), sizes, zero.SAME_RANKS, is_staged=is_staged)
 
     def _advance(self, plain: Method, *arguments: Any) -> None:
         if self.snapshots.record:
@@ -120,6 +129,7 @@ class LightningSnapshots:
         loop.restarting = False  # it would look for a validation to make up for
         if self._is_deepspeed:
             self._trainer.strategy.deepspeed_engine.micro_steps = record["micro_steps"]
+        self._ignored().load_state_dict(record.get("ignored", {}))
         self.snapshots.resume_position("data")
         self.batches.set_epoch()
         self.batches.resume(record["passes"], within_pass=True)
@@ -137,4 +147,5 @@ class LightningSnapshots:
             self.snapshots.give_up("a resume would build other loaders with reload_dataloaders_every_n_epochs")
         with self._own_files():
             trainer.strategy.save_checkpoint(trainer._checkpoint_connector.dump_checkpoint(False), folder / CHECKPOINT)
-        return {"passes": self.batches.passes, "metrics": self._metrics.state(), "micro_steps": engine and engine.micro_steps}
+        record = {"passes": self.batches.passes, "metrics": self._metrics.state(), "micro_steps": engine and engine.micro_steps}
+        return {**record, "ignored": self._ignored().state_dict()}

@@ -6,7 +6,6 @@ leaves out: random number generators, the position in the data, and the script's
 
 from __future__ import annotations
 
-import contextlib
 import json
 import os
 import sys
@@ -22,9 +21,12 @@ from ..._checks.findings import Findings
 from ..._data.reading_wait import ReadingWait
 from ..._groups.spread import gather
 from ..._restart import own_errors, progress, rank
+from ..._restart.output_folder import OutputFolder
+from ..._restart.run_note import RunNote
 from ..._resume import store
 from ..._resume.capture import Capture
 from ..._resume.folder import Folder
+from ..._state import ddp_ignored
 from ..._state.perrank import PerRank
 from ..._state.rng import Defaults
 from ..._tensors.memory import view_of
@@ -61,26 +63,30 @@ class Snapshots:
 
     step, world_size: of the snapshot from which this process can resume; `step` is 0 without one
     record: this rank's part of it, from `unpack` until `resumed`
+    output: after `unpack`, that of the snapshot if the script has named a new one after the time
     """
 
     first: Snapshots | None = None  # of this process. Steps do not tell a later training from it
 
     @staticmethod
-    def claim(identity: str, device: torch.device, obstacle: str | None = None) -> Snapshots | None:
-        """obstacle: why this set-up cannot resume from memory"""
+    def claim(identity: str, device: torch.device, obstacle: str | None = None, output: Any = None) -> Snapshots | None:
+        """obstacle: why this set-up cannot resume from memory
+        output: the training's folder, if it is not the working folder"""
         if Snapshots.first:
             Snapshots.first.ends()
             obstacle = obstacle or "only a script's first training has snapshots"
-        obstacle = obstacle or _noted(BROKEN)
+        obstacle = obstacle or _noted(BROKEN, fetches=False)
         if obstacle:
             rank.say_for_all(f"{FALLS_BACK}, because {obstacle}")
             return None
         found = store.claim("the framework's trainer")
-        Snapshots.first = Snapshots(found, f"{os.path.basename(sys.argv[0])} {identity}", device) if found else None
+        Snapshots.first = Snapshots(found, f"{os.path.basename(sys.argv[0])} {identity}", device, output) if found else None
         return Snapshots.first
 
-    def __init__(self, claimed: store.Store, identity: str, device: torch.device) -> None:
+    def __init__(self, claimed: store.Store, identity: str, device: torch.device, output: Any = None) -> None:
         self._store, self._identity, self._device = claimed, identity, device
+        self.output, self._working = OutputFolder.of(output), OutputFolder.of(None)
+        self._former: list[OutputFolder] = []  # these two, in the snapshot
         self.run = LoaderRun()
         self.step, self.world_size = 0, self.run.world_size
         self.record: dict[str, Any] = {}
@@ -105,8 +111,12 @@ class Snapshots:
         if header.get("identity") != self._identity:
             self.discard(f"it belongs to another training: {header.get('identity')}")
             return
+        self._former = [OutputFolder(*each) for each in header.get("folders", ())]
+        if gather(any(not each.is_same(self.output) for each in self._former[:1]))[0]:  # other ranks may have folders of their own
+            self.discard(f"it belongs to another training, whose output is in {self._former[0].path}")
+            return
         self._token = str(header["token"])
-        reason = _noted(f"void-{self._token}")
+        reason = _noted(f"void-{self._token}", fetches=self.run.rank == 0)
         if reason:
             self.discard(reason)
 
@@ -137,7 +147,17 @@ class Snapshots:
         path = self._folder.path / _record_of(self.run.rank % self.world_size)
         self.record = torch.load(path, weights_only=False, map_location=self._placed)
         self.run.step = self.step
+        self._return_to_folders()
         return self._folder
+
+    def _return_to_folders(self) -> None:
+        """The framework's state names files in them, such as its best checkpoint."""
+        output, working = self._former or (self.output, self._working)
+        if working.can_replace(self._working):
+            os.chdir(working.path)
+            self._working = working
+        if output.can_replace(self.output):
+            self.output = output
 
     def _placed(self, storage: Any, location: str) -> Any:
         return storage.cuda() if location.startswith("cuda") and self._device.type == "cuda" else storage
@@ -216,7 +236,7 @@ class Snapshots:
             if _is_lost_peer(error):
                 raise
             self.give_up(f"saving a snapshot has failed with {own_errors.summary(error)}")
-            _note(BROKEN, str(self._problem))  # now, since the other ranks may be left in a collective
+            _note(BROKEN, str(self._problem), stores=False)  # now, since the other ranks may be left in a collective
         generators.load_state_dict(random)
         problem = next(filter(None, gather(self._problem)), None)
         if problem:
@@ -232,7 +252,8 @@ class Snapshots:
         objects = self._objects and self._objects.state()
         torch.save({**record, "positions": positions, "objects": objects}, folder / _record_of(self.run.rank))
         if self.run.rank == 0:
-            (folder / HEADER).write_text(json.dumps({"version": VERSION, "identity": self._identity, "token": self._token}))
+            header = {"version": VERSION, "identity": self._identity, "token": self._token, "folders": [self.output, self._working]}
+            (folder / HEADER).write_text(json.dumps(header))
 
     def _stop(self) -> None:
         self._objects = None
@@ -244,8 +265,15 @@ class Snapshots:
         """Called by any rank. A restarted script may skip this training, and begin with another that looks the same."""
         if not self._has_ended:
             self._has_ended = True
-            _note(f"void-{self._token}", "its training has ended")
+            _note(f"void-{self._token}", "its training has ended", stores=self.run.rank == 0)
             self._stop()
+
+
+def warn_of_ignored(model: torch.nn.Module) -> None:
+    found = ddp_ignored.trained(model) if int(os.environ["WORLD_SIZE"]) > 1 else {}
+    if found:
+        cause = ddp_ignored.described(found)
+        rank.say_for_all(f"a resume from the script's own checkpoint would give all ranks the values of rank 0, although {cause}")
 
 
 def _record_of(number: int) -> str:
@@ -256,15 +284,11 @@ def _is_lost_peer(error: Exception) -> bool:
     return bool(_mentions(error, PEER_LOST + TRANSPORT))
 
 
-def _note(name: str, reason: str) -> None:
-    with contextlib.suppress(OSError):
-        (rank.this().run_folder / "restart").mkdir(exist_ok=True)
-        (rank.this().run_folder / "restart" / name).write_text(reason, encoding="utf-8")
+def _note(name: str, reason: str, stores: bool = True) -> None:
+    RunNote(rank.this().run_folder / "restart" / name).write(reason.encode(errors="replace"), stores)
 
 
-def _noted(name: str) -> str | None:
+def _noted(name: str, fetches: bool) -> str | None:
     """On any node."""
-    reason = None
-    with contextlib.suppress(OSError):
-        reason = (rank.this().run_folder / "restart" / name).read_text(encoding="utf-8")
-    return next(filter(None, gather(reason)), None)
+    reason = RunNote(rank.this().run_folder / "restart" / name).read(fetches)
+    return next(filter(None, gather(reason and reason.decode())), None)

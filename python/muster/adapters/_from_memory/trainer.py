@@ -16,6 +16,7 @@ from ..._patching import Patches
 from ..._private_names import missing
 from ..._private_names.transformers import SNAPSHOTS
 from ..._restart import rank
+from ..._state.ddp_ignored import IgnoredState
 from .. import _accelerate_state as accelerate_state
 from .._transformers import objects, own_skip, support
 from .._transformers.batch import GlobalBatch
@@ -24,7 +25,7 @@ from .._transformers.progress import SUMS, Origin
 from .._transformers.resuming import GlobalStep, Position
 from . import trainer_files, zero
 from .objects import ScriptObjects, other_models
-from .snapshots import Snapshots
+from .snapshots import Snapshots, warn_of_ignored
 
 Method = Callable[..., Any]
 
@@ -37,8 +38,9 @@ def follow(trainer: Any, patches: Patches) -> TrainerSnapshots | None:
     """Called by all ranks."""
     if trainer.args.world_size != int(os.environ.get("WORLD_SIZE", "0")):  # each rank trains alone
         return None
+    warn_of_ignored(trainer.model)
     identity = repr((type(trainer).__name__, *(getattr(trainer.args, name) for name in OPTIONS)))
-    snapshots = Snapshots.claim(identity, trainer.args.device, _obstacle(trainer))
+    snapshots = Snapshots.claim(identity, trainer.args.device, _obstacle(trainer), trainer.args.output_dir)
     return TrainerSnapshots(trainer, snapshots, patches) if snapshots else None
 
 
@@ -96,8 +98,12 @@ class TrainerSnapshots:
             snapshots.prefer_newer(own_step)
         if not snapshots.step:
             return None
-        folder = snapshots.unpack()
+        chosen, folder = snapshots.output, snapshots.unpack()
         record = snapshots.record
+        if snapshots.output != chosen:
+            rank.say_for_all(f"training continues in {snapshots.output.path}, although the script has now chosen {chosen.path}")
+            if os.path.abspath(trainer.args.output_dir) != snapshots.output.path:
+                trainer.args.output_dir = snapshots.output.path
         if is_resized:
             rank.say_for_all(f"converting the snapshot of {snapshots.world_size} ranks to DeepSpeed's universal checkpoint")
             zero.convert(folder, resuming)
@@ -130,8 +136,13 @@ class TrainerSnapshots:
             self._lacking_loss = self._loss
         if record["optimizer"]:
             trainer.optimizer.load_state_dict(record["optimizer"])
+        self._ignored().load_state_dict(record.get("ignored", {}))
         self._resuming.close()
         self.snapshots.resumed()
+
+    def _ignored(self) -> IgnoredState:
+        trainer = self._trainer
+        return IgnoredState(None if trainer_files.is_sharded(trainer) else trainer.model, [accelerate_state.inner(trainer.optimizer)])
 
     # ---- another number of ranks
 
@@ -250,4 +261,5 @@ class TrainerSnapshots:
             "loss": float(self._loss),
             "sums": {name: getattr(trainer, name) for name in (*SUMS, "current_flos")},
             "optimizer": None if is_saved else trainer.optimizer.state_dict(),
+            "ignored": self._ignored().state_dict(),
         }

@@ -13,6 +13,7 @@ from transformers import Trainer
 from transformers.trainer import TRAINER_STATE_NAME
 
 from ..._patching import Patches
+from ..._state import ddp_ignored
 from .. import _accelerate_state as accelerate_state
 
 WEIGHTS = "pytorch_model.bin"
@@ -63,6 +64,7 @@ def _load_shards(trainer: Any, plain: Callable[[str], None], folder: str) -> Non
 
 def _load_weights(trainer: Any, folder: str, *_: Any) -> None:
     weights = torch.load(Path(folder, WEIGHTS), map_location="cpu", weights_only=False, mmap=True)
+    ddp_ignored.keep_own(trainer.model, weights)
     if not getattr(trainer.model, "peft_config", None):
         is_own = weights.keys() == trainer.model.state_dict().keys()  # a quantized layer saves keys that it does not load
         trainer.model.load_state_dict(weights, strict=not is_own)

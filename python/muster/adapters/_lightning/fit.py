@@ -69,6 +69,7 @@ class Fit:
             cpu=strategy.root_device.type == "cpu",
             backend=getattr(strategy, "process_group_backend", None),
             inputs={"the training data": self._datasets()},
+            output_folder=support.output_folder(trainer),
         )
 
     def _attach(self) -> None:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import inspect
 from typing import Any
 
+from .. import _ddp as ddp
 from .package import Package
 
 PRECISIONS = ("Precision", "MixedPrecision", "HalfPrecision", "DoublePrecision")
@@ -26,10 +27,16 @@ def is_sharded(package: Package, trainer: Any) -> bool:
     return type(trainer.strategy) is package.root.strategies.ModelParallelStrategy
 
 
+def output_folder(trainer: Any) -> str:
+    """As the script has named it."""
+    named = (getattr(each, "dirpath", None) for each in trainer.checkpoint_callbacks)
+    return str(next(filter(None, named), trainer.default_root_dir))
+
+
 def why_unsupported(package: Package, trainer: Any, world_size: int) -> str | None:
     """What can be told before `fit` builds anything."""
     module = trainer.lightning_module
-    reason = _strategy(package, trainer, world_size)
+    reason = _strategy(package, trainer, world_size) or ddp.own_parameters(module)
     if reason:
         return reason
     if type(trainer.precision_plugin) not in [getattr(package.root.plugins, name) for name in PRECISIONS]:
@@ -68,10 +75,10 @@ def _strategy(package: Package, trainer: Any, world_size: int) -> str | None:
 
 
 def why_unsupported_optimizers(trainer: Any) -> str | None:
-    """What only `configure_optimizers` shows."""
+    """What only `configure_optimizers` and the hooks before it show."""
     for optimizer in trainer.optimizers:
         if type(optimizer).__name__ == "_MockOptimizer":
             return "configure_optimizers returns no optimizer"
         if hasattr(optimizer, "consolidate_state_dict"):
             return f"{type(optimizer).__name__} is bound to one process group"
-    return None
+    return ddp.own_parameters(trainer.lightning_module)

@@ -63,6 +63,7 @@ class TrainCall:
             sharded=trainer.is_fsdp_enabled,
             cpu=trainer.args.device.type == "cpu",
             inputs={"the training data": trainer.train_dataset, "the training arguments": arguments},
+            output_folder=trainer.args.output_dir,
         )
 
     def _enter(self, run: Run) -> Any:

@@ -12,6 +12,7 @@ import torch
 from ... import _private_names
 from ..._private_names import accelerate, transformers
 from ..._private_names.torch import SHARDED_MODULES
+from .. import _ddp as ddp
 
 # Methods by which a subclass leaves the loop that the adapter follows.
 LOOPS = ("_inner_training_loop", "_run_epoch", "_init_training_state", "get_resumed_dataloader")
@@ -44,7 +45,7 @@ def unsupported(trainer: Any, trial: Any) -> str | None:
     if feature:
         return f"Trainer does not recover in place with {feature}"
     missing = _private_names.missing("torch", [SHARDED_MODULES]) if trainer.is_fsdp_enabled else None
-    return missing or foreign_subclass(trainer) or _not_distributed(trainer)
+    return missing or foreign_subclass(trainer) or _not_distributed(trainer) or ddp.own_parameters(trainer.model)
 
 
 def _feature(trainer: Any, trial: Any) -> str | None:

@@ -1,0 +1,63 @@
+"""Trainer with the habits that the arguments name, each of which decides whose state or whose folder a new process gets."""
+
+import os
+import sys
+import time
+
+import probe
+import torch
+import torch.distributed as dist
+from transformers import Trainer, TrainerCallback, TrainingArguments
+
+WORDS = set(sys.argv[1:])
+
+
+class Model(torch.nn.Module):
+    def __init__(self, classes):
+        super().__init__()
+        self.body, self.head = torch.nn.Linear(4, 4), torch.nn.Linear(4, classes)
+
+    def forward(self, features):
+        return {"loss": (self.head(self.body(features)) - 1).square().mean()}
+
+
+class Steps(TrainerCallback):
+    def __init__(self, before):
+        self.before = before
+
+    def on_step_end(self, args, state, control, **_):
+        probe.step(self.before + state.global_step)
+
+
+def train(fold, folder):
+    torch.manual_seed(fold)
+    args = TrainingArguments(folder, max_steps=12, save_steps=4, learning_rate=0.01, use_cpu=True, disable_tqdm=True, report_to=[])
+    rows = torch.tensor(64)
+    if "gathers" in WORDS:
+        offers = [rows.clone(), rows.clone()]
+        dist.gather(rows - args.process_index, None if args.process_index else offers)
+        rows = min(offers)
+        dist.broadcast(rows, 0)
+    data = [{"features": row} for row in torch.randn(int(rows), 4)]
+    model = Model(2 + args.process_index if "heads" in WORDS else 2)
+    if "heads" in WORDS:
+        torch.nn.parallel.DistributedDataParallel._set_params_and_buffers_to_ignore_for_model(model, ["head.weight", "head.bias"])
+    Trainer(model, args, train_dataset=data, callbacks=[Steps(12 * fold)]).train()
+    return model
+
+
+if "folds" in WORDS:
+    for fold in range(2):
+        if not os.path.exists(f"finished{fold}"):
+            model = train(fold, "out")
+            open(f"finished{fold}", "w").close()
+    probe.done(model)
+else:
+    folder = f"out/{time.time():.6f}" if "dated" in WORDS else "out"
+    if "refuses" in WORDS and os.path.exists("out/marker"):
+        raise RuntimeError("out holds an earlier run")
+    os.makedirs(folder, exist_ok=True)
+    if "refuses" in WORDS:
+        Steps.on_save = lambda *_, **__: open("out/marker", "w").close()
+    model = train(0, folder)
+    probe.done(model, [] if dist.get_rank() else sorted(os.listdir(folder)))

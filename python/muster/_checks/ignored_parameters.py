@@ -1,0 +1,26 @@
+"""Tells a script that parameters of each rank are among the state that `run.restore` makes the same on all ranks."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from .._state import ddp_ignored
+from .._state.rankplan import STATE_LOST
+
+
+def check(run: Any) -> None:
+    """Called by all ranks before the first step of a group, since a script marks them only when it wraps its model."""
+    if run.world_size == 1 or run.sharded or run.begun or run.rank or run.generation is None:
+        return
+    own = {id(each) for value in (run.own.objects() if run.own else ()) if hasattr(value, "named_parameters") for each in value.parameters()}
+    found = [name for model in run.state.models().values() for name, each in ddp_ignored.trained(model).items() if id(each) not in own]
+    if not found:
+        return
+    cause = ddp_ignored.described(found)
+    if run.step and (run.form.get("restoreFrom") or run.form.get("needState")):
+        run.doubt(STATE_LOST, f"Ranks have resumed from step {run.step} with another rank's parameters, although {cause}")
+    else:
+        run.say(
+            f"{cause}, but run.restore gives all ranks the same; move them into a module and an optimizer of their own, and pass"
+            " both as muster.PerRank"
+        )
