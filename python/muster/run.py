@@ -10,6 +10,7 @@ from typing import Any, Iterable, Iterator, Optional
 import torch
 
 from ._agent.page import Phase
+from ._checks import ignored_parameters
 from ._checks.findings import Findings
 from ._checks.gradients import GradientCheck
 from ._checks.replica_watch import ReplicaWatch
@@ -397,6 +398,7 @@ class Run:
         self._tell_restored()
         self._undo_ddp_sync()
         self.before_steps()
+        ignored_parameters.check(self)
         if self.script_state:
             self.script_state.resumes()
         if self.own and resumes:
