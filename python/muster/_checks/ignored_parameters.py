@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from typing import Any
 
+import torch
+
 from .._state import ddp_ignored
 from .._state.rankplan import STATE_LOST
 
@@ -12,7 +14,8 @@ def check(run: Any) -> None:
     """Called by all ranks before the first step of a group, since a script marks them only when it wraps its model."""
     if run.world_size == 1 or run.sharded or run.begun or run.rank or run.generation is None:
         return
-    own = {id(each) for value in (run.own.objects() if run.own else ()) if hasattr(value, "named_parameters") for each in value.parameters()}
+    modules = [each for each in (run.own.objects() if run.own else ()) if isinstance(each, torch.nn.Module)]
+    own = {id(each) for module in modules for each in module.parameters()}
     found = [name for model in run.state.models().values() for name, each in ddp_ignored.trained(model).items() if id(each) not in own]
     if not found:
         return

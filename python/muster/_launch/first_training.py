@@ -14,6 +14,7 @@ from .record import Record
 
 # An upgrade of one of these may change the digests of the same script's arguments and data.
 LIBRARIES = ("accelerate", "datasets", "lightning", "numpy", "pandas", "pytorch_lightning", "torch", "transformers", "trl")
+FOLDER = "restart/first-folder"  # a note
 ADVICE = "if the script now skips its first training, stop it and start a new run"
 
 
@@ -32,15 +33,15 @@ def note(record: Record, stores: bool = True) -> None:
 
 def note_folder(record: Record, folder: OutputFolder, has_ended: bool, stores: bool = True) -> None:
     """The first training begins, or has ended."""
-    run_note("first-folder").write(json.dumps([folder, digest(record.inputs).hex(), has_ended]).encode(), stores)
+    run_note(FOLDER).write(json.dumps([folder, digest(record.inputs).hex(), has_ended]).encode(), stores)
 
 
 def judge(record: Record, folder: OutputFolder) -> Verdict:
     """A training is about to get the saved state. Another folder alone proves nothing: the user may have chosen it, or chance."""
     if differs(record):
-        changed = "the saved state is restored into a training whose arguments or data have changed, as an upgrade of the libraries can cause"
-        return Verdict(True) if is_comparable() else Verdict(doubt=f"{changed}; {ADVICE}")
-    noted = run_note("first-folder").read()
+        changed = "the saved state is restored into a training whose arguments or data have changed"
+        return Verdict(True) if is_comparable() else Verdict(doubt=f"{changed}, as an upgrade of the libraries can cause; {ADVICE}")
+    noted = run_note(FOLDER).read()
     if not noted:
         return Verdict()
     first, inputs, has_ended = json.loads(noted)[:3]

@@ -11,6 +11,7 @@ from typing import NamedTuple
 from .._restart.run_note import RunNote
 
 HOOKS_VARIABLE = "MUSTER_FALLBACK_HOOKS"  # what MUSTER_HOOKS would be
+NOTE = "restart/footprint"
 
 
 class Footprint(NamedTuple):
@@ -34,16 +35,17 @@ class Footprint(NamedTuple):
     @staticmethod
     def noted() -> Footprint:
         """By an earlier start of this run."""
-        note = run_note("footprint").read()
+        note = run_note(NOTE).read()
         absent, made, dated = json.loads(note)[:3] if note else NO_FOOTPRINT
         return Footprint(tuple(absent), tuple(made), tuple(map(tuple, dated)))
 
     def note(self, stores: bool) -> None:
-        run_note("footprint").write(json.dumps(self).encode(), stores)
+        run_note(NOTE).write(json.dumps(self).encode(), stores)
 
 
 NO_FOOTPRINT = Footprint()
 
 
 def run_note(name: str) -> RunNote:
-    return RunNote(Path(os.environ[HOOKS_VARIABLE].partition(":")[2], name))
+    """name: a path in the run folder"""
+    return RunNote(Path(os.environ.get(HOOKS_VARIABLE, "").partition(":")[2] or os.devnull, name))

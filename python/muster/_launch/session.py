@@ -107,7 +107,7 @@ class Session:
         if not (self._has_begun or worker.as_whole or (error and worker.has_lost_peer(error))):
             line = effects.own_output.stumbled(error)
             if line:
-                worker.say(f"a new process has ended before training, after {line} had found this run's output; it starts again", anywhere=True)
+                worker.say(f"a new process has ended after {line} had found this run's output, and starts again", anywhere=True)
                 worker.retire("the script has found the run's own output")
         if error and not worker.as_whole and not worker.has_lost_peer(error) and effects.may_have_caused_failure():
             cause = f"without that it raised {own_errors.summary(error)}"
@@ -181,12 +181,12 @@ class Session:
         return self._start.prelude.place.size if self._start.prelude.reads_world_size() else None
 
     def attempts(
-        self, sharded: bool, backend: str | None, cpu: bool, inputs: Mapping[str, Any], reenter: bool, train: Any = None, folder: Any = None
+        self, sharded: bool, backend: str | None, cpu: bool, inputs: Mapping[str, Any], reenter: bool, folder: Any = None, train: Any = None
     ) -> Iterator[Attempt]:
         """One for each group, until training has ended in one.
 
-        train: the argument of `muster.elastic`
-        folder: of the training's output"""
+        folder: of the training's output
+        train: the argument of `muster.elastic`"""
         worker, start = self._worker, self._start
         if not self.is_active():
             if self._result and os.getpid() == self._pid:
@@ -264,7 +264,7 @@ class Session:
 
     def elastic(self, train: Callable[[Run], Any], backend: str, sharded: bool) -> None:
         """`muster.elastic`, called from a module that the launcher has not seen, or by a script that also has a framework's loop."""
-        for attempt in self.attempts(sharded, backend, False, {}, True, train):
+        for attempt in self.attempts(sharded, backend, False, {}, True, train=train):
             with attempt as run:
                 if run is None:
                     raise RuntimeError("muster.elastic must be the script's first training; move it into a script of its own")

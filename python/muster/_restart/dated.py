@@ -10,7 +10,7 @@ import time
 
 DATE, TIME = "<date>", "<time>"
 GAP = r"[-_.]?"
-DAYS = (("%Y", "%m", "%d"), ("%y", "%m", "%d"), ("%d", "%m", "%Y"), ("%m", "%d", "%Y"), ("%Y", "%b", "%d"), ("%d", "%b", "%Y"), ("%b", "%d"))
+DAYS = ("%Y %m %d", "%y %m %d", "%d %m %Y", "%m %d %Y", "%Y %b %d", "%d %b %Y", "%b %d")
 DAY_SECONDS = 86_400
 HOUR, SIXTY, FRACTION = r"(?:[01]\d|2[0-3])", r"[0-5]\d", r"(?:[-_.]?\d{3,6})?"
 EPOCH = re.compile(r"(?<!\d)(\d{10})(?:\d{3}|\d{6}|\d{9}|\.\d+)?(?!\d)")
@@ -32,7 +32,7 @@ def _patterns(minute: int) -> list[tuple[re.Pattern[str], str]]:
     """The script may use any time zone."""
     now = datetime.datetime.fromtimestamp(minute, datetime.timezone.utc)
     days = [now + datetime.timedelta(days=offset) for offset in (-1, 0, 1)]
-    date = "|".join(GAP.join(map(day.strftime, fields)) for day in days for fields in DAYS)
+    date = "|".join(day.strftime(form).replace(" ", GAP) for day in days for form in DAYS)
     short = "|".join(f"{day:%m}{GAP}{day:%d}" for day in days)
     hours = "|".join({time.strftime("%H", zone(minute - ago)) for zone in (time.localtime, time.gmtime) for ago in (0, 3600)})
     forms = (

@@ -105,7 +105,8 @@ class Events:
     def with_snapshots(self, trainer: Any, model: Any, follow: Callable[..., Any]) -> Iterator[None]:
         with Patches() as patches:
             kinds = {kind.__name__ for kind in type(trainer.strategy).__mro__}
-            if {"DeepSpeedStrategy", "FSDPStrategy"} & kinds or ("DDPStrategy" in kinds and model is not None and ddp_ignored.trained(model)):
+            has_own_parameters = "DDPStrategy" in kinds and model is not None and ddp_ignored.trained(model)
+            if {"DeepSpeedStrategy", "FSDPStrategy"} & kinds or has_own_parameters:
                 self._follow = functools.partial(follow, self._package, trainer, patches)
                 patches.wrap(getattr(trainer, "_checkpoint_connector", None), "_select_ckpt_path", self._select)
             try:

@@ -13,7 +13,10 @@ OF_A_TENSOR = ("memory format", "memory location")
 LOOKUPS = ("__getattr__", "__getattribute__")  # Muster has asked an object for an attribute
 
 # These pass a call of the script on.
-RELAYS = (f"{PACKAGE}_patching/", *(f"{PACKAGE}_launch/{name}.py" for name in ("callers", "files", "children", "spare", "own_output", "folders")))
+RELAYS = (
+    f"{PACKAGE}_patching/",
+    *(f"{PACKAGE}_launch/{name}.py" for name in ("callers", "files", "children", "spare", "own_output", "folders")),
+)
 # These compile and import the script's code.
 LOADERS = tuple(f"{PACKAGE}{name}.py" for name in ("_launch/program", "_launch/sources", "preload/muster_hooks"))
 # These call libraries and the script's objects in ways that the script does not.

@@ -87,8 +87,8 @@ def attempts(
     """
     if script.session is None:
         return iter([nullcontext()])
-    options = sharded, backend, cpu, inputs or {}, reenter
-    found: Iterator[AbstractContextManager[Run | None]] = script.session.attempts(*options, folder=output_folder)
+    options = sharded, backend, cpu, inputs or {}, reenter, output_folder
+    found: Iterator[AbstractContextManager[Run | None]] = script.session.attempts(*options)
     return found
 
 

@@ -39,7 +39,8 @@ def follow(package_name: str, trainer: Any, patches: Patches, asked: Any) -> Lig
     package = Package(sys.modules[package_name])
     warn_of_ignored(trainer.lightning_module)
     identity = repr((type(trainer.lightning_module).__name__, trainer.max_steps, trainer.max_epochs))
-    snapshots = Snapshots.claim(identity, trainer.strategy.root_device, _obstacle(package, trainer), support.output_folder(trainer))
+    output = support.output_folder(trainer)
+    snapshots = Snapshots.claim(identity, trainer.strategy.root_device, _obstacle(package, trainer), output)
     return LightningSnapshots(package, trainer, snapshots, asked, patches) if snapshots else None
 
 
