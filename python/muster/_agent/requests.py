@@ -10,8 +10,12 @@ from typing import Any
 from .link import Link
 
 ANSWERS = {
-    **{"reserve": "reserved", "filled": "kept", "persist": "persisted", "recall": "recalled"},
-    **{"listStates": "statesListed", "note": "noted"},
+    "reserve": "reserved",
+    "filled": "kept",
+    "persist": "persisted",
+    "recall": "recalled",
+    "listStates": "statesListed",
+    "note": "noted",
 }
 CLOSED = "the agent closed the connection before it replied; see agents/NODE.log in the run folder"
 
