@@ -7,6 +7,7 @@ from unittest import mock
 
 import torch
 from muster._checks import ignored_parameters
+from muster._state import ddp_ignored
 from muster._state.ddp_ignored import IgnoredState
 from muster.adapters import _ddp as ddp
 
@@ -21,10 +22,11 @@ def trained(seed: int) -> tuple[torch.nn.Module, torch.optim.Optimizer]:
     return model, optimizer
 
 
-def test_only_they_are_restored_and_with_their_moments() -> None:
+def test_a_rank_gets_back_all_that_it_trains_with_the_moments(monkeypatch) -> None:
+    monkeypatch.setattr(ddp_ignored, "_rank", lambda: 1)
     (own, own_optimizer), (model, optimizer) = trained(0), trained(1)
     IgnoredState(model, [optimizer]).load_state_dict(copy.deepcopy(IgnoredState(own, [own_optimizer]).state_dict()))
-    assert torch.equal(model[1].weight, own[1].weight) and not torch.equal(model[0].weight, own[0].weight)
+    assert torch.equal(model[1].weight, own[1].weight) and torch.equal(model[0].weight, own[0].weight)
     assert torch.equal(optimizer.state[model[1].weight]["exp_avg"], own_optimizer.state[own[1].weight]["exp_avg"])
 
 

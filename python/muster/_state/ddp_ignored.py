@@ -29,16 +29,22 @@ def described(found: Iterable[str]) -> str:
 
 
 class IgnoredState:
-    """One rank's values of them, with their optimizer state. A framework's checkpoint has only those of rank 0.
+    """What a rank other than 0 needs beside the framework's checkpoint, which has the values of rank 0.
+
+    Where one trained parameter is ignored, that is all of them, with their optimizer state: a rank that clips by the norm of its
+    own gradients also makes its own update of the shared parameters.
 
     model: None unless DDP trains it
     """
 
     def __init__(self, model: Any, optimizers: Iterable[Any]) -> None:
         self._optimizers = list(optimizers)
-        ignored = set() if model is None else names(model)
-        tensors = (*trained(model).items(), *model.named_buffers()) if ignored else ()
-        self._tensors = {name: each for name, each in tensors if name in ignored}
+        self._tensors: dict[str, torch.Tensor] = {}
+        ignored = names(model) if model is not None and _rank() else set()
+        if ignored:
+            self._tensors.update({name: each for name, each in model.named_buffers() if name in ignored})
+        if ignored and trained(model):
+            self._tensors.update({name: each for name, each in model.named_parameters() if each.requires_grad})
 
     def state_dict(self) -> dict[str, Any]:
         return {name: (each.detach(), [dict(of.state.get(each, {})) for of in self._optimizers]) for name, each in self._tensors.items()}
@@ -55,5 +61,9 @@ class IgnoredState:
 def keep_own(model: torch.nn.Module, weights: dict[str, Any]) -> None:
     """Before the model loads these weights of rank 0, whose shapes may differ."""
     ignored = names(model) & weights.keys()
-    if ignored and torch.distributed.is_initialized() and torch.distributed.get_rank():
+    if ignored and _rank():
         weights.update({name: each for name, each in model.state_dict().items() if name in ignored})
+
+
+def _rank() -> int:
+    return int(torch.distributed.get_rank()) if torch.distributed.is_initialized() else 0

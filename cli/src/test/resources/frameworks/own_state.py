@@ -27,6 +27,8 @@ class Steps(TrainerCallback):
 
     def on_step_end(self, args, state, control, **_):
         probe.step(self.before + state.global_step)
+        if str(self.before + state.global_step) == os.environ.get("FAILS_AT"):
+            raise RuntimeError("the first start ends here")
 
 
 def train(fold, folder):

@@ -50,10 +50,11 @@ class OwnStateTest {
     var runs = new FrameworkRuns(muster, SCRIPT, "folds");
     muster.environment("PYTHON_EXEC", FrameworkRuns.python());
     muster.environment("PYTHONPATH", FrameworkRuns.SCRIPTS.toString());
-    muster.environment("PROBE_KILLS", "1@step=14");
+    muster.environment("FAILS_AT", "21");
     var stopped = onNewHost(flag);
     assertThat(stopped.awaitExit()).as(stopped.output()).isNotZero();
 
+    muster.environment("FAILS_AT", "never");
     var run = onNewHost(flag);
 
     assertThat(run.awaitExit()).as(run.output()).isZero();
