@@ -11,16 +11,16 @@ import torch
 
 from ._agent.page import Phase
 from ._checks import ignored_parameters
-from ._checks.findings import Findings
 from ._checks.gradients import GradientCheck
 from ._checks.replica_watch import ReplicaWatch
 from ._checks.skipping import Skipping
-from ._data import registered_loader
 from ._data.layout import BATCH_VARIABLE, VARIABLE, Batch, evenly, share, sizes
 from ._data.micro_batch import MicroBatch
-from ._data.reading_wait import ReadingWait
 from ._groups import completion, store_client
 from ._overhead.budget import BOOKKEEPING, charged
+from ._position import registered_loader
+from ._position.findings import Findings
+from ._position.reading_wait import ReadingWait
 from ._private_names.torch import RECOVERY
 from ._run.reporter import Reporter
 from ._run.restorer import Restorer, Unreadable

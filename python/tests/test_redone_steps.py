@@ -6,9 +6,9 @@ from unittest import mock
 
 import pytest
 import torch
-from muster._checks.fetches import fetches
-from muster._checks.redone_steps import STEPS_KEPT, RedoneSteps
-from muster._data.marks import Seen, Verdict, marks_of
+from muster._position.fetches import fetches
+from muster._position.marks import Seen, Verdict, marks_of
+from muster._position.redone_steps import STEPS_KEPT, RedoneSteps
 from torch.utils.data import DataLoader, IterableDataset
 
 SAMPLES, RESUMED, FAILED = 40, 4, 8

@@ -13,7 +13,7 @@ import muster
 import pytest
 import torch
 from muster._checks import bad_batches
-from muster._data.positions import DataPosition
+from muster._position.positions import DataPosition
 from muster._state.validation import StateError
 from processes import ranks
 from torch.utils.data import DataLoader, IterableDataset

@@ -7,7 +7,7 @@ import fcntl
 import os
 from pathlib import Path
 
-from .._restart.notes import Notes
+from .._state.notes import Notes
 from .record import Record
 
 

@@ -16,8 +16,8 @@ from typing import Any, NoReturn
 from .._agent.agent import FENCED
 from .._agent.link import Link
 from .._agent.page import ControlPage
+from .._state.notes import Notes
 from . import ladder, own_errors
-from .notes import Notes
 
 RETIRES = "[retires]"  # as in the Java class Retirement
 REPLACED = "a new process takes the place of one without a rank"

@@ -10,9 +10,9 @@ from pathlib import Path
 from typing import Any
 
 from .._agent import script
-from .._checks.fetches import fetches
-from .._checks.findings import Findings
-from .._checks.redone_steps import RedoneSteps
+from .._position.fetches import fetches
+from .._position.findings import Findings
+from .._position.redone_steps import RedoneSteps
 from . import progress, rank
 from .losses import LossReader
 from .rank import tolerated

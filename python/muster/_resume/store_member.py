@@ -17,7 +17,7 @@ from .._groups.spread import gather
 from .._overhead.budget import DEFAULT
 from .._restart import ladder
 from .._restart.fallback import exit_at_once, retire
-from .._restart.notes import Notes
+from .._state.notes import Notes
 from .store_pace import Figures, Pace
 from .store_snapshots import Point, Snapshots
 

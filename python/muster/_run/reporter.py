@@ -6,9 +6,9 @@ from collections.abc import Callable
 from typing import Any
 
 from .._agent.page import Phase
-from .._checks.redone_steps import RedoneSteps
 from .._data.nonfinite_loss import LossWatch
 from .._overhead.budget import DEFAULT, budget
+from .._position.redone_steps import RedoneSteps
 from .reported_loss import ReportedLoss
 
 

@@ -21,7 +21,7 @@ import torch
 import torch.distributed as dist
 from accelerate.state import AcceleratorState, GradientState
 from muster._agent import script
-from muster._data.reading_wait import ReadingWait
+from muster._position.reading_wait import ReadingWait
 from muster._state.running_statistics import Statistics
 from muster.adapters._loops import variables
 from muster.adapters._loops.rewriting import rewrite

@@ -15,9 +15,9 @@ import pytest
 import torch
 from accelerate import Accelerator
 from accelerate.data_loader import prepare_data_loader
-from muster._data.marks import Verdict
-from muster._data.positions import DataPosition
-from muster._data.reading_wait import ReadingWait
+from muster._position.marks import Verdict
+from muster._position.positions import DataPosition
+from muster._position.reading_wait import ReadingWait
 from muster._state import records, rng
 from muster.adapters._tensorboard import purge
 from tensorboard.backend.event_processing.plugin_event_accumulator import EventAccumulator
@@ -215,7 +215,7 @@ def test_a_position_of_an_earlier_release_is_continued_without_a_check() -> None
 
 
 def test_a_recovery_that_gets_slower_with_each_step_is_announced(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("muster._data.positions.SLOW_NS", 1)
+    monkeypatch.setattr("muster._position.positions.SLOW_NS", 1)
     slow, quick = entered(), entered()
     list(steps(built(REREADING["shuffle buffer"]), DataPosition(), slow))
     list(steps(built(SKIPPING["stateful stream"]), DataPosition(), quick))

@@ -13,7 +13,7 @@ from typing import Any
 
 import torch
 
-from ..._data.positions import DataPosition
+from ..._position.positions import DataPosition
 from ..._restart import rank, stop
 from ..._walk.graph import Roots
 from . import zero

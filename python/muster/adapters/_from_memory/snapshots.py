@@ -17,9 +17,9 @@ from typing import Any
 import torch
 
 from ..._agent import script
-from ..._checks.findings import Findings
-from ..._data.reading_wait import ReadingWait
 from ..._groups.spread import gather
+from ..._position.findings import Findings
+from ..._position.reading_wait import ReadingWait
 from ..._restart import own_errors, progress, rank
 from ..._restart.output_folder import OutputFolder
 from ..._restart.run_note import RunNote

@@ -11,8 +11,8 @@ from typing import Any, Callable
 
 from transformers import Trainer, TrainerState
 
-from ..._data.positions import DataPosition
 from ..._patching import Patches
+from ..._position.positions import DataPosition
 from ..._private_names import missing
 from ..._private_names.transformers import SNAPSHOTS
 from ..._restart import rank

@@ -6,8 +6,8 @@ import pickle
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from ..._data.positions import DataPosition
 from ..._patching import Patches
+from ..._position.positions import DataPosition
 from ..._state import records
 from ..._state.rng import Defaults
 from ...run import Run

@@ -7,7 +7,7 @@ from typing import Any
 import torch
 from torch.utils.data import DataLoader
 
-from ..._data.draws import LINKS
+from ..._position.draws import LINKS
 from ..._walk.graph import Roots
 from ..._walk.script_state import ScriptState
 from ...run import Run

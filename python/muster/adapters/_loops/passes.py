@@ -10,7 +10,7 @@ from typing import Any, Callable
 
 from torch.utils.data import DataLoader, IterableDataset
 
-from ..._data.positions import DataPosition
+from ..._position.positions import DataPosition
 
 
 class Source:

@@ -9,9 +9,9 @@ import torch
 import transformers
 
 from ... import adapters
-from ..._data.positions import DataPosition
 from ..._groups.spread import gather
 from ..._patching import Patches
+from ..._position.positions import DataPosition
 from ..._restart.fallback import retire
 from ..._restart.trainer import step_of
 from ..._walk.script_state import ScriptState

@@ -17,8 +17,8 @@ import torch
 from transformers import Trainer
 
 from ... import adapters
-from ..._data.positions import DataPosition
 from ..._patching import Patches
+from ..._position.positions import DataPosition
 from ..._state import added_groups
 from ..._state.collective_state_dict import collectives
 from ..._state.perrank import PerRank

@@ -13,7 +13,7 @@ from typing import Any
 
 import muster
 import torch
-from muster._data.positions import DataPosition
+from muster._position.positions import DataPosition
 
 FIRST, LAST, EVALUATES_EVERY = 100, 124, 3
 FOLDER, FAULTS = Path(sys.argv[1]), [fault.split(":") for fault in sys.argv[2:]]

@@ -11,8 +11,8 @@ import torch
 from torch.utils.data import dataloader
 
 from .._data.dataset import Samples
-from .._data.marks import Marks, mark_of_indices, marks_of
 from .._private_names.torch import REDONE_BATCHES
+from .marks import Marks, mark_of_indices, marks_of
 
 
 class Fetch(NamedTuple):

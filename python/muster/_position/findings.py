@@ -5,8 +5,8 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Any
 
-from .._data.marks import Verdict
-from .._restart.notes import Notes
+from .._state.notes import Notes
+from .marks import Verdict
 
 DATA_DIFFERS, LOSS_DIFFERS = "data-differs", "loss-differs"  # as in the Java class Anomaly
 AUGMENTED = "after the recovery the samples are the same as the first time, but their random augmentation differs"

@@ -14,10 +14,10 @@ import zlib
 from operator import ne
 from typing import NamedTuple
 
-from .._data.marks import FIELDS_MAX, Verdict, compare
 from .._state.hyperparameters import revision
 from .fetches import Fetch, fetches
 from .findings import RESTORE, Findings
+from .marks import FIELDS_MAX, Verdict, compare
 
 STEPS_KEPT = 8192
 ENTRY = struct.Struct(f"<dqIqIIB{FIELDS_MAX}I3x")

@@ -7,7 +7,7 @@ import hashlib
 import os
 from pathlib import Path
 
-from .._state.hyperparameters import revision
+from .hyperparameters import revision
 
 
 class Notes:

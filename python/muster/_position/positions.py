@@ -12,11 +12,11 @@ import itertools
 from collections.abc import Iterator
 from typing import Any, Callable
 
-from .._checks.fetches import fetches
-from .._checks.findings import SEED
 from .._state.perrank import PerRank
 from .._state.plain import PlainState
 from .draws import parts_of
+from .fetches import fetches
+from .findings import SEED
 from .marks import Verdict
 from .passes import Pass, Place
 from .readers import Anchor, Reader, length_of, reader_of

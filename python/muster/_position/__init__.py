@@ -1,0 +1,1 @@
+"""The position in the training data, and the checks that a recovery has arrived there."""
