@@ -8,6 +8,7 @@ import dev.muster.protocol.job.Macros;
 import dev.muster.protocol.job.ScriptStart;
 import dev.muster.protocol.message.ToAgent.Place;
 import dev.muster.protocol.run.StoredJob;
+import dev.muster.worker.checkpoint.storage.Storages;
 import dev.muster.worker.link.FreePort;
 import java.io.File;
 import java.io.IOException;
@@ -176,6 +177,17 @@ final class WorkerEnvironment {
     double stopSeconds = Math.min(job.graceNs(), job.stopWithinNs()) / 1e9;
     all.put("MUSTER_HOOKS", stopSeconds + ":" + run);
     all.merge(PYTHON_PATH, hook.toString(), (others, ours) -> ours + File.pathSeparator + others);
+  }
+
+  /**
+   * Makes a script keep one run in its loggers, through {@code muster._loggers}. A rank notes what
+   * it has logged in the checkpoint location, or in the run folder if the variable is empty.
+   */
+  static void addLoggerHooks(Map<String, String> all, JobSpec job) {
+    if (ScriptStart.hooksLoggers(job.worker())) {
+      var folder = job.checkpoint().folder();
+      all.put("MUSTER_LOGGERS", folder.isEmpty() ? "" : Storages.absolute(folder));
+    }
   }
 
   /** With a virtual one each rank sees its own GPU alone, as the first. */

@@ -322,6 +322,7 @@ final class WorkerProcesses implements AutoCloseable {
             ? environment.managed(a.run(), id, socket, token, job)
             : environment.plain(a.run(), id, socket, token, a.place(), logs, job);
     variables.putAll(access.variables(job.worker()));
+    WorkerEnvironment.addLoggerHooks(variables, job);
     var python = settings.shipped().python();
     if (python != null && a.place() != null && ScriptStart.hooksFrameworks(job.worker())) {
       var run = settings.folder().root();

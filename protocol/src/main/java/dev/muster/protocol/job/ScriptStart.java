@@ -17,6 +17,7 @@ public record ScriptStart(boolean macros, boolean virtualLocalRank, Optional<Boo
   public static final String VIRTUAL_LOCAL_RANK = "virtual-local-rank";
   public static final String PRELOAD = "preload";
   public static final String FRAMEWORK_HOOKS = "framework-hooks";
+  public static final String LOGGER_HOOKS = "logger-hooks";
 
   /** Set for scripts that only take note of SIGTERM, as JAX does: a restart does not wait. */
   public static final String IGNORES_SIGTERM = "ignores-sigterm";
@@ -42,6 +43,12 @@ public record ScriptStart(boolean macros, boolean virtualLocalRank, Optional<Boo
   /** Whether Muster acts in the ranks of this unmanaged command when they import a framework. */
   public static boolean hooksFrameworks(JobSpec.WorkerSpec worker) {
     return !worker.managed() && !"false".equalsIgnoreCase(worker.settings().get(FRAMEWORK_HOOKS));
+  }
+
+  /** Whether a script's TensorBoard, MLflow and W&amp;B continue their runs after a recovery. */
+  public static boolean hooksLoggers(JobSpec.WorkerSpec worker) {
+    return (worker.ownGroups() || hooksFrameworks(worker))
+        && !"false".equalsIgnoreCase(worker.settings().get(LOGGER_HOOKS));
   }
 
   private static boolean says(Map<String, String> settings, String name) {
