@@ -22,7 +22,7 @@ PYTHON = Path(__file__).resolve().parents[1]
 # A package imports only itself and those before it. The modules on top may import all.
 LAYERS = [
     *("preload", "_private_names", "_patching", "_overhead", "_data", "_agent", "_tensors", "_groups", "_state", "_walk"),
-    *("_saving", "_checks", "_position", "_run", "_restart", "optim", "measure"),
+    *("_saving", "_checks", "_position", "_run", "_restart", "_loggers", "optim", "measure"),
 ]
 ON_TOP = ["_launch", "_preflight", "adapters"]  # packages that stand on the public API
 ENTRY = "muster._restart.hooks"  # of a script that is restarted as a whole; it joins the hooks to the adapters

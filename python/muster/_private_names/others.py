@@ -3,7 +3,12 @@
 IF_PRESENT = (
     "numpy.random:RandomState._bit_generator",  # without it, the generator's state is read in each step
     "torch.utils.tensorboard:SummaryWriter._get_file_writer",  # reopens a closed writer, to purge repeated steps
+    "transformers.integrations:WandbCallback._initialized",  # also of MLflowCallback; a survivor that becomes rank 0 opens the run
+    "wandb.sdk.wandb_config:Config._sanitize",  # lets a script set the configuration of a run that Muster has resumed
 )
+
+# Keys in a row of Weights & Biases.
+OF_WANDB = ("_step", "_timestamp")
 
 # What a forked rank draws or reads anew, since its parent has done so at an import.
 OF_PRELOAD = (

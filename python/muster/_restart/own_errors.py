@@ -16,6 +16,7 @@ LOOKUPS = ("__getattr__", "__getattribute__")  # Muster has asked an object for 
 RELAYS = (
     f"{PACKAGE}_patching/",
     *(f"{PACKAGE}_launch/{name}.py" for name in ("callers", "files", "children", "spare", "own_output", "folders")),
+    *(f"{PACKAGE}_loggers/{name}.py" for name in ("tensorboard", "mlflow", "wandb")),
 )
 # These compile and import the script's code.
 LOADERS = tuple(f"{PACKAGE}{name}.py" for name in ("_launch/program", "_launch/sources", "preload/muster_hooks"))

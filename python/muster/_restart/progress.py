@@ -108,6 +108,11 @@ def reporter(is_inferred: bool = False) -> Progress:
     return _progress
 
 
+def newest_step() -> int:
+    """0 until this process has reported one."""
+    return int(_progress._page.step()) if _progress else 0
+
+
 def is_reported() -> bool:
     """Whether a framework or the script has reported a step."""
     return _progress is not None and _progress.phase != Phase.RUNNING

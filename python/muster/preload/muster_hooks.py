@@ -26,6 +26,8 @@ FRAMEWORKS = {
     "torch.distributed.checkpoint": "dcp",
     "megatron.core.dist_checkpointing.strategies.torch": "megatron",
 }
+# The modules of loggers, with the module in `muster._loggers` that serves each.
+LOGGERS = {"torch.utils.tensorboard.writer": "tensorboard", "mlflow.tracking.client": "mlflow", "wandb": "wandb"}
 LAUNCHER = "accelerate.commands.launch"  # the script runs in a child of its process
 
 
@@ -50,12 +52,26 @@ def begin(setting: str, folder: str) -> bool:
 
     for name in FRAMEWORKS:
         when_imported(name, attach)
+    follow_loggers(run)
     when_imported("torch.optim.optimizer", lambda module: _OptimizerHooks(module, float(seconds), run))
     if LAUNCHER in getattr(sys, "orig_argv", ()):  # `python -m` runs a module without importing it
         hand_on()
     else:
         when_imported(LAUNCHER, hand_on)
     return True
+
+
+def follow_loggers(run: str) -> None:
+    """Also in a managed worker. The package imports PyTorch, so it waits until the script has done that."""
+
+    def attach(name: str) -> None:
+        __import__("muster._loggers.hooks", fromlist=["imported"]).imported(LOGGERS[name], sys.modules[name], run)
+
+    def follow(name: str) -> None:
+        when_imported(name, lambda _: when_imported("torch", lambda _: attach(name)))
+
+    for name in LOGGERS if "MUSTER_LOGGERS" in os.environ else ():
+        follow(name)
 
 
 class _OptimizerHooks:

@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import Any
 
 from ..._groups.spread import gather
+from ..._loggers.process import STORAGE_VARIABLE
 from ..._patching import Patches
 from ...run import Run
 from .package import Package
@@ -165,7 +166,7 @@ class Logs:
                     self._logs[f"{type(logger).__name__}{index}"] = kind(logger, patches)
                     if not _is_marked(logger.log_dir):
                         Path(logger.log_dir, MARKER).write_text(_run_id(), encoding="utf-8")
-            elif not entered and not run.step and not isinstance(logger, stock.logger.DummyLogger):
+            elif not entered and not run.step and not isinstance(logger, _needing_no_help(stock)):
                 run.say(f"{type(logger).__name__} may get a step twice after a recovery, and start anew when rank 0 is replaced")
 
     def state(self) -> dict[str, Any]:
@@ -179,6 +180,11 @@ class Logs:
         if self.is_own(state):
             for name in self._logs.keys() & state["lengths"].keys():
                 self._logs[name].cut(state["lengths"][name])
+
+
+def _needing_no_help(stock: Any) -> tuple[type, ...]:
+    """`muster._loggers` keeps one run in the libraries behind two of them."""
+    return (stock.logger.DummyLogger, *((stock.MLFlowLogger, stock.WandbLogger) if STORAGE_VARIABLE in os.environ else ()))
 
 
 def _agree_on_version(logger: Any, entered: bool) -> None:

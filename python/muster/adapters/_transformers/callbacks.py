@@ -12,6 +12,7 @@ from ..._walk import late_code
 from ..._walk.script_state import ScriptState
 
 STEP_END = ("on_step_end", "")  # in `Callbacks.collective`
+OPENING = ("WandbCallback", "MLflowCallback")
 
 
 class Callbacks:
@@ -25,6 +26,7 @@ class Callbacks:
         self.collective: set[tuple[str, str]] = set()
         self._begun: set[tuple[str, str]] = set()
         self._epoch: int | None = None
+        self._was_first = True  # rank 0 in its last group
         self._logged: set[tuple[str, int, int]] = set()  # callback, step and length of the history
 
     def named(self) -> dict[str, Any]:
@@ -49,12 +51,21 @@ class Callbacks:
 
     def train_begins(self, held_back: Callable[[Any], bool]) -> None:
         """Once in each process."""
+        self._follow_rank()
         self._begin("on_train_begin", held_back)
         for callback in self._trainer.callback_handler.callbacks:
             bar = getattr(callback, "prediction_bar", None)  # of an evaluation that was cut short
             if bar is not None:
                 bar.close()
                 callback.prediction_bar = None
+
+    def _follow_rank(self) -> None:
+        """The callbacks of W&B and MLflow open their run only on rank 0, which a survivor becomes when the run shrinks."""
+        is_first = self._trainer.is_world_process_zero()
+        for callback in self._trainer.callback_handler.callbacks if is_first and not self._was_first else ():
+            if any(kind.__name__ in OPENING for kind in type(callback).__mro__):
+                callback._initialized = False  # it then sets itself up before its next line
+        self._was_first = is_first
 
     def epoch_begins(self, epoch: int, resumed: bool) -> None:
         """resumed: the epoch began before the last commit, so a process that was there has seen that"""

@@ -1,0 +1,120 @@
+"""The newest values that a rank has logged to one run, in a file that outlives the process."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import math
+import os
+import threading
+from collections.abc import Iterator, Mapping
+from typing import Any
+
+from .._restart.rank import say
+from . import process
+from .repeats import Repeats, Row, of_last_training
+
+FILE_BYTES_MAX = 8 << 20  # of each of its two files
+NEW_ROWS_MAX = 10_000  # in a row, after which no repetition is expected any more
+LOSS_TOLERANCE = 1e-3
+
+
+class Journal:
+    """Of one attempt; any thread.
+
+    earlier: the rows of other attempts that this one may repeat
+    is_new_process: this process has not logged to the run before, so the last rows may be missing there
+    """
+
+    def __init__(self, library: str, place: str, attempt: str, former: Journal | None) -> None:
+        self._library, self.attempt = library, attempt
+        self._path = process.file(library, place)
+        self._lock = threading.RLock()
+        self._file: int | None = None
+        self._size = self._new_rows = 0
+        self._has_differed = False
+        self.is_new_process = former is None or former._path != self._path
+        if former:
+            former.close()
+        rows = (row for row in self._newest_first() if row.attempt != attempt)
+        self.earlier = of_last_training(rows, 0 if self.is_new_process else process.step() - 1)
+        self._repeats = Repeats(self.earlier)
+
+    def _newest_first(self) -> Iterator[Row]:
+        for path in (self._path, self._path.with_suffix(".old")):
+            for line in reversed(path.read_bytes().splitlines() if path.exists() else []):
+                with contextlib.suppress(ValueError, TypeError):  # a kill has cut it short
+                    yield Row(*json.loads(line))
+
+    def repeated(self, label: Any, values: Mapping[str, Any]) -> dict[str, Row]:
+        """The keys that have been logged at this point before, with their rows."""
+        if not self.earlier:
+            return {}
+        step = process.step()
+        with self._lock:
+            found = {key: self._repeats.take(key, label, step, value) for key, value in values.items()}
+        return {key: row for key, row in found.items() if row}
+
+    def keeps_first(self, values: Mapping[str, Any], rows: Mapping[str, Row]) -> None:
+        """The library cannot replace a value. Says so if the run has taken another course."""
+        for key, row in rows.items():
+            first, now = row.values[key], values[key]
+            is_loss = "loss" in key.lower() and isinstance(first, (int, float)) and isinstance(now, (int, float))
+            if is_loss and not self._has_differed and not math.isclose(first, now, rel_tol=LOSS_TOLERANCE):
+                self._has_differed = True
+                say(
+                    f"{self._library} keeps the first values of the steps that are redone, although they differ:"
+                    f" {key} at step {row.step if row.label is None else row.label} was {first:.6g} and is now {now:.6g}"
+                )
+
+    def record(self, label: Any, values: dict[str, Any], mark: Any) -> None:
+        """Before the library gets the values. The line break comes first, which ends a line that a kill has cut short."""
+        line = b"\n" + json.dumps(Row(process.step(), self.attempt, label, values, mark), separators=(",", ":")).encode()
+        with self._lock:
+            if self._file is None:
+                self._path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
+                self._file = os.open(self._path, os.O_WRONLY | os.O_APPEND | os.O_CREAT, 0o600)
+                self._size = os.fstat(self._file).st_size
+            self._size += os.write(self._file, line)
+            if self._size > FILE_BYTES_MAX:
+                self.close()
+                self._path.replace(self._path.with_suffix(".old"))
+            self._new_rows += 1
+            if self._new_rows == NEW_ROWS_MAX:
+                self.earlier, self._repeats = [], Repeats(())
+
+    def close(self) -> None:
+        """The next row opens the file again."""
+        with self._lock:
+            if self._file is not None:
+                os.close(self._file)
+                self._file = None
+
+
+class Journals:
+    """Of one library, by the folder or id of the run."""
+
+    def __init__(self, library: str) -> None:
+        self._library = library
+        self._journals: dict[str, Journal] = {}
+
+    def of(self, place: str) -> tuple[Journal | None, bool]:
+        """Also returns whether this attempt asks for the first time. A process without a rank has no journal."""
+        attempt, journal = process.attempt(), self._journals.get(place)
+        if attempt is None or (journal and journal.attempt == attempt):
+            return journal if attempt else None, False
+        journal = self._journals[place] = Journal(self._library, place, attempt, journal)
+        return journal, True
+
+    def close(self, place: str) -> None:
+        if place in self._journals:
+            self._journals[place].close()
+
+
+def plain_value(value: Any) -> Any:
+    """As JSON can hold it; None for an image, say."""
+    if isinstance(value, Mapping):
+        return {str(key): plain_value(each) for key, each in value.items()}
+    if hasattr(value, "item") and hasattr(value, "shape") and math.prod(value.shape) == 1:
+        value = value.item()
+    return value if isinstance(value, (int, float, str)) else None

@@ -1,0 +1,179 @@
+"""`MlflowClient`, through which `mlflow.start_run` and the frameworks log. MLflow can neither replace a metric nor change a
+parameter, so the first value stays."""
+
+from __future__ import annotations
+
+import itertools
+import sys
+import time
+from collections.abc import Callable, Sequence
+from types import ModuleType
+from typing import Any
+
+from .._patching import Patches
+from .._restart.rank import say, tolerated
+from . import process, runs
+from .journal import Journal, Journals, plain_value
+
+NAME = "MLflow"
+CONTINUE, ONCE = "continue the run in MLflow", "keep each step once in MLflow"
+RUN_NAME, PARENT = "mlflow.runName", "mlflow.parentRunId"  # tags
+SYSTEM = "system/"  # metrics of MLflow's own thread, which counts by itself
+
+_runs, _journals = runs.Runs(NAME), Journals(NAME)
+_parameters: dict[str, dict[str, str]] = {}  # that each continued run had already
+_log_batch: Callable[..., Any]
+
+
+def attach(module: ModuleType, patches: Patches) -> None:
+    global _log_batch
+    client = module.MlflowClient
+    _log_batch = client.log_batch
+    patches.wrap(client, "create_run", _create)
+    patches.wrap(client, "set_terminated", _terminate)
+    patches.wrap(client, "log_batch", _batch)
+    patches.wrap(client, "log_metric", _metric)
+    patches.wrap(client, "log_param", _parameter)
+
+
+# ---- runs
+
+
+def _create(plain: Callable[..., Any], client: Any, *arguments: Any, **named: Any) -> Any:
+    asked, choice = _find(client, *arguments, **named) or (None, runs.Choice())
+    run = (choice.place and _reopen(client, choice.place)) or plain(client, *arguments, **named)
+    if asked:
+        _opened(client, run.info.run_id, asked, choice)
+    return run
+
+
+@tolerated(CONTINUE)
+def _find(
+    client: Any, experiment_id: Any, start_time: Any = None, tags: Any = None, run_name: Any = None
+) -> tuple[runs.Request, runs.Choice] | None:
+    if not process.attempt():
+        return None
+    tags = tags or {}
+    own_tags = {name: value for name, value in tags.items() if not name.startswith("mlflow.")}
+    asked = runs.request([experiment_id, run_name or tags.get(RUN_NAME), tags.get(PARENT)], own_tags)
+    return asked, _runs.find(asked)
+
+
+@tolerated(CONTINUE)
+def _reopen(client: Any, run_id: str) -> Any:
+    run = client.get_run(run_id)
+    if run.info.lifecycle_stage != "active":
+        say(f"{NAME} logs to a new run, because {run_id} has been deleted")
+        return None
+    _parameters[run_id] = dict(run.data.params)
+    client.update_run(run_id, status="RUNNING")
+    return client.get_run(run_id)
+
+
+@tolerated(CONTINUE)
+def _opened(client: Any, run_id: str, asked: runs.Request, choice: runs.Choice) -> None:
+    _runs.opened(asked, choice, run_id)
+    _journal(client, run_id)
+
+
+def _terminate(plain: Callable[..., Any], client: Any, run_id: str, *arguments: Any, **named: Any) -> Any:
+    _closes(run_id)
+    return plain(client, run_id, *arguments, **named)
+
+
+@tolerated(CONTINUE)
+def _closes(run_id: str) -> None:
+    if process.attempt():
+        _runs.closed(run_id)
+        _journals.close(run_id)
+
+
+# ---- parameters and metrics
+
+
+def _batch(
+    plain: Callable[..., Any], client: Any, run_id: str, metrics: Any = (), params: Any = (), tags: Any = (), *more: Any, **named: Any
+) -> Any:
+    points = [(each.key, each.value, each.timestamp, each.step) for each in metrics]
+    repeated = _repeated(client, run_id, points, more[0] if more else named.get("synchronous")) or set()
+    new_metrics = [each for each in metrics if (each.key, each.step) not in repeated]
+    new_params = [each for each in params if not _has_parameter(run_id, each.key, each.value)]
+    if (metrics or params) and not (new_metrics or new_params or tags):
+        return _done()
+    return plain(client, run_id, new_metrics, new_params, tags, *more, **named)
+
+
+def _metric(
+    plain: Any, client: Any, run_id: str, key: str, value: Any, timestamp: Any = None, step: Any = None, *more: Any, **named: Any
+) -> Any:
+    timestamp = int(time.time() * 1000) if timestamp is None else timestamp
+    if _repeated(client, run_id, [(key, value, timestamp, step or 0)], more[0] if more else named.get("synchronous")):
+        return _done()
+    return plain(client, run_id, key, value, timestamp, step, *more, **named)
+
+
+def _parameter(plain: Callable[..., Any], client: Any, run_id: str, key: str, value: Any, *more: Any, **named: Any) -> Any:
+    """One that is logged again with its first value returns what the script expects, also if that is to be awaited."""
+    if _has_parameter(run_id, key, value) and str(value) != _parameters[run_id][key]:
+        result = plain(client, run_id, key, _parameters[run_id][key], *more, **named)
+        return value if isinstance(result, str) else result
+    return plain(client, run_id, key, value, *more, **named)
+
+
+def _has_parameter(run_id: str, key: str, value: Any) -> bool:
+    first = _parameters.get(run_id, {}).get(key)
+    if first is not None and runs.undated(first) != runs.undated(str(value)):
+        say(f"{NAME} cannot change a parameter, so {key} stays {first:.100} although it is now {value!s:.100}")
+    return first is not None
+
+
+def _done() -> Any:
+    """A script that logs asynchronously may wait for the result."""
+    module = sys.modules.get("mlflow.utils.async_logging.run_operations")
+    return module.RunOperations([]) if module else None
+
+
+@tolerated(ONCE)
+def _repeated(client: Any, run_id: str, points: Sequence[tuple[str, Any, int, int]], synchronous: bool | None) -> set[tuple[str, int]]:
+    """Records the new points, and returns the key and the step of the others."""
+    points = [point for point in points if not point[0].startswith(SYSTEM)]
+    journal = _journal(client, run_id) if points else None
+    repeated: set[tuple[str, int]] = set()
+    for (timestamp, step), group in itertools.groupby(points if journal else (), lambda point: point[2:]):
+        assert journal
+        values, label = {key: plain_value(value) for key, value, *_ in group}, int(step) or None
+        rows = journal.repeated(label, values)
+        journal.keeps_first(values, rows)
+        repeated.update((key, step) for key in rows)
+        if len(rows) < len(values):
+            journal.record(label, {key: values[key] for key in values if key not in rows}, [int(timestamp), _is_queued(synchronous)])
+    return repeated
+
+
+def _is_queued(synchronous: bool | None) -> bool:
+    setting = getattr(sys.modules["mlflow.environment_variables"], "MLFLOW_ENABLE_ASYNC_LOGGING", None)
+    return bool(setting and setting.get()) if synchronous is None else not synchronous
+
+
+def _journal(client: Any, run_id: str) -> Journal | None:
+    journal, is_first = _journals.of(run_id)
+    if journal and is_first and journal.is_new_process:
+        _log_lost(client, run_id, journal)
+    return journal
+
+
+def _log_lost(client: Any, run_id: str, journal: Journal) -> None:
+    """What a killed process had queued, or was sending."""
+    last = {row.attempt: row for row in journal.earlier}
+    rows = [row for row in journal.earlier if row.mark[1] or row is last[row.attempt]]
+    keys = {key for row in rows for key in row.values}
+    held = {(key, each.step, each.timestamp) for key in keys for each in client.get_metric_history(run_id, key)}
+    metric = sys.modules["mlflow.entities"].Metric
+    lost = [
+        metric(key, value, row.mark[0], row.label or 0)
+        for row in rows
+        for key, value in row.values.items()
+        if value is not None and (key, row.label or 0, row.mark[0]) not in held
+    ]
+    if lost:
+        _log_batch(client, run_id, lost, **({"synchronous": True} if any(row.mark[1] for row in rows) else {}))

@@ -1,0 +1,63 @@
+"""Where the process that logs stands in the run."""
+
+from __future__ import annotations
+
+import functools
+import hashlib
+import os
+import sys
+from pathlib import Path
+
+from .._agent import script
+from .._restart import progress
+from .._restart.fallback import FALLBACK
+
+STORAGE_VARIABLE = "MUSTER_LOGGERS"  # the checkpoint location, as in the Java class WorkerEnvironment
+
+_pid = 0
+_run_folder = _storage = _token = _program = ""
+
+
+def adopt(run_folder: str) -> None:
+    global _pid, _run_folder, _storage, _token, _program
+    if not _pid:
+        _pid, _run_folder, _program = os.getpid(), run_folder, os.path.basename(sys.argv[0])
+        _storage, _token = os.environ.get(STORAGE_VARIABLE, ""), os.environ.get("MUSTER_TOKEN", "")
+
+
+def attempt() -> str | None:
+    """Names this worker in this generation. None in a process without a rank, such as a spare or a data loader worker."""
+    if os.getpid() != _pid or not generation() or "RANK" not in os.environ or (script.session and script.session.is_ahead()):
+        return None
+    return digest(_token, generation())[:8]
+
+
+def generation() -> int:
+    return int(FALLBACK.page.generation() if FALLBACK.page else os.environ.get("MUSTER_GENERATION", "0"))
+
+
+def step() -> int:
+    """The newest step that Muster has counted. It is 0 until the first update of a restarted process."""
+    return int(FALLBACK.page.step()) if FALLBACK.page else progress.newest_step()
+
+
+def may_lack_files() -> bool:
+    """Whether an earlier process of this rank may have kept its files where this one cannot read them."""
+    return generation() > 1 and ("://" in _storage or os.environ.get("WORLD_SIZE") != os.environ.get("LOCAL_WORLD_SIZE"))
+
+
+def file(*subject: str) -> Path:
+    """Of this rank. It is beside the checkpoints, so that it outlives the host."""
+    return _folder() / f"{os.environ['RANK']}-{digest(_program, *subject)[:16]}"
+
+
+@functools.lru_cache(maxsize=None)
+def _folder() -> Path:
+    identity = Path(_run_folder, "run-id")  # tells a named run from an earlier one of its name
+    name = digest(os.environ.get("MUSTER_RUN_ID"), identity.read_bytes() if identity.exists() else b"")[:16]
+    return Path(_run_folder if "://" in _storage or not _storage else _storage, ".muster-loggers", name)
+
+
+@functools.lru_cache(maxsize=256)
+def digest(*parts: object) -> str:
+    return hashlib.sha256(ascii(parts).encode()).hexdigest()

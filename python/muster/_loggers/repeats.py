@@ -1,0 +1,62 @@
+"""Tells the values that a recovery logs again from new ones. Pure.
+
+The script's step alone does not tell: it may be absent, count epochs, or begin at 0 again after a resume. So a value is a
+repetition if both that step and Muster's are those of the first time. Where Muster's is not known, an equal value counts too.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import Any, NamedTuple
+
+
+class Row(NamedTuple):
+    """One call of a logger.
+
+    step: Muster's; 0 if it is not known
+    label: the script's step, if it gives one
+    values: by key; None for one that is neither a number nor text
+    mark: what the library needs to find the row in its own store
+    """
+
+    step: int
+    attempt: str
+    label: Any
+    values: dict[str, Any]
+    mark: Any
+
+
+class Repeats:
+    """Each earlier value is repeated at most once."""
+
+    def __init__(self, rows: Iterable[Row]) -> None:
+        self._rows: dict[tuple[str, Any], dict[int, list[Row]]] = {}
+        for row in rows:
+            for key in row.values:
+                self._rows.setdefault((key, row.label), {}).setdefault(row.step, []).append(row)
+
+    def take(self, key: str, label: Any, step: int, value: Any) -> Row | None:
+        """The row in which the value was first logged."""
+        by_step = self._rows.get((key, label))
+        if not by_step:
+            return None
+        if step and by_step.get(step):
+            return by_step[step].pop(0)
+        is_any_value = label is not None and not step
+        for rows in by_step.values() if label is not None or not step else [by_step.get(0, [])]:
+            for index, row in enumerate(rows):
+                if is_any_value or row.values[key] == value:
+                    return rows.pop(index)
+        return None
+
+
+def of_last_training(newest_first: Iterable[Row], from_step: int = 0) -> list[Row]:
+    """The rows that can be repeated, the oldest first. Steps that fall within an attempt belong to a new training.
+
+    from_step: rows of earlier steps are not needed"""
+    rows: list[Row] = []
+    for row in newest_first:
+        if 0 < row.step < from_step or (rows and row.attempt == rows[-1].attempt and row.step > rows[-1].step):
+            break
+        rows.append(row)
+    return rows[::-1]
