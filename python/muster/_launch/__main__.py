@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 import contextlib
+import os
 import sys
 
 from .._agent import script
 from .._overhead.frame_stack import reserves_frame_stack
 from .._restart.fallback import FALLBACK
 from .._tensors import garbage_collection
+from ..preload.muster_hooks import follow_loggers
+from .as_whole import HOOKS_VARIABLE
 from .program import Program, report
 from .session import Session
 
@@ -18,6 +21,7 @@ def main() -> None:
     try:
         with FALLBACK.guarding() if script.in_groups() else contextlib.nullcontext():
             program = Program(sys.argv[1:])
+            follow_loggers(os.environ.get(HOOKS_VARIABLE, "").partition(":")[2])
             if script.in_groups() and not program.trains_only_through_elastic():
                 garbage_collection.end_loading()  # the prelude has its own
                 Session().run(program)
