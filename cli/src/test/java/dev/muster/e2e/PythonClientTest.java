@@ -107,6 +107,12 @@ class PythonClientTest {
     pytest(Libraries.python(set), "tests", "-k", "not slow or test_walk", report(set));
   }
 
+  @Test
+  @Tag("habits")
+  void givenLoggers_whenTheirProcessesAreKilled_thenEachShowsOneRun() throws Exception {
+    pytest(Libraries.python("streams"), "tests/loggers", report("loggers"));
+  }
+
   /** Returns the flag that puts pytest's report where {@code .ci/run} counts its tests. */
   private static String report(String name) {
     var folder = Path.of(System.getProperty("muster.test.reports", "target/surefire-runs"));
