@@ -49,6 +49,7 @@ nav:
       - docs/guides/elastic-training.md
       - docs/guides/torchrun.md
       - docs/guides/launchers.md
+      - docs/guides/loggers.md
       - docs/guides/adapters.md
   - Clusters:
       - docs/guides/gpus.md
