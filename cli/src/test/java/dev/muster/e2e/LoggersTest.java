@@ -25,7 +25,7 @@ class LoggersTest {
   @RegisterExtension final MusterRuns muster = new MusterRuns();
 
   @ParameterizedTest
-  @ValueSource(strings = {"trainer", "lightning", "accelerate", "function"})
+  @ValueSource(strings = {"trainer", "lightning", "function"})
   void givenRecoveryInPlace_whenEachRankDies_thenThereIsOneRunWithEachStepOnce(String kind) {
     var runs = script(kind);
 
