@@ -375,7 +375,10 @@ class _Opening:
 
 
 def _counters(loader: Any, shape: _Shape) -> dict[str, tuple[dict[str, Any], str]]:
-    """By path, where the loader and its samplers count epochs."""
+    """By path, where the loader, its samplers and the stages of a WebDataset count epochs."""
     samplers = [(path, attributes) for path, attributes in parts_of(shape.base) if path.endswith("sampler.")]
+    stages = getattr(getattr(shape.base, "dataset", shape.base), "__dict__", {}).get("pipeline")
+    for number, stage in enumerate(stages if type(stages) is list else ()):
+        samplers.append((f"pipeline.{number}.", getattr(stage, "__dict__", {})))
     found = {path + name: (attributes, name) for path, attributes in samplers for name in COUNTERS if type(attributes.get(name)) is int}
     return {**found, "iteration": (vars(loader), "iteration")} if shape.is_wrapped else found

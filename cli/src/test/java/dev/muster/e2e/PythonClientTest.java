@@ -24,6 +24,8 @@ import org.junit.jupiter.params.provider.ValueSource;
 @Execution(ExecutionMode.CONCURRENT)
 class PythonClientTest {
   private static final String RESUMED = "tests/frameworks/test_resumed.py";
+  private static final String STREAMS = "tests/frameworks/test_streams.py";
+  private static final String REPORTED = "tests/frameworks/test_reported.py";
 
   @Test
   @Tag("gate")
@@ -59,7 +61,16 @@ class PythonClientTest {
         "tests/frameworks",
         "--ignore=" + forking,
         "--ignore=" + RESUMED,
+        "--ignore=" + STREAMS,
+        "--ignore=" + REPORTED,
         report("frameworks"));
+  }
+
+  @Test
+  @Tag("habits")
+  void givenLibrariesForStreams_whenTheirLoadersContinue_thenTheBatchesAreTheSame()
+      throws Exception {
+    pytest(Libraries.python("streams"), STREAMS, REPORTED, report("streams"));
   }
 
   @Test
