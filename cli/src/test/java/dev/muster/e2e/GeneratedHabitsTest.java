@@ -2,16 +2,23 @@ package dev.muster.e2e;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.muster.cli.rendezvous.RunPointer;
+import dev.muster.protocol.NodeId;
 import java.io.File;
+import java.io.IOException;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
+import java.util.Optional;
 import java.util.Random;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.MethodSource;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** Seeded scripts on Trainer, Lightning and Accelerate, each with a few habits and three kills. */
 @Timeout(Await.TEST_SECONDS)
@@ -23,8 +30,14 @@ class GeneratedHabitsTest {
 
   @RegisterExtension final MusterRuns muster = new MusterRuns();
 
+  private final String name = ProcessTable.unique("habits");
+
   static IntStream seeds() {
     return IntStream.range(0, Integer.getInteger("muster.habits.seeds", 18));
+  }
+
+  static IntStream streamSeeds() {
+    return IntStream.range(18, 18 + Integer.getInteger("muster.habits.seeds", 18) / 2);
   }
 
   private static String kill(Random dice, int step) {
@@ -34,17 +47,59 @@ class GeneratedHabitsTest {
   @ParameterizedTest
   @MethodSource("seeds")
   void givenGeneratedScript_whenRanksAreKilled_thenTheResultIsTorchruns(int seed) {
+    assertExactAfterKills(script(seed, ""), seed, 3);
+  }
+
+  @ParameterizedTest
+  @MethodSource("streamSeeds")
+  void givenStream_whenRanksAreKilled_thenTheResultIsTorchruns(int seed) {
+    assertExactAfterKills(script(seed, "stream"), seed, 3);
+  }
+
+  @ParameterizedTest
+  @ValueSource(ints = {30, 31, 32})
+  void givenTwoTrainings_whenRanksAreKilledInBoth_thenTheResultIsTorchruns(int seed) {
+    assertExactAfterKills(script(seed, "twice"), seed, 7);
+  }
+
+  @ParameterizedTest
+  @CsvSource({"33, stream", "34, stream", "35, stream", "36, twice", "37, twice"})
+  void givenNamedRun_whenItIsRequeuedWithoutItsRunFolder_thenTheResultIsTorchruns(
+      int seed, String shape) throws IOException {
+    var runs = script(seed, shape + " requeued");
+    var first = node(runs);
+    var stopping = muster.directory().resolve("stopping");
+    first.await("the step of the stop", () -> Optional.of(stopping).filter(Files::exists));
+    ProcessTable.signal(first.pid(), "TERM");
+    first.await("the stop", () -> Optional.of(first.output()).filter(all -> all.contains("TERM")));
+    Files.createFile(muster.directory().resolve("stopped"));
+    assertThat(first.awaitExit()).as(first.output()).isEqualTo(143);
+    Files.move(muster.directory().resolve("runs"), muster.directory().resolve("former-host"));
+
+    var second = node(runs);
+
+    runs.assertSameAsTorchrun(second);
+    assertThat(second.output()).contains("the run is resumed").doesNotContain("in doubt");
+  }
+
+  private MusterProcess node(FrameworkRuns runs) {
+    var flags = "--name " + name + " --checkpoints saved --listen 127.0.0.1:0 --no-node-trials";
+    var home = muster.directory().resolve("runs").resolve(name);
+    return runs.node(new RunPointer(name, "").nodeFolder(home, new NodeId("n0")), flags.split(" "));
+  }
+
+  private FrameworkRuns script(int seed, String shapes) {
+    var habits = Path.of("../python/tests").toAbsolutePath().normalize();
+    return new FrameworkRuns(muster, "generated_habits.py", (seed + " " + shapes).split(" "))
+        .importing(FRAMEWORKS.get(seed % FRAMEWORKS.size()))
+        .withoutSpares()
+        .environment("PYTHONPATH", FrameworkRuns.SCRIPTS + File.pathSeparator + habits);
+  }
+
+  private static void assertExactAfterKills(FrameworkRuns runs, int seed, int stepsApart) {
     var dice = new Random(1_000_003L * seed);
-    var kills = IntStream.range(0, KILLS).mapToObj(at -> kill(dice, 2 + 3 * at + dice.nextInt(3)));
-    var runs =
-        new FrameworkRuns(muster, "generated_habits.py", "" + seed)
-            .importing(FRAMEWORKS.get(seed % FRAMEWORKS.size()))
-            .withoutSpares()
-            .environment(
-                "PYTHONPATH",
-                FrameworkRuns.SCRIPTS
-                    + File.pathSeparator
-                    + Path.of("../python/tests").toAbsolutePath().normalize());
+    var kills =
+        IntStream.range(0, KILLS).mapToObj(at -> kill(dice, 2 + stepsApart * at + dice.nextInt(3)));
     var run = runs.elastic(kills.toArray(String[]::new));
     runs.assertSucceeded(run, KILLS);
     runs.assertSameAsTorchrun(run);
