@@ -1,34 +1,62 @@
 package dev.muster.cli.process;
 
 import dev.muster.cli.ExitCodes;
+import dev.muster.protocol.job.JobSpec;
 import dev.muster.protocol.run.Result;
 import dev.muster.protocol.run.RunFiles;
 import dev.muster.protocol.run.RunFolder;
 import dev.muster.protocol.run.RunState;
+import dev.muster.worker.checkpoint.storage.Catalog;
+import dev.muster.worker.checkpoint.storage.Retention;
 import dev.muster.worker.checkpoint.storage.Storages;
+import dev.muster.worker.checkpoint.storage.Verification;
 import java.io.IOException;
 import java.nio.file.Files;
 
 /**
  * Checks that the checkpoint which a result names still exists. Scripts may work for a long time
- * after their last step, and the master does not see the storage.
+ * after their last step, and the master does not see the storage. After a success it is the only
+ * one that stays, unless the user has asked for more.
  */
 final class FinalCheckpoint {
+  private static final int DEFAULT_KEEP_LAST = 3;
+
   private final RunFolder folder;
+  private final JobSpec.Checkpoint settings;
   private final String place;
 
-  /**
-   * Of one run.
-   *
-   * @param named the job's checkpoint folder or URI; empty: the default in the run folder
-   */
-  FinalCheckpoint(RunFolder folder, String named) {
+  FinalCheckpoint(RunFolder folder, JobSpec.Checkpoint settings) {
     this.folder = folder;
-    this.place = named.isEmpty() ? folder.checkpoints().toString() : named;
+    this.settings = settings;
+    this.place = settings.folder().isEmpty() ? folder.checkpoints().toString() : settings.folder();
+  }
+
+  /** Returns the verified result, after deleting what a run that has succeeded does not need. */
+  Result conclude(Result written) throws IOException {
+    var result = verify(written);
+    if (result.state() == RunState.SUCCEEDED
+        && folder.isDefaultForCheckpoints(settings.folder())
+        && settings.keepLast() == DEFAULT_KEEP_LAST) {
+      deleteOthers(result.checkpointStep());
+    }
+    return result;
+  }
+
+  private void deleteOthers(long promised) {
+    try {
+      var storage = Storages.open(place);
+      storage.removeUncommitted(Long.MAX_VALUE);
+      if (storage.steps().stream().allMatch(step -> promised <= 0 || step <= promised)) {
+        new Catalog(storage)
+            .prune(new Retention(1, settings.keepEvery()), Verification.Depth.SIZES);
+      }
+    } catch (IOException undeletable) {
+      // That costs space, not the result.
+    }
   }
 
   /** The result as it is, or as a failure without that checkpoint, also in {@code result.json}. */
-  Result verify(Result result) throws IOException {
+  private Result verify(Result result) throws IOException {
     boolean promised = result.state() == RunState.SUCCEEDED && result.checkpointStep() > 0;
     if (!promised || !gone(result.checkpointStep())) {
       return result;

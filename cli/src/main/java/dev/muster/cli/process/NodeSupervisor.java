@@ -195,8 +195,7 @@ public final class NodeSupervisor {
 
   private Outcome outcomeOf(Result written, Membership place) throws IOException {
     var result =
-        new FinalCheckpoint(files.folder(), files.job().job().checkpoint().folder())
-            .verify(written);
+        new FinalCheckpoint(files.folder(), files.job().job().checkpoint()).conclude(written);
     boolean deserted = phase == Phase.STOPPING || phase == Phase.LEAVING && !place.othersStay();
     boolean interrupted = deserted && result.state() == RunState.CANCELLED;
     return new Outcome(interrupted ? leftCode() : result.exitCode(), files.node().name(), result);

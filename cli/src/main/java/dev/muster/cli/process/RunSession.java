@@ -82,7 +82,7 @@ public final class RunSession {
    * @return this
    */
   public RunSession verifying(JobSpec.Checkpoint settings) {
-    checkpoint = new FinalCheckpoint(folder, settings.folder());
+    checkpoint = new FinalCheckpoint(folder, settings);
     return this;
   }
 
@@ -212,7 +212,7 @@ public final class RunSession {
   private int end(Result written) throws IOException, InterruptedException {
     processes.awaitEnd(END_NS); // the last words of the workers are in their logs then
     var result =
-        checkpoint != null && processes.anyAgentHere() ? checkpoint.verify(written) : written;
+        checkpoint != null && processes.anyAgentHere() ? checkpoint.conclude(written) : written;
     int exitCode = signal == 0 ? result.exitCode() : ExitCodes.signal(signal);
     show(Summary.lines(result, exitCode, folder.root().toString(), managed));
     return exitCode;

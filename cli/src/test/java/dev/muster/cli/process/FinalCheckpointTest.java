@@ -2,16 +2,22 @@ package dev.muster.cli.process;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.muster.protocol.job.BulkCarrier;
+import dev.muster.protocol.job.JobSpec;
 import dev.muster.protocol.run.Result;
 import dev.muster.protocol.run.RunFiles;
 import dev.muster.protocol.run.RunFolder;
 import dev.muster.protocol.run.RunState;
+import dev.muster.worker.checkpoint.storage.CheckpointWriter;
+import dev.muster.worker.checkpoint.storage.PosixStorage;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 
 class FinalCheckpointTest {
   private static final Result RESULT =
@@ -19,16 +25,48 @@ class FinalCheckpointTest {
 
   @TempDir Path root;
 
+  private static JobSpec.Checkpoint settings(String place, int keepLast, long keepEvery) {
+    return new JobSpec.Checkpoint(1, 1, 0, 1, keepLast, keepEvery, place, BulkCarrier.AUTO);
+  }
+
+  @ParameterizedTest
+  @CsvSource({
+    "run, run/checkpoints, SUCCEEDED, 3, 0, 9",
+    "run/nodes/a/run, run/checkpoints, SUCCEEDED, 3, 0, 9",
+    "run, run/checkpoints, SUCCEEDED, 3, 4, 4 9",
+    "run, run/checkpoints, SUCCEEDED, 5, 0, 4 6 9 11",
+    "run, run/checkpoints, CANCELLED, 3, 0, 4 6 9 11",
+    "run, checkpoints, SUCCEEDED, 3, 0, 4 6 9 11",
+  })
+  void givenSeveralCheckpoints_whenRunEnds_thenOnlyThoseThatSomebodyMayWantStay(
+      String run, String place, RunState state, int keepLast, long keepEvery, String left)
+      throws IOException {
+    var storage = new PosixStorage(root.resolve(place));
+    var writer = new CheckpointWriter(storage, "run");
+    for (long step : List.of(4L, 6L, 9L)) {
+      writer.writePart(step, 1, 1, writer.writeShard(step, 1, 0, List.of()));
+      writer.commitParts("job", step, 1, 1);
+    }
+    writer.writeShard(11, 1, 0, List.of());
+    var result = new Result(state, 0, "done", 9, 1, 0, "", List.of(), null, null, List.of(), 9);
+    var settings = settings(root.resolve(place).toString(), keepLast, keepEvery);
+
+    var checkpoint = new FinalCheckpoint(new RunFolder(root.resolve(run)), settings);
+
+    assertThat(checkpoint.conclude(result)).isEqualTo(result);
+    assertThat(storage.steps()).map(String::valueOf).containsExactly(left.split(" "));
+  }
+
   @Test
   void givenCheckpointDeletedAfterTheLastStep_whenRunEnds_thenItHasFailed() throws IOException {
     var folder = new RunFolder(root);
     Path step = Files.createDirectories(folder.checkpoints().resolve("step-9"));
     Path manifest = Files.writeString(step.resolve("manifest.json"), "{}");
-    var checkpoint = new FinalCheckpoint(folder, "");
-    assertThat(checkpoint.verify(RESULT)).isEqualTo(RESULT);
+    var checkpoint = new FinalCheckpoint(folder, settings("", 3, 0));
+    assertThat(checkpoint.conclude(RESULT)).isEqualTo(RESULT);
 
     Files.delete(manifest);
-    var result = checkpoint.verify(RESULT);
+    var result = checkpoint.conclude(RESULT);
 
     assertThat(result.state()).isEqualTo(RunState.FAILED);
     assertThat(result.reason()).contains("step 9 is no longer in " + folder.checkpoints());

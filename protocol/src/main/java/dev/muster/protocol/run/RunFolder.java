@@ -14,6 +14,7 @@ import java.util.ArrayList;
 import java.util.HexFormat;
 import java.util.List;
 import java.util.Set;
+import java.util.stream.Stream;
 
 /**
  * Names of the files of one run; the layout is docs/reference/run-folder.md.
@@ -68,6 +69,21 @@ public record RunFolder(Path root) {
 
   public RunId run() {
     return new RunId(root.getFileName().toString());
+  }
+
+  /**
+   * Whether checkpoints go where they do without {@code --checkpoints}. A node of a named run has
+   * its folder below {@code runs/NAME/nodes}, and the default is {@code runs/NAME/checkpoints}.
+   *
+   * @param named the job's checkpoint folder or URI
+   */
+  public boolean isDefaultForCheckpoints(String named) {
+    if (named.isEmpty() || named.equals(checkpoints().toString())) {
+      return true;
+    }
+    return Stream.iterate(root, folder -> folder.getParent() != null, Path::getParent)
+        .filter(folder -> folder.endsWith("nodes"))
+        .anyMatch(nodes -> named.equals(new RunFolder(nodes.getParent()).checkpoints().toString()));
   }
 
   public Path secret() {
