@@ -9,7 +9,6 @@ from __future__ import annotations
 import collections
 import contextlib
 import os
-import shutil
 import statistics
 import time
 from collections.abc import Sequence
@@ -30,7 +29,7 @@ from .._saving import estimate
 from .._saving.buffers import LARGE_BYTES_MIN
 from .._saving.hoststates import HostStates
 from .._saving.saver import SCRATCH
-from .._tensors.host_memory import available_bytes
+from .._tensors.host_memory import available_bytes, leaves_room_for_loaders
 from .._tensors.tensors import SPARED_BYTES
 from .store_loading import Loaded, Loader, StoreGather
 from .store_member import Managed, Member, Plain
@@ -105,7 +104,7 @@ class Store:
         self._newest = 0  # the number of the last save, or of the start
         self._begun: int | None = None  # the number at which the current training began
         self._has_saved = self._has_met = self._has_estimated = self._stops = False
-        self._every = self._vote = self._size = self._savers = 0
+        self._every = self._vote = self._size = self._total_size = self._savers = 0
         self._figures = Figures()
         self._steps_ns: collections.deque[int] = collections.deque(maxlen=RECENT_STEPS)
         self._since_ns = self._waited_ns = 0
@@ -119,7 +118,7 @@ class Store:
     def room(self, size: int) -> Path:
         """As `folder`, but on disk if memory has no room for so many bytes."""
         available = available_bytes()
-        fits = size <= shutil.disk_usage(self.folder).free and (available is None or size + SPARED_BYTES <= available)
+        fits = leaves_room_for_loaders(self.folder, size) and (available is None or size + SPARED_BYTES <= available)
         return self._scratch(0 if fits else -1)
 
     def _scratch(self, place: int) -> Path:
@@ -224,7 +223,7 @@ class Store:
         if (last or not durable) and not self._is_complete():
             views = None
         if persists and self._completing:
-            self._member.persist(self._newest, waits=last)
+            self._member.persist(self._newest, last, self._total_size)
         self._charge(began_ns)
         self._end_if_stopped(step)
         return views
@@ -240,6 +239,7 @@ class Store:
             sizes = gather((self.node, size + SLACK_BYTES))
             self._savers = round(sum(each for node, each in sizes if node == self.node) / (size + SLACK_BYTES))
             self._size = max(each for _, each in sizes)
+            self._total_size = sum(each - SLACK_BYTES for _, each in sizes)
             if is_news or self._newest < self._member.start:
                 self._announce(self._newest)
         self._has_met, self._has_saved = False, True

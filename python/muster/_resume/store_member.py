@@ -85,7 +85,8 @@ class Member(abc.ABC):
         """Whether the ranks have to `persist` the snapshot that they make now."""
         return False
 
-    def persist(self, number: int, waits: bool) -> None:
+    def persist(self, number: int, waits: bool, total_size: int) -> None:
+        """total_size: of all ranks' files"""
         raise NotImplementedError
 
     @abc.abstractmethod
@@ -182,9 +183,11 @@ class Plain(Member):
             self.say(UNSHARED)
         return is_due and self._is_shared
 
-    def persist(self, number: int, waits: bool) -> None:
+    def persist(self, number: int, waits: bool, total_size: int) -> None:
+        if waits:
+            self._await_storage()  # the agent may have declined this step for the sake of the script's saves
         if not self._persisting or self._persisting[0] != number:
-            self._persisting = number, self.snapshots.persist(number)
+            self._persisting = number, self.snapshots.persist(number, waits, total_size)
         if waits:
             self._await_storage()
 

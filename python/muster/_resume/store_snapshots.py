@@ -135,8 +135,8 @@ class Snapshots:
         """The agent adds checksums while training continues."""
         return self._send("filled", step=number, blockedNs=cost_ns, stepNs=step_ns, onGpu=written.on_gpu)
 
-    def persist(self, number: int) -> Future[Any]:
-        return self._send("persist", step=number, optional=True)
+    def persist(self, number: int, last: bool, total_size: int) -> Future[Any]:
+        return self._send("persist", step=number, optional=True, last=last, stateBytes=total_size)
 
 
 def _note_of(rank: int) -> str:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import shutil
 from pathlib import Path
 
 # The mount, limit, usage and reclaimable cache of cgroup v2 and v1, by the controllers that /proc/self/cgroup names.
@@ -10,6 +11,13 @@ CGROUP_FILES = {
     "": ("sys/fs/cgroup", "memory.max", "memory.current", "inactive_file"),
     "memory": ("sys/fs/cgroup/memory", "memory.limit_in_bytes", "memory.usage_in_bytes", "total_inactive_file"),
 }
+LOADER_BYTES_MIN, LOADER_BYTES_MAX = 512 << 20, 16 << 30  # as in the Java class LoaderRoom
+
+
+def leaves_room_for_loaders(folder: str | Path, size: int) -> bool:
+    """Whether a file of this size in shared memory leaves what the script's loader workers may need there."""
+    usage = shutil.disk_usage(folder)
+    return size + min(max(usage.total // 8, LOADER_BYTES_MIN), LOADER_BYTES_MAX) <= usage.free
 
 
 def available_bytes(root: Path = Path("/")) -> int | None:

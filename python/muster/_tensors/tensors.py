@@ -17,7 +17,7 @@ import torch
 
 from .coalescing import batches, elements, join_into
 from .garbage_collection import without_collector
-from .host_memory import available_bytes
+from .host_memory import available_bytes, leaves_room_for_loaders
 from .layouts import resolved
 from .parts import Part
 from .registration import Registration
@@ -49,6 +49,7 @@ DTYPES = {word: dtype for dtype, word in TYPES.items()}
 LENGTH = struct.Struct("<Q")
 
 SPARED_BYTES = 256 << 20  # of the host's or the container's memory, which a file in shared memory leaves to the ranks
+SMALL_BYTES = 1 << 20  # of a file that is in no loader worker's way
 PIECE_BYTES = 32 << 20  # that are taken at once, since the other ranks of the host take theirs at the same time
 
 
@@ -138,6 +139,8 @@ class TensorFile:
 
 def _made(path: str, size: int, in_memory: bool = False) -> mmap.mmap:
     """in_memory: the pages count against the memory limit, and taking too many would end in an OOM kill"""
+    if in_memory and size > SMALL_BYTES and not leaves_room_for_loaders(os.path.dirname(path), size):
+        raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC), path)
     with open(path, "x+b") as file:
         try:
             for at in range(0, size, PIECE_BYTES):

@@ -179,11 +179,13 @@ public final class AgentRuntime implements AutoCloseable {
   public void start(Consumer<AgentEvent> events) {
     sink =
         event -> {
+          checkpoints.script().observe(event);
           events.accept(event);
           if (isWorkerFailure(event)) {
             workerFailed.run();
           }
         };
+    checkpoints.script().sayTo(line -> events.accept(new AgentEvent.FilesLost(line, false)));
     events.accept(new AgentEvent.Started());
     Optional.ofNullable(formerWorkers).ifPresent(events);
   }
@@ -239,6 +241,7 @@ public final class AgentRuntime implements AutoCloseable {
         || action instanceof AgentAction.RemoveGroup) {
       repair.sharedMemory();
     }
+    checkpoints.script().observe((AgentAction) action);
     switch ((AgentAction) action) {
       case AgentAction.LaunchProcess a -> workers.launch(a);
       case AgentAction.Signal a -> workers.signal(a);

@@ -2,12 +2,14 @@ package dev.muster.worker.host;
 
 import dev.muster.protocol.WorkerId;
 import dev.muster.protocol.local.FromWorker;
+import dev.muster.worker.NamedTensor;
 import dev.muster.worker.agent.AgentEvent;
 import dev.muster.worker.checkpoint.snapshot.SharedBuffers;
 import dev.muster.worker.checkpoint.snapshot.SnapshotPlaces;
 import dev.muster.worker.checkpoint.snapshot.SnapshotPoint;
+import dev.muster.worker.checkpoint.snapshot.SnapshotWriter;
 import java.io.IOException;
-import java.nio.file.Files;
+import java.nio.file.Path;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
@@ -20,15 +22,18 @@ import java.util.function.Predicate;
 final class BufferAllocator {
   private final Checkpoints checkpoints;
   private final NodeMemory memory;
+  private final LoaderRoom loaders;
   private final Consumer<AgentEvent> sink;
   private final Set<WorkerId> supplied = ConcurrentHashMap.newKeySet();
   private FromWorker.Reserve plannedFor; // null before the first plan
   private MemoryPlan plan;
+  private volatile long diskBytes; // free when the plan was made
   private int announcedCopies = -1;
 
   BufferAllocator(Checkpoints checkpoints, NodeMemory memory, Consumer<AgentEvent> sink) {
     this.checkpoints = checkpoints;
     this.memory = memory;
+    this.loaders = checkpoints.script().loaders();
     this.sink = sink;
   }
 
@@ -47,9 +52,13 @@ final class BufferAllocator {
     if (buffers.count() == 0) {
       supplied.remove(worker);
       var chosen = plan(worker, request, bytes, places);
-      boolean onDisk = chosen.copies() == 0;
-      int copies = onDisk ? chosen.wanted() : chosen.copies();
-      buffers.allocate(request.last() ? 1 : copies, onDisk ? places.folder() : places.shared());
+      if (chosen.copies() > 0 && !buffers.avoidsMemory()) {
+        buffers.allocate(request.last() ? 1 : chosen.copies(), places.shared());
+      } else if (request.last()) {
+        buffers.allocate(1, orShared(bytes, places));
+      } else {
+        buffers.allocate(copiesOnDisk(chosen, places), places.folder());
+      }
       supplied.add(worker);
     } else if (wanted(request) > buffers.count()) {
       grow(MemoryPlan.COPIES_MAX, request, buffers, bytes, places);
@@ -69,6 +78,72 @@ final class BufferAllocator {
     return region;
   }
 
+  /** The script's own saves may go to the same disk. */
+  private int copiesOnDisk(MemoryPlan chosen, SnapshotPlaces places) {
+    int copies = chosen.copiesOnDisk(diskBytes);
+    if (copies == 0) {
+      throw new IllegalStateException(
+          "no space for a snapshot of %s: shared memory is short, and %s has %s free, which the"
+                  .formatted(
+                      MemoryPlan.size(chosen.stateBytes()),
+                      places.folder(),
+                      MemoryPlan.size(diskBytes))
+              + " script's own saves may need; enlarge /dev/shm (--shm-size) or the memory limit,"
+              + " or free some space there");
+    }
+    return copies;
+  }
+
+  /** Returns the folder for a file that a rank cannot do without. */
+  Path choose(long bytes, SnapshotPlaces places) {
+    return loaders.forSnapshots(places.shared()) < bytes
+        ? orShared(bytes, places)
+        : places.choose(bytes);
+  }
+
+  private static Path orShared(long bytes, SnapshotPlaces places) {
+    return usableBytes(places.folder()) >= bytes ? places.folder() : places.choose(bytes);
+  }
+
+  private static long usableBytes(Path folder) {
+    return folder.toFile().getUsableSpace();
+  }
+
+  /** Before a small state is copied: its two snapshots leave the loader workers their room too. */
+  void placeCopies(
+      WorkerId worker, SnapshotWriter writer, List<NamedTensor> state, SnapshotPlaces places) {
+    long bytes = MemoryPlan.COPIES_MAX * state.stream().mapToLong(t -> t.memory().byteSize()).sum();
+    if (!writer.isPlaced() && loaders.forSnapshots(places.shared()) < bytes) {
+      if (usableBytes(places.folder()) >= 2 * bytes) {
+        moveToDisk(worker, writer);
+      }
+    } else {
+      giveBack(worker, writer, places);
+    }
+  }
+
+  /**
+   * Before a snapshot: it goes to disk if the script has taken most of the room that it was left.
+   */
+  void giveBack(WorkerId worker, SnapshotWriter writer, SnapshotPlaces places) {
+    if (writer.isInMemory()
+        && loaders.isShort(places.shared())
+        && usableBytes(places.folder()) >= 2 * places.takenBytes(places.shared())) {
+      moveToDisk(worker, writer);
+    }
+  }
+
+  private synchronized void moveToDisk(WorkerId worker, SnapshotWriter writer) {
+    writer.avoidMemory();
+    if (announcedCopies != 0) {
+      announcedCopies = 0;
+      var line =
+          "the node's shared memory is too small for snapshots beside the script's loader workers:"
+              + " snapshots go to disk, which is slower; enlarge /dev/shm (--shm-size)";
+      sink.accept(new AgentEvent.Said(worker, new FromWorker.Tuned(line)));
+    }
+  }
+
   private int wanted(FromWorker.Reserve request) {
     return MemoryPlan.wanted(checkpoints.job(), request.hasReplicas(), request.onGpu());
   }
@@ -80,7 +155,12 @@ final class BufferAllocator {
       long bytes,
       SnapshotPlaces places)
       throws IOException {
-    if (measure(bytes * request.savers(), 1, request, places).copies() > 0) {
+    var another = measure(bytes * request.savers(), 1, request, places);
+    int fitting =
+        buffers.isInMemory()
+            ? another.copies()
+            : another.copiesOnDisk(usableBytes(places.folder()));
+    if (fitting > 0) {
       buffers.allocate(count, places.shared());
     }
   }
@@ -102,6 +182,7 @@ final class BufferAllocator {
       plan = measure(stateBytes, wanted, request, places);
     }
     plannedFor = request;
+    diskBytes = usableBytes(places.folder());
     var notice = plan.notice();
     if (notice.isPresent() && plan.copies() != announcedCopies) {
       announcedCopies = plan.copies();
@@ -113,7 +194,7 @@ final class BufferAllocator {
   private MemoryPlan measure(
       long stateBytes, int wanted, FromWorker.Reserve request, SnapshotPlaces places)
       throws IOException {
-    long sharedBytes = Files.getFileStore(places.shared()).getUsableSpace();
+    long sharedBytes = loaders.forSnapshots(places.shared());
     long keptFree = request.savers() * Objects.requireNonNullElse(request.keepFreeBytes(), 0L);
     long memoryBytes = memory.forSnapshots(request.onGpu()) - keptFree;
     return new MemoryPlan(stateBytes, wanted, memoryBytes, sharedBytes);

@@ -8,6 +8,7 @@ import dev.muster.protocol.Generation;
 import dev.muster.protocol.NodeId;
 import dev.muster.protocol.WorkerId;
 import dev.muster.protocol.job.JobSpec;
+import dev.muster.protocol.local.FromWorker;
 import dev.muster.protocol.local.ToWorker;
 import dev.muster.protocol.message.ToAgent;
 import dev.muster.protocol.message.ToMaster;
@@ -31,6 +32,7 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.Queue;
 import java.util.Set;
@@ -60,6 +62,7 @@ final class Checkpoints implements AutoCloseable {
   private final Path shared;
   private final Path disk;
   private final Path defaultStorage;
+  private final RunFolder runFolder;
   private final Path runId;
   private final String run;
   private final SnapshotPlaces places;
@@ -68,6 +71,7 @@ final class Checkpoints implements AutoCloseable {
   private final ExecutorService writer = thread("agent-checkpoints");
   private final ExecutorService fetcher = thread("agent-fetches");
   private final Queue<Awaited> awaited = new ConcurrentLinkedQueue<>();
+  private final ScriptFirst script = new ScriptFirst(this);
   private volatile Peers peers = Peers.NONE;
   private volatile boolean keeps;
   private volatile boolean recordsStarts;
@@ -84,6 +88,7 @@ final class Checkpoints implements AutoCloseable {
     this.shared = memory.resolve(SnapshotPlaces.NODE_PREFIX + node);
     this.disk = folder.root().resolve("snapshots").resolve(node.name());
     this.defaultStorage = folder.checkpoints();
+    this.runFolder = folder;
     this.runId = folder.runId();
     this.run = folder.run().name();
     this.places = new SnapshotPlaces(shared, disk, LOG::info);
@@ -155,6 +160,18 @@ final class Checkpoints implements AutoCloseable {
     return job;
   }
 
+  ScriptFirst script() {
+    return script;
+  }
+
+  SnapshotPlaces places() {
+    return places;
+  }
+
+  boolean isDefaultStorage() {
+    return runFolder.isDefaultForCheckpoints(job.checkpoint().folder());
+  }
+
   /** For a welcome: where workers keep their snapshots. */
   List<String> snapshots() {
     return job.checkpoint().saves() ? List.of(shared.toString(), disk.toString()) : List.of();
@@ -205,8 +222,8 @@ final class Checkpoints implements AutoCloseable {
   void persist(AgentAction.Persist a, Consumer<AgentEvent> sink) {
     send(
         new Awaited(a.generation(), a.step()),
-        () -> Shards.write(places, stores.of(storage()), owner(), job, a),
-        sink);
+        () -> Shards.write(places, stores.of(storage()), owner(), job, a, admission(0)),
+        sink.andThen(_ -> script.written()));
   }
 
   /**
@@ -214,16 +231,27 @@ final class Checkpoints implements AutoCloseable {
    *
    * @param told gets the problem, empty when there is none
    */
-  void persist(String name, long generation, long step, Consumer<String> told) {
+  void persist(String name, FromWorker.Persist request, Consumer<String> told) {
     var spec = job;
+    long generation = request.generation();
+    long step = request.step();
+    var admission = admission(Objects.requireNonNullElse(request.stateBytes(), 0L));
+    script.requested(request);
     send(
         new Awaited(generation, step),
         () ->
             spec.checkpoint().persists()
                 ? Shards.persist(
-                    places, name, generation, step, stores.of(storage()), owner(), spec)
+                    places, name, generation, step, stores.of(storage()), owner(), spec, admission)
                 : "checkpoints on storage are off: muster.checkpoint.persist=0",
-        told);
+        told.andThen(_ -> script.written()));
+  }
+
+  private Shards.Admission admission(long stateBytes) {
+    return (at, bytes) -> {
+      var file = CheckpointStorage.shardFile(at.rank(), at.generation());
+      script.before(new SaveRoom.Shard(at.step(), file, bytes, at.worldSize(), stateBytes));
+    };
   }
 
   /** What can be read here, as {@link ToWorker.StatesListed} has it. */
@@ -316,6 +344,7 @@ final class Checkpoints implements AutoCloseable {
       var outcome = Shards.commit(stores.of(storage()), owner(), a);
       committed |= outcome.problem().isEmpty();
       sink.accept(outcome);
+      script.written();
     });
   }
 
@@ -348,6 +377,12 @@ final class Checkpoints implements AutoCloseable {
 
   CheckpointStorage opened() throws IOException {
     return stores.of(storage()).get();
+  }
+
+  /** The same; throws if another run has begun there. */
+  CheckpointStorage openedToWrite() throws IOException {
+    stores.of(storage()).requireOwn();
+    return opened();
   }
 
   /** What this run has on the storage. Blocks for as long as that takes. */
@@ -406,6 +441,7 @@ final class Checkpoints implements AutoCloseable {
   @Override
   public void close() {
     peers.close();
+    script.close();
     writer.shutdownNow();
     fetcher.shutdownNow();
     List.of(shared, disk).forEach(folder -> deleteTree(folder.resolve(SCRATCH)));

@@ -12,7 +12,7 @@ import java.util.Optional;
  * @param stateBytes of one copy, over the ranks that have no buffers yet
  * @param wanted copies
  * @param memoryBytes that the host and the cgroup can spare while the ranks are at their peak
- * @param sharedBytes free in the file system of shared memory
+ * @param sharedBytes free in the file system of shared memory, beyond the {@link LoaderRoom}
  */
 record MemoryPlan(long stateBytes, int wanted, long memoryBytes, long sharedBytes) {
   static final int COPIES_MAX = 2;
@@ -35,6 +35,11 @@ record MemoryPlan(long stateBytes, int wanted, long memoryBytes, long sharedByte
   /** Returns 0 if snapshots go to disk. */
   int copies() {
     return fitting(Math.min(memoryBytes, sharedBytes));
+  }
+
+  /** Returns how many fit on a disk that keeps room for one save of the script. */
+  int copiesOnDisk(long usableBytes) {
+    return fitting(usableBytes - stateBytes);
   }
 
   /** A spare takes nothing of the file system. */
@@ -64,7 +69,8 @@ record MemoryPlan(long stateBytes, int wanted, long memoryBytes, long sharedByte
     String line =
         givesUpSpare()
             ? "the node is short of memory (%s): %s; raise the memory limit"
-            : "the node's shared memory is too small (%s): %s; enlarge /dev/shm (--shm-size)";
+            : "the node's shared memory is too small (%s beside the script's loader workers): %s;"
+                + " enlarge /dev/shm (--shm-size)";
     return Optional.of(line.formatted(figures(), outcome));
   }
 

@@ -31,6 +31,11 @@ final class Shards {
 
   private static final int LISTED_MAX = 64;
 
+  /** Called before a shard is written; throws if it is not to be. */
+  interface Admission {
+    void admit(SnapshotPoint point, long bytes) throws IOException;
+  }
+
   private Shards() {}
 
   /** Writes one worker's share of a step. */
@@ -39,14 +44,16 @@ final class Shards {
       Stores.Opened storage,
       String run,
       JobSpec job,
-      AgentAction.Persist a) {
+      AgentAction.Persist a,
+      Admission admission) {
     String problem = "";
     boolean passed = false;
     try {
       var name = Checkpoints.name(a.worker());
       if (!a.commits() || !isCommitted(storage, run, a.step(), a.generation())) {
         passed =
-            write(places, name, a.generation(), a.step(), storage, run, job.checkpoint()).isEmpty();
+            write(places, name, a.generation(), a.step(), storage, run, job.checkpoint(), admission)
+                .isEmpty();
       }
       if (passed) {
         problem = "the snapshot is gone: worker=" + a.worker();
@@ -70,7 +77,8 @@ final class Shards {
       long step,
       Stores.Opened storage,
       String run,
-      JobSpec.Checkpoint settings)
+      JobSpec.Checkpoint settings,
+      Admission admission)
       throws IOException {
     try (var reader = SnapshotReader.open(places, name).orElse(null);
         var snapshot = reader == null ? null : reader.of(generation, step).orElse(null)) {
@@ -78,10 +86,10 @@ final class Shards {
         return Optional.empty();
       }
       var writer = new CheckpointWriter(storage.get(), run);
-      room(storage, step, settings)
-          .write(
-              Persist.sizeBytes(snapshot, snapshot.point().rank()),
-              () -> Persist.write(snapshot, writer));
+      var room = room(storage, step, settings);
+      long bytes = Persist.sizeBytes(snapshot, snapshot.point().rank());
+      admission.admit(snapshot.point(), bytes);
+      room.write(bytes, () -> Persist.write(snapshot, writer));
       return Optional.of(snapshot.point());
     }
   }
@@ -105,9 +113,11 @@ final class Shards {
       long step,
       Stores.Opened storage,
       String run,
-      JobSpec job) {
+      JobSpec job,
+      Admission admission) {
     try {
-      var written = write(places, name, generation, step, storage, run, job.checkpoint());
+      var written =
+          write(places, name, generation, step, storage, run, job.checkpoint(), admission);
       if (written.isEmpty()) {
         return "the snapshot is gone: step=" + step + " snapshot=" + name;
       }

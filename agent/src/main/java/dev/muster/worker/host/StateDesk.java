@@ -78,6 +78,11 @@ final class StateDesk implements AutoCloseable {
 
   /** Whether the message was for this desk; any thread. */
   boolean takes(WorkerId worker, FromWorker message) {
+    boolean resumes =
+        message instanceof FromWorker.ListStates || message instanceof FromWorker.Recall;
+    if (resumes && checkpoints.script().loaders().isExhausted()) {
+      execute(this::leaveSharedMemory);
+    }
     return switch (message) {
       case FromWorker.Keep keep -> execute(() -> keep(worker, keep));
       case FromWorker.Reserve m -> inParallel(worker, () -> reserve(worker, m));
@@ -131,6 +136,19 @@ final class StateDesk implements AutoCloseable {
     return names.getOrDefault(worker, Checkpoints.name(worker));
   }
 
+  /** Snapshots of ranks that have ended. Those of living ranks move with their next one. */
+  private void leaveSharedMemory() {
+    var places = checkpoints.places();
+    var written = writers.keySet().stream().map(this::name).toList();
+    try {
+      places.names().stream()
+          .filter(name -> !written.contains(name) && !Peers.isCopy(name))
+          .forEach(places::moveToDisk);
+    } catch (RuntimeException e) {
+      LOG.warn("snapshots stay in shared memory: reason={}", e.getMessage());
+    }
+  }
+
   private void list(WorkerId worker, FromWorker.ListStates m) {
     checkpoints.states(
         states -> answers.accept(worker, new ToWorker.StatesListed(m.generation(), states)));
@@ -144,8 +162,7 @@ final class StateDesk implements AutoCloseable {
   private void persist(WorkerId worker, FromWorker.Persist m) {
     checkpoints.persist(
         name(worker),
-        m.generation(),
-        m.step(),
+        m,
         problem -> {
           if (!Boolean.TRUE.equals(m.optional())) {
             sink.accept(new AgentEvent.CheckpointCommitted(m.generation(), m.step(), problem));
@@ -163,6 +180,7 @@ final class StateDesk implements AutoCloseable {
     try (var arena = Arena.ofShared()) { // the writer copies with a thread of its own
       var state = MappedState.read(file(worker), arena);
       var point = new SnapshotPoint(m.step(), m.generation(), m.shard(), m.shards());
+      allocator.placeCopies(worker, writer(worker), state, places());
       switch (writer(worker).save(point, state)) {
         case Outcome.Saved _ -> {
           long blockedNs = m.blockedNs() + (first ? 0 : cpuNs() - beganNs);
@@ -187,6 +205,7 @@ final class StateDesk implements AutoCloseable {
     ToWorker answer;
     try (var arena = Arena.ofConfined()) {
       var buffers = writer(worker).shared();
+      allocator.giveBack(worker, writer(worker), places());
       var point = new SnapshotPoint(m.step(), m.generation(), m.shard(), m.shards());
       long bytes = buffers.describe(point, MappedState.read(file(worker), arena));
       answer =
@@ -320,7 +339,7 @@ final class StateDesk implements AutoCloseable {
       return file;
     }
     var shared = Path.of(checkpoints.snapshots().getFirst());
-    var chosen = places().choose(MappedState.sizeBytes(wanted));
+    var chosen = allocator.choose(MappedState.sizeBytes(wanted), places());
     if (chosen.equals(shared)) {
       return file;
     }

@@ -30,6 +30,18 @@ class MemoryPlanTest {
     assertThat(plan.notice().orElse("nothing")).contains(notice);
   }
 
+  @ParameterizedTest
+  @CsvSource({"199, 0", "200, 1", "300, 2"})
+  void givenSnapshotsOnDisk_whenPlanned_thenOneSaveOfTheScriptStillFits(long usable, int copies) {
+    assertThat(new MemoryPlan(100, 2, 0, 0).copiesOnDisk(usable)).isEqualTo(copies);
+  }
+
+  @ParameterizedTest
+  @CsvSource({"64, 64", "1024, 512", "65536, 8192", "1048576, 16384"})
+  void givenSharedMemoryOfSomeMebibytes_thenLoaderWorkersKeepTheirPart(long total, long left) {
+    assertThat(LoaderRoom.reserveBytes(total << 20)).isEqualTo(left << 20);
+  }
+
   @Test
   void givenMemoryThatShrinks_whenBelowTheReserve_thenTheSpareIsGivenUp() throws Exception {
     var available = List.of(300_000_000L, 200_000_000L).iterator();

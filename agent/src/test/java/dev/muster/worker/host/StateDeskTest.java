@@ -141,7 +141,7 @@ class StateDeskTest {
   }
 
   private void persist(WorkerId worker, long step) throws InterruptedException {
-    desk.takes(worker, new FromWorker.Persist(1, step, null));
+    desk.takes(worker, new FromWorker.Persist(1, step, null, null, null));
     assertThat(answer(ToWorker.Persisted.class)).isEqualTo(new ToWorker.Persisted(1, step, ""));
   }
 
@@ -239,6 +239,72 @@ class StateDeskTest {
   void givenARecoveryNeedsTheFreeMemory_whenSaving_thenSnapshotsGoToDisk() throws Exception {
     keepFreeBytes = availableBytes;
     assertThat(fill(5, false).file()).startsWith(checkpoints.snapshots().getLast());
+  }
+
+  private String failWith(String error) throws InterruptedException {
+    var lines = new LinkedBlockingQueue<String>();
+    checkpoints.script().sayTo(lines::add);
+    checkpoints.script().observe(new AgentEvent.Said(ONE, new FromWorker.Failed(0, -1, error)));
+    return lines.take();
+  }
+
+  private List<String> snapshotsIn(String place) {
+    return List.of(Path.of(place).toFile().list((_, name) -> name.contains(".snap")));
+  }
+
+  @Test
+  void givenLoaderWorkersDied_whenRanksRestart_thenSnapshotsHaveLeftSharedMemory()
+      throws Exception {
+    desk.plain(ONE, 0);
+    fill(5, false);
+    fill(6, false);
+    desk.ended(ONE);
+    assertThat(
+            failWith(
+                "Bus error. It is possible that dataloader's workers are out of shared memory"))
+        .contains("snapshots take 0 MB (" + checkpoints.snapshots().getFirst());
+
+    desk.plain(ONE, 0);
+    assertThat(states()).containsExactly("1 5 memory", "1 6 memory");
+    assertThat(snapshotsIn(checkpoints.snapshots().getFirst())).isEmpty();
+    assertThat(recall(ONE, "memory", 6, 5, 7)).containsExactly(605L, 606L);
+    assertThat(fill(7, false).file()).startsWith(checkpoints.snapshots().getLast());
+    assertThat(states()).containsExactlyInAnyOrder("1 6 memory", "1 7 memory");
+  }
+
+  @Test
+  void givenSharedMemoryGetsShort_whenLivingRanksSave_thenTheirSnapshotsLeaveIt() throws Exception {
+    fill(5, false);
+    keep(OTHER, 5, 0, 1);
+    checkpoints.script().loaders().exhaust();
+    fill(6, false);
+    keep(OTHER, 7, 0, 1);
+    assertThat(snapshotsIn(checkpoints.snapshots().getFirst())).isEmpty();
+    assertThat(states()).containsExactlyInAnyOrder("1 6 memory", "1 7 memory");
+    assertThat(recall(OTHER, "memory", 6, 0, 1)).containsExactly(600L);
+  }
+
+  @Test
+  void givenTheScriptExceededItsQuota_whenItTrainsAgain_thenOnlyTheCheckpointOfAStopIsWritten()
+      throws Exception {
+    keep(ONE, 5, 0, 1);
+    desk.takes(ONE, new FromWorker.Persist(1, 5, true, false, 56L));
+    assertThat(answer(ToWorker.Persisted.class).problem()).isEmpty();
+    assertThat(failWith("OSError: [Errno 122] Disk quota exceeded"))
+        .contains("Muster's checkpoints take 0 MB in " + checkpoints.storage());
+    assertThat(states()).as("a restart may need it").contains("1 5 storage");
+
+    var lines = new LinkedBlockingQueue<String>();
+    checkpoints.script().sayTo(lines::add);
+    var begins = new FromWorker.SavesFiles(2, 5, null, "", true);
+    checkpoints.script().observe(new AgentEvent.Said(ONE, begins));
+    assertThat(lines.take()).contains("has deleted its last checkpoint");
+    keep(ONE, 6, 0, 1);
+    desk.takes(ONE, new FromWorker.Persist(1, 6, true, false, 56L));
+    assertThat(answer(ToWorker.Persisted.class).problem()).contains("the script's own saves");
+    desk.takes(ONE, new FromWorker.Persist(1, 6, true, true, 56L));
+    assertThat(answer(ToWorker.Persisted.class).problem()).isEmpty();
+    assertThat(states()).containsExactly("1 5 memory", "1 6 memory", "1 6 storage");
   }
 
   @Test

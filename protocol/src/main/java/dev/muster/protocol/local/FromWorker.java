@@ -196,8 +196,16 @@ public sealed interface FromWorker extends LocalMessage {
    * storage. Answered by {@link ToWorker.Persisted}.
    *
    * @param optional true: the script has not asked for it, so a failure does not fail the run
+   * @param last true: the ranks stop after it, so the script needs no room for saves of its own
+   * @param stateBytes of the snapshots of all ranks; null: unknown
    */
-  record Persist(long generation, long step, @Nullable Boolean optional) implements FromWorker {}
+  record Persist(
+      long generation,
+      long step,
+      @Nullable Boolean optional,
+      @Nullable Boolean last,
+      @Nullable Long stateBytes)
+      implements FromWorker {}
 
   /** Which states can this host read? Answered by {@link ToWorker.StatesListed}. */
   record ListStates(long generation) implements FromWorker {}

@@ -22,6 +22,7 @@ final class Rotation implements AutoCloseable {
   private final LongSupplier nowMs;
   private SnapshotFile visible; // null before the first save of all
   private SnapshotFile fresh; // null unless the visible one is too small
+  private boolean avoidsMemory;
 
   Rotation(SnapshotPlaces places, String name, LongSupplier nowMs) {
     this.places = places;
@@ -58,6 +59,28 @@ final class Rotation implements AutoCloseable {
     }
   }
 
+  /** From now on saves go to disk; the file in memory is deleted when the first is complete. */
+  void avoidMemory() {
+    avoidsMemory = true;
+  }
+
+  boolean avoidsMemory() {
+    return avoidsMemory;
+  }
+
+  boolean isPlaced() {
+    return visible != null;
+  }
+
+  /** Whether the next save would go to a file that is in memory already. */
+  boolean isInMemory() {
+    return visible != null && !avoidsMemory && isInMemory(visible);
+  }
+
+  boolean isInMemory(SnapshotFile file) {
+    return file.path().startsWith(places.shared());
+  }
+
   long nextSequence() {
     return visible == null ? 0 : visible.sequence() + 1;
   }
@@ -74,7 +97,9 @@ final class Rotation implements AutoCloseable {
     return existing(bytes)
         .orElseGet(() -> {
           discardFresh();
-          return create(places.choose(SnapshotFile.HEADER_BYTES + 2 * bytes), bytes);
+          return create(
+              avoidsMemory ? places.folder() : places.choose(SnapshotFile.HEADER_BYTES + 2 * bytes),
+              bytes);
         });
   }
 
@@ -82,6 +107,7 @@ final class Rotation implements AutoCloseable {
   Optional<SnapshotFile> existing(long bytes) {
     return Stream.of(visible, fresh)
         .filter(file -> file != null && file.room() >= bytes && Files.exists(path(file)))
+        .filter(file -> !(avoidsMemory && isInMemory(file)))
         .findFirst();
   }
 

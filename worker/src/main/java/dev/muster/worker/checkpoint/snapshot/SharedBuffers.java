@@ -55,6 +55,16 @@ public final class SharedBuffers {
     return file == null ? 0 : allocated().size();
   }
 
+  /** Whether the buffers that {@link #count} counts are in shared memory. */
+  public boolean isInMemory() {
+    return file != null && rotation.isInMemory(file);
+  }
+
+  /** See {@link SnapshotWriter#avoidMemory}. */
+  public boolean avoidsMemory() {
+    return rotation.avoidsMemory();
+  }
+
   private List<SnapshotBuffer> allocated() {
     return file.buffers().stream().filter(buffer -> buffer.takenBytes() > 0).toList();
   }

@@ -213,6 +213,25 @@ final class SnapshotFile implements AutoCloseable {
     return HEADER_BYTES + buffers.indexOf(buffer) * room();
   }
 
+  /** Returns the space that it takes; the rest of its size is holes. */
+  long takenBytes() {
+    return HEADER_BYTES + buffers.stream().mapToLong(SnapshotBuffer::takenBytes).sum();
+  }
+
+  /** Writes a file with the same content and the same holes. Nobody may write this one. */
+  void copyTo(Path target) {
+    try (var copy = create(target, room(), CLOCK)) {
+      for (int i = 0; i < BUFFERS; i++) {
+        var from = buffers.get(i);
+        for (long at = 0; at < from.takenBytes(); at += SnapshotSpace.PIECE_BYTES) {
+          long bytes = Math.min(SnapshotSpace.PIECE_BYTES, from.takenBytes() - at);
+          copy.write(copy.buffers.get(i), at, from.region().asSlice(at, bytes));
+        }
+      }
+      copy.header.copyFrom(header);
+    }
+  }
+
   // ---- writing
 
   /**

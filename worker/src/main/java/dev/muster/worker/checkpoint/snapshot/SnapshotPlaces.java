@@ -5,6 +5,7 @@ import java.io.UncheckedIOException;
 import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
+import java.nio.file.StandardCopyOption;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.util.Comparator;
 import java.util.List;
@@ -119,6 +120,43 @@ public record SnapshotPlaces(Path shared, Path folder, Consumer<String> notes) {
         .distinct()
         .sorted()
         .toList();
+  }
+
+  /** Returns the space that the snapshots in one of the two directories take. */
+  public long takenBytes(Path directory) {
+    long bytes = 0;
+    for (Path path : list(directory)) {
+      try (var file = SnapshotFile.openToRead(path, SnapshotFile.CLOCK)) {
+        bytes += file.takenBytes();
+      } catch (SnapshotDamagedException | UncheckedIOException changing) {
+        // It is being created or deleted.
+      }
+    }
+    return bytes;
+  }
+
+  /**
+   * Moves a rank's snapshots out of shared memory, unless it has a file on disk already. It must
+   * have no writer.
+   *
+   * @throws UncheckedIOException they stay where they are
+   */
+  public void moveToDisk(String name) {
+    Path from = file(shared, name);
+    Path to = file(folder, name);
+    if (!find(name).equals(List.of(from))) {
+      return;
+    }
+    create(folder);
+    try (var file = SnapshotFile.openToRead(from, SnapshotFile.CLOCK)) {
+      file.copyTo(fresh(to));
+      Files.move(fresh(to), to, StandardCopyOption.ATOMIC_MOVE);
+    } catch (IOException e) {
+      throw failed("cannot move", from, e);
+    } finally {
+      delete(fresh(to));
+    }
+    delete(from);
   }
 
   /** Removes what is left of one rank. Who has mapped it keeps what it has mapped. */

@@ -72,6 +72,21 @@ public final class SnapshotWriter implements AutoCloseable {
     return shared;
   }
 
+  /** Whether it has a file with a snapshot, also one of an earlier process. */
+  public boolean isPlaced() {
+    return rotation.isPlaced();
+  }
+
+  /** Whether its snapshots are in shared memory, and stay there. */
+  public boolean isInMemory() {
+    return rotation.isInMemory();
+  }
+
+  /** Later snapshots go to disk. Those in memory are deleted when the first of them is complete. */
+  public void avoidMemory() {
+    rotation.avoidMemory();
+  }
+
   /** Blocks until the snapshot is complete, or is known to be skipped. */
   public Outcome save(SnapshotPoint point, List<NamedTensor> tensors) {
     begin(point, tensors);

@@ -1,0 +1,208 @@
+package dev.muster.worker.host;
+
+import dev.muster.protocol.job.JobSpec;
+import dev.muster.protocol.local.FromWorker;
+import dev.muster.protocol.local.ToWorker;
+import dev.muster.worker.agent.AgentAction;
+import dev.muster.worker.agent.AgentEvent;
+import dev.muster.worker.checkpoint.storage.Catalog;
+import dev.muster.worker.checkpoint.storage.Reserve;
+import java.io.IOException;
+import java.time.Duration;
+import java.util.function.Consumer;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Gives a script precedence over Muster's files, on disk and in shared memory. It follows the
+ * agent's actions and events, because the newest checkpoint must stay while ranks may be about to
+ * load it, and when it is all that a stop leaves. Any thread.
+ */
+final class ScriptFirst implements AutoCloseable {
+  private static final Logger LOG = LoggerFactory.getLogger(ScriptFirst.class);
+
+  /** A recovery does not wait longer for a storage that hangs. */
+  private static final Duration EXPLAINING_MAX = Duration.ofMillis(500);
+
+  private final Checkpoints checkpoints;
+  private final SaveRoom saves = new SaveRoom(this::terms, this::say);
+  private final LoaderRoom loaders = new LoaderRoom();
+  private volatile Consumer<String> lines = LOG::info;
+  private volatile boolean training;
+  private volatile boolean asked; // the script saves through muster.checkpoint
+  private volatile Shortage explained; // since training last began
+
+  ScriptFirst(Checkpoints checkpoints) {
+    this.checkpoints = checkpoints;
+  }
+
+  /** From now on the user reads these lines. */
+  void sayTo(Consumer<String> user) {
+    lines = user;
+  }
+
+  private void say(String line) {
+    lines.accept(line);
+  }
+
+  LoaderRoom loaders() {
+    return loaders;
+  }
+
+  /** Java trainers save nothing themselves. */
+  private boolean hasScript() {
+    JobSpec job = checkpoints.job();
+    return job != null
+        && job.checkpoint().saves()
+        && (!job.worker().managed() || job.worker().ownGroups());
+  }
+
+  private SaveRoom.Terms terms() {
+    var job = checkpoints.job();
+    var newest = newest(job.worker().managed(), checkpoints.isDefaultStorage(), training && !asked);
+    return new SaveRoom.Terms(
+        checkpoints::openedToWrite, checkpoints.storage(), newest, job.checkpoint().keepEvery());
+  }
+
+  /**
+   * A master counts on the checkpoints of managed workers, and a user on those in a location that
+   * they have named.
+   */
+  static Reserve.Newest newest(boolean managed, boolean isDefaultStorage, boolean mayYield) {
+    if (!mayYield || managed && !isDefaultStorage) {
+      return Reserve.Newest.KEPT;
+    }
+    return managed || !isDefaultStorage ? Reserve.Newest.REPLACED : Reserve.Newest.OPTIONAL;
+  }
+
+  /** See {@link SaveRoom#before}. */
+  void before(SaveRoom.Shard shard) throws IOException {
+    if (hasScript()) {
+      saves.before(shard);
+    }
+  }
+
+  /** A checkpoint may have been added. */
+  void written() {
+    if (hasScript()) {
+      saves.look();
+    }
+  }
+
+  /** A rank of a plain command wants its snapshot on storage. */
+  void requested(FromWorker.Persist request) {
+    if (!Boolean.TRUE.equals(request.optional())) {
+      asked = true;
+    }
+    if (Boolean.TRUE.equals(request.last())) {
+      training = false;
+    }
+  }
+
+  /** Before the agent performs it. */
+  void observe(AgentAction action) {
+    switch (action) {
+      case AgentAction.Tell(var _, ToWorker.Form _) -> trains();
+      case AgentAction.Tell(var _, ToWorker.Halt _), AgentAction.Tell(var _, ToWorker.SaveLast _) ->
+          training = false;
+      case AgentAction.Signal _ -> plainRankEnds();
+      default -> {}
+    }
+  }
+
+  /** Before the agent's core gets it. */
+  void observe(AgentEvent event) {
+    switch (event) {
+      case AgentEvent.Said(var _, FromWorker.SavesFiles files) when files.durable() -> trains();
+      case AgentEvent.Said(var _, FromWorker.Failed failed) when hasScript() -> {
+        plainRankEnds();
+        Shortage.in(String.valueOf(failed.error())).ifPresent(this::failedOf);
+      }
+      case AgentEvent.WorkerEnded _ -> plainRankEnds();
+      case AgentEvent.StopRequested _ -> training = false;
+      default -> {}
+    }
+  }
+
+  private void trains() {
+    training = true;
+    explained = null;
+    written();
+  }
+
+  private void plainRankEnds() {
+    if (hasScript() && !checkpoints.job().worker().managed()) {
+      training = false;
+    }
+  }
+
+  /** The line comes before the failure, which may end the run. */
+  private void failedOf(Shortage shortage) {
+    if (explained == shortage) {
+      return;
+    }
+    explained = shortage;
+    try {
+      Thread.ofPlatform().daemon().start(() -> explain(shortage)).join(EXPLAINING_MAX);
+    } catch (InterruptedException e) {
+      Thread.currentThread().interrupt();
+    }
+  }
+
+  private void explain(Shortage shortage) {
+    try {
+      if (shortage == Shortage.SHARED_MEMORY) {
+        explainSharedMemory();
+      } else {
+        explainDisk(shortage);
+      }
+    } catch (IOException | RuntimeException e) {
+      LOG.warn("cannot measure Muster's own files: cause={}", e.toString());
+    }
+  }
+
+  private void explainSharedMemory() {
+    var places = checkpoints.places();
+    loaders.exhaust();
+    say(
+        "the script has run out of shared memory, where Muster's snapshots take %s (%s): they go"
+                .formatted(MemoryPlan.size(places.takenBytes(places.shared())), places.shared())
+            + " to disk from now on. Enlarge /dev/shm (--shm-size), or use fewer loader workers");
+  }
+
+  private void explainDisk(Shortage shortage) throws IOException {
+    var storage = checkpoints.opened();
+    long usable = storage.usableBytes();
+    long stored =
+        usable == Long.MAX_VALUE
+            ? 0
+            : new Catalog(storage).list().stream().mapToLong(Catalog.Entry::sizeBytes).sum();
+    var places = checkpoints.places();
+    long snapshots = places.takenBytes(places.folder());
+    // A failed save may have removed its file, so the disk need not be full any more.
+    boolean yields = stored > 0 && (shortage == Shortage.UNMEASURED || usable < 2 * stored);
+    if (yields) {
+      saves.exhaust();
+    }
+    if (stored + snapshots > 0) {
+      say(
+          "the script could not write a file. Muster's checkpoints take %s in %s%s. %s"
+              .formatted(
+                  MemoryPlan.size(stored),
+                  checkpoints.storage(),
+                  snapshots == 0
+                      ? ""
+                      : ", and its snapshots %s in %s"
+                          .formatted(MemoryPlan.size(snapshots), places.folder()),
+                  yields
+                      ? "It keeps as few as it can from now on. Free some space, pass --checkpoints"
+                          + " with another location, or set muster.checkpoint.persist=0"
+                      : "Free some space where the script saves"));
+    }
+  }
+
+  @Override
+  public void close() {
+    saves.close();
+  }
+}
