@@ -181,6 +181,13 @@ class Snapshots:
         """Called by one rank. A snapshot that the framework cannot load must not fail every restart."""
         if self._folder and isinstance(error, Exception) and not _is_lost_peer(error):
             _note(f"void-{self._token}", f"resuming from it has failed with {own_errors.summary(error)}")
+        self.give_up("its training has failed")
+        self._release()
+
+    def _release(self) -> None:
+        """The script may delete its model, which a position reaches through the loader's collator."""
+        self._objects, self.record, self._files = None, {}, {}
+        self.run.positions.clear()
 
     # ---- training
 
@@ -267,6 +274,7 @@ class Snapshots:
             self._has_ended = True
             _note(f"void-{self._token}", "its training has ended", stores=self.run.rank == 0)
             self._stop()
+            self._release()
 
 
 def warn_of_ignored(model: torch.nn.Module) -> None:
