@@ -78,7 +78,12 @@ class Loop:
             problem = error if isinstance(error, UnkeepableError) else UnkeepableError(f"looking at its objects raised {error!r}")
             adapters.restart_as_whole(self._describe(problem))
             options = {}
-        return adapters.attempts(**options)
+        return self._then_released(adapters.attempts(**options))
+
+    def _then_released(self, attempts: Iterator[Any]) -> Iterator[Any]:
+        """This object is a global of the script, which may delete its model after the nest."""
+        yield from attempts
+        self._state, self._scopes, self._restored, self._noted, self._ahead, self._updated = None, [], [], None, None, set()
 
     @contextlib.contextmanager
     def entered(self, run: Run | None) -> Iterator[bool]:
