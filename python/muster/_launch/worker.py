@@ -28,10 +28,12 @@ from .._restart.fallback import FALLBACK, exit_at_once, retire
 from .._resume.store_snapshots import NoFilesError, Point, Snapshots
 from .._state import warmup
 from .._state.validation import NEVER_RESTART
+from .._tensors import garbage_collection
 from .._tensors.heap import Heap
 from ..elastic import PEER_LOST, TRANSPORT, Worker, _mentions
 from ..preload import muster_ending
 from ..run import UNREADABLE, GroupEnded, Run, _device
+from .ended_run import EndedRun
 from .host import HostNotes
 from .roll_call import RollCall
 
@@ -317,6 +319,9 @@ class ScriptWorker(Worker):
         self.run_script()
         self.host.trains(False)
         run.leaves()
+        if self._saver.lets_go(run):
+            self._run = EndedRun(run)
+        garbage_collection.release()
         return result
 
     def survives(self, error: BaseException, run: Run) -> bool:

@@ -124,6 +124,13 @@ class Saver:
                 return
             time.sleep(BETWEEN_TRIES_SECONDS)
 
+    def lets_go(self, run: Any) -> bool:
+        """Training has ended. False: this rank has yet to save its last step, and needs the state for that."""
+        if self._agent.save_every and run.held > 0 and not self._has(run.generation, run.held):
+            return False
+        self.make_room = lambda: None
+        return True
+
     def _has(self, generation: int, step: int) -> bool:
         """Whether the agent has made a snapshot of it; waits until that is known."""
         kept = not self._agent.taken() and self._saved == (generation, step)

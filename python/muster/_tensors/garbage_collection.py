@@ -68,3 +68,8 @@ def keep() -> None:
     gc.freeze()
     atexit.unregister(gc.unfreeze)
     atexit.register(gc.unfreeze)
+
+
+def release() -> None:
+    """Undoes `keep`, which has also frozen the script's model: an object in a cycle would never be freed."""
+    gc.unfreeze()
