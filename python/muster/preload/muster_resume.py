@@ -1,6 +1,7 @@
 """Adds the arguments of `--resume-args` to a restarted script, with the newest whole checkpoint that every node can read.
 
 It runs before the script, so it must not import PyTorch. Files that existed when the run began belong to another run.
+A node that was there at the time has a note of them, and any other goes by the time at which a named run began.
 """
 
 from __future__ import annotations
@@ -10,6 +11,7 @@ import glob
 import json
 import os
 import pickletools
+import re
 import shlex
 import sys
 import zipfile
@@ -21,6 +23,10 @@ OFFERS_MAX = 8  # of one node
 WAIT_SECONDS = 1800.0  # for the ranks of other nodes, as in `init_process_group`
 NEVER_RESTART = 93
 ZIP, PICKLE = b"PK\x03\x04", b"\x80"
+RANK, STEP = "{rank}", "{step}"
+PLACEHOLDER = re.compile(r"\{(file|folder)\}|(?<![${])\{(step|rank)\}")  # as in the Java class ResumeArguments
+SHARD = re.compile(r"(?i)rank[_=-]?\d+")
+GLOB_PART = re.compile(r"(\{step\}|\{rank\}|\*\*/|\*+|\?|\[.[^]]*\]|/+)")
 
 
 def begin(run_folder: str, is_first_of_node: bool, connect: Callable[[], Any], wanted: bool = True) -> None:
@@ -36,23 +42,78 @@ def begin(run_folder: str, is_first_of_node: bool, connect: Callable[[], Any], w
         _fail(f"--resume-args cannot be split into words: {problem}: {template}", NEVER_RESTART)
     note = os.path.join(run_folder, "restart", "earlier-checkpoints.json")
     try:
-        if os.environ["TORCHELASTIC_RESTART_COUNT"] == "0":
-            if is_first_of_node:
-                note_earlier(pattern, note)
-        elif wanted:
-            _add(words, _agree(offers(pattern, note) if is_first_of_node else None, connect()), pattern)
+        named = _read(os.path.join(run_folder, "restart", "named-run.json"))  # of the Java class NodeFolder
+        is_first = os.environ["TORCHELASTIC_RESTART_COUNT"] == "0" and not (named and named["resumed"])
+        if is_first and is_first_of_node and not os.path.exists(note):
+            note_earlier(pattern, note)
+        # The nodes of a named run may have come in different rounds, and then differ on whether this is its first start.
+        if wanted and (named or not is_first):
+            store = connect()
+            if store or not is_first:
+                began_ns = named["beganEpochMillis"] * 1_000_000 if named else 0
+                choice = _agree(offers(pattern, note, began_ns) if is_first_of_node else None, store)
+                if choice or not is_first:
+                    _add(words, choice, pattern)
     except (OSError, ValueError) as problem:
         _fail(f"cannot choose the checkpoint for --resume-args, so this rank ends: {problem!r}", 1)
 
 
-def _add(words: list[str], file: str, pattern: str) -> None:
+def _read(path: str) -> Any:
+    with contextlib.suppress(FileNotFoundError), open(path, encoding="utf-8") as file:
+        return json.load(file)
+    return None
+
+
+def _add(words: list[str], choice: str, pattern: str) -> None:
     line = f"--resume-args adds nothing: this run has written no whole checkpoint that matches {pattern} on every node"
-    if file:
-        added = [word.replace("{file}", file).replace("{folder}", os.path.dirname(file) or ".") for word in words]
+    if choice:
+        file = _file_of(choice, int(os.environ["RANK"])) if RANK in pattern else choice
+        added = filled(words, file, pattern)
         sys.argv += added
-        line = f"the newest whole checkpoint is {file}, so the script restarts with {shlex.join(added)}"
+        line = f"the newest whole checkpoint is {choice}, so the script restarts with {shlex.join(added)} from --resume-args"
     if os.environ["RANK"] == "0":
         _say(line)
+
+
+def filled(words: list[str], file: str, pattern: str) -> list[str]:
+    """The words with their placeholders replaced."""
+    values = {"file": file, "folder": os.path.dirname(file) or ".", "rank": os.environ["RANK"]}
+    return [PLACEHOLDER.sub(lambda found: values.get(found[1] or found[2]) or _step_in(file, pattern), word) for word in words]
+
+
+def _step_in(file: str, pattern: str) -> str:
+    """Without `{step}` in the pattern, the number that is called a step, or else the only one that a wildcard matches."""
+    parts = _parts(file, pattern)
+    wild = [(parts[index - 1][1] if index else "", text) for index, (part, text) in enumerate(parts) if part[:1] in ("*", "?", "[")]
+    varying = " ".join(re.sub(r".*[^A-Za-z_=-]", "", before) + text for before, text in wild)
+    numbers = (
+        [text for part, text in parts if part == STEP]
+        or re.findall(r"(?i)(?:step|iter|iteration)s?[_=-]?(\d+)", varying)
+        or re.findall(r"\d+", SHARD.sub("", varying))
+    )
+    if len(set(map(int, numbers))) != 1:
+        _fail(f"--resume-args cannot tell the step in {file}; write {STEP} where it stands in --resume-glob {pattern}", NEVER_RESTART)
+    return str(int(numbers[0]))
+
+
+def _parts(file: str, pattern: str) -> list[tuple[str, str]]:
+    """Each part of the pattern with the text of the path that it matches; empty if the path does not match."""
+    parts = [part for part in GLOB_PART.split(pattern) if part]
+    found = re.fullmatch("".join(f"({_expression(part)})" for part in parts), file)
+    return list(zip(parts, found.groups())) if found else []
+
+
+def _expression(part: str) -> str:
+    """The glob has matched already, so this only has to find the bounds of the part."""
+    if not GLOB_PART.fullmatch(part):
+        return re.escape(part)
+    return {"{": r"\d+", "/": "/+", "*": ".*?"}.get(part[0], ".")
+
+
+def _file_of(name: str, rank: int) -> str:
+    """Of the set with that name. Its ranks may have leading zeros."""
+    paths = [name.replace(RANK, str(rank).zfill(width)) for width in range(1, 10)]
+    return next(filter(os.path.exists, paths), paths[0])
 
 
 def note_earlier(pattern: str, note: str) -> None:
@@ -65,31 +126,72 @@ def note_earlier(pattern: str, note: str) -> None:
 
 def _stamps(pattern: str) -> dict[str, list[int]]:
     stamps = {}
-    for path in glob.glob(pattern, recursive=True):
-        with contextlib.suppress(FileNotFoundError):
-            status = os.stat(path)
-            stamps[path] = [status.st_mtime_ns, status.st_size]
+    plain = pattern.replace(STEP, "[0-9]*").replace(RANK, "[0-9]*")
+    for path in glob.glob(plain, recursive=True):
+        if plain == pattern or _parts(path, pattern):
+            with contextlib.suppress(FileNotFoundError):
+                status = os.stat(path)
+                stamps[path] = [status.st_mtime_ns, status.st_size]
     return stamps
 
 
-def offers(pattern: str, note: str) -> list[list[Any]]:
-    """The path and the mark of this run's newest whole checkpoints, the newest first."""
-    earlier = {}
-    with contextlib.suppress(FileNotFoundError), open(note, encoding="utf-8") as file:  # a node that has joined later has none
-        earlier = json.load(file)
-    stamps = {path: stamp for path, stamp in _stamps(pattern).items() if stamp != earlier.get(path)}
-    found: list[list[Any]] = []
+def offers(pattern: str, note: str, began_ns: int = 0) -> list[list[Any]]:
+    """The name and the mark of this run's newest whole checkpoints, the newest first.
+
+    began_ns: on a node without the note, older files are another run's"""
+    earlier = _read(note)
+    stamps = {
+        path: stamp for path, stamp in _stamps(pattern).items() if (stamp[0] >= began_ns if earlier is None else stamp != earlier.get(path))
+    }
+    saves: dict[str, list[str]] = {}
     for path in sorted(stamps, key=lambda path: (stamps[path][0], len(path), path), reverse=True):
-        mark = mark_of(path)
-        if mark:
-            found.append([path, mark])
-        elif not found and os.path.isdir(path):
-            _say(f"{path} is a folder: let --resume-glob match the file that is written last into it, and use {{folder}}")
+        saves.setdefault(_name_of(path, pattern), []).append(path)
+    found: list[list[Any]] = []
+    most = max(map(len, saves.values()), default=0)
+    for name, paths in saves.items():
+        offer = _offer_of_ranks(name, paths) if RANK in pattern else _offer(paths, most)
+        if not isinstance(offer, str):
+            found += offer
         elif not found:
-            _say(f"{path} is not resumed from: it is torn, or no file of torch.save, safetensors, pickle or JSON")
-        if len(found) == OFFERS_MAX:
+            _say(offer)
+        if len(found) >= OFFERS_MAX:
             break
     return found
+
+
+def _name_of(path: str, pattern: str) -> str:
+    """What the files of one save have in common."""
+    if RANK in pattern:
+        return "".join(RANK if part == RANK else text for part, text in _parts(path, pattern))
+    return SHARD.sub(RANK, path)
+
+
+def _offer(paths: list[str], most: int) -> list[list[Any]] | str:
+    """The files of one save with their marks, or why it does not count.
+
+    most: the files of the largest save, where their names tell that they belong to ranks"""
+    if len(paths) < most:
+        return f"{paths[0]} is not resumed from: its save has the files of {len(paths)} ranks, and another has {most}"
+    offer = [[path, mark_of(path)] for path in paths]
+    return next((_why_not(str(path)) for path, mark in offer if not mark), "") or offer
+
+
+def _offer_of_ranks(name: str, paths: list[str]) -> list[list[Any]] | str:
+    """A node answers for the files of its own ranks, which may be on its own disk."""
+    first = int(os.environ["RANK"])
+    for rank in range(first, min(first + int(os.environ["LOCAL_WORLD_SIZE"]), int(os.environ["WORLD_SIZE"]))):
+        path = _file_of(name, rank)
+        if path not in paths:
+            return f"{name} is not resumed from: this run has written no such file for rank {rank}"
+        if not mark_of(path):
+            return _why_not(path)
+    return [[name, 1]]
+
+
+def _why_not(path: str) -> str:
+    if os.path.isdir(path):
+        return f"{path} is a folder: let --resume-glob match the file that is written last into it, and use {{folder}}"
+    return f"{path} is not resumed from: it is torn, or no file of torch.save, safetensors, pickle or JSON"
 
 
 def mark_of(path: str) -> int:

@@ -162,16 +162,20 @@ final class JobFlags {
   @Option(
       names = "--resume-args",
       paramLabel = "ARGS",
+      parameterConsumer = ResumeArguments.class,
       description =
-          "Arguments to add to a Python script at a restart, once it has written a checkpoint,"
-              + " such as '--resume {file}'. {file} is the newest whole match of --resume-glob,"
-              + " and {folder} its folder.")
+          "Arguments to add to a Python script at a restart or requeue, once it has written a"
+              + " checkpoint, such as '--resume {file}'. {file} is the newest whole match of"
+              + " --resume-glob, {folder} its folder, {step} the step in its name, and {rank} the"
+              + " rank.")
   private String resumeArguments;
 
   @Option(
       names = "--resume-glob",
       paramLabel = "GLOB",
-      description = "The script's checkpoint files, for --resume-args, such as 'out/*.pt'.")
+      description =
+          "The script's checkpoint files, for --resume-args, such as 'out/*.pt'. {step} matches"
+              + " the step. With {rank}, a checkpoint counts once every rank has its file.")
   private String resumeGlob;
 
   @Option(
@@ -234,6 +238,9 @@ final class JobFlags {
     if (resumeArguments != null && (managed || unhooked || "trainer".equals(store))) {
       throw UserError.usage(
           "--resume-args works neither with --managed, --store trainer nor framework-hooks=false");
+    }
+    if (resumeArguments != null) {
+      ResumeArguments.check(resumeArguments, resumeGlob);
     }
     put(overrides, "muster.worker.environment.MUSTER_RESUME_ARGS", resumeArguments);
     put(overrides, "muster.worker.environment.MUSTER_RESUME_GLOB", resumeGlob);

@@ -137,6 +137,36 @@ class NamedRunTest {
     assertThat(other.output()).contains("is a different job", "this line: sh -c true");
   }
 
+  @Test
+  void givenResumeArguments_whenRequeuedHereAndElsewhere_thenTheLastCompleteSetIsResumed()
+      throws IOException {
+    muster.environment("PYTHON_EXEC", Torch.current());
+    for (int rank = 0; rank < 2; rank++) {
+      Files.writeString(muster.directory().resolve("state-0099-" + rank + ".json"), "{}");
+    }
+    var script =
+        new String[] {
+          "--nproc-per-node=2",
+          "--resume_args",
+          "--resume={step}",
+          "--resume-glob=state-{step}-{rank}.json",
+          Torch.script("resumes_by_step.py").toString()
+        };
+    for (int step : List.of(0, 10)) {
+      var stopped = node(0, "1", script);
+      awaitOutput(stopped, "rank 0 waits");
+      awaitOutput(stopped, "rank 1 waits");
+      terminate(stopped);
+      assertThat(stopped.awaitExit()).isEqualTo(143);
+      assertThat(stopped.output())
+          .contains("rank 0 begins after step " + step, "rank 1 begins after step " + step);
+    }
+    var elsewhere = node(7, "1", script);
+    assertThat(elsewhere.awaitExit()).as(elsewhere.output()).isZero();
+    assertThat(elsewhere.output())
+        .contains("rank 0 begins after step 20", "rank 1 begins after step 20");
+  }
+
   private static void awaitOutput(MusterProcess node, String text) {
     node.await(text, () -> Optional.of(node.output()).filter(all -> all.contains(text)));
   }

@@ -1,5 +1,7 @@
 package dev.muster.cli.process;
 
+import static java.nio.charset.StandardCharsets.US_ASCII;
+
 import dev.muster.cli.FilePrivacy;
 import dev.muster.cli.UserError;
 import dev.muster.cli.rendezvous.RendezvousStore;
@@ -32,6 +34,7 @@ import java.util.UUID;
  * @param job as this node's line describes it
  */
 public record NodeFolder(Path home, RunFolder folder, NodeId node, Settings job, Token token) {
+  private static final String BEGAN = "began";
 
   /** Creates the folder, or clears what an earlier process of this node left that misleads. */
   void prepare(RunRecord record) throws IOException {
@@ -66,6 +69,26 @@ public record NodeFolder(Path home, RunFolder folder, NodeId node, Settings job,
     token.secretOfRun().orElseThrow().write(folder.secret());
     Admissions.open(folder, token);
     writeJob(JobSpecReader.render(job), job.job().workers(), record);
+  }
+
+  /**
+   * Tells {@code --resume-args} when the run began. A node that was not there at the time knows by
+   * that which of the script's checkpoints are the run's own.
+   */
+  void noteBeginning(RunRecord record, RendezvousStore store) throws IOException {
+    if (!job.job().worker().environment().containsKey("MUSTER_RESUME_ARGS")) {
+      return;
+    }
+    boolean resumed = record.round().number() > 1;
+    if (!resumed && store.kept(BEGAN).isEmpty()) {
+      store.keep(BEGAN, Long.toString(System.currentTimeMillis()).getBytes(US_ASCII));
+    }
+    var kept = store.kept(BEGAN).map(bytes -> new String(bytes, US_ASCII));
+    long began = kept.filter(text -> text.matches("[0-9]{1,18}")).map(Long::valueOf).orElse(0L);
+    var notes = Files.createDirectories(folder.root().resolve("restart"));
+    RunFiles.writeText(
+        notes.resolve("named-run.json"),
+        "{\"beganEpochMillis\": %s, \"resumed\": %s}".formatted(began, resumed));
   }
 
   /** Returns how many nodes the job has room for. */

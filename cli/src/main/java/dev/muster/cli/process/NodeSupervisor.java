@@ -163,6 +163,7 @@ public final class NodeSupervisor {
     }
     if (processes == null) {
       files.prepare(place.record());
+      files.noteBeginning(place.record(), rendezvous.store());
       console.open(place, rendezvous.own());
       processes = new NodeProcesses(files, rendezvous, place, restarts, console::say, this::wake);
     }

@@ -32,6 +32,7 @@ import java.util.Set;
  * names/NODE/VERSION.json the process that uses a node's name; the highest version counts
  * token                   only in a folder, and only without MUSTER_TOKEN
  * result.json, events.jsonl, report.html   of the attempt that ended last
+ * began                   with --resume-args: when the run began, in epoch milliseconds
  * revision.json           the last reload, as a {@link SignedRevision}
  * </pre>
  *
