@@ -74,8 +74,31 @@ class Traceable(torch.optim.SGD):
         self.param_groups[0]["params"][0].detach().mul_(0.5)
 
 
+class Container(torch.optim.Optimizer):
+    def __init__(self, *parts: Any) -> None:
+        super().__init__([each for part in parts for each in part.param_groups[0]["params"]], {})
+        self.parts = parts
+
+    def step(self) -> None:
+        update(*self.parts, times=1)
+
+
 @pytest.mark.skipif(not HAS_HOOKS, reason="needs the optimizer hooks of PyTorch 2")
 class TestSteps:
+    @pytest.mark.parametrize(("kind", "loaded"), [(torch.optim.Adam, 1), (torch.optim.SGD, 0)], ids=["by its count", "by its weights"])
+    def test_an_optimizer_that_only_calls_others_resumes_at_their_step(self, kind: type, loaded: int) -> None:
+        def work() -> None:
+            pairs = [made(kind), made(kind)]
+            if Path("saved").exists():
+                for pair, state in zip(pairs, torch.load("saved")):
+                    pair[loaded].load_state_dict(state)
+            container = Container(*(optimizer for _, optimizer in pairs))
+            update(container, times=3)
+            torch.save([pair[loaded].state_dict() for pair in pairs], "saved")
+            update(container, times=2)
+
+        assert (steps_of(work), steps_of(work, generation=2)) == (5, 8)
+
     def test_optimizers_in_turn_nested_and_replaced(self) -> None:
         def work() -> None:
             model, first = made(Derived)

@@ -36,7 +36,7 @@ class Origins:
         count = count_in(optimizer)
         if steps:
             return count if count in steps else steps[-1]
-        is_new = not any(optimizer.state.values()) and writes <= notes[0].get("writes", -1)  # nothing was loaded over its random weights
+        is_new = not any(states_of(optimizer)) and writes <= notes[0].get("writes", -1)  # nothing was loaded over its random weights
         return count or (0 if is_new else None)
 
     def saved(self, optimizer: Any, step: int) -> None:
@@ -51,8 +51,24 @@ class Origins:
 
 def count_in(optimizer: Any) -> int:
     """The updates that the optimizer has counted itself; 0 if it does not count."""
-    holders = (*optimizer.state.values(), *optimizer.param_groups)
+    holders = (*states_of(optimizer), *(group for each in _with_inner(optimizer) for group in each.param_groups))
     return next((int(holder["step"]) for holder in holders if isinstance(holder, dict) and "step" in holder), 0)
+
+
+def states_of(optimizer: Any) -> list[Any]:
+    """The state of each parameter. An optimizer that only calls others has none of its own."""
+    return [state for each in _with_inner(optimizer) for state in each.state.values()]
+
+
+def _with_inner(optimizer: Any) -> list[Any]:
+    found = [optimizer]
+    for outer in found:
+        for value in list(vars(outer).values()):
+            for each in value.values() if isinstance(value, dict) else value if isinstance(value, (list, tuple)) else (value,):
+                is_optimizer = isinstance(each, torch.optim.Optimizer) and hasattr(each, "state") and hasattr(each, "param_groups")
+                if is_optimizer and not any(each is known for known in found):
+                    found.append(each)
+    return found
 
 
 def _trained(optimizer: Any) -> list[torch.Tensor]:

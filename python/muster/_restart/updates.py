@@ -108,18 +108,20 @@ class Updates:
         self._counter: StepCounter | None = None
         self._has_begun = self._is_open = False
         self._optimizer: Callable[[], Any] = lambda: None  # that has made the newest step
+        self._outer = self._optimizer  # of the open calls; a restart samples the weights of that one
 
     @tolerated("count the script's steps")
     def __call__(self, optimizer: Any, is_after: bool) -> None:
         was_open, self._is_open = self._is_open, not is_after
         if not is_after:
+            self._outer = self._outer if was_open else weakref.ref(optimizer)
             if not (self._has_begun or StepCounter.current or is_counted_elsewhere() or _prepares()):
                 self._has_begun = True
                 self._begin(optimizer)
         elif was_open and self._counter and not is_counted_elsewhere() and self._counter is StepCounter.current:
             parameters = optimizer.param_groups[0]["params"]  # a new optimizer for the same model takes the place of the old one
             if self._counter.updated(id(parameters[0] if parameters else optimizer)):
-                self._optimizer = weakref.ref(optimizer)
+                self._optimizer = self._outer
 
     def _begin(self, optimizer: Any) -> None:
         self._counter = counter = StepCounter(origin.count_in(optimizer), ADVICE, is_common=False)
