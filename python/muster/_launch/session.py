@@ -25,7 +25,7 @@ from ..preload import muster_resume
 from ..preload.muster_hooks import when_imported
 from ..preload.muster_store import StoreConnection
 from ..run import GroupEnded, Run
-from . import first_training
+from . import first_training, unadapted
 from .as_whole import Unmanaged
 from .footprint import HOOKS_VARIABLE
 from .program import Program
@@ -33,7 +33,6 @@ from .record import Tie
 from .start import Start, Way
 from .worker import ScriptWorker, Stage
 
-NO_ADAPTER = "it trains neither through a framework that has an adapter nor through muster.elastic"
 BACKWARD_PASSES_MAX = 256  # before an adapter's training, as in a search for the learning rate
 EXIT_SECONDS = 30.0  # for all ranks to call sys.exit in the same step
 
@@ -63,6 +62,7 @@ class Session:
         self._adapters = Adapters()
         self._start = Start(self._worker, self._adapters.packages, self._backward)
         self._backward_passes = 0
+        self._unadapted = unadapted.NO_ADAPTER
         self._result: dict[str, Any] | None = None  # of the training that an adapter has taken over
         self._has_begun = False  # such a training
 
@@ -308,19 +308,20 @@ class Session:
 
     def _backward(self) -> None:
         self._backward_passes += 1
+        self._unadapted = unadapted.reason_at_backward()
         if self._adapters.objection or not self._adapters.installed or self._backward_passes > BACKWARD_PASSES_MAX:
-            self.restart_as_whole(self._adapters.objection or NO_ADAPTER)
+            self.restart_as_whole(self._adapters.objection or self._unadapted)
 
     def reports_steps(self) -> None:
         """The script calls `muster.step`."""
         if not self._has_begun:
-            self.restart_as_whole(self._adapters.objection or NO_ADAPTER)
+            self.restart_as_whole(self._adapters.objection or self._unadapted)
 
     def _explain_restart(self) -> None:
         """For a script that has not shown in time that it has no adapter; any thread."""
         undecided = self._worker.stage is Stage.SCRIPT and not (self._has_begun or self._worker.as_whole)
         if undecided and (self._backward_passes or (not self._adapters.installed and self._start.has_communicated())):
-            self._worker.say(_restarts(self._adapters.objection or NO_ADAPTER))
+            self._worker.say(_restarts(self._adapters.objection or self._unadapted))
 
 
 def _restarts(reason: str) -> str:
