@@ -17,7 +17,8 @@ from types import ModuleType
 from typing import Any, Callable
 
 from .._private_names import lightning as private
-from . import lightning, progress, rank, saves, stop
+from .._run.step_loss import StepLoss
+from . import lightning, origin, progress, rank, saves, stop
 from .rank import around, tolerated
 from .saves import Save
 from .training import Training, how_to_resume
@@ -37,7 +38,7 @@ class Loop:
         self._began = False
         self._loaded: str | None = None  # empty: the newest checkpoint
         self._updated: set[int] = set()
-        self._loss: list[Any] = []
+        self._loss = StepLoss()
         self._total: int | None = None
         self._saved = ""  # the line for a save that is not yet behind a point
         self._saved_at = self._interval = 0.0
@@ -48,10 +49,10 @@ class Loop:
     def loaded(self, path: Any) -> None:
         self._loaded = os.path.abspath(path) if path else ""
 
-    def backward(self, loss: Any) -> None:
+    def backward(self, loss: Any, framework_divides: bool = False) -> None:
         """The script has written whatever belongs to its last save by now."""
         progress.resume()
-        self._loss = [loss.detach()] if hasattr(loss, "detach") else []
+        self._loss.add(loss, framework_divides)
         line, self._saved = self._saved, ""
         if line and not self._muster_saves and stop.reached():
             stop.end(line)
@@ -67,11 +68,12 @@ class Loop:
 
     @tolerated("find the step that the script resumes at")
     def _begin(self, optimizer: Any) -> None:
-        counts = [state["step"] for state in optimizer.state.values() if isinstance(state, dict) and "step" in state]
+        states = origin.states_of(optimizer)
+        counts = [state["step"] for state in states if isinstance(state, dict) and "step" in state]
         own = {path: step for path, step in self.training.checkpoints().items() if os.path.exists(path)}
         step = int(counts[0]) if counts else None
         step = max(own.values(), default=step) if self._loaded == "" else own.get(self._loaded or "", step)
-        if self._loaded is None and not optimizer.state:
+        if self._loaded is None and not states:
             step = 0
         self.step = step or 0
         self.training.begins(step, f"the script has loaded no checkpoint through its framework, and its optimizer has no state; {how_to_resume()}")
@@ -82,7 +84,9 @@ class Loop:
             self._updated.clear()
             self.step += 1
             self._between = True
-            self.training.stepped(self.step, self._loss, of=self._total if self.step <= (self._total or 0) else None)
+            loss = self._loss.value()
+            self.training.stepped(self.step, [] if loss is None else [loss], of=self._total if self.step <= (self._total or 0) else None)
+        self._loss.clear()
         self._updated.add(id(optimizer))
 
     @contextlib.contextmanager
@@ -212,7 +216,7 @@ def attach_accelerate(module: ModuleType) -> None:
     @_in_own_loop(kind, "backward")
     def backward(loop: Loop, original: Callable[..., Any], accelerator: Any, loss: Any, **named: Any) -> Any:
         loop.accelerator = weakref.ref(accelerator)
-        loop.backward(loss)
+        loop.backward(loss, accelerator.gradient_accumulation_steps > 1)
         return original(accelerator, loss, **named)
 
     @_in_own_loop(kind, "save_state")

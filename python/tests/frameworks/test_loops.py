@@ -21,6 +21,7 @@ import torch
 import torch.distributed as dist
 from accelerate.state import AcceleratorState, GradientState
 from muster._agent import script
+from muster._launch import unadapted
 from muster._position.reading_wait import ReadingWait
 from muster._state.running_statistics import Statistics
 from muster.adapters._loops import variables
@@ -447,3 +448,29 @@ def test_a_loop_in_another_module_takes_a_decorator(tmp_path: Path, monkeypatch:
     assert play(text, session, 7) == (expected, marks + 1)
     assert session.step == 10
     del sys.modules["engine"]
+
+
+def test_a_step_reports_the_loss_of_all_its_micro_batches() -> None:
+    session = Session()
+    session.report = mock.Mock()
+    loop = """
+for step in range(2):
+    for value in (step + 1, step + 3):
+        fabric.backward((model(torch.ones(3)).sum() * 0 + value) / 2)
+    optimizer.step()
+    optimizer.zero_grad()
+"""
+    play(FABRIC + loop, session)
+    assert [float(call.args[0]) for call in session.report.call_args_list] == [2, 3]
+
+
+@pytest.mark.parametrize("set_up", [ACCELERATE + "owner = accelerator", FABRIC + "owner = fabric"], ids=["Accelerate", "Fabric"])
+def test_a_loop_in_a_module_is_named_as_the_reason_for_restarts(set_up: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    reasons: list[str] = []
+    monkeypatch.setattr(torch.autograd, "backward", lambda *_, **__: reasons.append(unadapted.reason_at_backward()))
+    AcceleratorState._reset_state(reset_partial_state=True)
+    text = SET_UP + set_up + "\nowner.backward(model(torch.ones(3)).sum())\nmodel(torch.ones(3)).sum().backward()"
+    exec(compile(text, "recipe.py", "exec"), {"__name__": "recipe"})  # noqa: S102
+    assert f"recipe.py:{len(text.splitlines()) - 1}, outside the main script" in reasons[0]
+    assert "@muster.training_loop" in reasons[0]
+    assert reasons[1] == unadapted.NO_ADAPTER

@@ -21,7 +21,7 @@ from call_faults import assert_calls_do_not_fault
 from lightning.fabric import Fabric
 from muster._agent import page, script
 from muster._private_names import lightning as lightning_names
-from muster._restart import hooks, stop
+from muster._restart import hooks, progress, stop
 from muster.preload.muster_hooks import FRAMEWORKS
 from transformers import Trainer, TrainerCallback, TrainingArguments
 
@@ -144,6 +144,28 @@ def test_fabric_stops_after_its_next_save_and_counts_on_from_it(capfd: pytest.Ca
     said = capfd.readouterr().err
     assert "stopped after step 10, which the script has saved" in said
     assert "stopped after step 20, which the script has saved" in said
+
+
+@pytest.mark.parametrize(("framework", "divisor"), [("fabric", 2), ("fabric", 0), ("accelerate", 2), ("accelerate", 0)])
+def test_the_loss_of_a_step_is_that_of_all_its_micro_batches(framework: str, divisor: int) -> None:
+    def work() -> None:
+        model, shown = torch.nn.Linear(2, 1), []
+        optimizer = torch.optim.SGD(model.parameters(), 0.1)
+        if framework == "fabric":
+            owner = Fabric(accelerator="cpu")
+            model, optimizer = owner.setup(model, optimizer)
+        else:
+            owner = Accelerator(cpu=True, gradient_accumulation_steps=1 if divisor else 2)
+            model, optimizer = owner.prepare(model, optimizer)
+        progress.Progress.step = lambda self, number, loss, *_: shown.append(loss)
+        for step in range(2):
+            for value in (step + 1, step + 3):
+                loss = model(DATA).sum() * 0 + value
+                owner.backward(loss / divisor if divisor else loss)
+            optimizer.step()
+        assert shown == [2, 3]
+
+    assert rank(work) == 0
 
 
 class Net(torch.nn.Linear):

@@ -6,6 +6,7 @@ import functools
 import os
 from typing import Any, Callable
 
+from ..._run.step_loss import StepLoss
 from ...run import Run
 from .inventory import Inventory
 
@@ -13,19 +14,26 @@ from .inventory import Inventory
 class Framework:
     """Wraps an `Accelerator` or a `Fabric`.
 
-    loss: of the latest backward pass
-    losses: of the step's backward passes, if a spike has a remedy
+    losses: of the step's backward passes
     logged: how often the script has logged
     before_backward: called ahead of each backward pass on a GPU
     """
 
     def __init__(self, owner: Any) -> None:
         self.owner = owner
-        self.loss: Any = None
-        self.losses: list[Any] = []
+        self.losses = StepLoss()
         self.logged = 0
         self.run: Run | None = None
         self.before_backward: Callable[[], None] = lambda: None
+
+    @property
+    def loss(self) -> Any:
+        """Of the step so far; None before its first backward pass."""
+        return self.losses.value()
+
+    def divides_loss(self) -> bool:
+        """Whether `backward` divides by the number of micro-batches."""
+        return False
 
     def objection(self) -> str | None:
         """Why this version or set-up cannot recover in place."""
@@ -39,14 +47,14 @@ class Framework:
     def join(self, run: Run) -> None:
         """Before the state is restored: replaces what the framework has cached about rank and device."""
         self.run = run
-        run.skipping.loss_ahead = lambda: sum(map(float, self.losses)) / len(self.losses) if self.losses else None
+        run.skipping.loss_ahead = self.losses.value
 
     def restored(self) -> None:
         """After the state is restored."""
 
     def leave(self) -> None:
         """The group has ended, perhaps in the middle of a step."""
-        self.loss, self.losses = None, []
+        self.losses.clear()
 
     def derive(self, loader: Any) -> Any:
         """For a loader that the framework has made from another one: a function and its arguments, the first of which is
@@ -57,9 +65,8 @@ class Framework:
         setattr(self.owner, name, functools.wraps(plain)(lambda *arguments, **named: around(plain, *arguments, **named)))
 
     def _backward(self, plain: Callable[..., Any], *arguments: Any, **named: Any) -> Any:
-        self.loss = arguments[0].detach() if arguments and arguments[0].numel() == 1 else None
-        if self.loss is not None and self.run and self.run.skipping.acts:
-            self.losses.append(self.loss)
+        if arguments and arguments[0].numel() == 1:
+            self.losses.add(arguments[0], self.divides_loss())
         if self.run and self.run.device.type == "cuda":
             self.run.running_statistics.read_ahead()
             self.before_backward()

@@ -72,6 +72,9 @@ class OnAccelerate(Framework):
         self._has_recovered = False
         self._foreign = self._checkpoints()  # those that were there before the run's first step
 
+    def divides_loss(self) -> bool:
+        return bool(self.owner.gradient_accumulation_steps > 1)
+
     def objection(self) -> str | None:
         owner = self.owner
         missing = _private_names.missing("accelerate", NAMES + LOOPS)
