@@ -18,8 +18,14 @@ import java.util.Locale;
 import java.util.Map;
 import java.util.Optional;
 
-/** Charges failures to the restart budget of a job, and knows which of them was the first cause. */
+/**
+ * Charges failures to the restart budget of a job, and knows which of them was the first cause: the
+ * earliest one whose step training has not passed since.
+ */
 public final class FailureAccounting {
+  /** In the trace of a first cause, before the newest failure that has followed it. */
+  private static final String LAST = "the last failure: ";
+
   private final JobView job;
   private final Exposure exposure;
   private final Evidence evidence;
@@ -27,7 +33,7 @@ public final class FailureAccounting {
   private final Unexplained unexplained = new Unexplained();
   private RestartBudget budget;
   private FirstCause firstCause; // null: nothing failed, or it is of no matter
-  private Generation blamed = Generation.NONE; // in which the first cause was
+  private Generation blamed = Generation.NONE; // of the newest failure
 
   /**
    * Nothing has failed yet.
@@ -70,8 +76,10 @@ public final class FailureAccounting {
   Optional<FirstCause> cause() {
     return Optional.ofNullable(firstCause)
         .map(cause -> {
-          String text = cause.text() + evidence.behind(blamed);
-          return new FirstCause(cause.worker(), cause.rank(), cause.step(), text, cause.trace());
+          String seen = evidence.behind(blamed);
+          return cause.trace().contains(LAST)
+              ? with(cause, cause.text(), cause.trace() + seen)
+              : with(cause, cause.text() + seen, cause.trace());
         });
   }
 
@@ -110,11 +118,38 @@ public final class FailureAccounting {
                 failure.step())));
   }
 
-  private void blame(Failure failure, String text) {
+  private static FirstCause with(FirstCause cause, String text, String trace) {
+    return new FirstCause(cause.worker(), cause.rank(), cause.step(), text, trace);
+  }
+
+  private void blame(Failure failure, String what) {
     blamed = failure.generation();
-    firstCause =
-        new FirstCause(
-            failure.worker().toString(), failure.rank(), stepOf(failure), text, failure.error());
+    String advice = resumeAdvice(failure);
+    String text = what + advice;
+    String error = failure.error();
+    if (firstCause == null || failure.step() > Math.max(0, firstCause.step() - 1)) {
+      firstCause =
+          new FirstCause(failure.worker().toString(), failure.rank(), stepOf(failure), text, error);
+      return;
+    }
+    String first = firstCause.trace().split("\\n?" + LAST, 2)[0];
+    boolean same = !error.isEmpty() && error.equals(first) && advice.isEmpty();
+    String last =
+        (first.isEmpty() ? "" : "\n") + LAST + text + (error.isEmpty() ? "" : "\n" + error);
+    firstCause = with(firstCause, firstCause.text(), same ? first : first + last);
+  }
+
+  /** Added arguments are the first suspect when a script that ran before does not get going. */
+  private String resumeAdvice(Failure failure) {
+    var worker = job.spec().worker();
+    String arguments = worker.environment().get("MUSTER_RESUME_ARGS");
+    boolean restarted =
+        failure.generation().number() > 1 && (!worker.managed() || job.startStep() == 0);
+    boolean early = failure.kind() == FailureKind.USER_ERROR && failure.step() <= 0;
+    return arguments != null && restarted && early
+        ? "; no step was seen after this restart: check that the script takes --resume-args '%s'"
+            .formatted(arguments)
+        : "";
   }
 
   /**
@@ -171,6 +206,9 @@ public final class FailureAccounting {
     say(verdict, actual, fx);
     exposure.mistaken();
     countAsFailure(actual);
+    if (firstCause != null && !firstCause.trace().contains(LAST)) {
+      firstCause = null; // it was the assumed failure
+    }
     blame(
         actual,
         "rank %d (worker %s) ended with %s while its node was disconnected"

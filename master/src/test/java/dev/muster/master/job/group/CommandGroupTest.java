@@ -134,6 +134,43 @@ class CommandGroupTest {
     assertThat(job.graceNs()).isEqualTo(graceMs * 1_000_000);
   }
 
+  private void failsAfter(List<WorkerId> ranks, long step, Exit exit, String error) {
+    var current = new Generation(generation);
+    job.says(NODE, new ToMaster.WorkerExited(ranks.get(1), current, exit, step, 0, error));
+    exits(ranks.get(0), Exit.signal(15), "");
+    exits(ranks.get(2), Exit.signal(15), "");
+    job.passes(2 * DrivenJob.SECOND);
+  }
+
+  @Test
+  void givenRestartsThatFailBeforeAStep_whenTheJobEnds_thenTheKillIsFirstAndTheFlagIsNamed()
+      throws JobSpecException {
+    var keys =
+        Map.of(
+            "muster.job.workers", "3",
+            "muster.worker.managed", "false",
+            "muster.worker.command", "[x]",
+            "muster.worker.environment.MUSTER_RESUME_ARGS", "--from");
+    job = new DrivenJob(DrivenJob.config(JobSpecReader.read(List.of(), keys).job(), 1));
+    failsAfter(start(), 17, Exit.signal(9), "");
+    until(() -> failsAfter(next(), 0, Exit.code(1), OWN));
+    var cause = job.result().firstCause();
+    assertThat(cause.text()).contains("SIGKILL").doesNotContain("--resume-args");
+    assertThat(cause.step()).isEqualTo(18);
+    assertThat(cause.trace())
+        .containsOnlyOnce("the last failure: rank 1")
+        .contains("--resume-args '--from'")
+        .endsWith(OWN);
+  }
+
+  @Test
+  void givenAKillThatTrainingHasPassed_whenTheJobFailsLater_thenTheKillIsNotTheCause() {
+    failsAfter(start(), 17, Exit.signal(9), "");
+    until(() -> failsAfter(next(), 40, Exit.code(1), OWN));
+    assertThat(job.result().firstCause().step()).isEqualTo(41);
+    assertThat(job.result().firstCause().trace()).isEqualTo(OWN);
+  }
+
   private static final String NO_MODULE =
       "Traceback (most recent call last):\n  File \"train.py\", line 1\nModuleNotFoundError: no";
 
