@@ -5,6 +5,7 @@ import dev.muster.cli.console.Screen;
 import dev.muster.cli.console.Summary;
 import dev.muster.cli.container.ContainerProcess;
 import dev.muster.cli.torchrun.RankOutput;
+import dev.muster.master.job.end.JobEndDecision;
 import dev.muster.protocol.job.JobSpec;
 import dev.muster.protocol.job.ShellLine;
 import dev.muster.protocol.run.FileCopies;
@@ -201,11 +202,13 @@ public final class RunSession {
   }
 
   /** Once another signal is taken for another request. */
-  private void offerToKill() {
+  private void offerToKill() throws IOException {
     boolean taken = System.nanoTime() - signalledNs >= SignalBurst.TOGETHER_NS;
     if (signal != 0 && !offered && taken) {
       offered = true;
-      display.say("saving the last step; press Ctrl-C again to kill the run");
+      boolean saves = reader.progress().detail().equals(JobEndDecision.SAVING);
+      display.say(
+          (saves ? "saving the last step" : "stopping") + "; press Ctrl-C again to kill the run");
     }
   }
 

@@ -127,6 +127,25 @@ class ConsoleTest {
   }
 
   @Test
+  void givenRecoveryThatRedoesSteps_whenSummarised_thenItIsARollback() {
+    var recoveries =
+        List.of(
+            new Recovery(2, "a", 1, 1, 1, 1, 1, 1, 6, 9, Recovery.Kind.RESTART),
+            new Recovery(3, "b", 1, 1, 1, 1, 1, 1, 6, 0, Recovery.Kind.RESTART));
+    var result =
+        new Result(RunState.SUCCEEDED, 0, "", 9, 3, 1, "ab", List.of(), null, null, recoveries);
+    assertThat(String.join("\n", Summary.lines(result, "runs/r1")))
+        .contains("kind       total", "2  rollback     6.0", "3  restart      6.0");
+  }
+
+  @Test
+  void givenRestartedScript_whenItHasMadeNoStepYet_thenEarlierStepsAreNotDenied() {
+    var progress =
+        new Progress(RunState.RUNNING, "", 2, 0, 0, Double.NaN, 0, "", 2, 2, 0, 0, 0, List.of());
+    assertThat(ProgressLine.text(progress, 1, 0)).startsWith("no step seen since the restart");
+  }
+
+  @Test
   void givenThousandsOfRecoveries_whenSummarised_thenTheNewestAreShown() {
     var recoveries =
         IntStream.rangeClosed(1, 10_000)

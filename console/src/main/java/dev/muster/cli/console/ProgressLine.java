@@ -81,7 +81,8 @@ public final class ProgressLine {
 
   private static String step(Progress p) {
     if (p.step() == 0 && p.steps() <= 0) {
-      return "no step seen"; // a script may make steps without reporting them
+      // A script may make steps without reporting them, and its count begins anew at a restart.
+      return p.generation() > 1 ? "no step seen since the restart" : "no step seen";
     }
     return "step " + p.step() + (p.steps() > 0 ? "/" + p.steps() : "");
   }

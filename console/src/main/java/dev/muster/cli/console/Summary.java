@@ -17,7 +17,8 @@ public final class Summary {
   private static final int RECOVERIES_SHOWN = 50; // a run of months may have thousands
   private static final int ANOMALIES_SHOWN = 5;
   private static final double OVERHEAD_FROM_SECONDS = 60; // a shorter run says little about it
-  private static final String ROW = "  %3s  %-7s %7s %7s %7s %7s %8s %7s %11s %7s  %s";
+  private static final int KIND_WIDTH = 7;
+  private static final String ROW = "  %3s  %s %7s %7s %7s %7s %8s %7s %11s %7s  %s";
 
   private Summary() {}
 
@@ -103,6 +104,7 @@ public final class Summary {
       return;
     }
     int shown = Math.min(RECOVERIES_SHOWN, recoveries.size());
+    int width = recoveries.stream().mapToInt(r -> kind(r).length()).reduce(KIND_WIDTH, Math::max);
     lines.add(
         "  recoveries          %d (times in ms)%s"
             .formatted(
@@ -114,7 +116,7 @@ public final class Summary {
         Figures.format(
             ROW,
             "gen",
-            "kind",
+            padded("kind", width),
             "total",
             "detect",
             "decide",
@@ -126,14 +128,26 @@ public final class Summary {
             "cause"));
     recoveries.stream()
         .skip(recoveries.size() - shown)
-        .forEach(recovery -> lines.add(row(recovery)));
+        .forEach(recovery -> lines.add(row(recovery, width)));
   }
 
-  private static String row(Recovery r) {
+  /** The kind {@code RESTART} also stands for ranks that return to an earlier step in place. */
+  private static String kind(Recovery r) {
+    if (r.kind() == Recovery.Kind.RESTART && r.stepsRedone() > 0) {
+      return "rollback";
+    }
+    return r.kind() == null ? "-" : r.kind().name().toLowerCase(Locale.ROOT);
+  }
+
+  private static String padded(String text, int width) {
+    return text + " ".repeat(width - text.length());
+  }
+
+  private static String row(Recovery r, int width) {
     return Figures.format(
         ROW,
         r.generation(),
-        r.kind() == null ? "-" : r.kind().name().toLowerCase(Locale.ROOT),
+        padded(kind(r), width),
         Figures.ms(r.totalMs()),
         Figures.ms(r.detectMs()),
         Figures.ms(r.decideMs()),

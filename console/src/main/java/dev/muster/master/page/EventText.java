@@ -155,7 +155,7 @@ public final class EventText {
           case "COLD" -> " with a new process";
           case "SHRINK" -> " by shrinking the group";
           case "REBUILD" -> " with the same workers";
-          case "RESTART" -> " by rolling back";
+          case "RESTART" -> redone > 0 ? " by rolling back" : " from a saved state";
           default -> "";
         };
     if (event.fields().get("scriptStep") instanceof Number step) {

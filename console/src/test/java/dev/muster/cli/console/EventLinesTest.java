@@ -61,12 +61,22 @@ class EventLinesTest {
 
   @Test
   void givenGroupEndsWithoutFailedWorker_whenRecovered_thenItsCauseAndRollbackAreShown() {
-    assertThat(
-            shown(true, revoked("node n1 left it"), formed(40, 9, "storage"), recovered("RESTART")))
+    var fields = Map.<String, Object>of("kind", "RESTART", "totalMs", 412.3, "stepsRedone", 9);
+    var done = new Event(0, "recovery.done", "detect 152.5", fields);
+    assertThat(shown(true, revoked("node n1 left it"), formed(40, 9, "storage"), done))
         .containsExactly(
             "the group ended: node n1 left it",
             "recovered in 412 ms by rolling back; training resumes from step 40 with 2 workers,"
                 + " restored from a checkpoint; 9 committed steps are redone");
+  }
+
+  @Test
+  void givenRecoveryThatRedoesNoStep_whenShown_thenNoRollbackIsClaimed() {
+    var fields = Map.<String, Object>of("totalMs", 412, "stepsRedone", 0, "kind", "RESTART");
+    var done = new Event(0, "recovery.done", "detect 152.5", fields);
+    assertThat(shown(true, revoked("node n1 left it"), formed(40, 0, "storage"), done))
+        .noneMatch(line -> line.contains("rolling back"))
+        .anyMatch(line -> line.startsWith("recovered in 412 ms from a saved state"));
   }
 
   @Test

@@ -186,4 +186,13 @@ class RecoveryFiguresTest {
     job.passes(5 * SECOND);
     assertThat(job.notes()).containsOnlyOnce("is still being saved");
   }
+
+  @Test
+  void givenScriptThatSavesForItself_whenStopped_thenNoSaveIsPromised() {
+    starts();
+    beginsAsWhole();
+    job.beats(NODE, generation(), 22);
+    job.stopRequested();
+    assertThat(job.notes()).contains("once its ranks have stopped").doesNotContain("is saved");
+  }
 }

@@ -23,6 +23,9 @@ import java.util.function.Consumer;
  * hold is saved first; then {@link JobShutdown} ends them.
  */
 public final class JobEndDecision {
+  /** The status of a job whose end waits until Muster has saved its state. */
+  public static final String SAVING = "the job ends once its last step is saved";
+
   /** What memory holds is of no use to a job that has its last step. */
   private static final long SAVES_NOTHING = 0;
 
@@ -215,8 +218,9 @@ public final class JobEndDecision {
       blame.clearCause();
       end(Outcome.cancelled(why), stop.savingNs(), fx);
       if (state.phase() == Phase.SAVING) {
-        var text = "the run ends (%s) once the newest step is saved, within %s";
-        fx.note("job.draining", text.formatted(why, seconds(stop)));
+        var awaited = holdsState() ? "the newest step is saved" : "its ranks have stopped";
+        var text = "the run ends (%s) once %s, within %s";
+        fx.note("job.draining", text.formatted(why, awaited, seconds(stop)));
       }
     } else if (state.phase() == Phase.SAVING && first) { // after a failure, which has more time
       fx.note("job.draining", "the save in progress may take %s: %s".formatted(seconds(stop), why));
@@ -317,11 +321,23 @@ public final class JobEndDecision {
     if (saveNs > 0 && salvage.possible()) {
       state.enter(Phase.SAVING);
       heartbeats.renewAll();
-      status.says(Doing.FINISHING, "the job ends once its last step is saved", fx);
+      var text = holdsState() ? SAVING : "the job ends once its ranks have stopped";
+      status.says(Doing.FINISHING, text, fx);
       salvage.begin(saveNs, trains, fx);
     } else {
       close(fx);
     }
+  }
+
+  /**
+   * Whether a save may be promised. A script that is restarted as a whole saves by itself, if at
+   * all, and before its first step no script has shown of which kind it is.
+   */
+  private boolean holdsState() {
+    if (state.restartsAsWhole()) {
+      return state.files().durable();
+    }
+    return !state.spec().worker().ownGroups() || state.stateManaged() || state.committedStep() > 0;
   }
 
   /** Whether the newest step can be brought to storage. */
@@ -344,7 +360,8 @@ public final class JobEndDecision {
     leavers = then;
     state.enter(Phase.SAVING);
     state.continueAfterSave();
-    status.says(Doing.REGROUPING, "the last step is saved before nodes leave", fx);
+    var awaited = holdsState() ? "the last step is saved" : "the ranks stop";
+    status.says(Doing.REGROUPING, awaited + " before nodes leave", fx);
     salvage.begin(withinNs, false, fx);
     return true;
   }

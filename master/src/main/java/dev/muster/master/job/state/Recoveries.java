@@ -218,7 +218,9 @@ public final class Recoveries {
     var text = "restarted the script after %d ms; ".formatted(Math.round(recovery.totalMs()));
     if (restart.reachedBefore() > 0 && !restart.grows) {
       clock = restart;
-      fx.note("recovery.restarted", text + "it had reached step " + restart.reachedBefore());
+      // Ranks that outlive the failed one may make further steps, which only they can count.
+      text += "it had reached step %d when it last reported".formatted(restart.reachedBefore());
+      fx.note("recovery.restarted", text);
     } else {
       text += "when it trains again, and how many steps it redoes, is not known";
       add(recovery, text, fields(recovery, restart.cause()), fx);
