@@ -308,8 +308,8 @@ class Session:
 
     def _backward(self) -> None:
         self._backward_passes += 1
-        self._unadapted = unadapted.reason_at_backward()
-        if self._adapters.objection or not self._adapters.installed or self._backward_passes > BACKWARD_PASSES_MAX:
+        self._unadapted, is_final = unadapted.reason_at_backward()
+        if is_final or self._adapters.objection or not self._adapters.installed or self._backward_passes > BACKWARD_PASSES_MAX:
             self.restart_as_whole(self._adapters.objection or self._unadapted)
 
     def reports_steps(self) -> None:

@@ -466,11 +466,12 @@ for step in range(2):
 
 @pytest.mark.parametrize("set_up", [ACCELERATE + "owner = accelerator", FABRIC + "owner = fabric"], ids=["Accelerate", "Fabric"])
 def test_a_loop_in_a_module_is_named_as_the_reason_for_restarts(set_up: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    reasons: list[str] = []
+    reasons: list[unadapted.Reason] = []
     monkeypatch.setattr(torch.autograd, "backward", lambda *_, **__: reasons.append(unadapted.reason_at_backward()))
     AcceleratorState._reset_state(reset_partial_state=True)
     text = SET_UP + set_up + "\nowner.backward(model(torch.ones(3)).sum())\nmodel(torch.ones(3)).sum().backward()"
     exec(compile(text, "recipe.py", "exec"), {"__name__": "recipe"})  # noqa: S102
-    assert f"recipe.py:{len(text.splitlines()) - 1}, outside the main script" in reasons[0]
-    assert "@muster.training_loop" in reasons[0]
-    assert reasons[1] == unadapted.NO_ADAPTER
+    assert f"recipe.py:{len(text.splitlines()) - 1}, outside the main script" in reasons[0].text
+    assert "@muster.training_loop" in reasons[0].text
+    assert reasons[0].is_final == ("Fabric" in reasons[0].text)
+    assert reasons[1] == unadapted.Reason()
