@@ -66,7 +66,7 @@ class LoggersTest {
     var home = muster.directory().resolve("runs");
     var folder = new RunPointer(name, "").nodeFolder(home.resolve(name), new NodeId("n0"));
     var flags = "--name %s --checkpoints saved --node-rank 0".formatted(name).split(" ");
-    var hold = Files.createFile(muster.directory().resolve("hold"));
+    final var hold = Files.createFile(muster.directory().resolve("hold"));
     var first = runs.node(folder, flags);
     first.awaitStep(11);
     ProcessTable.signal(first.pid(), "TERM");

@@ -47,7 +47,7 @@ class OwnStateTest {
   @CsvSource({"--nnodes=1, its training has ended", "--elastic, now skips its first training"})
   void givenSecondFold_whenRequeuedWithoutRunFolder_thenItGetsNoStateOfTheFirst(
       String flag, String line) {
-    var runs = new FrameworkRuns(muster, SCRIPT, "folds");
+    final var runs = new FrameworkRuns(muster, SCRIPT, "folds");
     muster.environment("PYTHON_EXEC", FrameworkRuns.python());
     muster.environment("PYTHONPATH", FrameworkRuns.SCRIPTS.toString());
     muster.environment("FAILS_AT", "21");
