@@ -136,13 +136,13 @@ class Loop:
     def _continues(self, run: Run) -> bool:
         """The loop had ended, but the script may since have been given more epochs."""
         self.jumping = False
+        run.begin_step()  # it sets the random number generators, which whatever follows the loop needs too
         if not self._state.follows_script:
             return False
         if not self._is_exhausted:
             run.say(f"the loop in {self._plan.where} had ended by `break` or `return`, so it is not continued with the new settings")
             return False
         self._is_exhausted = False
-        run.begin_step()
         return True
 
     # ---- calls of the rewritten code
