@@ -32,11 +32,12 @@ class Fetches:
 
     is_followed: a `DataPosition` reports the batches, since it also reads some that no step gets
     is_verified: the samples are known to be those of the first time
+    is_doubted: they are known to be others, and the user has been told
     """
 
     def __init__(self) -> None:
         self.newest = Fetch()
-        self.is_followed = self.is_verified = False
+        self.is_followed = self.is_verified = self.is_doubted = False
         self._indices = self._thread = 0
 
     def watch(self) -> None:
@@ -48,7 +49,8 @@ class Fetches:
 
     def forget(self) -> None:
         """A training has ended, or its group."""
-        self.newest, self.is_followed, self.is_verified, self._indices = Fetch(), False, False, 0
+        self.newest, self._indices = Fetch(), 0
+        self.is_followed = self.is_verified = self.is_doubted = False
 
     def delivered(self, number: int, size: int, fields: Marks) -> None:
         self.newest = Fetch(number, size, self._indices, fields)

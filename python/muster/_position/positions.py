@@ -240,7 +240,7 @@ class _Epoch:
         run, shape = self._run, self._shape
         with contextlib.nullcontext() if self._reader.skips_indices else run.reading_wait.reading():
             verdict = self._arrive(place, batches, former, say)
-        fetches.is_verified = verdict in (Verdict.SAME, Verdict.AUGMENTED)
+        fetches.is_verified, fetches.is_doubted = verdict in (Verdict.SAME, Verdict.AUGMENTED), verdict is Verdict.DIFFERENT
         run.findings.batches(verdict, run.step, batches * shape.unit, SEED)
 
     def _arrive(self, place: Place | None, batches: int, former: _Epoch | None, say: Callable[[str], None]) -> Verdict:

@@ -118,7 +118,7 @@ class RedoneSteps:
         """Later losses may drift apart. A training that resumes between two epochs may shuffle anew, and loses no sample by that;
         the first step of a process may not have been reported, so two steps are looked at."""
         earlier, before, first = (self._file.read(step - back) for back in (2, 1, 0))
-        if not (before and first) or first.generation < before.generation:  # of steps that an earlier recovery has given up
+        if fetches.is_doubted or not (before and first) or first.generation < before.generation:  # an earlier recovery gave it up
             return
         if fetches.newest.fields == first.fetch.fields:
             self._first_loss = step, first.loss

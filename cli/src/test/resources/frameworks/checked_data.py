@@ -59,26 +59,6 @@ def with_trainer():
     probe.done(net)
 
 
-def again_and_again(loader):
-    while True:
-        yield from loader
-
-
-def with_accelerate():
-    import accelerate
-
-    accelerator = accelerate.Accelerator(cpu=True)
-    loader = DataLoader(range(20), BATCH, shuffle=True)
-    model, optimizer, loader = accelerator.prepare(net, torch.optim.Adam(net.parameters()), loader)
-    batches = again_and_again(loader)
-    for step in range(1, STEPS + 1):
-        accelerator.backward(model(next(batches))["loss"])
-        optimizer.step()
-        optimizer.zero_grad()
-        probe.step(step)
-    probe.done(net)
-
-
 def with_function(run):
     from datasets.distributed import split_dataset_by_node
     from torchdata.stateful_dataloader import StatefulDataLoader
@@ -106,7 +86,5 @@ if "function" in sys.argv:
     import muster
 
     muster.elastic(with_function)
-elif habit == "endless":
-    with_accelerate()
 else:
     with_trainer()

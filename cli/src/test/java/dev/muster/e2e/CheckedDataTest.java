@@ -36,7 +36,7 @@ class CheckedDataTest {
     return switch (level) {
       case FUNCTION ->
           runs.environment("PYTHONPATH", FrameworkRuns.SCRIPTS + File.pathSeparator + client);
-      case IN_PLACE -> runs.importing(habit.equals("endless") ? "accelerate" : "transformers");
+      case IN_PLACE -> runs.importing("transformers");
       case FROM_MEMORY -> restarted(runs, 4);
       case FROM_CHECKPOINT -> restarted(runs, 0);
     };
@@ -85,7 +85,7 @@ class CheckedDataTest {
 
   @Test
   void givenGeneratorThatRepeatsLoader_whenRankIsKilled_thenTheOtherKeepsItsProcess() {
-    var runs = script("endless", Level.IN_PLACE);
+    var runs = new FrameworkRuns(muster, "endless_batches.py").withoutSpares();
     assertExact(runs);
     assertThat(runs.processesOf(1)).hasSize(1);
   }

@@ -83,7 +83,7 @@ class GeneratedHabitsTest {
   }
 
   private MusterProcess node(FrameworkRuns runs) {
-    var flags = "--name " + name + " --checkpoints saved --listen 127.0.0.1:0 --no-node-trials";
+    var flags = "--name " + name + " --checkpoints saved --node-rank 0 --listen 127.0.0.1:0";
     var home = muster.directory().resolve("runs").resolve(name);
     return runs.node(new RunPointer(name, "").nodeFolder(home, new NodeId("n0")), flags.split(" "));
   }

@@ -30,6 +30,7 @@ public final class AnomalyLog {
   private static final int VALUE_CHARS_MAX = 500;
   private static final List<String> WRONG_STEPS =
       List.of(
+          Anomaly.DATA_DIFFERS,
           Anomaly.REPLICAS_DIFFER,
           Anomaly.STEP_SUSPECT,
           Anomaly.DEVICE_WRONG,
@@ -104,8 +105,8 @@ public final class AnomalyLog {
   }
 
   /**
-   * Records an anomaly that has no remedy. A step that is redone because a device computed it
-   * wrongly is meant to have another loss.
+   * Records an anomaly that has no remedy. Another loss of a redone step is no news after a wrong
+   * step or other data.
    */
   public void report(ToMaster.Anomaly found, Effects<JobEvent> fx) {
     if (found.kind().equals(Anomaly.LOSS_DIFFERS)
