@@ -68,7 +68,12 @@ class SuitePartsTest {
   @Test
   void givenPythonTests_whenPytestIsCalled_thenEachIsInOneOfItsFolders() throws IOException {
     assertThat(files("glob:**/test_*.py").stream().map(file -> file.getParent().toString()))
-        .containsOnly("python/tests", "python/tests/frameworks", "emulator", "scripts/suite/tests");
+        .containsOnly(
+            "python/tests",
+            "python/tests/frameworks",
+            "python/tests/loggers",
+            "emulator",
+            "scripts/suite/tests");
   }
 
   /** The properties {@code of.*} of a module's pom.xml select its real runs. */
