@@ -25,6 +25,7 @@ class Stream(IterableDataset):
 @pytest.fixture
 def generation(tmp_path):
     """Trains up to a step as a script does that skips the batches before its checkpoint, and returns the findings."""
+    fetches.forget()  # other tests have followed a loader without an agent, so no group has ended
 
     def train(number, data, first=1, last=FAILED, loss=float, training="one", batch=2):
         findings = mock.Mock()
