@@ -147,7 +147,7 @@ class Run:
             self._unregistered = UnregisteredState(train, self._objects, (self, self._agent))
 
     def _connect_store(self):
-        return StoreConnection(*store_client.locate(self.form)) if self._agent else None
+        return StoreConnection(*store_client.locate(self.form)) if self.form.get("leaders") else None
 
     def _shows_progress(self):
         if self._agent:
