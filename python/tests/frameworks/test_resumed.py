@@ -24,6 +24,7 @@ import transformers.models.llama.modeling_llama
 import transformers.trainer
 from muster._restart import hooks, progress, stop
 from muster._resume import store
+from muster.adapters._from_memory import snapshots
 from resumed_probe import KILLED
 
 EVERY = 2
@@ -111,6 +112,9 @@ class Job:
     def _hook(self):
         os.environ["MUSTER_GENERATION"] = str(self._generation)
         store.claim, stop.enter, progress.reporter = lambda owner: FolderStore(), mock.Mock(), mock.Mock()
+        agent = mock.Mock(generation=self._generation, welcome={"controlPage": os.path.abspath("page")})
+        agent.link.send = lambda kind_of_message, text, **_: print(f"muster: {kind_of_message}: {text}")
+        snapshots.script = mock.Mock(connected=lambda: agent)
         hooks.imported("trainer", sys.modules[transformers.Trainer.__module__], 25, os.getcwd())
         hooks.imported("lightning", sys.modules[lightning.Trainer.__module__], 25, os.getcwd())
 
@@ -135,6 +139,7 @@ def assert_resumes(folder, line, kills):
     for kill in (*kills, None):
         job.start(kill)
     assert job.said().count("resumed from the snapshot") == len(kills), job.said()
+    assert "muster: anomaly" not in job.said()
     assert len(job.steps()) <= len(calm.steps()) + EVERY * len(kills)
     for key in ("others", "losses", "weights"):
         assert [job.result(rank)[key] for rank in (0, 1)] == [calm.result(rank)[key] for rank in (0, 1)]
