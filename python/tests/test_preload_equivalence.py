@@ -83,6 +83,12 @@ SETUPS = {
     "logging": ("import logging\nlogging.basicConfig(level='INFO')", "import logging\nvalue = logging.getLogger('l').info('hi')", False),
     "root logger": ("import logging\nlogging.basicConfig(format='%(msg)s!')", "import logging\nvalue = logging.warning('hi')", False),
     "warnings": ("import warnings\nwarnings.simplefilter('ignore')", "import warnings\nvalue = warnings.warn('old')", False),
+    "warnings of some ranks": ("import warnings\nif os.environ['RANK'] != '0': warnings.simplefilter('ignore')", HUB, True),
+    "warnings of some ranks, warning": (
+        "import warnings\nif os.environ['RANK'] != '0': warnings.simplefilter('ignore')",
+        "import warnings\nvalue = warnings.warn('old')",
+        False,
+    ),
     "folder": ("os.chdir('/')", "import os\nvalue = os.getcwd()", False),
     "patch": ("import json\njson.dumps = str", "from json import dumps\nvalue = dumps(None)", False),
     "blocked module": ("sys.modules['csv'] = None", "try: import csv as value\nexcept ImportError: value = 0", False),

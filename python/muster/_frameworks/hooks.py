@@ -3,13 +3,17 @@
 from __future__ import annotations
 
 from types import ModuleType
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from .._background_saves import dcp as background
 from .._launch import registry, restarted_output
 from .._own_checkpoints import dcp, saves
 from .._own_loops import deepspeed, loops, updates
 from .._recovery import rank, stop
+from ..preload.muster_hooks import at_once
+
+if TYPE_CHECKING:
+    from ..preload.muster_hooks import WhenRank
 
 
 def _attach_dcp(package: ModuleType) -> None:
@@ -35,7 +39,7 @@ def first_update(stop_seconds: float, run_folder: str) -> updates.Updates:
     return updates.Updates()
 
 
-def imported(kind: str, module: ModuleType, stop_seconds: float, run_folder: str) -> None:
+def imported(kind: str, module: ModuleType, stop_seconds: float, run_folder: str, when_rank: WhenRank = at_once) -> None:
     """A script looks for its newest checkpoint after it has imported its framework, so torn ones are set aside now.
 
     kind: a key of ATTACH, or an adapter as `module:Class`; empty for a module that needs no patch
@@ -43,10 +47,14 @@ def imported(kind: str, module: ModuleType, stop_seconds: float, run_folder: str
     stop.adopt(stop_seconds, run_folder)
     if not rank.this().has_looked:
         rank.this().has_looked = True
-        rank.this().heap.recovers()  # the script is about to build the model that a former process has noted
-        background.recover()
-        saves.set_torn_aside()
+        when_rank(_look_back)
     if kind in RESUMED or (":" in kind and registry.follow(kind, module)):
-        restarted_output.begin()
+        restarted_output.begin(when_rank)
     if kind in ATTACH:
         ATTACH[kind](module)
+
+
+def _look_back() -> None:
+    rank.this().heap.recovers()  # the script is about to build the model that a former process has noted
+    background.recover()
+    saves.set_torn_aside()

@@ -17,9 +17,13 @@ class Folders:
     """former: of the first prelude"""
 
     def __init__(self, former: Footprint, say: Callable[[str], None]) -> None:
-        self._former, self._former_dated, self._say = former, dict(former.dated), say
+        self._say = say
+        self.recall(former)
         self._made: list[str] = []
         self._keys: dict[str, str] = {}  # by dated path
+
+    def recall(self, former: Footprint) -> None:
+        self._former, self._former_dated = former, dict(former.dated)
 
     def follows_former(self, path: str) -> bool:
         """The script is about to make this folder. Returns whether it has been given the run's own instead."""

@@ -44,8 +44,9 @@ class OwnOutput:
     """
 
     def __init__(self, host: Notes, former: Collection[str], say: Callable[[str], None]) -> None:
-        self._host, self._former, self._say, self._pid = host, set(former), say, os.getpid()
-        self._sites = {key[:DIGITS] for key in former}
+        self._host, self._say, self._pid = host, say, os.getpid()
+        self._sites: set[str] = set()
+        self.recall(former)
         self._misses: collections.Counter[str] = collections.Counter()
         self._seen: list[tuple[_Site, str]] = []  # checks that have found the run's output
         self.absent: set[str] = set()
@@ -57,6 +58,10 @@ class OwnOutput:
             patches.wrap(owner, name, self._check)
         for name in ("iterdir", "glob", "rglob"):
             patches.wrap(pathlib.Path, name, self._list)
+
+    def recall(self, former: Collection[str]) -> None:
+        self._former = set(former)
+        self._sites.update(key[:DIGITS] for key in former)
 
     def end(self) -> None:
         self._patches.close()

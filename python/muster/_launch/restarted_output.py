@@ -23,6 +23,7 @@ from .footprint import NO_FOOTPRINT, Footprint
 from .own_output import OwnOutput
 
 NOTE = "footprint-as-whole"
+PURPOSE = "hide the run's own output from the script's checks"
 
 _watch: _Watch | None = None
 _noted = _own = NO_FOOTPRINT
@@ -31,13 +32,17 @@ _noted = _own = NO_FOOTPRINT
 class _Watch:
     """Acts from its construction until `end`."""
 
-    def __init__(self, former: Footprint, notes: Notes) -> None:
+    def __init__(self, notes: Notes) -> None:
         def say(line: str) -> None:
             if notes.is_news(line):
                 rank.say(line)
 
-        self._output, self._folders, self._patches = OwnOutput(notes, former.absent, say), Folders(former, say), Patches()
+        self._output, self._folders, self._patches = OwnOutput(notes, (), say), Folders(NO_FOOTPRINT, say), Patches()
         self._patches.wrap(os, "mkdir", self._mkdir)
+
+    def recall(self, former: Footprint) -> None:
+        self._output.recall(former.absent)
+        self._folders.recall(former)
 
     def _mkdir(self, plain: Callable[..., None], path: Any, *arguments: Any, **named: Any) -> None:
         whole = os.path.abspath(os.fsdecode(path)) if named.get("dir_fd") is None else ""
@@ -52,15 +57,22 @@ class _Watch:
         return self._folders.footprint()._replace(absent=tuple(self._output.absent))
 
 
-@rank.tolerated("hide the run's own output from the script's checks")
-def begin() -> None:
+@rank.tolerated(PURPOSE)
+def begin(when_rank: Callable[[Callable[[], object]], object]) -> None:
     """The script has imported a framework that Muster can resume."""
-    global _watch, _noted
+    global _watch
     if _watch is None and not rank.this().has_trained and "MUSTER_SOCKET" in os.environ:
-        if rank.this().restarted or rank.this().is_requeued:
-            _noted = Footprint.of(_note().read(fetches=False) or _fetched())
-        _watch = _Watch(_noted, Notes(Path(os.environ["MUSTER_SOCKET"]).parent))
+        _watch = _Watch(Notes(Path(os.environ["MUSTER_SOCKET"]).parent))
         rank.this().prelude.callback(_end)
+        when_rank(_recall)
+
+
+@rank.tolerated(PURPOSE)
+def _recall() -> None:
+    global _noted
+    if _watch and (rank.this().restarted or rank.this().is_requeued):
+        _noted = Footprint.of(_note().read(fetches=False) or _fetched())
+        _watch.recall(_noted)
 
 
 def _fetched() -> bytes | None:

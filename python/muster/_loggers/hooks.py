@@ -4,16 +4,20 @@ from __future__ import annotations
 
 import importlib
 from types import ModuleType
+from typing import TYPE_CHECKING
 
 from .._patching import Patches
 from . import process
 
+if TYPE_CHECKING:
+    from ..preload.muster_hooks import WhenRank
+
 _attached: set[str] = set()
 
 
-def imported(library: str, module: ModuleType, run_folder: str) -> None:
+def imported(library: str, module: ModuleType, run_folder: str, when_rank: WhenRank) -> None:
     """library: a module of this package"""
     if library not in _attached:
         _attached.add(library)
-        process.adopt(run_folder)
+        when_rank(lambda: process.adopt(run_folder))
         importlib.import_module(f"{__package__}.{library}").attach(module, Patches())

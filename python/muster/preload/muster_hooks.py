@@ -12,6 +12,8 @@ if TYPE_CHECKING:
     from types import ModuleType
     from typing import Any
 
+    WhenRank = Callable[[Callable[[], object]], object]
+
 ENTRY_POINTS = "muster.adapters"
 
 # Like the entry points: the module that activates an adapter, and the adapter's class.
@@ -40,11 +42,16 @@ LOGGERS = {"torch.utils.tensorboard.writer": "tensorboard", "mlflow.tracking.cli
 LAUNCHER = "accelerate.commands.launch"  # the script runs in a child of its process
 
 
-def begin(setting: str, folder: str) -> bool:
+def at_once(action: Callable[[], object]) -> None:
+    action()
+
+
+def begin(setting: str, folder: str, when_rank: WhenRank = at_once) -> bool:
     """Sets the hooks in a rank of an unmanaged command. Returns whether this is one.
 
     setting: the value of MUSTER_HOOKS, SECONDS:FOLDER, which are the time that a stop may take and the run folder
     folder: of `sitecustomize`
+    when_rank: calls what depends on the state of the run, which a standby does only at the restart
     """
     seconds, _, run = setting.partition(":")
     if not os.environ.get("TORCHELASTIC_ERROR_FILE", "").startswith(run + os.sep):
@@ -57,12 +64,12 @@ def begin(setting: str, folder: str) -> bool:
     def attach(module: ModuleType) -> None:
         if "torch" in sys.modules:
             hooks = __import__("muster._frameworks.hooks", fromlist=["imported"])
-            hooks.imported(kinds[module.__name__], module, float(seconds), run)
+            hooks.imported(kinds[module.__name__], module, float(seconds), run, when_rank)
 
     kinds = {**FRAMEWORKS, **(registered_adapters() if _may_have_adapters() else {})}
     for name in kinds:
         when_imported(name, attach)
-    follow_loggers(run)
+    follow_loggers(run, when_rank)
     when_imported("torch.optim.optimizer", lambda module: _OptimizerHooks(module, float(seconds), run))
     if LAUNCHER in getattr(sys, "orig_argv", ()):  # `python -m` runs a module without importing it
         hand_on()
@@ -94,11 +101,11 @@ def _may_have_adapters() -> bool:
     return False
 
 
-def follow_loggers(run: str) -> None:
+def follow_loggers(run: str, when_rank: WhenRank = at_once) -> None:
     """Also in a managed worker. The package imports PyTorch, so it waits until the script has done that."""
 
     def attach(name: str) -> None:
-        __import__("muster._loggers.hooks", fromlist=["imported"]).imported(LOGGERS[name], sys.modules[name], run)
+        __import__("muster._loggers.hooks", fromlist=["imported"]).imported(LOGGERS[name], sys.modules[name], run, when_rank)
 
     def follow(name: str) -> None:
         when_imported(name, lambda _: when_imported("torch", lambda _: attach(name)))

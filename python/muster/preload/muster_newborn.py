@@ -19,6 +19,7 @@ ROOM = b"MUSTER_ROOM="
 FRESH = (0x80000000, 623)  # first word and place of a generator that numpy has seeded from the system
 CHOSEN_SEED_MAX = 1 << 32  # PyTorch draws greater ones from the system
 PATIENCE_SECONDS = 5.0
+PRINTED_BYTES_MAX = 1 << 20
 
 
 def adopt(agent: int) -> None:
@@ -37,6 +38,31 @@ def streams(opened: list[int], printed: list[bytes]) -> None:
         os.close(file)
         if text:
             os.write(number, text)
+
+
+def redirect(files: list[str]) -> None:
+    """Standard output and error go on in these files, which begin with what this process has printed."""
+    streams([_open_log(file) for file in files], printed_so_far())
+
+
+def printed_so_far() -> list[bytes]:
+    """To standard output and error."""
+    return [_printed(stream) for stream in (1, 2)]
+
+
+def _printed(stream: int) -> bytes:
+    try:
+        file = os.open(f"/proc/self/fd/{stream}", os.O_RDONLY | os.O_NONBLOCK)
+    except OSError:
+        return b""
+    try:
+        return os.read(file, PRINTED_BYTES_MAX) if os.path.isfile(f"/proc/self/fd/{stream}") else b""
+    finally:
+        os.close(file)
+
+
+def _open_log(file: str) -> int:
+    return os.open(file, os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o666)
 
 
 def imprint(mark: str, variables: dict[str, str]) -> None:
@@ -104,8 +130,10 @@ def _renew_template_folder() -> None:
         sys.path[:] = [own.name if folder == shared.name else folder for folder in sys.path]
 
 
-def begin(place: str, order: list[str], printed: list[bytes], changed: dict[str, str | None]) -> None:
+def begin(place: str, order: list[str], printed: list[bytes], changed: dict[str, str | None]) -> tuple[Link, dict[str, str]] | None:
     """Returns when the agent knows this process and says that it may go on; else the process ends.
+
+    A standby gets its link to the agent, and the variables that it has been given.
 
     place: socket of the agent
     printed: what imports have printed, to both streams
@@ -113,8 +141,9 @@ def begin(place: str, order: list[str], printed: list[bytes], changed: dict[str,
     """
     mark, _, agent, learning, out, err, arguments, *words = order
     os.setsid()
-    opened = [os.open(file, os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o666) for file in (out, err)]
+    opened = [_open_log(file) for file in (out, err)]
     variables = dict(word.split("=", 1) for word in words[int(arguments) :])
+    is_standby = bool(variables.pop("MUSTER_STANDBY", ""))
     if int(arguments):
         sys.argv[1:] = words[: int(arguments)]
         if hasattr(sys, "orig_argv"):
@@ -126,7 +155,7 @@ def begin(place: str, order: list[str], printed: list[bytes], changed: dict[str,
             os.environ.pop(name, None)
         else:
             os.environ[name] = value
-    imprint(mark, variables)
+    imprint(mark, {} if is_standby else variables)  # `ps e` shows one process for each rank
     draw_anew()
     muster_repairs.draw_again()
     muster_repairs.read_rank()
@@ -136,9 +165,11 @@ def begin(place: str, order: list[str], printed: list[bytes], changed: dict[str,
     link.send("born", mark, str(os.getpid()))
     if link.receive() != ["go"]:
         os._exit(1)
-    link.close()
+    if not is_standby:
+        link.close()
     streams(opened, printed)
     muster_ending.begin()
     muster_stack.begin()
     if learning:
         muster_learning.begin(learning)
+    return (link, variables) if is_standby else None

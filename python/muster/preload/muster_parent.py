@@ -9,8 +9,9 @@ import sys
 import muster_newborn
 from muster_frames import Link
 from muster_loading import Loading
+from muster_standby import Standby
 
-PRINTED_BYTES_MAX = 1 << 20
+standby: Standby | None = None  # in a forked process that is one
 
 
 def serve(place: str, folder: str) -> None:
@@ -29,6 +30,7 @@ def serve(place: str, folder: str) -> None:
 
 
 def _serve(link: Link, place: str, folder: str) -> BaseException | None:
+    global standby
     own, doubts, watched, excluded, names, program, changes = link.receive()
     loading = Loading(folder, own, excluded.split(), watched.split(), changes.splitlines())
     if doubts:
@@ -52,10 +54,11 @@ def _serve(link: Link, place: str, folder: str) -> BaseException | None:
             loading.undo_script()
             loading.draws.reseed()
             try:
-                muster_newborn.begin(place, order, printed, changed)
+                waiting = muster_newborn.begin(place, order, printed, changed)
             except OSError as trouble:
                 Link(place).send("failed", order[0], str(trouble))
                 os._exit(1)
+            standby = Standby(*waiting, folder) if waiting else None
             return problem
 
 
@@ -69,7 +72,7 @@ def _report(link: Link, loading: Loading, before: dict[str, str]) -> tuple[list[
     for stream in (sys.stdout, sys.stderr):
         if stream:
             stream.flush()
-    printed = [_printed(number) for number in (1, 2)]
+    printed = muster_newborn.printed_so_far()
     gc.freeze()  # a collection in a rank would write to all that it shares
     link.send("ready", *(f"{name} {why}" for name, why in loading.skipped.items()))
     return printed, changed
@@ -81,17 +84,6 @@ def _end(link: Link, *words: str) -> None:
     while link.receive():
         pass
     os._exit(0)
-
-
-def _printed(stream: int) -> bytes:
-    try:
-        file = os.open(f"/proc/self/fd/{stream}", os.O_RDONLY | os.O_NONBLOCK)
-    except OSError:
-        return b""
-    try:
-        return os.read(file, PRINTED_BYTES_MAX) if os.path.isfile(f"/proc/self/fd/{stream}") else b""
-    finally:
-        os.close(file)
 
 
 def _fork() -> bool:

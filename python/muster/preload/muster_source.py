@@ -12,7 +12,7 @@ import os
 import sys
 
 from muster_constants import Evaluation, children, descendants, immutable
-from muster_draws import LOGS, PRINTS
+from muster_draws import LOGS, PRINTS, WARNS
 from muster_libraries import CORE, framework, known, package
 
 TYPE_CHECKING = False
@@ -26,7 +26,7 @@ MAY_IMPORT = "may import"  # in a branch or a loop
 SET = "set"  # an environment variable gets the same value everywhere; None deletes it
 VARY = "vary"  # an environment variable gets a value that is unknown here
 FILTER = "filter"  # a constant warnings filter
-ROUTINE = "routine"  # only an import that does the same is affected; name: PRINTS, LOGS or empty
+ROUTINE = "routine"  # only an import that does the same is affected; name: PRINTS, LOGS, WARNS or empty
 SEED = "seed"  # the generator of `random` may be seeded, from which some frameworks draw at import
 HANDLER = "handler"  # a logger gets a handler; value: whether it is certain that the root logger does
 SETUP = "setup"  # a library might depend on it at import, but PyTorch, NumPy and the frameworks do not
@@ -56,6 +56,7 @@ INTRUSIVE = tuple(
 # Calls that are a ROUTINE unless they are intrusive. A name includes everything that starts with it.
 ROUTINES = ("argparse.", "builtins.", "json.", "logging.", "numpy.random.seed", "os.makedirs", "pathlib.", "random.seed", "sys.path.")
 PRINTING = ("builtins.print", "sys.stdout.write", "sys.stderr.write")
+FILTERING = ("warnings.filterwarnings", "warnings.simplefilter")
 PATCHING = ("torch.set_default_", "unittest.mock.patch", "importlib.reload")
 SETTINGS = ("torch.backends", "torch._dynamo.config", "torch._inductor.config")
 ASSIGNABLE = ("sys.path", "sys.argv", "sys.dont_write_bytecode", "sys.excepthook")
@@ -386,6 +387,8 @@ class Source:
             self._add(HANDLER, node, scope, value=function == "logging.basicConfig" and sure != MAYBE)
         if function.startswith(PATCHING):
             self._add(PATCH, node, scope)
+        elif function in FILTERING and _text(node.args[0] if getattr(node, "args", None) else None) not in ("", "error"):
+            self._add(ROUTINE, node, scope, WARNS)  # in a branch, such as one for the ranks that are not the first
         elif function.startswith(INTRUSIVE) or not (self._own(function) or known(function) or framework(function)):
             self._add(UNKNOWN, node, scope)
         elif function in PRINTING:

@@ -47,10 +47,14 @@ class Variables(dict):  # type: ignore[type-arg]  # Python 3.8 knows no dict[...
     def __setitem__(self, name: bytes, value: bytes) -> None:
         self._write(os.fsdecode(name))
         super().__setitem__(name, value)
+        if _data() is not self:  # the watch has ended meanwhile
+            assign(os.fsdecode(name), os.fsdecode(value))
 
     def __delitem__(self, name: bytes) -> None:
         self._write(os.fsdecode(name))
         super().__delitem__(name)
+        if _data() is not self:
+            assign(os.fsdecode(name), None)
 
     def __iter__(self) -> Iterator[bytes]:
         frame = sys._getframe(1)
@@ -67,6 +71,14 @@ def assign(name: str, value: str | None) -> None:
         os.environ.pop(name, None)
     else:
         os.environ[name] = value
+
+
+def assign_all(variables: dict[str, str]) -> None:
+    """Ends the watch. A lookup that is under way gets the new values too."""
+    watched = _data()
+    unwatch()
+    os.environ.update(variables)
+    dict.update(watched, _data())
 
 
 def watch(read: Callable[[str], None], write: Callable[[str], None], iterate: Callable[[], list[Probe]]) -> None:

@@ -31,9 +31,21 @@ def withdraw() -> None:
             os.environ["PYTHONPATH"] = os.pathsep.join(others)
 
 
-def begin_hooks() -> None:
-    if not muster_hooks.begin(hooks, FOLDER) or not resumes:
-        return
+def begin_rank(standby: "muster_parent.Standby | None" = None) -> None:
+    try:
+        when_rank = standby.when_rank if standby else lambda action: action()
+        if hooks and muster_hooks.begin(hooks, FOLDER, when_rank) and resumes:
+            when_rank(add_resume_arguments)
+        if standby:
+            standby.begin(resumes)
+    except BaseException:
+        if standby:  # Python would go on to run the script, beside the rank
+            sys.excepthook(*sys.exc_info())
+            os._exit(1)
+        raise
+
+
+def add_resume_arguments() -> None:
     if os.getsid(0) == os.getpid():
         muster_resume.begin(hooks.partition(":")[2], os.environ["LOCAL_RANK"] == "0", muster_store.of_unmanaged_rank)
     elif os.environ["RANK"] == "0":  # a shell may run several, and only one of them takes the arguments
@@ -57,8 +69,7 @@ if role == "parent":
     try:
         muster_parent.serve(place, FOLDER)  # returns in ranks alone
     finally:  # it raises what the user's `sitecustomize` did
-        if hooks:
-            begin_hooks()
+        begin_rank(muster_parent.standby)
 else:
     learns = role == "learn" and sys.version_info >= (3, 8)
     if learns:
@@ -70,6 +81,5 @@ else:
         muster_ending.begin()
         muster_stack.begin()
         muster_learning.begin(place)
-    if hooks:
-        begin_hooks()
+    begin_rank()
     import sitecustomize  # noqa: F401  # the user's or the system's; Python takes its absence from here as well

@@ -162,6 +162,7 @@ final class WorkerProcesses implements AutoCloseable {
         new OutputFollower((name, line) -> settings.console().accept(prefix(name) + line));
     this.launcher = around.apply(embedded == null ? processes() : threads(embedded));
     this.priority = new SparePriority(pid -> new LowPriority(pid)::end, launcher::training);
+    memory.endsStandbysBy(launcher::giveUpStandbys);
   }
 
   private WorkerLauncher processes() throws IOException {
@@ -181,7 +182,7 @@ final class WorkerProcesses implements AutoCloseable {
             hook,
             settings.shared().resolve(settings.node().toString()),
             agents.resolve(settings.node().toString()));
-    return new PreloadingLauncher(processes, places, System.getenv(), this::note);
+    return new PreloadingLauncher(processes, places, System.getenv(), this::note, memory);
   }
 
   /** For whoever looks at the run, and at this agent. */

@@ -19,6 +19,8 @@ import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Consumer;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -71,6 +73,7 @@ final class ForkParent implements AutoCloseable {
   private final ServerSocketChannel server;
   private final Consumer<News> news;
   private final ProcessLauncher processes;
+  private final Set<String> standbys = ConcurrentHashMap.newKeySet(); // marks; they keep their link
   private final long startedNs = System.nanoTime();
   private Frames link; // once it has called, guarded by this
   private long pid;
@@ -159,10 +162,13 @@ final class ForkParent implements AutoCloseable {
             child,
             mark,
             () -> {
-              try (caller) {
+              try {
                 caller.send(List.of("go"));
               } catch (IOException ended) {
                 LOG.info("a forked rank has ended before it began: pid={}", child);
+              }
+              if (!standbys.remove(mark)) {
+                caller.close();
               }
             });
     news.accept(new News.Born(mark, rank, caller));
@@ -237,6 +243,17 @@ final class ForkParent implements AutoCloseable {
    */
   void order(String mark, boolean looks, LaunchSpec spec, PythonCommand command, Path learning)
       throws IOException {
+    order(mark, looks, spec, command, learning, RankVariables.of(spec.environment()).ofOne());
+  }
+
+  private void order(
+      String mark,
+      boolean looks,
+      LaunchSpec spec,
+      PythonCommand command,
+      Path learning,
+      Map<String, String> variables)
+      throws IOException {
     var words = new ArrayList<String>();
     words.add(mark);
     words.add(looks ? "look" : "");
@@ -251,10 +268,15 @@ final class ForkParent implements AutoCloseable {
             : command.arguments();
     words.add(Integer.toString(own.size()));
     words.addAll(own);
-    RankVariables.of(spec.environment())
-        .ofOne()
-        .forEach((name, value) -> words.add(name + "=" + value));
+    variables.forEach((name, value) -> words.add(name + "=" + value));
     send(words);
+  }
+
+  /** Orders a standby for the next start of the rank that this describes, but for its logs. */
+  void orderStandby(String mark, LaunchSpec spec) throws IOException {
+    standbys.add(mark);
+    var variables = RankVariables.of(spec.environment()).forStandby();
+    order(mark, true, spec, PythonCommand.of(spec.command()), null, variables);
   }
 
   /** Whether ranks have imported modules that it was not told of. */

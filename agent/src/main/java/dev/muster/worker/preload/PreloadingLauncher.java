@@ -18,6 +18,7 @@ import java.util.HashSet;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Executors;
@@ -76,6 +77,7 @@ public final class PreloadingLauncher implements WorkerLauncher {
   private final List<Start> waiting = new ArrayList<>();
   private final Map<String, Start> ordered = new LinkedHashMap<>();
   private final ImportTracker known;
+  private final Standbys standbys;
   private ForkParent parent;
   private boolean ready;
   private boolean doomed; // the parent will end without forking
@@ -96,13 +98,15 @@ public final class PreloadingLauncher implements WorkerLauncher {
    * @param processes closed with this
    * @param environment where the user's cache is found
    * @param notes what the user may want to know, a line each
+   * @param memory of the node, for standbys
    */
   public PreloadingLauncher(
       ProcessLauncher processes,
       Places places,
       Map<String, String> environment,
-      Consumer<String> notes) {
-    this(processes, places, environment, notes, LOADING_SECONDS_MIN);
+      Consumer<String> notes,
+      StandbyMemory memory) {
+    this(processes, places, environment, notes, memory, LOADING_SECONDS_MIN, Standbys.DELAY_MS);
   }
 
   PreloadingLauncher(
@@ -110,12 +114,16 @@ public final class PreloadingLauncher implements WorkerLauncher {
       Places places,
       Map<String, String> environment,
       Consumer<String> notes,
-      double loadingSecondsMin) {
+      StandbyMemory memory,
+      double loadingSecondsMin,
+      long standbyDelayMs) {
     this.loadingSecondsMin = loadingSecondsMin;
     this.processes = processes;
     this.places = places;
     this.known = new ImportTracker(ImportProfileCache.ofUser(environment), places.files);
     this.notes = notes;
+    var folder = Path.of(places.files + ".preload");
+    this.standbys = new Standbys(processes, folder, memory, standbyDelayMs, new StandbyDesk());
   }
 
   @Override
@@ -125,7 +133,7 @@ public final class PreloadingLauncher implements WorkerLauncher {
       return;
     }
     try {
-      desk.execute(() -> begin(new Start(spec, listener, PythonCommand.of(spec.command()))));
+      desk.execute(() -> standbys.start(spec, listener));
     } catch (RejectedExecutionException closed) {
       listener.startFailed("the agent ends");
     }
@@ -473,6 +481,7 @@ public final class PreloadingLauncher implements WorkerLauncher {
   }
 
   private void dismiss() {
+    standbys.parentGone();
     if (parent != null) {
       try {
         Files.deleteIfExists(shown());
@@ -525,6 +534,9 @@ public final class PreloadingLauncher implements WorkerLauncher {
   }
 
   private void born(ForkParent.News.Born born) {
+    if (standbys.claims(born)) {
+      return;
+    }
     var start = ordered.remove(born.mark());
     if (start == null || closing) {
       born.link().close(); // it was started otherwise: this one ends
@@ -567,6 +579,11 @@ public final class PreloadingLauncher implements WorkerLauncher {
   }
 
   @Override
+  public List<Long> giveUpStandbys(String figures) {
+    return standbys.giveUp(figures);
+  }
+
+  @Override
   public void ask(long pid, int signal) {
     processes.ask(pid, signal);
   }
@@ -598,12 +615,36 @@ public final class PreloadingLauncher implements WorkerLauncher {
 
   private void end() {
     closing = true;
+    standbys.close();
     dismiss();
     waiting.addAll(ordered.values());
     ordered.clear();
     waiting.forEach(start -> start.listener.startFailed("the agent ends"));
     waiting.clear();
     known.close();
+  }
+
+  private final class StandbyDesk implements Standbys.Desk {
+    @Override
+    public Optional<ForkParent> idleParent() {
+      boolean idle = ready && waiting.isEmpty() && ordered.isEmpty();
+      return Optional.ofNullable(idle ? parent : null);
+    }
+
+    @Override
+    public void startWithout(LaunchSpec spec, Listener listener) {
+      begin(new Start(spec, listener, PythonCommand.of(spec.command())));
+    }
+
+    @Override
+    public void later(long ms, Runnable task) {
+      PreloadingLauncher.this.later(ms, task);
+    }
+
+    @Override
+    public void note(String line) {
+      PreloadingLauncher.this.note(line);
+    }
   }
 
   /** Of the rank that writes down its imports. */

@@ -35,6 +35,21 @@ record RankVariables(Map<String, String> common, Map<String, String> ofOne) {
           "MUSTER_PLAIN",
           "MUSTER_GENERATION");
 
+  /** A standby waits before it uses one of these, which differ between two starts of a rank. */
+  private static final Set<String> OF_ONE_START =
+      Set.of(
+          "MASTER_ADDR",
+          "MASTER_PORT",
+          "TORCHELASTIC_RESTART_COUNT",
+          "TORCHELASTIC_ERROR_FILE",
+          "TORCHELASTIC_USE_AGENT_STORE",
+          "MUSTER_WORKER",
+          "MUSTER_TOKEN",
+          "MUSTER_PLAIN");
+
+  /** Before its restart a standby takes from this only that it is not the first start. */
+  private static final String GENERATION = "MUSTER_GENERATION";
+
   static RankVariables of(Map<String, String> environment) {
     var common = new TreeMap<>(environment);
     var ofOne = new TreeMap<>(environment);
@@ -50,6 +65,38 @@ record RankVariables(Map<String, String> common, Map<String, String> ofOne) {
       OF_ONE.stream().filter(name -> !name.endsWith("_VISIBLE_DEVICES")).forEach(watched::add);
     }
     return watched;
+  }
+
+  /** Returns the variables that a standby gets only at the restart. */
+  Map<String, String> ofOneStart() {
+    var late = new TreeMap<>(ofOne);
+    late.keySet().removeIf(name -> !OF_ONE_START.contains(name) && !name.equals(GENERATION));
+    return late;
+  }
+
+  /** Returns the names of the variables before whose use a standby waits. */
+  Set<String> unknownToStandby() {
+    var names = new TreeSet<>(ofOneStart().keySet());
+    names.remove(GENERATION);
+    return names;
+  }
+
+  /** Returns what a standby for the next start of this rank begins with. */
+  Map<String, String> forStandby() {
+    var early = new TreeMap<>(ofOne);
+    early.replaceAll((name, value) -> name.matches("MUSTER_(WORKER|TOKEN|PLAIN)") ? "" : value);
+    early.computeIfPresent(GENERATION, (_, now) -> Long.toString(Long.parseLong(now) + 1));
+    early.put("MUSTER_STANDBY", "1");
+    return early;
+  }
+
+  /** Whether a standby that was made after the other start can serve as this one. */
+  boolean sameRankAs(RankVariables other) {
+    return common.equals(other.common)
+        && ofOne.keySet().equals(other.ofOne.keySet())
+        && ofOne.entrySet().stream()
+            .filter(variable -> !ofOneStart().containsKey(variable.getKey()))
+            .allMatch(variable -> variable.getValue().equals(other.ofOne.get(variable.getKey())));
   }
 
   /** How much room the second part takes in the memory of a process. */

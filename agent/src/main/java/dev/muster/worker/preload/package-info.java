@@ -31,6 +31,10 @@
  * its imports. It takes in later ones while it is idle, and imports at low priority until a rank
  * waits for it.
  *
+ * <p>What a parent cannot share, a standby imports: the next process of one rank, which is forked
+ * early and runs the script itself up to its first contact with anything outside the process. It
+ * runs nothing twice and in no other order, so it needs none of the rules above.
+ *
  * <p>Rejected: checking in the forked rank and restarting on a mismatch (side effects would happen
  * twice), and hiding modules until the script imports them (their patches would still apply).
  */

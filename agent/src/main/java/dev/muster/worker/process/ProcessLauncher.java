@@ -54,6 +54,9 @@ public final class ProcessLauncher implements WorkerLauncher {
     final long graceNs;
     volatile boolean asked; // by an order, whose giver has a limit
     volatile boolean killed;
+    volatile Listener listener;
+    volatile OutputFollower.Following following; // null: its output is not shown
+    boolean told; // of its end; guarded by this
 
     Started(Child process, String mark, long graceNs) {
       this.process = process;
@@ -131,16 +134,41 @@ public final class ProcessLauncher implements WorkerLauncher {
     var started = new Started(process, mark, spec.graceNs());
     running.put(pid, started);
     guard(pid, mark);
-    var following = spec.name().isEmpty() ? null : output.follow(spec.name(), spec.logs());
-    listener.started(pid);
+    assign(started, spec, listener);
     var end =
         process
             .exit()
             .thenCompose(value -> remains(started, System.nanoTime()))
-            .thenAccept(noticedNs -> ended(started, noticedNs, following, listener));
+            .thenAccept(noticedNs -> ended(started, noticedNs));
     untold.add(end);
     end.whenComplete((told, failure) -> untold.remove(end));
     process.go();
+  }
+
+  /**
+   * Goes on as if {@code spec} had been started as this process, whose former listener hears no
+   * more.
+   *
+   * @return false if the process has ended
+   */
+  public boolean reassign(long pid, LaunchSpec spec, Listener listener) {
+    Started started = running.get(pid);
+    if (started == null) {
+      return false;
+    }
+    synchronized (started) {
+      if (started.told || started.killed) {
+        return false;
+      }
+      assign(started, spec, listener);
+      return true;
+    }
+  }
+
+  private void assign(Started started, LaunchSpec spec, Listener listener) {
+    started.following = spec.name().isEmpty() ? null : output.follow(spec.name(), spec.logs());
+    started.listener = listener;
+    listener.started(started.process.handle().pid());
   }
 
   /** The warden knows of it before it is there: this process may be killed at any instant. */
@@ -204,16 +232,18 @@ public final class ProcessLauncher implements WorkerLauncher {
     }
   }
 
-  private void ended(
-      Started started, long noticedNs, OutputFollower.Following following, Listener listener) {
+  private void ended(Started started, long noticedNs) {
+    synchronized (started) {
+      started.told = true;
+    }
     long pid = started.process.handle().pid();
     running.remove(pid);
     if (warden != null) {
       warden.remove(pid);
     }
-    listener.ended(Exit.ofJava(started.process.exit().join()), noticedNs);
-    if (following != null) {
-      following.finish();
+    started.listener.ended(Exit.ofJava(started.process.exit().join()), noticedNs);
+    if (started.following != null) {
+      started.following.finish();
     }
   }
 

@@ -101,7 +101,15 @@ class PreloadingLauncherTest {
     var places = new PreloadingLauncher.Places(hook, folder.resolve("s"), folder.resolve("n0"));
     var cache = Map.of("XDG_CACHE_HOME", folder.resolve("cache").toString());
     var processes = new ProcessLauncher(output, null);
-    var launcher = new PreloadingLauncher(processes, places, cache, notes::add, loadingSecondsMin);
+    var launcher =
+        new PreloadingLauncher(
+            processes,
+            places,
+            cache,
+            notes::add,
+            new StandbysTest.Memory(),
+            loadingSecondsMin,
+            Standbys.DELAY_MS);
     launchers.add(launcher);
     return launcher;
   }
