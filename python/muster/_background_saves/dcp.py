@@ -16,6 +16,7 @@ import sys
 import threading
 import time
 from collections.abc import Callable, Sequence
+from concurrent.futures import Future
 from pathlib import Path
 from types import ModuleType
 from typing import Any
@@ -83,12 +84,27 @@ class BackgroundSaves:
         if rank.hooked():
             self._idle.wait()
 
+    def when_whole(self, result: Any) -> Future[Any]:
+        """Completes with the result once the folder of the last save is whole."""
+        whole: Future[Any] = Future()
+
+        def complete() -> None:
+            self._idle.wait()
+            whole.set_result(result)
+
+        whole.set_running_or_notify_cancel()
+        threading.Thread(target=complete, daemon=True, name="muster-save-future").start()
+        return whole
+
     def save(self, path: Any, obstacle: str, stock: Callable[[], Any], recorded: Callable[[Recorder], Any], needs: Sequence[str] = ()) -> Any:
         """Returns what the framework's save returns.
 
         obstacle: why the framework has to write by itself, the same on all ranks that call; a phrase that follows "because"
         needs: the files that the framework writes after this"""
         if capture.is_under_way():
+            return stock()
+        if threading.current_thread() is not threading.main_thread():  # that of an `async_save` which was left as it is
+            _say_stock("it is asynchronous already")
             return stock()
         self.wait()
         self.recalled, began_ns = {}, time.monotonic_ns()
@@ -167,8 +183,6 @@ def _say_stock(reason: str) -> None:
 
 
 def _general_obstacle(path: Any) -> str:
-    if threading.current_thread() is not threading.main_thread():
-        return "it is asynchronous already"
     if not threading.main_thread().is_alive():
         return "the script is exiting"
     if saves.is_under_way():
@@ -184,8 +198,10 @@ def _obstacle_in(package: Any, given: dict[str, Any]) -> str:
     """given: the arguments of a save"""
     writer, planner = given["storage_writer"], given.get("planner")
     is_alone = given.get("no_dist") and int(os.environ["WORLD_SIZE"]) > 1
-    if is_alone or given.get("process_group") not in (None, dist.group.WORLD) or given.get("coordinator_rank"):
-        return "it is not made by the default process group, led by rank 0"
+    group = given.get("process_group")
+    is_partial = group is not None and dist.get_process_group_ranks(group) != list(range(dist.get_world_size()))
+    if is_alone or is_partial or given.get("coordinator_rank"):
+        return "it is not made by all ranks, led by rank 0"
     if type(writer) is not package.FileSystemWriter or (planner and type(planner) is not package.DefaultSavePlanner):
         return "it has its own storage writer or planner"
     is_transformed = hasattr(writer, "transforms") and writer.transforms.extensions
@@ -193,6 +209,16 @@ def _obstacle_in(package: Any, given: dict[str, Any]) -> str:
     if is_transformed or is_foreign or not writer.single_file_per_rank or not given.get("use_collectives", True):
         return "its files are not in the default format"
     return ""
+
+
+def _recording(writer: Any, save: Callable[[], Any]) -> Callable[[Recorder], Any]:
+    def recorded(recorder: Recorder) -> Any:
+        with Patches() as patches, saves.unlogged():
+            patches.set(writer, "write_data", recorder.write_data)
+            recorder.take_metadata_of(writer, patches)
+            return save()
+
+    return recorded
 
 
 def recover() -> None:
@@ -216,13 +242,31 @@ def attach(package: ModuleType) -> None:
         given = inspect.signature(original).bind(*arguments, **named).arguments
         writer = given["storage_writer"]
 
-        def recorded(recorder: Recorder) -> Any:
-            with Patches() as patches, saves.unlogged():
-                patches.set(writer, "write_data", recorder.write_data)
-                recorder.take_metadata_of(writer, patches)
-                return original(**given)
+        def stock() -> Any:
+            return original(**given)
 
-        return background.save(getattr(writer, "path", ""), _obstacle_in(package, given), lambda: original(**given), recorded)
+        return background.save(getattr(writer, "path", ""), _obstacle_in(package, given), stock, _recording(writer, stock))
+
+    def async_save(original: Callable[..., Any], state_dict: Any, **named: Any) -> Any:
+        """The snapshot takes the place of PyTorch's staging, so a restart can complete this folder too."""
+        path, given = named.get("checkpoint_id"), {name: value for name, value in named.items() if name != "async_checkpointer_type"}
+        if given.pop("async_stager", None) or not (given.get("storage_writer") or path) or "://" in str(path):
+            return original(state_dict, **named)
+        writer = given["storage_writer"] = given.get("storage_writer") or package.FileSystemWriter(path)
+
+        def blocking() -> Any:
+            with Patches() as patches:
+                patches.set(background, "is_recording", True)
+                return background.when_whole, package.save(state_dict, **given)
+
+        def stock() -> Any:
+            return (lambda future: future), original(state_dict, **named)
+
+        as_future, result = background.save(path or getattr(writer, "path", ""), _obstacle_in(package, given), stock, _recording(writer, blocking))
+        return as_future(result)
+
+    if hasattr(package, "async_save"):
+        PATCHES.wrap(package, "async_save", async_save)
 
     @PATCHES.around(package.FileSystemReader, "set_up_storage_reader")
     def set_up(original: Callable[..., Any], reader: Any, metadata: Any, *arguments: Any, **named: Any) -> Any:

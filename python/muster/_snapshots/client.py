@@ -94,10 +94,10 @@ class Client:
         """The snapshots after this number are a framework's files.
 
         world_sizes: that can load them; empty: any; None: as before
-        durable: whether the master times, copies and stores them"""
+        durable: whether the master times and stores them; it copies them to other hosts in any case"""
         Client.has_files = durable
         sizes = None if world_sizes is None else list(world_sizes)
-        self._link.send("savesFiles", generation=generation, step=number, worldSizes=sizes, reason=reason, durable=durable, paced=durable)
+        self._link.send("savesFiles", generation=generation, step=number, worldSizes=sizes, reason=reason, durable=durable, paced=True)
 
     def estimate(self, generation: int, blocked_ns: int, step_ns: int) -> None:
         """What the first snapshot will cost."""

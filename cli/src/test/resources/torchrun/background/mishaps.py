@@ -1,4 +1,5 @@
-"""Saves while the storage stalls or is full. Each start has another mishap; with the argument `stop`, it waits to be stopped."""
+"""Saves while the storage stalls or is full. Each start has another mishap; with the argument `stop`, it waits to be stopped,
+and with `host`, for the loss of a host."""
 
 import atexit
 import os
@@ -55,6 +56,14 @@ if sys.argv[1:] == ["stop"]:
         time.sleep(0.01)
     storage.set()
     threading.Event().wait()
+elif sys.argv[1:] == ["host"] and START == 1:
+    storage.clear()
+    train()
+    dcp.async_save(state, checkpoint_id="out/step-1")
+    threading.Event().wait()
+elif sys.argv[1:] == ["host"]:
+    assert found == ["step-1"]
+    load("step-1", 1)
 elif START == 1:
     save()
     save(stalls=True)
@@ -87,7 +96,14 @@ else:
     train()
     dcp.save(state, checkpoint_id="out/best")
     load("best", 3)
-    saving: Any = dcp.async_save(state, checkpoint_id="out/async")
+    storage.clear()
+    saving: Any = dcp.async_save(state, checkpoint_id="out/async", process_group=dist.new_group(backend="gloo"))
+    train()
+    assert not saving.done()
+    storage.set()
+    assert "weights" in saving.result().state_dict_metadata or RANK
+    load("async", 3)
+    saving = dcp.async_save(state, checkpoint_id="out/async")
     saving.result()
     save(stalls=True)
     atexit.register(storage.set)

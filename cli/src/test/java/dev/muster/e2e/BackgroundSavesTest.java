@@ -3,6 +3,9 @@ package dev.muster.e2e;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.muster.cli.process.Programs;
+import dev.muster.protocol.run.MasterFile;
+import dev.muster.protocol.run.RunFiles;
+import dev.muster.protocol.run.RunFolder;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -46,6 +49,41 @@ class BackgroundSavesTest {
     assertThat(file("out/small/.metadata")).isNotEmptyFile();
     assertThat(file("out/step-4").toFile().list())
         .containsExactlyInAnyOrder(".metadata", "__0_0.distcp", "__1_0.distcp");
+  }
+
+  @Test
+  void givenAsyncSaveOnStalledStorage_whenAHostIsLost_thenItsCopyCompletesTheFolder() {
+    var folder = new RunFolder(file(ProcessTable.unique("copies")));
+    var line =
+        "master --run-dir %s --no-node-trials --workers 2 --background-saves %s %s host"
+            .formatted(
+                folder.root(), Libraries.python("pytorch"), Torch.script("background/mishaps.py"));
+    var master = muster.command(folder, line.split(" "));
+    final var kept = join(master, "a");
+    var lost = join(master, "b");
+    master.awaitEvent("copies.complete");
+    assertThat(file("out/step-1/.metadata")).doesNotExist();
+
+    ProcessTable.kill(lost.agentPid("b"));
+    ProcessTable.kill(lost.pid());
+    master.awaitEvent("node.lost");
+    var replacement = join(master, "c");
+
+    assertThat(master.awaitExit()).isZero();
+    master.awaitEvent("copies.fetched");
+    assertThat(kept.output() + replacement.output())
+        .containsPattern("completed \\S+/step-1 from memory");
+  }
+
+  /** Starts a node with a memory and a run folder of its own. */
+  private MusterProcess join(MusterProcess master, String node) {
+    var run = master.folder();
+    var port = master.await("its port", () -> RunFiles.read(run.master(), MasterFile.class)).port();
+    var folder = new RunFolder(file(node).resolve(run.run().name()));
+    var line =
+        "agent --join 127.0.0.1:%d --secret %s --run-dir %s --slots 1 --node %s --host %s"
+            .formatted(port, run.secret(), folder.root(), node, node);
+    return muster.command(folder, line.split(" "));
   }
 
   @Test

@@ -66,7 +66,7 @@ final class CheckpointDuty {
             m.worldSizes(),
             m.reason(),
             m.durable(),
-            m.durable() && Boolean.TRUE.equals(m.paced()));
+            Boolean.TRUE.equals(m.paced()));
     if (!report.equals(files) && (group == null || current(m.generation()))) {
       files = report;
       link.tell(report, fx);
@@ -147,6 +147,10 @@ final class CheckpointDuty {
     saved.put(worker, message.step());
     unable.remove(worker);
     sweepWhenDue(worker, fx);
+    if (files != null && !files.durable()) { // the script times and stores its own saves
+      peers.saved(worker, message.step(), fx);
+      return;
+    }
     costs
         .saved(worker, worker.equals(savers().getFirst()), message)
         .ifPresent(cost -> report(cost, fx));
@@ -327,7 +331,7 @@ final class CheckpointDuty {
     return !link.terms().job().worker().managed();
   }
 
-  /** Returns whether the master times, copies and stores the files of the newest group. */
+  /** Returns whether the master has the files of the newest group copied, and stored if durable. */
   boolean isPaced() {
     return files != null && files.paced();
   }

@@ -211,9 +211,9 @@ public sealed interface ToMaster extends Message {
    * @param worldSizes that can load the files; empty: any; null: as told before
    * @param reason why no other size can; follows "because"
    * @param durable false: the script saves when it likes, and writes to storage by itself
-   * @param paced whether the ranks leave the interval and the checkpoints of durable files to the
-   *     master. Unmanaged ranks of earlier releases, also in stored journals, see to both
-   *     themselves.
+   * @param paced whether the ranks leave the copies to the master, and the interval and the
+   *     checkpoints of durable files too. Unmanaged ranks of earlier releases, also in stored
+   *     journals, see to the latter themselves.
    */
   record SavesFiles(
       NodeId node,

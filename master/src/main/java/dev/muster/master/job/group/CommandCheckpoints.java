@@ -16,7 +16,8 @@ import dev.muster.protocol.message.ToMaster;
 
 /**
  * The snapshots of an unmanaged command. Ranks that keep their framework's files in snapshots get
- * the intervals, copies and checkpoints of managed workers. Any other script saves when it likes.
+ * the intervals, copies and checkpoints of managed workers. Any other script saves when it likes,
+ * and its background saves get only the copies.
  *
  * <pre>
  *   IDLE       all nodes of the group save paced files     CHECKING   the storage is checked
@@ -65,12 +66,16 @@ public final class CommandCheckpoints implements Checkpointing {
 
   @Override
   public void requested(JobEvent.CheckpointRequested request, Effects<JobEvent> fx) {
-    (stage == Stage.SENDING ? rounds : scriptStates).requested(request, fx);
+    (stores() ? rounds : scriptStates).requested(request, fx);
   }
 
   @Override
   public void deleted(Effects<JobEvent> fx) {
-    (stage == Stage.SENDING ? rounds : scriptStates).deleted(fx);
+    (stores() ? rounds : scriptStates).deleted(fx);
+  }
+
+  private boolean stores() {
+    return stage == Stage.SENDING && job.files().durable();
   }
 
   @Override
@@ -104,7 +109,7 @@ public final class CommandCheckpoints implements Checkpointing {
     saving = new RollCall(job.group());
     adoptedStep = 0;
     saves.formed();
-    if (paced) {
+    if (paced && job.files().durable()) {
       saves.orderInterval(fx);
     }
     offerCopies(fx);
@@ -151,17 +156,21 @@ public final class CommandCheckpoints implements Checkpointing {
 
   /** The rounds measure the speed of training from this step on. */
   private void continueAfter(long step, Effects<JobEvent> fx) {
-    long reported = Math.max(steps.committed(), adoptedStep);
-    steps.goOnFrom(step);
-    steps.reached(reported);
-    withFiles = job.group().generation();
     fetches.resumed(step);
-    saves.orderInterval(fx);
+    if (job.files().durable()) {
+      long reported = Math.max(steps.committed(), adoptedStep);
+      steps.goOnFrom(step);
+      steps.reached(reported);
+      withFiles = job.group().generation();
+      saves.orderInterval(fx);
+    }
   }
 
   /** Shards in separate folders would never become a checkpoint, and never be deleted. */
   private void checkStorage(NodeId node, Effects<JobEvent> fx) {
-    if (job.spec().checkpoint().persists() && job.group().nodes().size() > 1) {
+    if (job.spec().checkpoint().persists()
+        && job.files().durable()
+        && job.group().nodes().size() > 1) {
       storage.unchecked(fleet.node(node), fx);
     }
   }

@@ -27,6 +27,9 @@ import java.util.OptionalLong;
  *   ordered  all have sent            idle       the port goes on
  *   ordered  a problem, or the end of the group   idle   with the next one due
  * </pre>
+ *
+ * <p>A script that times its own saves names no step ahead. Each round then waits for any step
+ * after the last one that was sent, and takes the step that a node reports as its newest.
  */
 public final class Rounds {
   /** What differs between the media. */
@@ -103,6 +106,7 @@ public final class Rounds {
    */
   public void start(Effects<JobEvent> fx) {
     lead = 0;
+    arrivedStep = followsScript() ? 0 : arrivedStep;
     trainingSinceNs = fx.nowNs();
     trainingSinceStep = position();
     arrivedNs = Math.min(arrivedNs, trainingSinceNs); // also after one of another host's clock
@@ -114,8 +118,9 @@ public final class Rounds {
    * @param passedNs since the last round began
    */
   private void arm(long passedNs, Effects<JobEvent> fx) {
-    if (job.restartsAsWhole() && !job.files().durable()) {
-      return; // there is no snapshot to send
+    if (followsScript()) {
+      follow(arrivedStep + 1, fx);
+      return;
     }
     long intervalNs = paced() ? pacing.chosenNs(fx) : port.intervalNs();
     if (intervalNs > 0) {
@@ -132,8 +137,21 @@ public final class Rounds {
     return job.committedStep() + lead;
   }
 
+  private boolean followsScript() {
+    return (job.restartsAsWhole() || job.files().used()) && !job.files().durable();
+  }
+
+  /** The script writes to storage by itself, and may have no snapshots at all. */
+  private void follow(long step, Effects<JobEvent> fx) {
+    if (job.files().used() && port.tier() == Tier.MEMORY && port.intervalNs() != 0) {
+      round = new Round(job.group().generation(), step, 0, fx.nowNs());
+      sent = new RollCall(job.group());
+      orderAll(step, fx);
+    }
+  }
+
   private boolean paced() {
-    return port.intervalNs() == JobSpec.Checkpoint.AUTO;
+    return !followsScript() && port.intervalNs() == JobSpec.Checkpoint.AUTO;
   }
 
   /** The group is over; what its nodes send is of no matter. */
@@ -315,7 +333,9 @@ public final class Rounds {
     if (!isOf(message.generation(), message.step())) {
       return;
     }
-    if (message.passed()) {
+    if (message.passed() && followsScript()) {
+      follow(Math.max(round.step + 1, message.newestSaved()), fx);
+    } else if (message.passed()) {
       lead += Math.max(0, message.newestSaved() - position());
       order(2 * round.marginSteps, fx);
     } else if (!message.problem().isEmpty()) {
@@ -339,8 +359,12 @@ public final class Rounds {
                   + " and saving is retried with later steps")
               .formatted(port.name(), round.step, round.generation, why));
     }
+    long step = round.step;
     over(fx);
     pacing.start(fx);
+    if (followsScript()) {
+      follow(step + 1, fx);
+    }
   }
 
   private void over(Effects<JobEvent> fx) {
@@ -355,12 +379,14 @@ public final class Rounds {
   /** Ends the round; how long it took, s. What it cost moves the next one. */
   double end(Effects<JobEvent> fx) {
     long tookNs = fx.nowNs() - round.sinceNs;
-    pacing.roundArrived(round.step - lead, fx);
+    if (!followsScript()) {
+      pacing.roundArrived(round.step - lead, fx);
+    }
     arrivedStep = round.step;
     failureTold = "";
     arrivedNs = round.sinceNs;
     over(fx);
-    if (paced() && position() < job.spec().lastStep()) {
+    if (followsScript() || paced() && position() < job.spec().lastStep()) {
       arm(tookNs, fx);
     }
     return tookNs / 1e9;

@@ -9,7 +9,7 @@ import java.util.stream.Collectors;
  * The workers of such a job hold no state that outlives their group.
  *
  * @param used false for every other job
- * @param durable whether Muster times the snapshots, copies them and writes them to storage
+ * @param durable whether Muster times the snapshots and writes them to storage
  * @param worldSizes that can load the files; empty: any
  * @param reason why no other size can; follows "because"
  */
