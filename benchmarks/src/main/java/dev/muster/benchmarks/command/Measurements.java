@@ -15,6 +15,7 @@ public final class Measurements implements BenchModule {
         SimulatorCommand.class,
         CheckpointBenchCommand.class,
         SizeCommand.class,
+        TrainersCommand.class,
         TransportCommand.class,
         CollectivesCommand.class,
         HostsCommand.class,
