@@ -17,6 +17,7 @@
     <module>console</module>
     <module>storage-s3</module>
     <module>master</module>
+    <module>scheduler-kubernetes</module>
     <module>raft</module>
     <module>simulator</module>
     <module>planner</module>
@@ -44,6 +45,7 @@
     <pytorch.version>2.10.0-1.5.13</pytorch.version>
     <cuda.version>13.1-9.19-1.5.13</cuda.version>
     <openblas.version>0.3.31-1.5.13</openblas.version>
+    <fabric8.version>7.9.0</fabric8.version>
     <awssdk.version>2.57.8</awssdk.version>
     <s3proxy.version>4.1.0</s3proxy.version>
     <slf4j.version>2.0.17</slf4j.version>
@@ -87,6 +89,7 @@
       <dependency><groupId>dev.muster</groupId><artifactId>muster-cli</artifactId><version>${project.version}</version></dependency>
       <dependency><groupId>dev.muster</groupId><artifactId>muster-raft</artifactId><version>${project.version}</version></dependency>
       <dependency><groupId>dev.muster</groupId><artifactId>muster-storage-s3</artifactId><version>${project.version}</version></dependency>
+      <dependency><groupId>dev.muster</groupId><artifactId>muster-scheduler-kubernetes</artifactId><version>${project.version}</version></dependency>
       <dependency><groupId>org.junit</groupId><artifactId>junit-bom</artifactId><version>${junit.version}</version><type>pom</type><scope>import</scope></dependency>
       <dependency><groupId>org.assertj</groupId><artifactId>assertj-core</artifactId><version>${assertj.version}</version></dependency>
       <dependency><groupId>com.tngtech.archunit</groupId><artifactId>archunit</artifactId><version>${archunit.version}</version></dependency>

@@ -78,7 +78,7 @@ repository() {
     jar=$1/$artifact-$version.jar
     case $artifact in
     muster-parent | muster-bom) jar= ;;
-    muster-storage-s3) jar=$1/muster-storage/$artifact-$version.jar ;;
+    muster-storage-s3 | muster-scheduler-kubernetes) jar=$1/muster-storage/$artifact-$version.jar ;;
     muster-cli)
       jar=$1/muster.jar
       [ -f "$jar" ] || jar=$target/muster.jar ;;

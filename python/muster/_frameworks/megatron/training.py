@@ -12,6 +12,7 @@ from typing import Any
 import torch
 import torch.distributed as dist
 
+from ..._agent import work
 from ..._patching import Patches
 from ..._private_names import megatron, missing
 from ..._recovery import levels, rank
@@ -57,6 +58,7 @@ class MegatronTraining(Training):
         self._built: tuple[Any, ...] = ()  # the chunks of the model, the optimizer and the scheduler
         self._counters: dict[str, Any] = {}  # at the end of the newest step
         self._loss: Any = None
+        self._flops: float | None = None  # up to the newest step
         self._samples = 0  # consumed before the newest step
 
     # ---- for the driver
@@ -182,8 +184,16 @@ class MegatronTraining(Training):
     def _end_step(self, plain: Function, model: Any, optimizer: Any, scheduler: Any, step: int, flops: Any, *more: Any, **named: Any) -> Any:
         self._counters = {**self._settings.counters(), "iteration": step, "num_floating_point_operations_so_far": flops}
         before, self._samples = self._samples, self._counters["consumed_train_samples"]
+        self._count(self._samples - before, flops)
         self.commit_step(step, self._loss, self._samples - before, tail=True)
         return plain(model, optimizer, scheduler, step, flops, *more, **named)
+
+    def _count(self, samples: int, flops: float) -> None:
+        """flops: Megatron's own count, of all ranks and all steps so far"""
+        get, before, self._flops = self._settings.get, self._flops, flops
+        is_16_bit = bool(get("bf16") or get("fp16")) and not (get("fp8") or get("fp4"))
+        tokens = 0 if get("sft") else samples * (get("seq_length") or 0)  # packed conversations differ in length
+        work.RATE.add(tokens, 0 if before is None else (flops - before) / dist.get_world_size(), is_16_bit)
 
     def _save_checkpoint(self, plain: Function, *arguments: Any, **named: Any) -> Any:
         self.script_saves()

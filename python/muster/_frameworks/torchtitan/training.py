@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
@@ -9,6 +10,7 @@ from typing import Any
 import torch
 import torch.distributed as dist
 
+from ..._agent import work
 from ..._patching import Patches
 from ...adapters import Obstacle, Training
 from . import data
@@ -76,6 +78,9 @@ class TitanTraining(Training):
         patches.wrap(self._engine, "save_checkpoint", self._save_checkpoint)
         patches.wrap(self._trainer, "train_step", self._train_step)
         patches.wrap(metrics, "log_async" if hasattr(metrics, "log_async") else "log", self._log)
+        module = sys.modules.get("torchtitan.observability.metrics")
+        if hasattr(module, "compute_training_performance_metrics"):
+            patches.wrap(module, "compute_training_performance_metrics", self._performance)
         return patches
 
     def _load_checkpoint(self, plain: Callable[[], bool]) -> bool:
@@ -113,6 +118,15 @@ class TitanTraining(Training):
             self._logged_loss = torch.zeros(1, dtype=torch.float32, device=self._engine.device) + own
             dist.all_reduce(self._logged_loss, group=stages.get_group())
         return plain(step, global_avg_loss, *arguments, **named)
+
+    def _performance(self, plain: Callable[..., Any], *arguments: Any, **named: Any) -> Any:
+        """torchtitan's own rates, for one GPU. It leaves out the utilization of a quantized model."""
+        rates = plain(*arguments, **named)
+        precision = getattr(self._engine, "precision", None)  # from 0.5 on
+        dtype = getattr(precision, "param_dtype", None) or getattr(self._trainer.config.training, "mixed_precision_param", "")
+        is_16_bit = "mfu_percent" in rates and "16" in str(dtype)
+        work.report(rates.get("tokens_per_second", 0) * dist.get_world_size(), rates.get("tflops", 0) * 1e12, is_16_bit)
+        return rates
 
     def _save_checkpoint(self, plain: Callable[..., bool], *arguments: Any, **named: Any) -> bool:
         has_saved = plain(*arguments, **named)

@@ -21,8 +21,18 @@ class TrainerAdapter(adapters.Adapter):
 
     def install(self) -> None:
         Patches().wrap(self.module.Trainer, "train", _train)
+        if hasattr(self.module.Trainer, "floating_point_ops"):
+            Patches().wrap(self.module.Trainer, "floating_point_ops", _floating_point_ops)
         if not own_checkpoints.lacking():
             rank.PATCHES.wrap(self.module.Trainer, "_save_checkpoint", own_checkpoints.logged_save)
+
+
+def _floating_point_ops(plain: Callable[..., Any], trainer: Any, inputs: Any) -> Any:
+    from .work import count
+
+    flops = plain(trainer, inputs)
+    count(trainer, inputs, flops)
+    return flops
 
 
 def _train(plain: Callable[..., Any], trainer: Any, resume_from_checkpoint: Any = None, trial: Any = None, *more: Any, **named: Any) -> Any:

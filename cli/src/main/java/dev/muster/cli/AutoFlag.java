@@ -70,13 +70,21 @@ final class AutoFlag {
           workers == PythonClient.places()
               ? "auto: %d workers, one for each GPU or core".formatted(workers)
               : "auto: %d workers, as specified".formatted(workers));
-      reasons.add(
-          changes(job)
-              ? "auto: workers and spares are adjusted to the measured step times"
-              : "auto: the number of workers is fixed because it may affect the result; set"
-                  + " --min-workers to let it change");
+      reasons.add(sizes(job, "--min-workers"));
     }
     return reasons;
+  }
+
+  /** The nodes of a named run say how many workers it has. */
+  List<String> reasonsOfNamedRun(JobFile job) {
+    return given ? List.of(sizes(job, "--nnodes MIN:MAX or --min-workers")) : List.of();
+  }
+
+  private static String sizes(JobFile job, String flags) {
+    return changes(job)
+        ? "auto: workers and spares are adjusted to the measured step times"
+        : "auto: the number of workers is fixed because it may affect the result; set %s to let it change"
+            .formatted(flags);
   }
 
   /** Our own trainers make the same steps with any number of workers; of others their user says. */

@@ -215,6 +215,22 @@ final class JobFlags {
   private Boolean nodeTrials;
 
   @Option(
+      names = "--replace-nodes",
+      paramLabel = "N",
+      description =
+          "Let a run of muster slurm or muster kubernetes request up to N nodes at a time, to"
+              + " replace lost, slow and drained ones. Default: 0.")
+  private Integer replaceNodes;
+
+  @Option(
+      names = "--queued-spares",
+      paramLabel = "N",
+      description =
+          "Keep N of the requests of --replace-nodes on hold in Slurm's queue, where they cost"
+              + " nothing. Default: 0.")
+  private Integer queuedSpares;
+
+  @Option(
       names = "--preemption-notices",
       paramLabel = "aws|gcp|azure|none",
       description =
@@ -280,6 +296,8 @@ final class JobFlags {
     put(overrides, "muster.job.replace", noReplace ? Boolean.FALSE : null);
     put(overrides, "muster.job.spares", spares);
     put(overrides, "muster.job.store", store);
+    put(overrides, "muster.job.replace-nodes", replaceNodes);
+    put(overrides, "muster.job.queued-spares", queuedSpares);
     put(overrides, "muster.job.node-trials", nodeTrials);
     put(overrides, "muster.worker.environment." + NoticeWatch.VARIABLE, notices());
     put(overrides, "muster.worker.environment.MUSTER_BACKGROUND_SAVES", savesInBackground());

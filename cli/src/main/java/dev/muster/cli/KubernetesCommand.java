@@ -52,8 +52,14 @@ final class KubernetesCommand implements Callable<Integer> {
       line = line.withDefault("--nproc-per-node", Integer.toString(flags.gpus()));
     }
     line = line.withDefaultKey("muster.job.stop-within", flags.stopSeconds() + "s");
+    if (line.value("--queued-spares").isPresent()) {
+      throw UserError.usage(
+          "--queued-spares is for Slurm; Kubernetes has no queue to hold a pod in");
+    }
     var out = spec.commandLine().getOut();
-    out.print(flags.manifests(name, place, pods(line), line.words(), KubernetesCommand::token));
+    out.print(
+        flags.manifests(
+            name, place, pods(line), line.replacedNodes(), line.words(), KubernetesCommand::token));
     out.flush();
     flags.warning().ifPresent(text -> spec.commandLine().getErr().println("muster: " + text));
     return ExitCodes.SUCCESS;

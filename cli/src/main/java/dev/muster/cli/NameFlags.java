@@ -15,12 +15,12 @@ import picocli.CommandLine.Spec;
 /** {@code --name}, and what a scheduler says in its place. */
 final class NameFlags {
   /** Flags for runs whose nodes or folder are given by hand. */
-  private static final List<String> CONTRADICTING =
-      List.of("--resume", "--agents", "--apart", "--auto");
+  private static final List<String> CONTRADICTING = List.of("--resume", "--agents", "--apart");
 
   /** Without {@code --name}, a line with one of these means the same under a scheduler. */
   private static final List<String> SELF_CONTAINED =
-      List.of("--standalone", "--master-addr", "--rdzv-endpoint", "--listen", "--run-dir");
+      List.of(
+          "--standalone", "--master-addr", "--rdzv-endpoint", "--listen", "--run-dir", "--auto");
 
   @Option(
       names = "--name",

@@ -29,6 +29,9 @@ record NodeSetting(
   /** Set by a launcher to a text that is the same on all nodes, and new for each submission. */
   private static final String LAUNCH = "MUSTER_LAUNCH";
 
+  /** The same in a job and in those that its run requests, so that a late one resumes nothing. */
+  private static final String SLURM_LAUNCH = "MUSTER_SLURM_LAUNCH";
+
   private static final long TOGETHER_NS = TimeUnit.SECONDS.toNanos(60);
 
   /** Nodes are ranked by their names. */
@@ -42,6 +45,9 @@ record NodeSetting(
 
   /** Returns the scheduler's name for this start of the job, or an empty text. */
   String launch() {
+    if (underSlurm() && environment.containsKey(SLURM_LAUNCH)) {
+      return environment.get(SLURM_LAUNCH);
+    }
     return underSlurm()
         ? String.join(
             ".",

@@ -18,6 +18,7 @@ import dev.muster.cli.ssh.SshFlags;
 import dev.muster.cli.torchrun.RendezvousEndpoint;
 import dev.muster.cli.torchrun.TorchrunFlags;
 import dev.muster.master.JoinLine;
+import dev.muster.master.scheduler.SchedulerDesk;
 import dev.muster.protocol.NodeId;
 import dev.muster.protocol.job.Settings;
 import dev.muster.protocol.job.ShellLine;
@@ -172,8 +173,14 @@ final class RunCommand implements Callable<Integer> {
     health.serve();
     var named = name.named(System.getenv(), torchrun.severalNodes());
     if (named.isPresent()) {
-      return namedRun(name.counted(named.get(), runs.path()), named.get().allocation())
-          .run(flags.data(), health::joined);
+      var run = namedRun(name.counted(named.get(), runs.path()), named.get().allocation());
+      return run.run(
+          flags.data(),
+          folder -> {
+            health.joined(folder);
+            auto.reasonsOfNamedRun(run.job()).forEach(screen::line);
+            auto.fly(folder, run.job(), screen::line);
+          });
     }
     torchrun.token(Tokens.given() != null);
     var meeting = torchrun.meeting();
@@ -243,11 +250,21 @@ final class RunCommand implements Callable<Integer> {
     } else {
       allocation.ifPresent(found -> torchrun.defaults(found.nodes(), found.ranksPerNode()));
     }
-    var job = JobFile.of(config, overrides(), defaults);
+    var job = auto.job(config, overrides(), defaults);
+    requireScheduler(job, allocation.isPresent());
     boolean alone = name.has("--standalone") || name.has("--nnodes") || !name.has("--checkpoints");
     var setting =
         new NodeSetting(allocation, System.getenv(), torchrun, job.settings(), listen, alone);
     return new NamedRun(run, home, job, setting, torchrun, serviceRestarts, screen);
+  }
+
+  private static void requireScheduler(JobFile job, boolean isScheduled) {
+    boolean canAsk = isScheduled && SchedulerDesk.isOffered(System.getenv());
+    if (job.settings().master().replaceNodes() > 0 && !canAsk) {
+      throw UserError.usage(
+          "--replace-nodes needs the script or the rights that muster slurm and muster kubernetes"
+              + " print: give the flag to one of these commands");
+    }
   }
 
   private Map<String, String> overrides() {
@@ -282,6 +299,7 @@ final class RunCommand implements Callable<Integer> {
     torchrun.ignored().stream().map(TorchrunFlags::ignoredLine).forEach(screen::line);
     Allocation.unusedNodes(System.getenv()).filter(_ -> meeting.isEmpty()).ifPresent(screen::line);
     var job = job();
+    requireScheduler(job, false);
     var at = address(job);
     var root = runDir == null ? runs.fresh(Instant.now()) : runDir;
     var workload = Preflight.check(root, at, job, flags.data());

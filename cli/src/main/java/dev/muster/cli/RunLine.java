@@ -32,7 +32,6 @@ record RunLine(List<String> flags, List<String> command) {
           "--rdzv-endpoint",
           "--agents",
           "--apart",
-          "--auto",
           "--hosts",
           "--hostfile",
           "--run-dir");
@@ -98,6 +97,23 @@ record RunLine(List<String> flags, List<String> command) {
                 .formatted(flag, scheduler));
       }
     }
+  }
+
+  /** Returns the cap of {@code --replace-nodes}; 0 without that flag. */
+  int replacedNodes() {
+    int cap = count("--replace-nodes");
+    if (count("--queued-spares") > cap) {
+      throw UserError.usage("--queued-spares count toward --replace-nodes, so raise that");
+    }
+    return cap;
+  }
+
+  private int count(String flag) {
+    var text = value(flag).orElse("0");
+    if (!text.matches("\\d{1,4}") || Integer.parseInt(text) > 1024) {
+      throw UserError.usage("%s must be a number from 0 to 1024: actual=%s".formatted(flag, text));
+    }
+    return Integer.parseInt(text);
   }
 
   /** Returns the last value of a flag, which is the empty text for a flag that takes none. */

@@ -28,7 +28,7 @@ import picocli.CommandLine.Spec;
       "",
       "Examples:",
       "  muster slurm --name llama --nodes 4 --gpus-per-node 8 --time 4:00:00 train.py | sbatch",
-      "  muster slurm --name llama --nodes 16 --spare-nodes 1 --sbatch qos=high --elastic train.py"
+      "  muster slurm --name llama --nodes 16 --replace-nodes 2 --sbatch qos=high --elastic train.py"
     })
 final class SlurmCommand implements Callable<Integer> {
   private static final long SAVE_SECONDS = 120;
@@ -126,14 +126,19 @@ final class SlurmCommand implements Callable<Integer> {
     line = line.withDefaultKey("muster.job.stop-within", seconds - 5 + "s");
     var command = new ArrayList<>(List.of(Installation.command().toString(), "run"));
     command.addAll(line.words());
+    var step = step(line);
+    require(
+        line.replacedNodes() == 0 || !step.inContainer(),
+        "--replace-nodes needs Slurm's clients, which a container lacks; use --spare-nodes");
     var script =
         new BatchScript(
             line.value("--name"),
             training + spareNodes,
             seconds,
             maxRequeues,
+            line.replacedNodes() > 0,
             requests(),
-            step(line),
+            step,
             command);
     spec.commandLine().getOut().print(script.text());
     spec.commandLine().getOut().flush();

@@ -117,6 +117,7 @@ public final class MasterMain {
                   folder,
                   started,
                   wanted,
+                  terms,
                   options.group(),
                   options.listen(),
                   options.founding(),

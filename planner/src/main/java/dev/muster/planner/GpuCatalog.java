@@ -83,6 +83,11 @@ public final class GpuCatalog {
         .orElse(false);
   }
 
+  /** Returns the FLOP/s of dense 16-bit matmuls, by the name that a GPU's driver gives it. */
+  public static Optional<Double> peakFlops(String name) {
+    return find(name).map(known -> TABLE.getConfig(known).getDouble("operations") * 1e9);
+  }
+
   private static Optional<String> find(String kind) {
     var text = plain(kind);
     return NAMES.stream()

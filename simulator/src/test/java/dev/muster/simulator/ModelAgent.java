@@ -145,6 +145,7 @@ final class ModelAgent {
           ToAgent.ReadStack _,
           ToAgent.TryPeers _,
           ToAgent.TryNode _,
+          ToAgent.TimeGpus _,
           ToAgent.BarGpus _,
           ToAgent.DiscardStates _,
           ToAgent.RecordDoubts _,

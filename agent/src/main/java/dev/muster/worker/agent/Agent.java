@@ -148,6 +148,7 @@ public final class Agent implements Core<AgentEvent> {
       case AgentEvent.StoreLooked e -> store.looked(e, fx);
       case AgentEvent.PeersTried(var trial, var unreached) ->
           link.tell(new ToMaster.PeersTried(settings.node(), trial, unreached), fx);
+      case AgentEvent.GpusTimed(var told) -> link.tell(told, fx);
       case AgentEvent.NodeTried(var told) -> link.tell(told, fx);
       case AgentEvent.Knocked e ->
           link.tell(new ToMaster.Knocked(settings.node(), e.number(), e.answered()), fx);
@@ -281,6 +282,8 @@ public final class Agent implements Core<AgentEvent> {
         var others = peers.stream().filter(p -> !p.node().equals(settings.node())).toList();
         fx.perform(new AgentAction.TryPeers(trial, others));
       }
+      case ToAgent.TimeGpus o ->
+          fx.perform(new AgentAction.TimeGpus(link.terms().job(), o.again()));
       case ToAgent.TryNode o -> fx.perform(new AgentAction.TryNode(o.trial(), o.partner()));
       case ToAgent.Knock o -> {
         pace.probesOthers();
@@ -407,6 +410,8 @@ public final class Agent implements Core<AgentEvent> {
       case FromWorker.Anomaly m -> anomalies.report(worker, m, fx);
       case FromWorker.Prelude m -> preludes.recorded(m, fx);
       case FromWorker.Planned m -> times.planned(m.steps(), fx);
+      case FromWorker.Work(var tokens, var flops, var gpu) ->
+          link.tell(new ToMaster.WorkRate(settings.node(), tokens, flops, gpu), fx);
       case FromWorker.Tuned m -> link.tell(new ToMaster.WorkerTuned(worker, m.text()), fx);
       case FromWorker.Parts _ when !isRankZero(worker) -> {} // only for this node's history
       case FromWorker.Parts m ->

@@ -128,6 +128,9 @@ public sealed interface AgentEvent {
    */
   record PeersTried(long trial, List<ToMaster.Unreached> unreached) implements AgentEvent {}
 
+  /** Answer to {@link AgentAction.TimeGpus}. */
+  record GpusTimed(ToMaster.GpusChecked told) implements AgentEvent {}
+
   /** Answer to {@link AgentAction.TryNode}. */
   record NodeTried(ToMaster.NodeTried told) implements AgentEvent {}
 

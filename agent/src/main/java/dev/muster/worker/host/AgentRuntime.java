@@ -53,6 +53,7 @@ public final class AgentRuntime implements AutoCloseable {
   private final GroupStore store;
   private final WorkerProcesses workers;
   private final GroupEnds ends;
+  private final GpuTiming gpuTiming;
   private final FileRepair repair;
   private final PreludeFile prelude;
   private final ScheduledExecutorService looks =
@@ -115,6 +116,8 @@ public final class AgentRuntime implements AutoCloseable {
             settings.ranks() == null ? null : settings.ranks().address(), workers::rankOfProcess);
     var flights = new FlightLog(settings.folder().flights(settings.node()));
     this.ends = new GroupEnds(pages, groups, flights, checkpoints, looks, e -> sink.accept(e));
+    this.gpuTiming =
+        new GpuTiming(settings.node(), settings.shipped().python(), this::anyRankSteps);
     this.repair = new FileRepair(settings, workers, checkpoints, e -> sink.accept(e));
   }
 
@@ -264,6 +267,7 @@ public final class AgentRuntime implements AutoCloseable {
       case AgentAction.Push a -> checkpoints.push(a, sink);
       case AgentAction.FetchSnapshots a -> checkpoints.fetch(a.order(), sink);
       case AgentAction.TryPeers a -> ConnectivityProbe.begin(a, sink);
+      case AgentAction.TimeGpus a -> gpuTiming.begin(a, sink);
       case AgentAction.TryNode a ->
           NodeHealthCheck.begin(settings.node(), a, checkpoints::addUp, sink);
       case AgentAction.ListCheckpoints a -> checkpoints.list(a.job(), sink);
@@ -276,6 +280,12 @@ public final class AgentRuntime implements AutoCloseable {
       case AgentAction.ShowNote a -> looks.execute(() -> note(a.line()));
       case AgentAction.Exit a -> exit(a);
     }
+  }
+
+  private boolean anyRankSteps() {
+    return workers.pids().keySet().stream()
+        .flatMap(worker -> pages.read(worker).stream())
+        .anyMatch(page -> page.stepInFlight() > 0 || page.appliedStep() > 0);
   }
 
   private void tell(WorkerId id, ToWorker message) {

@@ -22,7 +22,6 @@ def llama() -> Any:
     layer.attention.inner_attention = CausalAttention.Config(sharding_config=layer.attention.inner_attention.sharding_config)
     config.model.layers[:] = [copy.deepcopy(layer) for _ in range(LAYERS)]
     config.training.disable_accelerator_graphs, config.model.local_compile.regions = True, []
-    config.training.mixed_precision_param = "float32"
     config.training.num_tokens_per_microbatch_per_dp_rank = 16
     config.training.steps = 100_000
     if os.environ.get("SAVE_EVERY"):

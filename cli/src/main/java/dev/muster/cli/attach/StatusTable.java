@@ -8,6 +8,7 @@ import dev.muster.master.jmx.MasterSnapshot;
 import dev.muster.master.page.AnomalyText;
 import dev.muster.master.page.EventText;
 import dev.muster.master.page.OverheadText;
+import dev.muster.master.page.UtilizationText;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.stream.Collectors;
@@ -86,6 +87,10 @@ public final class StatusTable {
             + ")"
             + "  spares "
             + job.spares());
+    var utilization = UtilizationText.of(job.utilization());
+    if (!utilization.isEmpty() && !job.unit().equals("tokens")) {
+      lines.add(String.join("  ", utilization));
+    }
     lines.add(
         "recoveries "
             + job.recoveries()

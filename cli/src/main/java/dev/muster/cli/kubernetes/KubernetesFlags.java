@@ -83,6 +83,7 @@ public final class KubernetesFlags {
   /**
    * Returns the manifests of a run as YAML.
    *
+   * @param replacedNodes the cap of {@code --replace-nodes}
    * @param runWords what follows {@code muster run} in each pod
    * @param tokens gives the token for an object name; not asked if a Secret was named
    * @throws UserError if the flags describe pods that could not run it
@@ -91,6 +92,7 @@ public final class KubernetesFlags {
       String run,
       String checkpoints,
       int count,
+      int replacedNodes,
       List<String> runWords,
       Function<String, Token> tokens) {
     pod.check();
@@ -102,10 +104,19 @@ public final class KubernetesFlags {
     arguments.addAll(runWords);
     var name = ObjectNames.of(run);
     var uploads = Uploads.read(Path.of("").toAbsolutePath(), pod.uploads);
+    var replacements = new Replacements(name, replacedNodes);
+    if (replacements.isOn() && kind() != Manifests.Kind.JOB) {
+      throw UserError.usage(
+          "--replace-nodes needs --kind job: a JobSet would undo the run's changes");
+    }
     var template =
-        new PodTemplate(name, pod, uploads, secret == null ? name + "-token" : secret, arguments);
+        new PodTemplate(
+            name, pod, uploads, secret == null ? name + "-token" : secret, replacements, arguments);
     var manifests = new Manifests(template, namespace, labels, count);
     var objects = new ArrayList<>(manifests.workload(kind()));
+    if (replacements.isOn()) {
+      objects.addAll(0, replacements.objects(manifests));
+    }
     if (!uploads.files().isEmpty()) {
       objects.addFirst(manifests.configMap());
     }

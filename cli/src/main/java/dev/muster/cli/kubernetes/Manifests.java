@@ -101,7 +101,9 @@ record Manifests(PodTemplate pod, String namespace, Map<String, String> labels, 
 
   private Map<String, Object> podMetadata() {
     var annotations = pod.flags().annotations;
-    return map("labels", allLabels(), "annotations", annotations.isEmpty() ? null : annotations);
+    var podLabels = allLabels();
+    podLabels.putAll(pod.replacements().label());
+    return map("labels", podLabels, "annotations", annotations.isEmpty() ? null : annotations);
   }
 
   private static List<Map<String, Object>> failureRules() {
@@ -145,7 +147,7 @@ record Manifests(PodTemplate pod, String namespace, Map<String, String> labels, 
     return object;
   }
 
-  private Map<String, Object> header(String version, String kind, String name) {
+  Map<String, Object> header(String version, String kind, String name) {
     var metadata = map("name", name, "namespace", namespace, "labels", allLabels());
     return map("apiVersion", version, "kind", kind, "metadata", metadata);
   }

@@ -8,6 +8,7 @@ import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.TreeMap;
 
 /**
  * The pod that is one node of a run.
@@ -17,7 +18,12 @@ import java.util.Map;
  * @param arguments of {@code muster}
  */
 record PodTemplate(
-    String name, PodFlags flags, Uploads uploads, String secret, List<String> arguments) {
+    String name,
+    PodFlags flags,
+    Uploads uploads,
+    String secret,
+    Replacements replacements,
+    List<String> arguments) {
   static final String TOKEN_VARIABLE = "MUSTER_TOKEN";
   static final String TOKEN_KEY = "token";
   static final int PORT = 29480;
@@ -44,9 +50,9 @@ record PodTemplate(
         "terminationGracePeriodSeconds",
         flags.graceSeconds,
         "serviceAccountName",
-        flags.serviceAccount,
+        replacements.account(flags),
         "automountServiceAccountToken",
-        flags.serviceAccount == null ? false : null,
+        replacements.isOn() ? Boolean.TRUE : flags.serviceAccount == null ? Boolean.FALSE : null,
         "enableServiceLinks",
         false, // a Service named "muster" would set MUSTER_ variables
         "imagePullSecrets",
@@ -57,6 +63,8 @@ record PodTemplate(
         flags.nodeSelector.isEmpty() ? null : flags.nodeSelector,
         "tolerations",
         tolerations(),
+        "affinity",
+        replacements.affinity(),
         "topologySpreadConstraints",
         List.of(spreadOverNodes()),
         "initContainers",
@@ -156,6 +164,12 @@ record PodTemplate(
       // Recent clusters copy this label from the node to the pod. Elsewhere the variable is empty.
       var zone = map("fieldPath", "metadata.labels['topology.kubernetes.io/zone']");
       variables.add(map("name", NodeDomains.VARIABLE, "valueFrom", map("fieldRef", zone)));
+    }
+    if (replacements.isOn()) {
+      new TreeMap<>(replacements.variables())
+          .forEach((key, value) -> variables.add(map("name", key, "value", value)));
+      var node = map("fieldRef", map("fieldPath", "spec.nodeName"));
+      variables.add(map("name", NodeDomains.HOST_VARIABLE, "valueFrom", node));
     }
     return variables;
   }

@@ -11,6 +11,7 @@ import dev.muster.protocol.run.Result;
 import dev.muster.protocol.run.RunFiles;
 import dev.muster.protocol.run.RunFolder;
 import dev.muster.protocol.run.RunState;
+import dev.muster.protocol.run.SeatStatus;
 import java.io.IOException;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
@@ -42,7 +43,8 @@ public final class AutopilotDriver {
   private void fly() {
     try {
       while (RunFiles.read(folder.result(), Result.class).isEmpty()) {
-        look(RunFiles.read(folder.progress(), Progress.class).orElse(Progress.NONE));
+        var now = RunFiles.read(folder.progress(), Progress.class).orElse(Progress.NONE);
+        look(leads() ? now : Progress.NONE);
         Thread.sleep(EVERY_MS);
       }
     } catch (IOException e) {
@@ -50,6 +52,11 @@ public final class AutopilotDriver {
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
     }
+  }
+
+  /** Every node of a named run has an autopilot, and only that beside the leader acts. */
+  private boolean leads() throws IOException {
+    return SeatStatus.read(folder).map(seat -> seat.seat().equals(seat.leader())).orElse(true);
   }
 
   private void look(Progress now) {

@@ -20,6 +20,7 @@ import java.util.stream.Stream;
  * @param runName empty if the run is named after its job
  * @param nodes including spare nodes
  * @param saveSeconds how long before the time limit the run is stopped
+ * @param replacesNodes whether the run may submit the script again, which adds {@code requests.sh}
  * @param requests the user's options for sbatch, as {@code NAME} or {@code NAME=VALUE}
  * @param command what each node runs: the program, {@code run}, and its words
  */
@@ -28,6 +29,7 @@ public record BatchScript(
     int nodes,
     long saveSeconds,
     int maxRequeues,
+    boolean replacesNodes,
     List<String> requests,
     TrainingStep step,
     List<String> command) {
@@ -57,7 +59,11 @@ public record BatchScript(
     lines.add("max_requeues=" + maxRequeues);
     lines.addAll(step.settings());
     var container = step.inContainer() ? "\n" + resource("container.sh") + "\n" : "";
-    var body = resource("batch.sh").replace("# container.sh\n", container);
+    var replacing = replacesNodes ? "\n" + resource("requests.sh") + "\n" : "";
+    var body =
+        resource("batch.sh")
+            .replace("# container.sh\n", container)
+            .replace("# requests.sh\n", replacing);
     return String.join("\n", lines) + "\n\n" + body;
   }
 

@@ -9,6 +9,9 @@ public final class NodeDomains {
   /** Holds the domains, outermost first, such as {@code spine-1/rack-3}. */
   public static final String VARIABLE = "MUSTER_DOMAINS";
 
+  /** Names the machine of a pod. It is the narrowest domain, by which a run keeps off that host. */
+  public static final String HOST_VARIABLE = "MUSTER_KUBERNETES_NODE";
+
   private NodeDomains() {}
 
   /**
@@ -17,8 +20,9 @@ public final class NodeDomains {
    * @param askSlurm false where the user has numbered the nodes, since switches would reorder them
    */
   public static List<String> of(Map<String, String> variables, boolean askSlurm) {
-    var named = variables.getOrDefault(VARIABLE, "");
-    if (!named.isBlank() || !askSlurm) {
+    var named =
+        variables.getOrDefault(VARIABLE, "") + "/" + variables.getOrDefault(HOST_VARIABLE, "");
+    if (!named.strip().equals("/") || !askSlurm) {
       return Arrays.stream(named.split("/")).map(String::strip).filter(s -> !s.isEmpty()).toList();
     }
     // The address ends with the node's name, which may contain dots. The pattern counts the levels.

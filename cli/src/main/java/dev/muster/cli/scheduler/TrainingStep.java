@@ -54,7 +54,8 @@ public record TrainingStep(
     return lines;
   }
 
-  boolean inContainer() {
+  /** Returns whether the run is in a container, where it has no Slurm clients. */
+  public boolean inContainer() {
     return apptainer.isPresent() || usesPyxis();
   }
 

@@ -59,7 +59,7 @@ finish() {
     if ((${SLURM_RESTART_COUNT:-0} < max_requeues)); then
       echo "requeueing the job"
       scontrol requeue "$id" && exclude_bad_nodes && exit "$code"
-    else
+    elif [[ $SLURM_JOB_NAME != "$MUSTER_SLURM_REQUESTS" ]]; then
       echo "not requeueing the job: it has been requeued $max_requeues times"
     fi
   fi
@@ -89,15 +89,17 @@ stand_by() {
   sleep 10 & wait
   [[ -d $exits ]] || return 0
   finish >>"$logs.out" 2>&1
+  [[ -z $MUSTER_SLURM_REQUESTS ]] || scancel --me --state=PENDING --name="$MUSTER_SLURM_REQUESTS"
   scancel "$id"
 }
 
+mkdir -p "$exits" || exit
+# requests.sh
 shared=$(
   declare -p id logs exits max_requeues
   declare -f train shared_memory free_memory may_return free_memory_before_kill job finish exclude_bad_nodes all_exited stand_by
 )
 trap : TERM # SIGTERM would otherwise end this script, and with it the job, while the run is saving.
-mkdir -p "$exits" || exit
 # container.sh
 echo "$(date '+%F %T') starting on $SLURM_JOB_NODELIST; the output is in $logs-NODE.out"
 if ((SLURM_JOB_NUM_NODES > 1)); then
@@ -107,7 +109,7 @@ fi
 srun --job-name=train --overlap --export=ALL --no-kill --kill-on-bad-exit=0 --wait=0 \
   ${SLURM_CPUS_PER_TASK:+"--cpus-per-task=$SLURM_CPUS_PER_TASK"} "${srun_options[@]}" \
   /bin/bash -c "$shared"'; train "$@"' train "${command[@]}"
-if ((${#srun_options[@]} && !${SLURM_RESTART_COUNT:-0})) && [[ -d $exits && ! $(ls -A "$exits" | grep -v ^.states) ]]; then
+if ((${#srun_options[@]} && !${SLURM_RESTART_COUNT:-0})) && [[ -d $exits && ! $(ls -A "$exits" | grep -vE "^.(states|script)") ]]; then
   echo "srun started the run on no node; check its errors above, and its options: ${srun_options[*]}"
   echo 2 >"$exits/srun"
 fi

@@ -234,6 +234,7 @@ class ConsoleTest {
             List.of(),
             Map.of(),
             List.of(),
+            null,
             null);
     var status =
         new Status(

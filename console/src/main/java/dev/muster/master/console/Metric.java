@@ -5,12 +5,14 @@ import dev.muster.master.jmx.MasterRow;
 import dev.muster.master.jmx.MasterSnapshot;
 import dev.muster.protocol.run.Anomaly;
 import dev.muster.protocol.run.RunState;
+import dev.muster.protocol.run.Utilization;
 import java.util.Arrays;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.TreeMap;
 import java.util.function.Function;
+import java.util.function.ToDoubleFunction;
 import java.util.stream.Collectors;
 
 /**
@@ -65,6 +67,18 @@ record Metric(
               "Throughput of the whole group per second; the label is the unit.",
               "unit",
               view -> Map.of(view.job().unit(), view.job().unitsPerSecond())),
+          gauge(
+              "muster_tokens_per_second",
+              "Tokens per second of the whole group.",
+              v -> of(v, Utilization::tokensPerSecond)),
+          gauge(
+              "muster_model_flops_per_second",
+              "Model FLOPs per second of one GPU.",
+              v -> of(v, Utilization::modelFlopsPerSecond)),
+          gauge(
+              "muster_model_flops_utilization_ratio",
+              "Model FLOPs as a share of the GPU's 16-bit peak.",
+              v -> of(v, Utilization::modelFlopsUtilization)),
           gauge("muster_workers", "Current world size.", v -> v.job().worldSize()),
           gauge("muster_workers_wanted", "Target world size.", v -> v.job().maxWorldSize()),
           gauge("muster_spares", "Warm spares that are ready.", v -> v.job().spares()),
@@ -258,6 +272,11 @@ record Metric(
         ? Map.of()
         : Map.of(
             "bookkeeping", own.bookkeeping(), "checks", own.checks(), "snapshots", own.snapshots());
+  }
+
+  private static double of(RunView view, ToDoubleFunction<Utilization> figure) {
+    var utilization = view.job().utilization();
+    return utilization == null ? Double.NaN : figure.applyAsDouble(utilization);
   }
 
   private static double known(long value) {

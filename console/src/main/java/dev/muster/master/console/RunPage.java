@@ -10,6 +10,7 @@ import dev.muster.master.page.OverheadText;
 import dev.muster.master.page.PageTemplate;
 import dev.muster.master.page.Timeline;
 import dev.muster.master.page.TimelineData;
+import dev.muster.master.page.UtilizationText;
 import dev.muster.master.page.Waterfall;
 import dev.muster.master.page.Words;
 import dev.muster.protocol.job.ShellLine;
@@ -155,13 +156,16 @@ public final class RunPage {
   }
 
   private String fleet(JobStatus job) {
-    return " · generation %d · %s on %s, %s"
+    return " · generation %d · %s on %s, %s%s"
         .formatted(
             job.generation(),
             Words.plural(job.ranks().size(), "rank"),
             Words.plural(
                 job.ranks().stream().map(JobMXBean.RankRow::node).distinct().count(), "node"),
-            Words.plural(job.spares(), "spare"));
+            Words.plural(job.spares(), "spare"),
+            UtilizationText.of(job.utilization()).stream()
+                .map(" · "::concat)
+                .collect(Collectors.joining()));
   }
 
   private String headline(JobStatus job) {

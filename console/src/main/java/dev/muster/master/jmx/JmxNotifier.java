@@ -19,6 +19,7 @@ final class JmxNotifier extends NotificationBroadcasterSupport implements AutoCl
   static final String FAILURE = "dev.muster.failure";
   static final String RECOVERY = "dev.muster.recovery";
   static final String ANOMALY = "dev.muster.anomaly";
+  static final String SCHEDULER = "dev.muster.scheduler";
   static final String CHECKPOINT = "dev.muster.checkpoint";
 
   private static final Map<String, String> TYPES =
@@ -51,14 +52,15 @@ final class JmxNotifier extends NotificationBroadcasterSupport implements AutoCl
 
   private static final MBeanNotificationInfo INFO =
       new MBeanNotificationInfo(
-          new String[] {FAILURE, RECOVERY, ANOMALY, CHECKPOINT},
+          new String[] {FAILURE, RECOVERY, ANOMALY, CHECKPOINT, SCHEDULER},
           Notification.class.getName(),
-          "A worker or node was lost, training recovered, an anomaly was found, or a checkpoint was"
-              + " saved; the user data are the fields of the event, as text");
+          "A worker or node was lost, training recovered, an anomaly was found, a checkpoint was"
+              + " saved, or a node was requested or released; the user data are the fields of the event, as text");
 
   /** To those who have subscribed, if it is of a kind that is told. */
   void tell(ObjectName source, EventsMXBean.EventRow event) {
     var type = event.topic().startsWith(Anomaly.TOPIC) ? ANOMALY : TYPES.get(event.topic());
+    type = event.topic().startsWith("scheduler.") ? SCHEDULER : type;
     if (type != null) {
       var notice =
           new Notification(type, source, event.sequence(), event.atEpochMillis(), event.text());

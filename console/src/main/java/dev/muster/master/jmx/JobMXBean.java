@@ -2,6 +2,7 @@ package dev.muster.master.jmx;
 
 import dev.muster.protocol.run.Anomaly;
 import dev.muster.protocol.run.Overhead;
+import dev.muster.protocol.run.Utilization;
 import java.util.List;
 import java.util.Map;
 
@@ -96,6 +97,11 @@ public interface JobMXBean {
 
   @Description("Muster's own cost and its budget, as fractions of training time; null if unknown")
   Overhead getOverhead();
+
+  @Description("Tokens per second and model FLOPs utilization; null or NaN where unknown")
+  default Utilization getUtilization() {
+    return null;
+  }
 
   @Description("The first and the newest silent failures, with their evidence and remedy")
   List<Anomaly> getAnomalies();

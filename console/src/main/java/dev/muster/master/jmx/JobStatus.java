@@ -2,6 +2,7 @@ package dev.muster.master.jmx;
 
 import dev.muster.protocol.run.Anomaly;
 import dev.muster.protocol.run.Overhead;
+import dev.muster.protocol.run.Utilization;
 import java.lang.reflect.UndeclaredThrowableException;
 import java.util.List;
 import java.util.Map;
@@ -37,7 +38,8 @@ public record JobStatus(
     List<Anomaly> anomalies,
     Map<String, Long> anomalyCounts,
     List<String> inDoubt,
-    Overhead overhead) {
+    Overhead overhead,
+    Utilization utilization) {
 
   /** The JSON of an older master has no anomalies. */
   public JobStatus {
@@ -74,7 +76,8 @@ public record JobStatus(
         orElse(job::getAnomalies, List.of()),
         orElse(job::getAnomaliesByKind, Map.of()),
         orElse(job::getInDoubtReasons, List.of()),
-        orElse(job::getOverhead, null));
+        orElse(job::getOverhead, null),
+        orElse(job::getUtilization, null));
   }
 
   /** The same without a bean. */

@@ -4,6 +4,7 @@ import dev.muster.protocol.run.Anomaly;
 import dev.muster.protocol.run.Overhead;
 import dev.muster.protocol.run.Progress;
 import dev.muster.protocol.run.Recovery;
+import dev.muster.protocol.run.Utilization;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
@@ -169,6 +170,11 @@ final class PublishedJob implements JobMXBean {
   @Override
   public String getSlowRank() {
     return snapshot.slowRank();
+  }
+
+  @Override
+  public Utilization getUtilization() {
+    return progress().utilization();
   }
 
   @Override

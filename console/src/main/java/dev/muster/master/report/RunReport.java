@@ -145,7 +145,8 @@ public final class RunReport {
         p.anomalies(),
         p.anomalyCounts(),
         p.inDoubt(),
-        p.overhead());
+        p.overhead(),
+        p.utilization());
   }
 
   private interface ThrowingConsumer {

@@ -53,6 +53,7 @@ class TopScreenTest {
             List.of(),
             Map.of(),
             List.of(),
+            null,
             null);
     var nodes = List.of(new NodeRow("n0", "h", "UN", 8, 8, 0.1, 1, EVIL));
     var events = List.of(new Event(0, "job.detail", EVIL, Map.of()));

@@ -80,6 +80,7 @@ public final class Job implements Core<JobEvent> {
     if (JournaledEvents.includes(event)) {
       entries.add(event, atNs, committedStep, recorded, fx);
     }
+    parts.care().after(event, fx);
   }
 
   /**

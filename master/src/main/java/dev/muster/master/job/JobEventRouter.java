@@ -124,6 +124,7 @@ final class JobEventRouter {
   private final HostProbes knocking;
   private final LeavingNodes departures;
   private final transient RiskyNodes risks;
+  private final transient NodeCare care;
   private final FailedGpus failedGpus;
   private final SpareRelease spareRelease;
   private final Registration registration;
@@ -188,6 +189,12 @@ final class JobEventRouter {
     slow = new SlowRanks(state, orders);
     departures = new LeavingNodes(state, fleet, orders, drain, nodes, groupLife, recoveries);
     risks = new RiskyNodes(state, fleet, shares, drain);
+    var faults = new FaultyNodes(state, fleet, risks, groupLife, stragglers, devices);
+    care =
+        new NodeCare(
+            new GpuChecks(state, fleet, orders, faults),
+            faults,
+            new NodeReplacement(state, fleet, faults));
     failedGpus = new FailedGpus(state, fleet, orders, workers, groupLife);
     spareRelease = new SpareRelease(state, fleet, orders, shares);
     adjustments = new OperatorChanges(state, fleet, orders, shares, groupLife, ending);
@@ -312,6 +319,10 @@ final class JobEventRouter {
     return recoveries;
   }
 
+  NodeCare care() {
+    return care;
+  }
+
   JobEndDecision ending() {
     return ending;
   }
@@ -336,6 +347,11 @@ final class JobEventRouter {
       case JobEvent.Beats beats -> leasing.replayed(beats);
       case JobEvent.LinkLost(var node, var reason) -> nodes.linkLost(node, reason, fx);
       case JobEvent.AdmissionDue() -> {} // taken by PacedRegistrations
+      case JobEvent.SchedulerReady _,
+          JobEvent.SchedulerDue _,
+          JobEvent.SchedulerAnswered _,
+          JobEvent.FaultsDue _,
+          JobEvent.GpuChecksDue _ -> {} // taken by NodeCare
       case JobEvent.HealthCheck(var dueNs) -> {
         nodes.checkHealth(dueNs, fx);
         if (state.phase() != Phase.OVER) {
@@ -551,6 +567,10 @@ final class JobEventRouter {
         heartbeats.lives(node.id, fx.nowNs());
         figures.planned(planned.steps());
       }
+      case ToMaster.WorkRate rate -> {
+        heartbeats.lives(node.id, fx.nowNs());
+        figures.worked(rate);
+      }
       case ToMaster.PartsHeld told -> {
         if (state.sharded() && state.isNewest(told.generation())) {
           parts.told(state.group(), told.byRank());
@@ -622,10 +642,11 @@ final class JobEventRouter {
                     "transport",
                     chosen.transport())));
       }
-      case ToMaster.NoticesFailed _ -> heartbeats.lives(node.id, fx.nowNs());
+      case ToMaster.NoticesFailed _, ToMaster.GpusChecked _ ->
+          heartbeats.lives(node.id, fx.nowNs());
       case ToMaster.NodesAtRisk report -> {
         heartbeats.lives(node.id, fx.nowNs());
-        risks.reported(report, fx);
+        risks.warned(report.risks(), fx);
       }
       case ToMaster.Leaving leaving -> departures.wanted(node, leaving, fx);
       case ToMaster.OutputRead _, ToMaster.HostFigures _ -> {} // for people

@@ -16,6 +16,14 @@ final class JournaledEvents {
       case JobEvent.FromAgent(var _, var message) -> includes(message);
       // Too frequent. What they lead to is an event of its own.
       case JobEvent.HealthCheck _, JobEvent.KnockDue _, JobEvent.AdmissionDue _ -> false;
+      // Those of NodeCare. The scheduler remembers its requests, and a notice is an event of its
+      // own.
+      case JobEvent.SchedulerReady _,
+          JobEvent.SchedulerDue _,
+          JobEvent.SchedulerAnswered _,
+          JobEvent.FaultsDue _,
+          JobEvent.GpuChecksDue _ ->
+          false;
       case JobEvent.Started _,
           JobEvent.EpochBegun _,
           JobEvent.NodesAlive _,
@@ -64,12 +72,13 @@ final class JournaledEvents {
       // Shown to the user.
       case ToMaster.StepTimes _,
           ToMaster.StepsPlanned _,
+          ToMaster.WorkRate _,
           ToMaster.WorkerTuned _,
           ToMaster.TransportChosen _,
           ToMaster.NoticesFailed _ ->
           false;
       // Repeated while in force. The notice that it may lead to is an event of its own.
-      case ToMaster.NodesAtRisk _ -> false;
+      case ToMaster.NodesAtRisk _, ToMaster.GpusChecked _ -> false;
       // Only passed on to other agents, and sent again to each new master.
       case ToMaster.PreludeRecorded _ -> false;
       // Passed on to other agents, and puts off timers, whose expiry is an event of its own.

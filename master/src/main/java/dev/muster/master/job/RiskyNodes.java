@@ -16,6 +16,7 @@ import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.Set;
 import java.util.TreeMap;
 
@@ -32,6 +33,9 @@ final class RiskyNodes {
   /** A warning that is not repeated for so long has been withdrawn. */
   private static final long VALID_NS = 120_000_000_000L;
 
+  /** Begins a reason that the run has found itself. */
+  static final String OWN = "it ";
+
   private record Warning(String reason, long firstNs, long lastNs) {}
 
   private final JobView job;
@@ -39,6 +43,7 @@ final class RiskyNodes {
   private final WorkersPerNode shares;
   private final Drain drain;
   private final Map<NodeId, Warning> warnings = new HashMap<>();
+  private final Map<NodeId, Warning> heardOf = new HashMap<>();
   private final Set<String> problems = new HashSet<>();
   private long nextSearchNs = Long.MIN_VALUE;
 
@@ -56,11 +61,31 @@ final class RiskyNodes {
     }
   }
 
-  void reported(ToMaster.NodesAtRisk report, Effects<JobEvent> fx) {
+  /** Takes what an agent has heard from a scheduler or a cloud. */
+  void warned(List<NodeRisk> risks, Effects<JobEvent> fx) {
+    risks.forEach(risk -> heardOf.put(risk.node(), new Warning(risk.reason(), 0, fx.nowNs())));
+    reported(risks.stream().filter(risk -> risk.failing() || !isFaulty(risk, fx)).toList(), fx);
+  }
+
+  /** One reason for a node is enough, and two would take turns as news. */
+  private boolean isFaulty(NodeRisk risk, Effects<JobEvent> fx) {
+    var known = warnings.get(risk.node());
+    return known != null && known.reason.startsWith(OWN) && fx.nowNs() - known.lastNs < SETTLE_NS;
+  }
+
+  /** Returns the warning of a scheduler or a cloud that is in force for this node. */
+  Optional<String> warningOf(Node node, long nowNs) {
+    return Optional.ofNullable(heardOf.get(node.id))
+        .filter(
+            warning -> warning.lastNs >= node.registeredNs() && nowNs - warning.lastNs < VALID_NS)
+        .map(Warning::reason);
+  }
+
+  void reported(List<NodeRisk> all, Effects<JobEvent> fx) {
     if (job.ending()) {
       return;
     }
-    var risks = report.risks().stream().filter(risk -> stays(risk.node())).toList();
+    var risks = all.stream().filter(risk -> stays(risk.node())).toList();
     remember(risks.stream().filter(risk -> !risk.failing()).toList(), fx);
     risks.stream().filter(NodeRisk::failing).forEach(risk -> giveNotice(risk, fx));
     var due = risks.stream().filter(risk -> isDue(risk, fx.nowNs())).findFirst();
@@ -96,7 +121,7 @@ final class RiskyNodes {
             nodes.getFirst(),
             nodes.size() == 1 ? "stays" : "and %d more stay".formatted(nodes.size() - 1),
             reason,
-            job.spec().worker().managed() ? " unless a spare node can take over" : "");
+            losesNoStep() ? " unless a spare node can take over" : "");
   }
 
   private boolean isDue(NodeRisk risk, long nowNs) {
@@ -105,9 +130,13 @@ final class RiskyNodes {
         && nowNs - warnings.get(risk.node()).firstNs >= SETTLE_NS;
   }
 
-  /** An unmanaged command would lose its steps since its last checkpoint. */
+  /** A command without snapshots would lose its steps since its last checkpoint. */
+  boolean losesNoStep() {
+    return job.spec().worker().managed() || job.files().durable();
+  }
+
   private boolean mayHandOver() {
-    return job.spec().worker().managed()
+    return losesNoStep()
         && job.phase() == Phase.TRAINING
         && job.group().worldSize() >= job.spec().workers()
         && drain.isEmpty();
@@ -131,7 +160,8 @@ final class RiskyNodes {
   }
 
   private int room(Node spare) {
-    boolean startsOnDemand = !shares.followsNodes() && job.spec().replace();
+    boolean startsOnDemand =
+        !job.spec().worker().managed() || !shares.followsNodes() && job.spec().replace();
     return Math.min(shares.capacity(spare), startsOnDemand ? spare.slots() : spare.prepared());
   }
 

@@ -7,6 +7,7 @@ import dev.muster.master.job.state.JobEvent;
 import dev.muster.master.report.RunFolderOutlet;
 import dev.muster.master.report.RunReport;
 import dev.muster.master.report.SampleCount;
+import dev.muster.master.scheduler.SchedulerDesk;
 import dev.muster.protocol.job.Revision;
 import dev.muster.protocol.job.Settings;
 import dev.muster.protocol.run.Result;
@@ -59,6 +60,7 @@ public final class EmbeddedMaster {
             answer -> {}, // nobody can ask
             Revision.NONE,
             revision -> {},
+            SchedulerDesk.NONE,
             master::fail);
     var hosted = host.start((entry, durable) -> durable.run()); // nobody outlives it
     ActorRef<JobEvent> core = system.systemActorOf(hosted.shell(), "job", Props.empty());

@@ -6,6 +6,7 @@ import dev.muster.master.job.state.JobAction;
 import dev.muster.master.job.state.JobConfig;
 import dev.muster.master.job.state.JobEvent;
 import dev.muster.master.report.RunReport;
+import dev.muster.master.scheduler.SchedulerDesk;
 import dev.muster.protocol.Generation;
 import dev.muster.protocol.NodeId;
 import dev.muster.protocol.core.Core;
@@ -41,6 +42,7 @@ import org.apache.pekko.actor.typed.Behavior;
  * @param answers to operators
  * @param revision the newest that is recorded outside the journal
  * @param keep records a revision there
+ * @param scheduler asks for nodes
  * @param fatal told when the core broke an invariant
  */
 record JobHost(
@@ -55,6 +57,7 @@ record JobHost(
     Consumer<JobAction.Answer> answers,
     Revision revision,
     Consumer<Revision> keep,
+    SchedulerDesk scheduler,
     Consumer<Throwable> fatal) {
   /**
    * Of a run's journal.
@@ -79,6 +82,7 @@ record JobHost(
         if (revision.number() > 0) {
           first.addFirst(new JobEvent.Revised(revision));
         }
+        first.addAll(scheduler.first());
         return new Hosted<>(hosted.shell(), first);
       }
     };
@@ -170,7 +174,9 @@ record JobHost(
       case JobAction.Disconnect(var node) -> disconnect.accept(node);
       case JobAction.Answer answer -> answers.accept(answer);
       case JobAction.KeepRevision(var trained) -> keep.accept(trained);
+      case JobAction.AskScheduler question -> scheduler.ask(question);
       case JobAction.Finish(var result) -> {
+        scheduler.end(result); // before the result, after which this process may be ended
         progress.flush();
         report.finish(result);
       }

@@ -9,6 +9,7 @@ import dev.muster.master.job.state.JobEvent;
 import dev.muster.master.report.RunFolderOutlet;
 import dev.muster.master.report.RunReport;
 import dev.muster.master.report.SampleCount;
+import dev.muster.master.scheduler.SchedulerDesk;
 import dev.muster.protocol.run.MasterFile;
 import dev.muster.protocol.run.Result;
 import dev.muster.protocol.run.RunFiles;
@@ -115,6 +116,7 @@ public final class MasterProcess implements RunningMaster {
               answers::told,
               revisions.read(),
               revisions::write,
+              SchedulerDesk.NONE,
               fatal);
       wiring.host(new JobCodec(), host.reading(entries, reached), fatal);
       return new MasterProcess(wiring, server, report);

@@ -11,6 +11,8 @@ import dev.muster.master.journal.SharedLog;
 import dev.muster.master.report.RunFolderOutlet;
 import dev.muster.master.report.RunReport;
 import dev.muster.master.report.SampleCount;
+import dev.muster.master.scheduler.SchedulerDesk;
+import dev.muster.protocol.job.MasterSettings;
 import dev.muster.protocol.job.Revision;
 import dev.muster.protocol.message.ToMasters.Subject;
 import dev.muster.protocol.run.MasterAddresses;
@@ -77,6 +79,7 @@ public final class SharedMaster implements RunningMaster {
   private final WorkerOutputRequests outputs;
   private final Nodes nodes;
   private final Answers answers;
+  private final SchedulerDesk scheduler;
   private final SharedTokens tokens;
   private final MasterMismatch mismatch;
   private final JournalCount entries = new JournalCount();
@@ -97,6 +100,7 @@ public final class SharedMaster implements RunningMaster {
       RunFolder folder,
       JobConfig config,
       JobConfig wanted,
+      MasterSettings terms,
       MasterGroup group,
       MasterFile file,
       Admissions admissions,
@@ -115,6 +119,7 @@ public final class SharedMaster implements RunningMaster {
     this.outputs = new WorkerOutputRequests(who);
     this.nodes = new Nodes(outputs, config.leaseNs());
     this.answers = new Answers(who::tellCore);
+    this.scheduler = SchedulerDesk.of(terms, System.getenv(), who::tellCore);
     this.tokens = new SharedTokens(admissions, () -> !who.leader().isEmpty());
   }
 
@@ -132,6 +137,7 @@ public final class SharedMaster implements RunningMaster {
       RunFolder folder,
       JobConfig config,
       JobConfig wanted,
+      MasterSettings terms,
       MasterGroup group,
       InetSocketAddress listen,
       Token founding,
@@ -150,7 +156,7 @@ public final class SharedMaster implements RunningMaster {
             now);
     var admissions = Admissions.open(folder, founding);
     var identity = MasterProcess.identity(folder, Optional.of(admissions));
-    var master = new SharedMaster(folder, config, wanted, group, file, admissions, fatal);
+    var master = new SharedMaster(folder, config, wanted, terms, group, file, admissions, fatal);
     try {
       master.open(identity.withDesk(master.tokens), listen);
       RunFiles.write(folder.master(), master.file);
@@ -339,6 +345,7 @@ public final class SharedMaster implements RunningMaster {
             answers::told,
             seat == null || term.entries().isEmpty() ? revisions.read() : Revision.NONE,
             revisions::write,
+            scheduler,
             fatal);
     return TermShell.start(system, term, host, entries, seat == null ? List.of() : roundBegins());
   }

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import dev.muster.master.job.DrivenJob;
 import dev.muster.master.job.state.JobEvent;
 import dev.muster.master.report.RunReport;
+import dev.muster.master.scheduler.SchedulerDesk;
 import dev.muster.protocol.Generation;
 import dev.muster.protocol.NodeId;
 import dev.muster.protocol.job.Revision;
@@ -38,6 +39,7 @@ class JobHostTest {
             _ -> {},
             Revision.NONE,
             _ -> {},
+            SchedulerDesk.NONE,
             _ -> {});
     var hosted = host.start((_, durable) -> durable.run());
     var core = BehaviorTestKit.create(hosted.shell());

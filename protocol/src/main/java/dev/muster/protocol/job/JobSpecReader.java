@@ -54,7 +54,9 @@ public final class JobSpecReader {
             from.get(Keys.MEANWHILE).equals("train"),
             from.get(Keys.JMX),
             from.get(Keys.TRACES),
-            from.get(Keys.MAX_KILLS_WITHOUT_PROGRESS));
+            from.get(Keys.MAX_KILLS_WITHOUT_PROGRESS),
+            from.get(Keys.REPLACE_NODES),
+            from.get(Keys.QUEUED_SPARES));
     return new Settings(
         job(from),
         master,

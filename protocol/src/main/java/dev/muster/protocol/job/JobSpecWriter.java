@@ -23,6 +23,8 @@ final class JobSpecWriter {
     writer.line(Keys.NODE_TRIALS, settings.master().triesNodes());
     writer.line(Keys.MEANWHILE, settings.master().trainsMeanwhile() ? "train" : "wait");
     writer.line(Keys.MAX_KILLS_WITHOUT_PROGRESS, settings.master().maxKillsWithoutProgress());
+    writer.line(Keys.REPLACE_NODES, settings.master().replaceNodes());
+    writer.line(Keys.QUEUED_SPARES, settings.master().queuedSpares());
     writer.line(Keys.LISTEN, ConfigUtil.quoteString(settings.master().listen()));
     writer.line(Keys.LEASE, Units.duration(settings.master().leaseNs()));
     writer.line(Keys.BEAT, Units.duration(settings.master().beatNs()));

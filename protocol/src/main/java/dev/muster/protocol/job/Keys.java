@@ -47,6 +47,8 @@ final class Keys {
   static final Key<Integer> BAD_BATCHES =
       Parsers.count("muster.job.bad-batches", 0, Integer.MAX_VALUE);
   static final Key<Boolean> NODE_TRIALS = Parsers.flag("muster.job.node-trials");
+  static final Key<Integer> REPLACE_NODES = Parsers.count("muster.job.replace-nodes", 0, 1024);
+  static final Key<Integer> QUEUED_SPARES = Parsers.count("muster.job.queued-spares", 0, 1024);
   static final Key<String> MEANWHILE =
       Parsers.oneOf("muster.job.meanwhile", List.of("wait", "train"));
   static final Key<List<JobSpec.Fault>> FAULTS = Parsers.faults("muster.job.faults");
@@ -105,6 +107,8 @@ final class Keys {
           MAX_RESTARTS,
           MAX_INFRASTRUCTURE_FAILURES,
           MAX_KILLS_WITHOUT_PROGRESS,
+          REPLACE_NODES,
+          QUEUED_SPARES,
           WAIT_FOR_WORKERS,
           LAST_CALL,
           START_TIMEOUT,

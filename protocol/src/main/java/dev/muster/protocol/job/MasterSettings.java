@@ -15,6 +15,8 @@ package dev.muster.protocol.job;
  * @param jmx {@code HOST:PORT} for JMX from other machines; empty: none
  * @param traces web address that takes traces of recoveries; empty: none
  * @param maxKillsWithoutProgress in a row, that end the job; 0: no limit and no back-off
+ * @param replaceNodes most nodes that a named run may request from its scheduler at a time
+ * @param queuedSpares requests that it keeps on hold
  */
 public record MasterSettings(
     String listen,
@@ -25,7 +27,34 @@ public record MasterSettings(
     boolean trainsMeanwhile,
     String jmx,
     String traces,
-    int maxKillsWithoutProgress) {
+    int maxKillsWithoutProgress,
+    int replaceNodes,
+    int queuedSpares) {
   /** The default of {@code muster.job.max-kills-without-progress}. */
   public static final int MAX_KILLS_WITHOUT_PROGRESS = 6;
+
+  /** For a run that requests no nodes. */
+  public MasterSettings(
+      String listen,
+      long leaseNs,
+      long beatNs,
+      LossRule lossRule,
+      boolean triesNodes,
+      boolean trainsMeanwhile,
+      String jmx,
+      String traces,
+      int maxKillsWithoutProgress) {
+    this(
+        listen,
+        leaseNs,
+        beatNs,
+        lossRule,
+        triesNodes,
+        trainsMeanwhile,
+        jmx,
+        traces,
+        maxKillsWithoutProgress,
+        0,
+        0);
+  }
 }

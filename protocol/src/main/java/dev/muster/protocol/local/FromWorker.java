@@ -62,6 +62,15 @@ public sealed interface FromWorker extends LocalMessage {
   record Planned(long steps) implements FromWorker {}
 
   /**
+   * How fast the group trains, by its framework's count; from rank 0. An unknown figure is 0.
+   *
+   * @param tokensPerSecond of all ranks
+   * @param flopsPerSecond that the model needs, for one GPU
+   * @param gpu its name if it multiplies in 16 bits, for which its peak rate is known; else empty
+   */
+  record Work(double tokensPerSecond, double flopsPerSecond, String gpu) implements FromWorker {}
+
+  /**
    * Which ranks hold the same part of a sharded state, told by one of them. Its members can give a
    * new one the part that it lacks.
    *

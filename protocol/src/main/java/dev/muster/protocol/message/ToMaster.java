@@ -423,6 +423,24 @@ public sealed interface ToMaster extends Message {
   /** How many steps the training is to have in all, as a script says. For people. */
   record StepsPlanned(NodeId node, long steps) implements ToMaster {}
 
+  /** See {@link dev.muster.protocol.local.FromWorker.Work}. */
+  record WorkRate(NodeId node, double tokensPerSecond, double flopsPerSecond, String gpu)
+      implements ToMaster {}
+
+  /**
+   * Answers {@link ToAgent.TimeGpus}.
+   *
+   * @param allReduceNs between all of them; 0 with one GPU
+   */
+  record GpusChecked(NodeId node, List<GpuTime> gpus, long allReduceNs) implements ToMaster {}
+
+  /**
+   * One GPU's quickest matmul, whose size depends on the model.
+   *
+   * @param right whether its result was
+   */
+  record GpuTime(int index, String uuid, String model, long matmulNs, boolean right) {}
+
   /**
    * Which members of {@code generation} hold the same part of its state.
    *

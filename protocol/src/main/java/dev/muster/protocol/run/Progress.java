@@ -24,6 +24,7 @@ import java.util.TreeMap;
  * @param anomalyCounts the number of all silent failures by kind
  * @param inDoubt the reasons why the trained state may be wrong; empty if there is none
  * @param overhead Muster's own cost; null if no rank has reported any
+ * @param utilization null if the framework counts neither tokens nor FLOPs
  */
 public record Progress(
     RunState state,
@@ -45,7 +46,8 @@ public record Progress(
     List<Anomaly> anomalies,
     Map<String, Long> anomalyCounts,
     List<String> inDoubt,
-    Overhead overhead) {
+    Overhead overhead,
+    Utilization utilization) {
 
   public static final Progress NONE =
       new Progress(
@@ -101,6 +103,52 @@ public record Progress(
         List.of(),
         Map.of(),
         List.of(),
+        null);
+  }
+
+  /** Without utilization. */
+  public Progress(
+      RunState state,
+      String detail,
+      long generation,
+      long step,
+      long steps,
+      double loss,
+      double unitsPerSecond,
+      String unit,
+      int workers,
+      int workersWanted,
+      int spares,
+      int recoveries,
+      long updatedEpochMillis,
+      List<Rank> ranks,
+      List<Rank> spareWorkers,
+      int places,
+      List<Anomaly> anomalies,
+      Map<String, Long> anomalyCounts,
+      List<String> inDoubt,
+      Overhead overhead) {
+    this(
+        state,
+        detail,
+        generation,
+        step,
+        steps,
+        loss,
+        unitsPerSecond,
+        unit,
+        workers,
+        workersWanted,
+        spares,
+        recoveries,
+        updatedEpochMillis,
+        ranks,
+        spareWorkers,
+        places,
+        anomalies,
+        anomalyCounts,
+        inDoubt,
+        overhead,
         null);
   }
 

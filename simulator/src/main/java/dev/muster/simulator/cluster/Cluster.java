@@ -11,6 +11,7 @@ import dev.muster.simulator.checkpoint.Saving;
 import dev.muster.simulator.checkpoint.SharedStorage;
 import java.util.HashMap;
 import java.util.List;
+import java.util.Optional;
 import java.util.function.Consumer;
 import java.util.function.IntFunction;
 import java.util.stream.IntStream;
@@ -41,6 +42,7 @@ public final class Cluster {
   private final MachineFaults machines;
   private final LinkFaults links;
   private final SavedStates saved;
+  private SimulatedScheduler scheduler; // null: every node belongs to the job
   private IntFunction<List<String>> domains = node -> List.of();
 
   /**
@@ -99,7 +101,19 @@ public final class Cluster {
 
   public void start() {
     master.start();
-    nodes.forEach(SimulatedNode::boot);
+    nodes.stream()
+        .filter(node -> scheduler == null || scheduler.has(node))
+        .forEach(SimulatedNode::boot);
+  }
+
+  /** Call before it starts: the job has so many of the nodes, and may request the others. */
+  public void scheduledBy(SimulatedScheduler.Queue queue, int allocated) {
+    scheduler = new SimulatedScheduler(world, this, queue, Math.min(size, allocated));
+  }
+
+  /** Empty unless the job may request nodes. */
+  public Optional<SimulatedScheduler> scheduler() {
+    return Optional.ofNullable(scheduler);
   }
 
   // ---- what it is made of

@@ -34,9 +34,14 @@ public final class MachineFaults {
     cluster.master().hostDown(target, forNs);
     target.down();
     if (was) {
-      world.after(forNs, target::boot);
+      world.after(forNs, () -> repaired(target, target::boot));
     }
     return was;
+  }
+
+  /** A scheduler keeps a repaired node for whoever asks next. */
+  private void repaired(SimulatedNode node, Runnable rejoin) {
+    cluster.scheduler().ifPresentOrElse(scheduler -> scheduler.repaired(node), rejoin);
   }
 
   /** SIGSTOP of the agent; its workers go on until their lease ends. */
@@ -77,7 +82,7 @@ public final class MachineFaults {
       return false;
     }
     target.leave("planned maintenance");
-    world.after(forNs, target::reboot);
+    world.after(forNs, () -> repaired(target, target::reboot));
     return true;
   }
 

@@ -74,12 +74,15 @@ public final class SimulatedMaster implements Masters {
     process.journal().addAll(journal);
     up = true;
     process.on(started);
+    cluster.scheduler().ifPresent(scheduler -> process.on(scheduler.ready()));
   }
 
   private void perform(Effects.Action action) {
     if (action instanceof JobAction.Finish finish) {
       result = finish.result();
       cluster.listener().finished(world.nowNs(), result);
+    } else if (action instanceof JobAction.AskScheduler question) {
+      cluster.scheduler().orElseThrow().ask(question);
     } else if (action instanceof JobAction.Disconnect(var id)) {
       lost(id, "closed by the master");
       var node = cluster.node(id);

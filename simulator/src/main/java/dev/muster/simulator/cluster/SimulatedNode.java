@@ -370,6 +370,7 @@ public final class SimulatedNode {
           AgentAction.ReadGpuMemory _,
           AgentAction.CheckGpus _,
           AgentAction.ShowNote _,
+          AgentAction.TimeGpus _,
           AgentAction.OpenStore _,
           AgentAction.CloseStore _,
           AgentAction.LookAtStore _ -> {} // drills train; CommandJobTest plays plain commands

@@ -213,7 +213,11 @@ final class DrillKeys {
       Key<Long> hangFloor,
       Key<Optional<ElasticBatch>> batch,
       Key<Boolean> autopilot,
-      Key<Integer> maxKillsWithoutProgress) {
+      Key<Integer> maxKillsWithoutProgress,
+      Key<Integer> replaceNodes,
+      Key<Integer> queuedSpares,
+      Key<Long> queueWait,
+      Key<Long> spareWait) {
     PolicyKeys(String path) {
       this(
           Parsers.count(path + ".min-workers", 1, MANY),
@@ -230,7 +234,11 @@ final class DrillKeys {
               "none, or a batch and micro-batches that can share one, such as \"100:8,12\"",
               DrillValues::batch),
           Parsers.flag(path + ".autopilot"),
-          Parsers.count(path + ".max-kills-without-progress", 0, MANY));
+          Parsers.count(path + ".max-kills-without-progress", 0, MANY),
+          Parsers.count(path + ".replace-nodes", 0, MANY),
+          Parsers.count(path + ".queued-spares", 0, MANY),
+          Parsers.duration(path + ".queue.wait", 0, 30 * DAY),
+          Parsers.duration(path + ".queue.spare-wait", 0, 30 * DAY));
     }
 
     private List<Key<?>> all() {
@@ -246,7 +254,11 @@ final class DrillKeys {
           hangFloor,
           batch,
           autopilot,
-          maxKillsWithoutProgress);
+          maxKillsWithoutProgress,
+          replaceNodes,
+          queuedSpares,
+          queueWait,
+          spareWait);
     }
   }
 

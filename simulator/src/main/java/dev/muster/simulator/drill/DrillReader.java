@@ -15,6 +15,7 @@ import dev.muster.protocol.topology.GroupSizes;
 import dev.muster.simulator.checkpoint.Saving;
 import dev.muster.simulator.cluster.CheckpointModel;
 import dev.muster.simulator.cluster.Costs;
+import dev.muster.simulator.cluster.SimulatedScheduler;
 import dev.muster.simulator.fault.FaultSpec;
 import dev.muster.simulator.fault.Topology;
 import dev.muster.simulator.hardware.Profile;
@@ -287,7 +288,12 @@ public final class DrillReader {
         from.get(keys.hangFloor()),
         from.get(keys.batch()),
         from.get(keys.autopilot()),
-        from.get(keys.maxKillsWithoutProgress()));
+        from.get(keys.maxKillsWithoutProgress()),
+        new SimulatedScheduler.Queue(
+            from.get(keys.replaceNodes()),
+            from.get(keys.queuedSpares()),
+            from.get(keys.queueWait()),
+            from.get(keys.spareWait())));
   }
 
   private Expect expect() {

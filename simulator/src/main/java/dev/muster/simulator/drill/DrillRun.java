@@ -104,6 +104,10 @@ public final class DrillRun {
             way(elides),
             this::violated);
     cluster.domains(this::domains);
+    if (drill.policy().queue().cap() > 0) {
+      int ranksOfNode = Math.min(drill.slots(), drill.gpusPerNode());
+      cluster.scheduledBy(drill.policy().queue(), Math.ceilDiv(drill.workers(), ranksOfNode));
+    }
     this.killsMaster = killsMaster(plan, waits);
     if (!killsMaster) {
       cluster.master().neverKilled();

@@ -1,6 +1,7 @@
 package dev.muster.simulator.drill;
 
 import dev.muster.protocol.topology.ElasticBatch;
+import dev.muster.simulator.cluster.SimulatedScheduler;
 import java.util.Optional;
 
 /**
@@ -15,6 +16,7 @@ import java.util.Optional;
  * @param autopilot slow nodes leave the run when the others are faster without them, and workers
  *     train while the places of others are empty
  * @param maxKillsWithoutProgress in a row, that end the job; 0: no limit and no back-off
+ * @param queue the scheduler, if the run may ask it for nodes
  */
 public record Policy(
     int minWorkers,
@@ -28,4 +30,5 @@ public record Policy(
     long hangFloorNs,
     Optional<ElasticBatch> batch,
     boolean autopilot,
-    int maxKillsWithoutProgress) {}
+    int maxKillsWithoutProgress,
+    SimulatedScheduler.Queue queue) {}

@@ -85,6 +85,7 @@ final class LeaderJob {
     masters.started(this);
     boolean former = !entries.isEmpty();
     host.on(new JobEvent.Started(term, former, former ? witnessed() : 0, former));
+    masters.cluster().scheduler().ifPresent(scheduler -> host.on(scheduler.ready()));
     return new Here(host);
   }
 
@@ -126,6 +127,8 @@ final class LeaderJob {
   private void perform(Effects.Action action) {
     if (action instanceof JobAction.Finish finish) {
       masters.finished(finish.result());
+    } else if (action instanceof JobAction.AskScheduler question) {
+      masters.cluster().scheduler().orElseThrow().ask(question);
     } else if (action instanceof JobAction.Disconnect(var node)) {
       process.disconnect(node, "declared dead by the master");
     }

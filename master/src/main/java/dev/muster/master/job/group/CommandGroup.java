@@ -8,6 +8,7 @@ import dev.muster.master.job.end.JobEndDecision;
 import dev.muster.master.job.end.Restarts;
 import dev.muster.master.job.fleet.AgentCommands;
 import dev.muster.master.job.fleet.Fleet;
+import dev.muster.master.job.fleet.Node;
 import dev.muster.master.job.fleet.Seating;
 import dev.muster.master.job.fleet.Worker;
 import dev.muster.master.job.saving.Checkpointing;
@@ -41,6 +42,7 @@ import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.OptionalLong;
 import java.util.Set;
 import java.util.stream.IntStream;
@@ -385,6 +387,11 @@ public final class CommandGroup implements GroupLife {
             "generation.formed",
             text,
             Map.of("generation", state.highest().number(), "members", state.memberNames())));
+  }
+
+  @Override
+  public Optional<String> verdictOn(Node node) {
+    return fitness.verdictOn(node);
   }
 
   @Override

@@ -1,5 +1,6 @@
 package dev.muster.master.job.group;
 
+import dev.muster.master.job.fleet.Node;
 import dev.muster.master.job.fleet.Worker;
 import dev.muster.master.job.saving.Checkpointing;
 import dev.muster.master.job.state.JobEvent;
@@ -19,6 +20,9 @@ public interface GroupLife {
   default void gatherSoon(Effects<JobEvent> fx) {
     gather(fx);
   }
+
+  /** Returns a clause on a node that its health check has found broken or slow. */
+  Optional<String> verdictOn(Node node);
 
   /** The journal holds the decision to form {@code generation}. */
   void durable(Generation generation, Effects<JobEvent> fx);

@@ -79,6 +79,15 @@ public final class HealthCheckScheduler {
     return slow;
   }
 
+  /** Returns a clause on a node that its check has found broken or slow. */
+  Optional<String> verdictOn(Node node) {
+    if (unfit.containsKey(node.id)) {
+      return Optional.of("has failed its health check");
+    }
+    return Optional.ofNullable(slow.of(node))
+        .map(how -> "is slow: " + HealthCheckReports.what(how));
+  }
+
   /** What nodes were asked is not answered to this master. */
   void masterReplaced(long nowNs) {
     round.forget();

@@ -3,6 +3,7 @@ package dev.muster.master.job.group;
 import dev.muster.master.job.data.Datasets;
 import dev.muster.master.job.data.Lending;
 import dev.muster.master.job.end.JobEndDecision;
+import dev.muster.master.job.fleet.Node;
 import dev.muster.master.job.fleet.Worker;
 import dev.muster.master.job.group.WorkerFailures.Casualty;
 import dev.muster.master.job.saving.Checkpointing;
@@ -290,6 +291,11 @@ public final class TrainingGroup implements GroupLife {
     anomalies.formed();
     lending.formed();
     datasets.formed();
+  }
+
+  @Override
+  public Optional<String> verdictOn(Node node) {
+    return fitness.verdictOn(node);
   }
 
   @Override

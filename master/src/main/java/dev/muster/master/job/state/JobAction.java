@@ -1,11 +1,13 @@
 package dev.muster.master.job.state;
 
+import dev.muster.master.supply.SchedulerOrder;
 import dev.muster.protocol.NodeId;
 import dev.muster.protocol.core.Effects;
 import dev.muster.protocol.job.Revision;
 import dev.muster.protocol.run.Progress;
 import dev.muster.protocol.run.Result;
 import dev.muster.protocol.run.RunState;
+import java.util.List;
 import java.util.function.Supplier;
 
 /** What only the master's shell can do for a {@code Job}. */
@@ -35,6 +37,9 @@ public sealed interface JobAction extends Effects.Action {
 
   /** Record a revision that has trained, for masters that have no journal of it. */
   record KeepRevision(Revision revision) implements JobAction {}
+
+  /** Carry out the orders, if any, and then list what the scheduler holds for the run. */
+  record AskScheduler(long number, List<SchedulerOrder> orders) implements JobAction {}
 
   /** The run is over: write the result, then end the master. */
   record Finish(Result result) implements JobAction {}

@@ -1,5 +1,8 @@
 package dev.muster.master.job.state;
 
+import dev.muster.master.supply.ReplacementPolicy;
+import dev.muster.master.supply.SchedulerListing;
+import dev.muster.master.supply.SchedulerOrder;
 import dev.muster.protocol.Generation;
 import dev.muster.protocol.NodeId;
 import dev.muster.protocol.Nullable;
@@ -190,6 +193,34 @@ public sealed interface JobEvent {
     /** the store at which plain commands meet */
     STORE
   }
+
+  /**
+   * The run may ask its scheduler for nodes; follows the start of each leader.
+   *
+   * @param hostsAreDomains a node's machine is its narrowest failure domain, and not its name
+   */
+  record SchedulerReady(ReplacementPolicy policy, boolean hostsAreDomains) implements JobEvent {}
+
+  /** Time to compare the nodes with what the scheduler holds. */
+  record SchedulerDue() implements JobEvent {}
+
+  /**
+   * Answers {@link JobAction.AskScheduler}.
+   *
+   * @param listing made after the orders; null if the scheduler has refused it
+   */
+  record SchedulerAnswered(
+      long question,
+      List<SchedulerOrder.Outcome> outcomes,
+      @Nullable SchedulerListing listing,
+      String refusal)
+      implements JobEvent {}
+
+  /** Time to look for faulty nodes, and for their successors. */
+  record FaultsDue() implements JobEvent {}
+
+  /** Time to order checks of GPUs, and to compare those that have come. */
+  record GpuChecksDue() implements JobEvent {}
 
   /** Time to bring a checkpoint to storage. */
   record PersistDue() implements JobEvent {}

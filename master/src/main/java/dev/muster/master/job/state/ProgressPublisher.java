@@ -74,7 +74,8 @@ public final class ProgressPublisher {
         anomalies.anomalies(),
         anomalies.counts(),
         anomalies.doubts(),
-        overhead());
+        overhead(),
+        runState == RunState.RUNNING ? figures.utilization() : null);
   }
 
   private static Progress.Rank spare(Worker worker) {

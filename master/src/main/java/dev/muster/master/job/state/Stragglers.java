@@ -4,6 +4,7 @@ import dev.muster.master.job.fleet.RollCall;
 import dev.muster.protocol.Generation;
 import dev.muster.protocol.Group;
 import dev.muster.protocol.Median;
+import dev.muster.protocol.Member;
 import dev.muster.protocol.core.Effects;
 import dev.muster.protocol.local.Activity;
 import dev.muster.protocol.message.ToMaster;
@@ -13,6 +14,7 @@ import java.util.EnumSet;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.Set;
 import java.util.TreeMap;
 
@@ -26,6 +28,9 @@ public final class Stragglers {
 
   /** One time may be a checkpoint, an evaluation or another program. */
   private static final int TIMES_IN_A_ROW = 2;
+
+  /** Reports, which come every ten seconds. */
+  private static final int LASTING = 4;
 
   private final TreeMap<Integer, RankTime> told = new TreeMap<>(); // since the last judgement
   private final Set<Integer> named = new HashSet<>(); // in this generation
@@ -68,6 +73,12 @@ public final class Stragglers {
     if (slow != null && suspicions >= TIMES_IN_A_ROW && named.add(suspect)) {
       fx.note("rank.slow", text(slow, group));
     }
+  }
+
+  /** Returns the rank that has been slow for so long that its node should be replaced. */
+  public Optional<Member> lasting(Group group) {
+    boolean lasts = suspect >= 0 && suspicions >= LASTING && generation.equals(group.generation());
+    return lasts ? Optional.of(group.members().get(suspect)) : Optional.empty();
   }
 
   /** What a step of this rank went on, in ms by activity; empty where nobody says so. */

@@ -1,8 +1,10 @@
 package dev.muster.master.job.state;
 
+import dev.muster.planner.GpuCatalog;
 import dev.muster.protocol.NodeId;
 import dev.muster.protocol.TrainingTime;
 import dev.muster.protocol.message.ToMaster;
+import dev.muster.protocol.run.Utilization;
 import java.util.HashMap;
 import java.util.Map;
 import java.util.TreeMap;
@@ -16,6 +18,7 @@ public final class TrainingFigures {
   private double loss = Double.NaN;
   private String unit = "units";
   private long plannedSteps;
+  private transient Utilization utilization; // null until a rank has reported its rates
 
   /** Of a node whose members train in the newest group. */
   public void beat(ToMaster.NodeDigest digest) {
@@ -31,6 +34,24 @@ public final class TrainingFigures {
   /** As a script says. */
   public void planned(long steps) {
     plannedSteps = steps;
+  }
+
+  /** A share above 1 would show that the count or the GPU is not what it seems. */
+  public void worked(ToMaster.WorkRate rate) {
+    double flops = known(rate.flopsPerSecond());
+    double share = flops / GpuCatalog.peakFlops(rate.gpu()).orElse(Double.NaN);
+    utilization =
+        new Utilization(known(rate.tokensPerSecond()), flops, share <= 1 ? share : Double.NaN);
+  }
+
+  private static double known(double rate) {
+    return rate > 0 ? rate : Double.NaN;
+  }
+
+  Utilization utilization() {
+    return utilization == null && unit.equals("tokens") && unitsPerSecond() > 0
+        ? new Utilization(unitsPerSecond(), Double.NaN, Double.NaN)
+        : utilization;
   }
 
   /** Takes a node's training time. It is cumulative, so a lost or repeated report does no harm. */

@@ -11,8 +11,8 @@ import java.util.ArrayList;
 import java.util.Collections;
 
 /**
- * Loads the storage modules that come with the command, from the folder {@code muster-storage}
- * beside this module's jar.
+ * Loads the modules for object stores and for Kubernetes that come with the command, from the
+ * folder {@code muster-storage} beside this module's jar.
  *
  * <p>They are not on the class path, so that a run which saves to a folder opens none of their
  * jars. Their libraries take precedence over those of the class path, where a trainer may have

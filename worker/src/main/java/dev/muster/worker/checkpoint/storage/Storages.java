@@ -60,6 +60,11 @@ public final class Storages {
     }
   }
 
+  /** Returns the loader of the modules that come with the command, but are off its class path. */
+  public static ClassLoader bundledModules() throws IOException {
+    return BundledModules.loader();
+  }
+
   private static StorageModule module(String scheme, String place) throws IOException {
     List<StorageModule> found =
         Stream.of(Storages.class.getClassLoader(), BundledModules.loader())

@@ -1,0 +1,139 @@
+package dev.muster.master.job;
+
+import dev.muster.master.job.fleet.Fleet;
+import dev.muster.master.job.fleet.Node;
+import dev.muster.master.job.group.GroupLife;
+import dev.muster.master.job.state.JobEvent;
+import dev.muster.master.job.state.JobView;
+import dev.muster.master.job.state.Phase;
+import dev.muster.master.job.state.Stragglers;
+import dev.muster.master.job.state.WorkerDevices;
+import dev.muster.protocol.NodeId;
+import dev.muster.protocol.core.Effects;
+import dev.muster.protocol.message.ToMaster;
+import java.util.ArrayList;
+import java.util.HashSet;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Set;
+import java.util.TreeMap;
+
+/**
+ * The nodes that a run had better do without: slow ones, those with a failed GPU or health check,
+ * and those that their scheduler or cloud has warned of. {@link RiskyNodes} moves their ranks once
+ * a successor is ready. Nothing here is journaled, because the evidence repeats itself.
+ */
+final class FaultyNodes {
+  private static final long EVERY_NS = 2_000_000_000L;
+
+  /** With the incarnation of the node's agent: under Kubernetes, a name moves to another host. */
+  private record Fault(long incarnation, String reason) {}
+
+  private final JobView job;
+  private final Fleet fleet;
+  private final RiskyNodes risks;
+  private final GroupLife groupLife;
+  private final Stragglers stragglers;
+  private final WorkerDevices devices;
+  private final Map<NodeId, Fault> faults = new TreeMap<>();
+  private final Set<Integer> movedRanks = new HashSet<>();
+  private boolean areReplaced;
+  private boolean isArmed;
+
+  FaultyNodes(
+      JobView job,
+      Fleet fleet,
+      RiskyNodes risks,
+      GroupLife groupLife,
+      Stragglers stragglers,
+      WorkerDevices devices) {
+    this.job = job;
+    this.fleet = fleet;
+    this.risks = risks;
+    this.groupLife = groupLife;
+    this.stragglers = stragglers;
+    this.devices = devices;
+  }
+
+  /** The run may ask for other nodes, so it looks for all kinds of faults. */
+  void replaceThem() {
+    areReplaced = true;
+  }
+
+  /** Takes a clause that follows the node's name. */
+  void found(Node node, String reason, Effects<JobEvent> fx) {
+    if (recorded(node).isEmpty()) {
+      faults.put(node.id, new Fault(node.incarnation(), reason));
+    }
+    arm(fx);
+  }
+
+  private Optional<String> recorded(Node node) {
+    return Optional.ofNullable(faults.get(node.id))
+        .filter(fault -> fault.incarnation == node.incarnation())
+        .map(Fault::reason);
+  }
+
+  /** Returns a clause if the node is to be replaced. A run that would lose steps keeps its own. */
+  Optional<String> of(Node node) {
+    boolean stays = node.usable() && job.group().spans(node.id) && !risks.losesNoStep();
+    return stays ? Optional.empty() : recorded(node);
+  }
+
+  /** The nodes may have changed. */
+  void changed(Effects<JobEvent> fx) {
+    if (areReplaced) {
+      arm(fx);
+    }
+  }
+
+  private void arm(Effects<JobEvent> fx) {
+    if (!isArmed) {
+      isArmed = true;
+      fx.timer("faulty", EVERY_NS, new JobEvent.FaultsDue());
+    }
+  }
+
+  void due(Effects<JobEvent> fx) {
+    if (areReplaced) {
+      search(fx);
+    }
+    var atRisk = new ArrayList<ToMaster.NodeRisk>();
+    for (var id : faults.keySet()) {
+      var node = fleet.node(id);
+      if (node.usable() && !node.leaves() && recorded(node).isPresent()) {
+        boolean goesNow = areReplaced && job.phase() == Phase.TRAINING && !job.group().spans(id);
+        atRisk.add(new ToMaster.NodeRisk(id, RiskyNodes.OWN + recorded(node).get(), goesNow));
+      }
+    }
+    isArmed = false;
+    if (!atRisk.isEmpty() && !job.ending()) {
+      risks.reported(atRisk, fx);
+      arm(fx);
+    }
+  }
+
+  private void search(Effects<JobEvent> fx) {
+    for (var node : fleet.nodes()) {
+      if (!node.usable()) {
+        continue;
+      }
+      if (!node.failedGpus().isEmpty()) {
+        found(node, "has a failed GPU: " + node.failedGpus(), fx);
+      }
+      groupLife.verdictOn(node).ifPresent(verdict -> found(node, verdict, fx));
+      risks
+          .warningOf(node, fx.nowNs())
+          .ifPresent(warning -> found(node, "is at risk: " + warning, fx));
+    }
+    // A rank that is slow on its next node too has more to do than the others.
+    stragglers
+        .lasting(job.group())
+        .filter(member -> movedRanks.add(member.rank()))
+        .ifPresent(member -> {
+          var device = devices.of(member.worker()).name();
+          var reason = "is slow: the other ranks wait for rank %d on %s";
+          found(fleet.node(member.worker().node()), reason.formatted(member.rank(), device), fx);
+        });
+  }
+}

@@ -1,0 +1,33 @@
+package dev.muster.master.supply;
+
+import java.util.List;
+import java.util.Set;
+
+/**
+ * What a scheduler holds for a run.
+ *
+ * @param size nodes that the user has asked it for; 0 while the user's own job is ending
+ * @param returnable nodes of the user's own job that can be given back
+ * @param requests the oldest first
+ * @param excluded hosts that the requests avoid
+ */
+public record SchedulerListing(
+    int size, Set<String> returnable, List<Request> requests, Set<String> excluded) {
+
+  /** How far a request has come. */
+  public enum State {
+    /** A spare that is not scheduled until it is released. */
+    HELD,
+    QUEUED,
+    RUNNING
+  }
+
+  /**
+   * A request for one node.
+   *
+   * @param id the scheduler's name for it, such as {@code job 17}
+   * @param node the name under which it joins the run; empty if that is not known yet
+   * @param isCancellable false if later requests have to be cancelled first
+   */
+  public record Request(String id, State state, String node, boolean isCancellable) {}
+}
