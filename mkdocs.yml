@@ -60,6 +60,7 @@ nav:
       - docs/guides/multi-node.md
       - docs/guides/slurm.md
       - docs/guides/kubernetes.md
+      - docs/guides/replacing-nodes.md
       - docs/guides/storage.md
       - docs/guides/high-availability.md
       - docs/guides/security.md

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import dis
+import functools
 import gc
 import itertools
 import sys
@@ -37,7 +38,11 @@ def iterate(make: Make, name: str, items: Iterable[Any], epochs: int, caller: Fr
     """None if the loop gets no snapshots.
 
     name: of the function that the script has called"""
-    training = _current(make, name)
+    is_kept = _next_operation(caller.f_code, caller.f_lasti).startswith(("STORE_", "RETURN_"))
+    training = _current(make, name, NOT_OUTERMOST % name if is_kept else None)
+    if training and is_kept:  # the script may ask for its length, or loop over it again
+        training.refuse(NOT_OUTERMOST % name)
+        return None
     return _Items(training, NOT_OUTERMOST % name, Level(caller), items, epochs) if training else None
 
 
@@ -62,12 +67,12 @@ def _is_running(level: Level, frame: FrameType | None) -> bool:
     return bool(frame and _training and level in _training.levels)
 
 
-def _current(make: Make, name: str) -> Loops | None:
+def _current(make: Make, name: str, objection: str | None = None) -> Loops | None:
     global _training, _is_refused, _has_trained
     if _is_refused or not rank.hooked():
         return None
     if _training is None or not _training.levels:
-        training = make(UNWRAPPED_EPOCHS % name if _has_trained else None)
+        training = make(UNWRAPPED_EPOCHS % name if _has_trained else objection)
         _is_refused = not training.open()
         _training, _has_trained = None if _is_refused else training, True
     return _training
@@ -83,13 +88,14 @@ class _Items:
     """What the script iterates over. An `enumerate` around it is moved on to the position, and any other wrapper is refused."""
 
     def __init__(self, training: Loops, objection: str, level: Level, items: Iterable[Any], epochs: int) -> None:
-        self._training, self._objection, self._level = training, objection, level
+        self._training, self._objection, self._level, self._items = training, objection, level, items
         self._turns = training.loop(level, items, epochs)
         self._place = level.caller.f_code, level.caller.f_lasti
         self._is_first, self._is_counting = True, False
 
-    def __iter__(self) -> _Items:
-        return self
+    def __iter__(self) -> Iterator[Any]:
+        """A wrapper such as tqdm may be looped over again in the next epoch."""
+        return self if self._is_first else iter(self._items)
 
     def __next__(self) -> Any:
         if self._is_counting:
@@ -128,7 +134,12 @@ def _iterators_over(inner: Any) -> list[Any]:
 
 
 def _is_iterated_at_once(code: CodeType, offset: int) -> bool:
-    return next(each for each in dis.get_instructions(code) if each.offset > offset).opname == "GET_ITER"
+    return _next_operation(code, offset) == "GET_ITER"
+
+
+@functools.cache
+def _next_operation(code: CodeType, offset: int) -> str:
+    return next(each for each in dis.get_instructions(code) if each.offset > offset).opname
 
 
 class Level:

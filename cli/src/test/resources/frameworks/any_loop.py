@@ -157,6 +157,14 @@ def unknown(model, optimizer, data):
         update(model, optimizer, next(batches), step)
 
 
+def kept(model, optimizer, data):
+    """The script treats the result as its loader."""
+    loader = resumable(DataLoader(data, 8, shuffle=True))
+    for epoch in range(STEPS // len(loader)):
+        for index, batch in enumerate(loader):
+            update(model, optimizer, batch, epoch * len(loader) + index + 1)
+
+
 parser = argparse.ArgumentParser()
 parser.add_argument("shape")
 parser.add_argument("parallelism")

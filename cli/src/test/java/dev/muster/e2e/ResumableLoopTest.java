@@ -56,6 +56,15 @@ class ResumableLoopTest {
   }
 
   @Test
+  void givenResultInAVariable_whenItIsLoopedOverInEachEpoch_thenItIsTheLoaderAndTheRunSaysSo() {
+    var runs = runs("kept ddp").restartedAsWhole();
+    var run = runs.elastic("1@step=7");
+
+    runs.assertSameAsTorchrun(run);
+    assertThat(run.output()).contains("resumable must come directly after `in`");
+  }
+
+  @Test
   void givenStateThatCannotBeRestored_whenRankDies_thenItStartsOverAndNamesIt() {
     var runs = runs("unknown ddp").restartedAsWhole();
     var run = runs.elastic("1@step=7");

@@ -41,6 +41,7 @@ class UserEnvironmentTest {
             "agent",
             "console",
             "storage-s3",
+            "scheduler-kubernetes",
             "master",
             "raft",
             "simulator",

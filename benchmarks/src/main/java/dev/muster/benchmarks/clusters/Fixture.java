@@ -8,11 +8,12 @@ import java.time.Duration;
 import java.util.List;
 import java.util.stream.Collectors;
 
-/** One cluster of a script in {@code scripts/clusters}, with three nodes and a state of its own. */
+/** One cluster of a script in {@code scripts/clusters}, with a state of its own. */
 final class Fixture implements AutoCloseable {
   private static final Duration LIMIT = Duration.ofMinutes(5);
 
   private final Workspace workspace;
+  private final int nodes;
   private final Path script;
   private final Path state;
 
@@ -20,7 +21,8 @@ final class Fixture implements AutoCloseable {
   private final Thread atExit = new Thread(this::downAtExit);
 
   /** Takes the script's name, such as {@code slurm}. */
-  Fixture(String name, Workspace workspace) {
+  Fixture(String name, int nodes, Workspace workspace) {
+    this.nodes = nodes;
     this.workspace = workspace;
     script = workspace.home().resolve("scripts/clusters/" + name + ".sh");
     state = Path.of("/var/tmp/muster-" + name + "-" + ProcessHandle.current().pid());
@@ -43,7 +45,7 @@ final class Fixture implements AutoCloseable {
         .with(List.of(words))
         .in(workspace.folder())
         .env("SHARE", shares)
-        .env("NODES", 3)
+        .env("NODES", nodes)
         .env("STATE", state)
         .run(LIMIT);
   }

@@ -11,6 +11,7 @@ import java.time.Duration;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.stream.Stream;
 
 /** The processes of a worker's node or pod, as this machine sees them from outside. */
@@ -29,6 +30,16 @@ final class HostProcesses {
   /** Returns whether the leading master runs on the worker's host. */
   static boolean hasLeader(Worker worker) {
     return around(worker).anyMatch(HostProcesses::isLeader);
+  }
+
+  /** Returns a variable of the leading master, on whichever host it runs. */
+  static Optional<String> leadersVariable(String name) throws IOException {
+    var leader = ProcessHandle.allProcesses().filter(HostProcesses::isLeader).findFirst();
+    var variables = leader.isEmpty() ? "" : Files.readString(file(leader.get(), "environ"));
+    return Stream.of(variables.split("\0"))
+        .filter(variable -> variable.startsWith(name + "="))
+        .map(variable -> variable.substring(name.length() + 1))
+        .findFirst();
   }
 
   /** Returns the CPU time that each process on these workers' hosts has used. */

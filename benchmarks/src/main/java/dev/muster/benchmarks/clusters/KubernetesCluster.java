@@ -38,14 +38,24 @@ public class KubernetesCluster implements Cluster {
 
   private final List<String> podFlags =
       new ArrayList<>(List.of("--image=localhost/base:1", "--muster-image=localhost/muster:1"));
+  private final int nodes;
   private Workspace workspace;
   private Fixture kubernetes;
   private String lost;
 
+  /** Has three nodes. */
+  public KubernetesCluster() {
+    this(3);
+  }
+
+  KubernetesCluster(int nodes) {
+    this.nodes = nodes;
+  }
+
   @Override
   public void up(Workspace workspace) throws IOException {
     this.workspace = workspace;
-    kubernetes = new Fixture("kubernetes", workspace);
+    kubernetes = new Fixture("kubernetes", nodes, workspace);
     kubernetes.up();
     kubectl("label", "namespace", "default", "pod-security.kubernetes.io/enforce=restricted");
     var programs = Path.of("/usr");
@@ -124,7 +134,11 @@ public class KubernetesCluster implements Cluster {
 
   @Override
   public void powerOff(String host) throws IOException {
-    lost = nodeOf(host);
+    powerOffNode(nodeOf(host));
+  }
+
+  void powerOffNode(String node) throws IOException {
+    lost = node;
     kubernetes.call("power-off", lost);
   }
 

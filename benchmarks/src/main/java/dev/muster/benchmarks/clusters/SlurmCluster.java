@@ -22,15 +22,25 @@ public final class SlurmCluster implements Cluster {
   private static final String FIRST = "node1"; // Slurm hands out idle nodes in their order.
 
   private final List<String> jobs = new ArrayList<>();
+  private final int machines;
   private Workspace workspace;
   private Fixture slurm;
   private Launcher launcher;
   private String lost;
 
+  /** Has three nodes. */
+  public SlurmCluster() {
+    this(3);
+  }
+
+  SlurmCluster(int machines) {
+    this.machines = machines;
+  }
+
   @Override
   public void up(Workspace workspace) throws IOException {
     this.workspace = workspace;
-    slurm = new Fixture("slurm", workspace);
+    slurm = new Fixture("slurm", machines, workspace);
     slurm.up();
   }
 

@@ -16,6 +16,7 @@ public final class Measurements implements BenchModule {
         CheckpointBenchCommand.class,
         SizeCommand.class,
         TrainersCommand.class,
+        SparesCommand.class,
         TransportCommand.class,
         CollectivesCommand.class,
         HostsCommand.class,

@@ -299,6 +299,7 @@ class ArchitectureTest {
                           "reach",
                           "budget",
                           "health",
+                          "supply",
                           "checkpoint",
                           "data")
                       .anyMatch(name ->

@@ -88,6 +88,7 @@ public final class NodeRequests {
     if (missing > 0) {
       request(missing, demand, size, requests, excluded, nowNs, orders);
     } else {
+      said.remove("cap");
       var unneeded = coming.reversed().stream().limit(-missing);
       unneeded.forEach(request -> cancel(request, "the run has all its nodes", orders));
       holdSpares(requests, excluded, nowNs, orders);
@@ -346,7 +347,6 @@ public final class NodeRequests {
 
   private void requested(String id, String because) {
     awaited.add(id);
-    said.remove("cap");
     note("scheduler.requested", "a node is requested as " + id + because, id);
   }
 

@@ -264,7 +264,8 @@ final class Checks {
           Keys.FAULTS,
           Units.fault(fault) + " expects a rank below muster.job.workers = " + get(Keys.WORKERS));
     }
-    if (fault.step() < 1 || has(Keys.STEPS) && fault.step() > get(Keys.STEPS)) {
+    boolean countsItself = has(Keys.MANAGED) && !get(Keys.MANAGED); // a script has its own end
+    if (fault.step() < 1 || !countsItself && has(Keys.STEPS) && fault.step() > get(Keys.STEPS)) {
       problem(
           Keys.FAULTS,
           Units.fault(fault)

@@ -68,7 +68,7 @@ public sealed interface FromWorker extends LocalMessage {
    * @param flopsPerSecond that the model needs, for one GPU
    * @param gpu its name if it multiplies in 16 bits, for which its peak rate is known; else empty
    */
-  record Work(double tokensPerSecond, double flopsPerSecond, String gpu) implements FromWorker {}
+  record Work(Double tokensPerSecond, Double flopsPerSecond, String gpu) implements FromWorker {}
 
   /**
    * Which ranks hold the same part of a sharded state, told by one of them. Its members can give a

@@ -168,10 +168,10 @@ final class WireTypes {
           new Registration(Standby.Leader.class, 197),
           new Registration(ToMasters.Part.class, 140),
           new Registration(ToMasters.Subject.class, 141),
-          new Registration(ToMaster.WorkRate.class, 200),
-          new Registration(ToMaster.GpusChecked.class, 201),
-          new Registration(ToMaster.GpuTime.class, 202),
-          new Registration(ToAgent.TimeGpus.class, 203),
+          new Registration(ToMaster.WorkRate.class, 173),
+          new Registration(ToMaster.GpusChecked.class, 174),
+          new Registration(ToMaster.GpuTime.class, 175),
+          new Registration(ToAgent.TimeGpus.class, 149),
           new Registration(ToAgent.Shutdown.class, 107));
 
   private WireTypes() {}

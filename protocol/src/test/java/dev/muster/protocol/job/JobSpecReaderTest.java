@@ -175,6 +175,17 @@ class JobSpecReaderTest {
   }
 
   @Test
+  void givenUnmanagedScript_whenAFaultIsPastTheTrainersSteps_thenItIsAccepted() throws Exception {
+    var overrides =
+        Map.of(
+            "muster.worker.managed", "false",
+            "muster.worker.command", JobSpecReader.list(List.of("train")),
+            "muster.job.faults", JobSpecReader.list(List.of("rank=1@step=301")));
+    assertThat(JobSpecReader.read(List.of(), overrides).job().faults())
+        .containsExactly(new JobSpec.Fault(1, 301));
+  }
+
+  @Test
   void givenManyErrors_whenRead_thenAllAreToldWithPlaceValueAndWhatIsAccepted() throws Exception {
     var file =
         file(

@@ -31,6 +31,7 @@ public final class Catalogue {
           "autopilot",
           "lemon",
           "spare-exhaustion",
+          "replace-nodes",
           "maintenance",
           "reboot-storm",
           "blow-on-blow",

@@ -1,0 +1,63 @@
+package dev.muster.e2e;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import dev.muster.protocol.run.MasterFile;
+import dev.muster.protocol.run.Progress;
+import dev.muster.protocol.run.RunFiles;
+import dev.muster.protocol.run.RunFolder;
+import java.io.IOException;
+import java.nio.file.Files;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.extension.RegisterExtension;
+
+/** Hosts with two emulated GPUs each, which their agents time. */
+@Timeout(Await.TEST_SECONDS)
+@Tag("gpus")
+class SlowGpuTest {
+  @RegisterExtension final MusterRuns muster = new MusterRuns();
+
+  private void join(MusterProcess master, String node, String slow) {
+    muster.environment("GPU_EMULATOR_SLOW", slow);
+    var run = master.folder();
+    var port = master.await("its port", () -> RunFiles.read(run.master(), MasterFile.class)).port();
+    var folder = new RunFolder(muster.directory().resolve(node).resolve(run.run().name()));
+    var line =
+        "agent --join 127.0.0.1:%d --secret %s --run-dir %s --slots 1 --node %s --host %s"
+            .formatted(port, run.secret(), folder.root(), node, node);
+    muster.command(folder, line.split(" "));
+  }
+
+  @Test
+  void givenSlowGpu_whenItsNodeJoins_thenItIsNamed_andASpareNodeTakesOver() throws IOException {
+    var emulator = EmulatedGpus.environment();
+    emulator.forEach(muster::environment);
+    muster.environment("GPU_EMULATOR_DEVICES", "2");
+    var folder = new RunFolder(muster.directory().resolve(ProcessTable.unique("timed")));
+    var line =
+        "master --run-dir %s --workers 2 --spares 0 --elastic -Dmuster.job.start-timeout=10m %s %s"
+            .formatted(folder.root(), emulator.get("PYTHON_EXEC"), Torch.script("timed_gpus.py"));
+    var master = muster.command(folder, line.split(" "));
+    join(master, "a", "");
+    join(master, "b", "1:20");
+
+    master.awaitEvent("gpu.slow");
+    assertThat(master.events())
+        .filteredOn(event -> event.topic().equals("gpu.slow"))
+        .anyMatch(event -> event.text().matches("node b has a slow GPU: a matmul on GPU 1 .*"));
+
+    Files.createFile(muster.directory().resolve("go"));
+    master.awaitStep(3);
+    join(master, "c", "");
+    master.awaitProgress(
+        "ranks on a and c",
+        now ->
+            now.ranks().size() == 2
+                && now.ranks().stream().map(Progress.Rank::node).noneMatch("b"::equals));
+    Files.createFile(muster.directory().resolve("end"));
+    assertThat(master.awaitExit()).isZero();
+    assertThat(master.awaitResult().recoveries()).isEmpty();
+  }
+}

@@ -1,0 +1,23 @@
+"""Begins its steps once a file `go` exists, so that the GPUs are free until then, and ends once a file `end` does."""
+
+import time
+from pathlib import Path
+
+import torch
+
+import muster
+
+
+def train(run):
+    run.restore(model=torch.nn.Linear(1, 1).to(run.device))
+    for _ in run.steps():
+        ends = torch.tensor([float(Path("end").exists())], device=run.device)
+        torch.distributed.all_reduce(ends)
+        if ends.item():
+            break
+        time.sleep(0.1)
+
+
+while not Path("go").exists():
+    time.sleep(0.05)
+muster.elastic(train)
