@@ -12,7 +12,7 @@ from typing import Any
 import torch
 import torch.distributed as dist
 
-from ..._agent import work
+from ..._agent import utilization
 from ..._patching import Patches
 from ..._private_names import megatron, missing
 from ..._recovery import levels, rank
@@ -193,7 +193,7 @@ class MegatronTraining(Training):
         get, before, self._flops = self._settings.get, self._flops, flops
         is_16_bit = bool(get("bf16") or get("fp16")) and not (get("fp8") or get("fp4"))
         tokens = 0 if get("sft") else samples * (get("seq_length") or 0)  # packed conversations differ in length
-        work.RATE.add(tokens, 0 if before is None else (flops - before) / dist.get_world_size(), is_16_bit)
+        utilization.RATE.add(tokens, 0 if before is None else (flops - before) / dist.get_world_size(), is_16_bit)
 
     def _save_checkpoint(self, plain: Function, *arguments: Any, **named: Any) -> Any:
         self.script_saves()

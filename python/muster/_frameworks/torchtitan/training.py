@@ -10,7 +10,7 @@ from typing import Any
 import torch
 import torch.distributed as dist
 
-from ..._agent import work
+from ..._agent import utilization
 from ..._patching import Patches
 from ...adapters import Obstacle, Training
 from . import data
@@ -125,7 +125,7 @@ class TitanTraining(Training):
         precision = getattr(self._engine, "precision", None)  # from 0.5 on
         dtype = getattr(precision, "param_dtype", None) or getattr(self._trainer.config.training, "mixed_precision_param", "")
         is_16_bit = "mfu_percent" in rates and "16" in str(dtype)
-        work.report(rates.get("tokens_per_second", 0) * dist.get_world_size(), rates.get("tflops", 0) * 1e12, is_16_bit)
+        utilization.report(rates.get("tokens_per_second", 0) * dist.get_world_size(), rates.get("tflops", 0) * 1e12, is_16_bit)
         return rates
 
     def _save_checkpoint(self, plain: Callable[..., bool], *arguments: Any, **named: Any) -> bool:

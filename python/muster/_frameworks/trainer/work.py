@@ -7,7 +7,7 @@ from typing import Any
 
 import torch
 
-from ..._agent import work
+from ..._agent import utilization
 
 _dense: weakref.WeakKeyDictionary[Any, bool] = weakref.WeakKeyDictionary()
 
@@ -19,7 +19,7 @@ def count(trainer: Any, inputs: Any, flops: float) -> None:
         return  # ranks that split a model or a sequence share their batches
     if trainer not in _dense:
         _dense[trainer] = _is_dense(trainer)
-    work.RATE.add(tokens.numel() * args.world_size, flops if _dense[trainer] else 0, bool(args.bf16 or args.fp16))
+    utilization.RATE.add(tokens.numel() * args.world_size, flops if _dense[trainer] else 0, bool(args.bf16 or args.fp16))
 
 
 def _is_dense(trainer: Any) -> bool:

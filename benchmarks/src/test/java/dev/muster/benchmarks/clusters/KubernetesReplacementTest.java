@@ -54,7 +54,7 @@ class KubernetesReplacementTest extends ReplacementScenario {
 
   @Override
   String output() throws IOException {
-    return cluster.type("cat \"$HOME\"/node*/log/pods/*/node/*.log");
+    return cluster.type("cat \"$HOME\"/node*/log/pods/*/node/*.log || :");
   }
 
   @Override

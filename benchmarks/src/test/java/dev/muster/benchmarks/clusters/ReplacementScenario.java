@@ -8,6 +8,7 @@ import dev.muster.benchmarks.harness.Wait;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.time.Duration;
+import java.time.LocalTime;
 import java.util.List;
 import java.util.Optional;
 import java.util.regex.Pattern;
@@ -65,7 +66,7 @@ abstract class ReplacementScenario {
 
   void await(String what, Wait.Poll<Boolean> condition) throws IOException {
     assertThat(WAIT.until(condition)).as("%s; see %s", what, workspace.folder()).isTrue();
-    System.out.println(what);
+    System.out.println(LocalTime.now() + " " + what);
   }
 
   private List<Step> steps() throws IOException {
@@ -83,6 +84,7 @@ abstract class ReplacementScenario {
     int before = steps().size();
     Wait.Poll<Optional<List<String>>> machines =
         () -> {
+          assertThat(output()).as("see %s", workspace.folder()).doesNotContain("\nfailed: ");
           var all = steps();
           var last = all.subList(Math.max(before, all.size() - 10 * worldSize), all.size());
           var used = last.stream().map(Step::machine).distinct().sorted().toList();

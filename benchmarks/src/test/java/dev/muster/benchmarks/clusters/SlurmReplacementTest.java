@@ -34,7 +34,7 @@ class SlurmReplacementTest extends ReplacementScenario {
 
   @Override
   String output() throws IOException {
-    return slurm.type("cat *.out");
+    return slurm.type("cat *.out || :");
   }
 
   @Override
