@@ -26,6 +26,13 @@ final class KernelTimes {
   /** Bytes that sorting a token to an expert and back moves forward for each of its numbers. */
   private static final double PERMUTE_BYTES = 16;
 
+  /**
+   * Bytes that an expert's output bias moves forward for each number, counted in Megatron Core's
+   * {@code TEGroupedMLP}: it is scaled (4), added (10), concatenated (8) and cast back (6), in four
+   * separate kernels and in float32.
+   */
+  private static final double EXPERT_BIAS_BYTES = 28;
+
   /** Bytes that casting to FP8 moves for each number that enters or leaves a matrix product. */
   private static final double CAST_BYTES = 1.2;
 
@@ -134,13 +141,18 @@ final class KernelTimes {
         STREAM_BYTES * model.hidden() * (layout.sequenceParallel() ? 1 : layout.tensor());
     double bytes =
         software.framework().passes * (stream + 4 * (attention + feedForward))
-            + PERMUTE_BYTES * routed;
+            + (PERMUTE_BYTES + (hasExpertBiases() ? EXPERT_BIAS_BYTES : 0)) * routed;
     if (software.recipe().fp8()) {
       // Every rank of a tensor group casts the whole input of its products.
       double inputs = 4.0 * model.hidden() * layout.tensor() + 2 * routed;
       bytes += CAST_BYTES * (inputs + attention + feedForward);
     }
     return moving(tokens() / layout.tensor() * bytes);
+  }
+
+  /** No other family of the catalog has them. */
+  private boolean hasExpertBiases() {
+    return model.family().equals("gpt_oss");
   }
 
   /** Forward and backward. It does not grow with the tokens, so small micro-batches pay most. */
