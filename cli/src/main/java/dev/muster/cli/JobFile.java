@@ -86,6 +86,8 @@ record JobFile(Settings settings, boolean shipped) {
       if (fitsFewer(said) && !names(files, FEWEST_PARTS)) {
         shipped.putIfAbsent(FEWEST_PARTS, "1");
       }
+      BuiltInGpus.here()
+          .choose(said, key -> overrides.containsKey(key) || names(files, key), shipped);
       ReferenceTrainers.kept(said.job().worker().settings())
           .forEach((key, value) -> shipped.put(SETTINGS + key, value));
       return new JobFile(JobSpecReader.read(files, shipped), true);

@@ -179,6 +179,7 @@ final class RunCommand implements Callable<Integer> {
           folder -> {
             health.joined(folder);
             auto.reasonsOfNamedRun(run.job()).forEach(screen::line);
+            BuiltInGpus.noteOn(run.job()).ifPresent(screen::line);
             auto.fly(folder, run.job(), screen::line);
           });
     }
@@ -323,6 +324,7 @@ final class RunCommand implements Callable<Integer> {
             folder.root().toString())
         .forEach(screen::line);
     auto.reasons(job).forEach(screen::line);
+    BuiltInGpus.noteOn(job).ifPresent(screen::line);
     if (job.shipped() && !ReferenceTrainers.hasGpt()) {
       screen.line(
           "the built-in GPT is not installed (it comes in muster-…-gpt.tar, for x86-64): using the"

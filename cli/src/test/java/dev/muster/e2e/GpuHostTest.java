@@ -8,6 +8,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
+import javax.tools.ToolProvider;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -128,15 +129,57 @@ class GpuHostTest {
     assertThat(killed.parametersDigest()).isNotEmpty().isEqualTo(undisturbed.parametersDigest());
   }
 
+  @Test
+  void givenBuiltInGptAndGpus_whenRanksAreKilled_thenNcclGivesTheParametersOfAnUndisturbedRun()
+      throws IOException {
+    assertReducesOnNcclAndSurvivesKills(List.of());
+  }
+
+  @Test
+  void givenTheExample_whenRanksAreKilled_thenNcclGivesTheParametersOfAnUndisturbedRun()
+      throws IOException {
+    var source = "../examples/src/main/java/dev/muster/examples/LinearRegression.java";
+    var classes = muster.directory().resolve("classes").toString();
+    var compiler = ToolProvider.getSystemJavaCompiler();
+    assertThat(compiler.run(null, null, null, "-proc:none", "-d", classes, source)).isZero();
+    var example = "dev.muster.examples.LinearRegression";
+    assertReducesOnNcclAndSurvivesKills(
+        List.of("-Dmuster.worker.gpus=auto", "--class", example, "--class-path", classes));
+  }
+
+  private void assertReducesOnNcclAndSurvivesKills(List<String> trainer) throws IOException {
+    var undisturbed = train(trainer).awaitResult();
+    var killed = train(trainer, "--fail", "rank=1@step=20", "--fail", "rank=0@step=40");
+    assertThat(killed.awaitResult().recoveries()).hasSize(2);
+    assertThat(killed.awaitResult().parametersDigest())
+        .isNotEmpty()
+        .isEqualTo(undisturbed.parametersDigest());
+    var logs = new StringBuilder();
+    try (var files = Files.walk(killed.folder().logs())) {
+      for (var file : files.filter(Files::isRegularFile).toList()) {
+        logs.append(Files.readString(file));
+      }
+    }
+    for (var place : List.of("1 gpu=0", "1 gpu=1", "2 gpu=0", "2 gpu=1", "3 gpu=0", "3 gpu=1")) {
+      assertThat(logs).contains("NCCL reduces the gradients: generation=" + place);
+    }
+  }
+
   private Result train(String... flags) {
+    var classes = Path.of("target", "test-classes").toAbsolutePath().toString();
+    var name = GpuTrainer.class.getName();
+    var trainer = List.of("-Dmuster.worker.gpus=nccl", "--class", name, "--class-path", classes);
+    return train(trainer, flags).awaitResult();
+  }
+
+  private MusterProcess train(List<String> trainer, String... flags) {
     var words = new ArrayList<>(List.of("--workers", "2", "--steps", "60"));
-    words.addAll(List.of("-Dmuster.worker.gpus=nccl", "--class", GpuTrainer.class.getName()));
-    words.addAll(List.of("--class-path", Path.of("target", "test-classes").toAbsolutePath() + ""));
+    words.addAll(trainer);
     words.addAll(List.of(flags));
     var run = muster.run(words.toArray(String[]::new));
     var result = run.awaitResult();
     assertThat(result.exitCode()).as(run.output()).isZero();
     assertThat(run.events("worker.exited")).as(run.output()).hasSize(flags.length / 2);
-    return result;
+    return run;
   }
 }

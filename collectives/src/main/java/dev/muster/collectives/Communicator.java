@@ -42,6 +42,14 @@ public interface Communicator extends AutoCloseable {
   MemorySegment allocate(long bytes);
 
   /**
+   * Allocates memory of the CPU like {@link #allocate}, for gradients. If the group is {@link
+   * #onDevice on GPUs}, an all-reduce of this whole segment in place goes through them.
+   */
+  default MemorySegment allocateBucket(long bytes) {
+    return allocate(bytes);
+  }
+
+  /**
    * Starts an operation.
    *
    * @throws IllegalArgumentException the buffers do not fit; nobody is disturbed

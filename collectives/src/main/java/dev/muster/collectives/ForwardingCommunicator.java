@@ -38,6 +38,11 @@ public abstract class ForwardingCommunicator implements Communicator {
   }
 
   @Override
+  public MemorySegment allocateBucket(long bytes) {
+    return inner.allocateBucket(bytes);
+  }
+
+  @Override
   public Work run(Operation operation, Stream stream) {
     return inner.run(operation, stream);
   }

@@ -13,7 +13,7 @@ import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
 import java.util.List;
 
-/** Learns the slope of y = 3x. Start it with {@code ./muster run --managed -- java …}. */
+/** Learns the slope of y = 3x. With {@code -Dmuster.worker.gpus=auto}, NCCL sums its gradient. */
 public final class LinearRegression implements Trainer {
   private final MemorySegment slope = Arena.global().allocate(JAVA_FLOAT);
   private GradientBuckets gradients;

@@ -36,6 +36,8 @@ public final class GradientBuckets {
   private final MemorySegment loss;
 
   /**
+   * In memory of the CPU. If the group is on GPUs, each bucket is copied there and summed by NCCL.
+   *
    * @param elements of each parameter, in the order in which their gradients become complete
    * @param bucketBytes at which a bucket is full; a larger parameter has a bucket of its own
    */
@@ -100,7 +102,10 @@ public final class GradientBuckets {
     for (int p = from; p < to; p++) {
       bytes += padded(elements[p]);
     }
-    MemorySegment bucket = communicator.allocate(bytes);
+    MemorySegment bucket =
+        memory instanceof BucketMemory.OfCpu
+            ? communicator.allocateBucket(bytes)
+            : communicator.allocate(bytes);
     long at = 0;
     for (int p = from; p < to; p++) {
       gradients[p] = bucket.asSlice(at, elements[p] * JAVA_FLOAT.byteSize());

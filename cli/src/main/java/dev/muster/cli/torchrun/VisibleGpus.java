@@ -42,7 +42,7 @@ public record VisibleGpus(Vendor vendor, int present, int count) {
   }
 
   /** The list ends at the first entry that names no device; one named twice hides all. */
-  static int count(String visible, int present) {
+  public static int count(String visible, int present) {
     if (visible == null || present == 0) {
       return present;
     }

@@ -49,8 +49,9 @@ public final class NcclLibrary {
         return Optional.of(
             "NCCL cannot be used: library="
                 + library
-                + " is not found; install the driver, the CUDA 13 runtime and NCCL 2, and put their"
-                + " folders into LD_LIBRARY_PATH");
+                + " is not found; install the driver, the CUDA 13 runtime and NCCL 2 (pip install"
+                + " nvidia-cuda-runtime nvidia-nccl-cu13), and put their folders into"
+                + " LD_LIBRARY_PATH");
       }
     }
     return Optional.empty();

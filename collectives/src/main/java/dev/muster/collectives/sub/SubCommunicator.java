@@ -199,6 +199,11 @@ public final class SubCommunicator extends ForwardingCommunicator {
   }
 
   @Override
+  public MemorySegment allocateBucket(long bytes) {
+    return allocate(bytes);
+  }
+
+  @Override
   public Optional<DeviceCommunicator> onDevice() {
     return Optional.empty();
   }
