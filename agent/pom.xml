@@ -7,8 +7,10 @@
   <description>The node agent: starts and supervises the workers of one host</description>
 
   <dependencies>
+    <dependency><groupId>dev.muster</groupId><artifactId>muster-gangs</artifactId></dependency>
     <dependency><groupId>dev.muster</groupId><artifactId>muster-link</artifactId></dependency>
     <dependency><groupId>dev.muster</groupId><artifactId>muster-worker</artifactId></dependency>
+    <dependency><groupId>org.apache.pekko</groupId><artifactId>pekko-actor-testkit-typed_${scala.binary}</artifactId><scope>test</scope></dependency>
     <dependency><groupId>ch.qos.logback</groupId><artifactId>logback-classic</artifactId><scope>test</scope></dependency>
   </dependencies>
 

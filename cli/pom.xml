@@ -25,6 +25,7 @@
     <dependency><groupId>dev.muster</groupId><artifactId>muster-raft</artifactId><scope>runtime</scope></dependency>
     <!-- shipped, but not on the class path: see BundledModules -->
     <dependency><groupId>dev.muster</groupId><artifactId>muster-storage-s3</artifactId><scope>provided</scope></dependency>
+    <dependency><groupId>org.apache.pekko</groupId><artifactId>pekko-actor-testkit-typed_${scala.binary}</artifactId><scope>test</scope></dependency>
     <dependency><groupId>dev.muster</groupId><artifactId>muster-scheduler-kubernetes</artifactId><scope>provided</scope></dependency>
     <dependency><groupId>info.picocli</groupId><artifactId>picocli</artifactId></dependency>
     <dependency><groupId>ch.qos.logback</groupId><artifactId>logback-classic</artifactId></dependency>

@@ -146,6 +146,7 @@ final class ModelAgent {
           ToAgent.TryPeers _,
           ToAgent.TryNode _,
           ToAgent.TimeGpus _,
+          ToAgent.Gang _,
           ToAgent.BarGpus _,
           ToAgent.DiscardStates _,
           ToAgent.RecordDoubts _,

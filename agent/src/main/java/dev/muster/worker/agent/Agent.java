@@ -240,6 +240,7 @@ public final class Agent implements Core<AgentEvent> {
           throw new IllegalStateException("the answer to a registration is no order to obey");
       case ToAgent.Elsewhere _, ToAgent.ReadOutput _, ToAgent.ReadStack _ -> {} // its link does
       case ToAgent.CheckStorage _ -> {} // StorageProbe answers it
+      case ToAgent.Gang _ -> {} // the gangs have a core of their own
       case ToAgent.Lease o -> {
         link.acknowledged(o.sequence(), fx);
         revoking.overtaken(o.generation(), fx);
@@ -440,6 +441,7 @@ public final class Agent implements Core<AgentEvent> {
         checkpoints.savesFiles(m, fx);
       }
       case FromWorker.Estimate m -> checkpoints.estimated(worker, m, fx);
+      case FromWorker.Gang _ -> {} // the gangs have a core of their own
       case FromWorker.Keep _,
           FromWorker.Prepare _,
           FromWorker.Reserve _,

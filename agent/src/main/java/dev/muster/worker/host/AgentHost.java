@@ -20,11 +20,14 @@ import java.util.function.Consumer;
 import java.util.function.Function;
 import org.apache.pekko.actor.typed.ActorRef;
 import org.apache.pekko.actor.typed.ActorSystem;
+import org.apache.pekko.actor.typed.Behavior;
+import org.apache.pekko.actor.typed.javadsl.Behaviors;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * One agent, alive: its core in an actor, its hands ({@link AgentRuntime}), its link. Any thread.
+ * One running agent: its core in an actor whose children are the workers' actors, its {@link
+ * AgentRuntime} and its link. Any thread.
  */
 public final class AgentHost {
   private static final Logger LOG = LoggerFactory.getLogger(AgentHost.class);
@@ -61,12 +64,20 @@ public final class AgentHost {
             AgentHost::log,
             settings.incarnation(),
             fatal);
-    ActorRef<AgentEvent> core =
-        system.systemActorOf(
-            CoreShell.of(new Agent(settings), ports),
-            "agent-" + settings.node(),
-            CoreShell.ownThread(system));
-    runtime.start(core::tell);
+    var started = new CompletableFuture<Void>();
+    Behavior<AgentEvent> agent =
+        Behaviors.setup(context -> {
+          try {
+            runtime.start(context.getSelf()::tell, ActorSpawner.childrenOf(context));
+            started.complete(null);
+          } catch (RuntimeException | Error e) {
+            started.completeExceptionally(e);
+            throw e;
+          }
+          return CoreShell.of(new Agent(settings), ports);
+        });
+    var core = system.systemActorOf(agent, "agent-" + settings.node(), CoreShell.ownThread(system));
+    started.join(); // the core's first event is Started, not one of the link
     var host = new AgentHost(runtime, core);
     transport.open(link.apply(new ToCore(core, runtime, host.job)));
     return host;
@@ -111,6 +122,9 @@ public final class AgentHost {
     @Override
     public void received(ToAgent message) {
       runtime.ordered(message);
+      if (message instanceof ToAgent.Gang) {
+        return; // thousands a second, which would only wake the core
+      }
       core.tell(new AgentEvent.Ordered(message));
       if (message instanceof ToAgent.Welcome welcome) {
         job.complete(welcome.job());

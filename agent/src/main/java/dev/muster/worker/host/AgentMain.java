@@ -156,7 +156,8 @@ public final class AgentMain {
     if (credentials != null) {
       credentials.keep(shown);
     }
-    final String bulk = runtime.servePeers(peers(secret, credentials), options.reachedAt());
+    final var peers = peers(secret, credentials);
+    final String bulk = runtime.servePeers(peers, options.reachedAt());
     final String door = runtime.openDoor(options.reachedAt().getAddress());
     final var system =
         LocalActors.startWithoutStreams("agent", ConfigFactory.parseResources("muster-agent.conf"));
@@ -173,6 +174,9 @@ public final class AgentMain {
       runtime.onOrder(probe::ask);
     }
     runtime.onOrder(probe::answer);
+    if (options.masters() != null) { // a named run has no controller
+      runtime.hostGangs(peers, options.reachedAt(), said -> link.get().send(PeerId.MASTER, said));
+    }
     if (options.masters() == null) { // only a named run has masters that begin without a journal
       runtime.onOrder(order -> runtime.checkpoints().noteStart(options.node(), order));
     }

@@ -10,12 +10,14 @@ import dev.muster.protocol.job.Settings;
 import dev.muster.protocol.local.FromWorker;
 import dev.muster.protocol.local.ToWorker;
 import dev.muster.protocol.message.ToAgent;
+import dev.muster.protocol.message.ToMaster;
 import dev.muster.protocol.run.NodeOutcome;
 import dev.muster.protocol.run.RunFiles;
 import dev.muster.worker.TrainerFactory;
 import dev.muster.worker.agent.AgentAction;
 import dev.muster.worker.agent.AgentEvent;
 import dev.muster.worker.agent.Reading;
+import dev.muster.worker.gang.threads.AgentGangs;
 import dev.muster.worker.process.WorkerLauncher;
 import java.io.IOException;
 import java.net.InetAddress;
@@ -68,6 +70,7 @@ public final class AgentRuntime implements AutoCloseable {
   private volatile boolean exiting;
   private volatile NodeOutcome outcome;
   private ProbePort door; // null: nobody can knock here
+  private AgentGangs gangs; // null: this agent hosts none
   private AgentEvent formerWorkers; // null unless the run is a named one
   private boolean closed;
 
@@ -132,6 +135,17 @@ public final class AgentRuntime implements AutoCloseable {
     return checkpoints.serve(transport, address, settings.folder().run().name(), settings.node());
   }
 
+  /** Before the start: lets a controller use this agent as a host of gangs. */
+  void hostGangs(BulkTransport transport, InetSocketAddress reachedAt, Consumer<ToMaster> link) {
+    gangs = new AgentGangs(transport, reachedAt, link, workers::tell);
+    workers.passGangsTo(gangs::said);
+    onOrder(order -> {
+      if (order instanceof ToAgent.Gang gang) {
+        gangs.ordered(gang);
+      }
+    });
+  }
+
   /**
    * From now on other hosts can find out whether this one is there.
    *
@@ -179,8 +193,13 @@ public final class AgentRuntime implements AutoCloseable {
     return workers.pids();
   }
 
-  /** From now on events are posted; the first is {@link AgentEvent.Started}. */
-  public void start(Consumer<AgentEvent> events) {
+  /**
+   * From now on events are posted; the first is {@link AgentEvent.Started}.
+   *
+   * @param actors is used only here and within {@link #perform}
+   */
+  void start(Consumer<AgentEvent> events, ActorSpawner actors) {
+    workers.start(actors);
     sink =
         event -> {
           checkpoints.script().observe(event);
@@ -384,6 +403,9 @@ public final class AgentRuntime implements AutoCloseable {
     looks.shutdownNow();
     store.close();
     workers.stop();
+    if (gangs != null) {
+      gangs.close();
+    }
     prelude.remove();
     checkpoints.close();
     groups.close();

@@ -1,6 +1,5 @@
 package dev.muster.worker.host;
 
-import dev.muster.protocol.Exit;
 import dev.muster.protocol.ExitEvidence;
 import dev.muster.protocol.Generation;
 import dev.muster.protocol.RunId;
@@ -18,24 +17,20 @@ import dev.muster.worker.agent.AgentEvent;
 import dev.muster.worker.agent.Reading;
 import dev.muster.worker.checkpoint.snapshot.HostMemory;
 import dev.muster.worker.checkpoint.storage.MovedBytes;
+import dev.muster.worker.local.LocalConnection;
 import dev.muster.worker.local.LocalServer;
 import dev.muster.worker.os.ProcessStat;
-import dev.muster.worker.os.ProcessUsage;
 import dev.muster.worker.preload.PreloadingLauncher;
-import dev.muster.worker.process.DeathWatch;
 import dev.muster.worker.process.LaunchSpec;
 import dev.muster.worker.process.LowPriority;
 import dev.muster.worker.process.MemoryCgroup;
-import dev.muster.worker.process.OutputFollower;
 import dev.muster.worker.process.ProcessLauncher;
 import dev.muster.worker.process.WardenLink;
 import dev.muster.worker.process.WorkerLauncher;
 import java.io.IOException;
-import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
-import java.security.MessageDigest;
 import java.security.SecureRandom;
 import java.util.HexFormat;
 import java.util.List;
@@ -43,26 +38,29 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.OptionalInt;
+import java.util.Set;
 import java.util.TreeMap;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executor;
 import java.util.concurrent.Executors;
-import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
+import java.util.function.BiConsumer;
 import java.util.function.Consumer;
 import java.util.function.UnaryOperator;
+import org.apache.pekko.actor.typed.ActorRef;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The worker processes of one agent: their start and end, their socket, and what is said through
- * it. Posts {@link AgentEvent}s from several threads.
+ * The worker processes of one agent. It prepares each start, spawns the {@link WorkerActor} that
+ * owns the process, and routes orders and new connections to it.
  */
 final class WorkerProcesses implements AutoCloseable {
   private static final Logger LOG = LoggerFactory.getLogger(WorkerProcesses.class);
   private static final int TOKEN_BYTES = 32;
-  private static final long LAST_WORDS_MS = 500;
+  private static final long STOP_SECONDS = 10;
   private static final String ANY_STORE = "127.0.0.1:65535"; // of a rank that is never started
   private static final Path PRELOAD = Path.of("muster", "preload");
 
@@ -76,7 +74,6 @@ final class WorkerProcesses implements AutoCloseable {
   private final ScheduledExecutorService looks;
   private final Consumer<AgentEvent> sink;
   private final WorkerEnvironment environment;
-  private final OutputFollower output;
   private final WorkerLauncher launcher;
   private final SparePriority priority;
   private final ConsumersDoor consumers;
@@ -85,36 +82,17 @@ final class WorkerProcesses implements AutoCloseable {
   private final StateDesk states;
   private final LocalServer server;
   private final Path socket;
-  private final Map<WorkerId, Running> running = new ConcurrentHashMap<>();
+  private final Map<WorkerId, WorkerProcess> running = new ConcurrentHashMap<>();
+  private final Set<WorkerProcess> withActors = ConcurrentHashMap.newKeySet();
   private final Map<WorkerId, Integer> ranks = new ConcurrentHashMap<>();
   private final ExitInspector inspector = new ExitInspector(new MemoryCgroup(Path.of("/")));
   private final SecureRandom random = new SecureRandom();
   private final StaleBytecode bytecode = new StaleBytecode();
-
-  /** One worker process. The pid is 0 until it runs; a signal that comes earlier is kept. */
-  private static final class Running {
-    final ToWorker.Welcome welcome;
-    final String token;
-    long pid;
-    AgentAction.Signal pending;
-    boolean connected;
-    boolean ending; // one end is enough, the early one or the exit notice
-    Watch watch;
-    StallProbe stalls;
-    UnreportedWork work;
-    DeepSpeedBuffers buffers;
-    Runnable end; // what to tell once its connection is read to the end
-    Path logs; // where its last words are
-    long oomKillsAtLaunch;
-    boolean plain; // a command, which tells steps at most
-    boolean unchanged; // a script behind the launcher, which may fail outside of its training
-    boolean speaks; // it has said hello, and not been dismissed: it tells its errors itself
-
-    Running(ToWorker.Welcome welcome, String token) {
-      this.welcome = welcome;
-      this.token = token;
-    }
-  }
+  private volatile BiConsumer<WorkerId, FromWorker.Gang> gangs = (_, _) -> {};
+  private ActorSpawner actors;
+  private volatile ActorRef<ConsumersActor.Command> consumersActor; // null before the start
+  private CompletableFuture<Void> previousStart = CompletableFuture.completedFuture(null);
+  private long launches;
 
   /**
    * Listens for workers.
@@ -157,12 +135,21 @@ final class WorkerProcesses implements AutoCloseable {
         new NodeMemory(
             HostMemory.HERE::availableBytes, () -> pidsOf(true), () -> pidsOf(false), sink);
     this.states = new StateDesk(pages, checkpoints, memory, this::tell, sink);
-    this.server = new LocalServer(socket, new WorkersDoor());
-    this.output =
-        new OutputFollower((name, line) -> settings.console().accept(prefix(name) + line));
+    this.server = new LocalServer(socket, this::admit);
     this.launcher = around.apply(embedded == null ? processes() : threads(embedded));
     this.priority = new SparePriority(pid -> new LowPriority(pid)::end, launcher::training);
     memory.endsStandbysBy(launcher::giveUpStandbys);
+  }
+
+  /** The listener gets the messages of the workers that are devices of gangs. */
+  void passGangsTo(BiConsumer<WorkerId, FromWorker.Gang> listener) {
+    gangs = listener;
+  }
+
+  /** Called once, by the thread that launches workers. */
+  void start(ActorSpawner spawner) {
+    actors = spawner;
+    consumersActor = actors.spawn(ConsumersActor.of(consumers.welcome(), sink), "consumers");
   }
 
   private WorkerLauncher processes() throws IOException {
@@ -171,7 +158,7 @@ final class WorkerProcesses implements AutoCloseable {
         new WardenLink(
             agents.resolve(settings.node() + ".lease.log"),
             agents.resolve(settings.node() + ".warden.log"));
-    var processes = new ProcessLauncher(output, warden);
+    var processes = new ProcessLauncher(warden);
     var python = settings.shipped().python();
     var hook = python == null ? null : python.resolve(PRELOAD);
     if (hook == null || !Files.isDirectory(hook)) {
@@ -202,7 +189,7 @@ final class WorkerProcesses implements AutoCloseable {
 
   private WorkerLauncher threads(TrainerFactory embedded) {
     return new ThreadLauncher(
-        embedded, settings.groups(), id -> server.hangUp(id, "ended by the agent"));
+        embedded, settings.groups(), id -> send(id, new WorkerActor.HangUp("ended by the agent")));
   }
 
   /** The command that shows this node's output reads the file, because it may have no events. */
@@ -219,8 +206,8 @@ final class WorkerProcesses implements AutoCloseable {
     });
   }
 
-  private String prefix(String worker) {
-    Integer rank = ranks.get(WorkerId.parse(worker));
+  private String prefix(WorkerId worker) {
+    Integer rank = ranks.get(worker);
     return "[" + (rank == null ? "-" : rank) + "/" + worker + "] ";
   }
 
@@ -231,12 +218,8 @@ final class WorkerProcesses implements AutoCloseable {
 
   /** After shared memory was emptied. Connected workers keep what they have open and mapped. */
   void recreateSharedFiles() throws IOException {
-    for (var worker : running.entrySet()) {
-      synchronized (worker.getValue()) {
-        if (!worker.getValue().connected) {
-          pages.recreate(worker.getKey());
-        }
-      }
+    for (var worker : running.values()) {
+      worker.unlessConnected(() -> pages.recreate(worker.id));
     }
     server.rebind();
   }
@@ -256,15 +239,6 @@ final class WorkerProcesses implements AutoCloseable {
     var job = a.job();
     checkpoints.of(job);
     String token = HexFormat.of().formatHex(randomBytes());
-    Running worker = new Running(welcome(a), token);
-    worker.watch = new Watch(id, worker);
-    worker.stalls = new StallProbe(job.hang().floorNs());
-    worker.work =
-        new UnreportedWork(
-            job.startTimeoutNs(),
-            System.nanoTime(),
-            ProcessUsage::of,
-            ProcessUsage::withDescendants);
     LaunchSpec spec;
     try {
       spec = spec(a, token);
@@ -280,25 +254,29 @@ final class WorkerProcesses implements AutoCloseable {
               id, "cannot make control page: file=" + pages.file(id) + " cause=" + e));
       return;
     }
-    worker.buffers = new DeepSpeedBuffers(spec.environment());
-    running.put(id, worker);
+    var worker =
+        new WorkerProcess(a, spec, welcome(a), token, inspector.oomKills(System.nanoTime()));
     if (a.place() != null) {
       worker.buffers.expect(a.place().rank());
       ranked(id, a.place().rank(), a.place().localRank());
       checkpoints.nameByPlace(id, a.place().localRank());
     }
-    worker.logs = settings.folder().logs(id);
-    worker.oomKillsAtLaunch = inspector.oomKills(System.nanoTime());
-    worker.plain = !job.worker().managed();
-    worker.unchanged = ElasticCommand.isLaunched(spec.command());
+    var name = "worker-" + id.number() + "-" + launches++;
+    worker.actor = actors.spawn(WorkerActor.of(worker, launcher, new Node()), name);
+    running.put(id, worker);
+    withActors.add(worker);
+    var _ = worker.stopped.thenRun(() -> withActors.remove(worker));
     if (job.worker().ownGroups() && job.spares() > 0) {
       memory.watch(looks);
     }
+    var previous = previousStart; // in the order of the ranks, whose first records the imports
+    previousStart = worker.handedOver;
+    Runnable start = () -> previous.thenRun(() -> worker.actor.tell(new WorkerActor.Start()));
     if (job.worker().ownGroups()) {
       priority.runsScript();
-      bytecode.removeBefore(spec, () -> launcher.start(spec, worker.watch));
+      bytecode.removeBefore(spec, start);
     } else {
-      launcher.start(spec, worker.watch);
+      start.run();
     }
   }
 
@@ -395,20 +373,13 @@ final class WorkerProcesses implements AutoCloseable {
     return checks;
   }
 
+  /** A kill does not wait in the mailbox, so it also ends the process of an actor that is busy. */
   void signal(AgentAction.Signal signal) {
-    Running worker = running.get(signal.worker());
-    if (worker == null) {
-      return;
-    }
-    synchronized (worker) {
-      if (worker.pid == 0) {
-        worker.pending = signal;
-        launcher.hurry();
-      } else if (signal.kind() == AgentAction.Signal.Kind.TERM) {
-        launcher.ask(worker.pid, signal.by());
-      } else {
-        launcher.kill(worker.pid);
-      }
+    long pid = pid(signal.worker());
+    if (pid != 0 && signal.kind() != AgentAction.Signal.Kind.TERM) {
+      launcher.kill(pid);
+    } else {
+      send(signal.worker(), new WorkerActor.Signal(signal));
     }
   }
 
@@ -418,19 +389,19 @@ final class WorkerProcesses implements AutoCloseable {
     if (message instanceof ToWorker.Form form) {
       ranked(id, form.rank(), form.localRank());
     }
-    Running process = running.get(id);
-    if (message instanceof ToWorker.Form form && process != null) {
-      process.buffers.expect(form);
+    if (id.consumer()) {
+      consumersActor.tell(new ConsumersActor.Tell(id, message));
+    } else if (!send(id, new WorkerActor.Tell(message))) {
+      LOG.info("message not delivered, the worker has ended: worker={} message={}", id, message);
     }
-    if (message instanceof ToWorker.Stop && process != null) {
-      synchronized (process) {
-        process.speaks = false;
-      }
+  }
+
+  private boolean send(WorkerId id, WorkerActor.Command command) {
+    var worker = running.get(id);
+    if (worker != null) {
+      worker.actor.tell(command);
     }
-    if (!server.send(id, message)) {
-      LOG.info(
-          "message not delivered, the worker is not connected: worker={} message={}", id, message);
-    }
+    return worker != null;
   }
 
   /** Writes the signs of progress into the pages that their workers cannot see. One thread. */
@@ -440,7 +411,7 @@ final class WorkerProcesses implements AutoCloseable {
             id,
             page -> {
               page.agentBytes(MovedBytes.total());
-              long pid = pidOf(worker);
+              long pid = worker.pid;
               boolean neverStarts = worker.plain && page.nextReportNs() == 0; // it is ready at once
               if (pid != 0 && !neverStarts) {
                 worker.work.look(page, pid, System.nanoTime());
@@ -450,7 +421,7 @@ final class WorkerProcesses implements AutoCloseable {
 
   /** With what the operating system knows of it. */
   Reading withProcess(Reading page) {
-    Running worker = running.get(page.worker());
+    var worker = running.get(page.worker());
     return worker == null ? page : worker.stalls.examine(page, System.nanoTime(), this::askKernel);
   }
 
@@ -462,8 +433,8 @@ final class WorkerProcesses implements AutoCloseable {
 
   /** Of a process that runs; 0: none does. */
   long pid(WorkerId id) {
-    Running worker = running.get(id);
-    return worker == null ? 0 : pidOf(worker);
+    var worker = running.get(id);
+    return worker == null ? 0 : worker.pid;
   }
 
   /** Those that run, and their processes. */
@@ -480,17 +451,11 @@ final class WorkerProcesses implements AutoCloseable {
     return List.copyOf(pids.values());
   }
 
-  private static long pidOf(Running worker) {
-    synchronized (worker) {
-      return worker.pid;
-    }
-  }
-
   /** Of a worker, or of a process that one has started. */
   OptionalInt rankOfProcess(int pid) {
     long group = ProcessStat.of(pid).map(ProcessStat::group).orElse(0L);
     return running.entrySet().stream()
-        .filter(e -> group != 0 && (pidOf(e.getValue()) == group || pidOf(e.getValue()) == pid))
+        .filter(e -> group != 0 && (e.getValue().pid == group || e.getValue().pid == pid))
         .map(e -> ranks.get(e.getKey()))
         .filter(Objects::nonNull)
         .mapToInt(Integer::intValue)
@@ -500,8 +465,11 @@ final class WorkerProcesses implements AutoCloseable {
   /** Kills what still runs and waits for it. */
   void stop() {
     launcher.close();
+    var left = List.copyOf(withActors);
+    left.forEach(worker -> worker.actor.tell(new WorkerActor.Close()));
+    var stops = left.stream().map(worker -> worker.stopped).toArray(CompletableFuture[]::new);
+    CompletableFuture.allOf(stops).completeOnTimeout(null, STOP_SECONDS, TimeUnit.SECONDS).join();
     states.close();
-    output.close();
   }
 
   /** Once all is stopped: removes the socket and the pages. */
@@ -515,212 +483,83 @@ final class WorkerProcesses implements AutoCloseable {
     }
   }
 
-  /** Its life sign, should it give one, is in its page by now. */
-  private void watchForDeath(WorkerId id) {
-    Running worker = running.get(id);
-    if (worker != null) {
-      DeathWatch.start(pages.file(id), pidOf(worker), worker.watch);
+  /** Lets in the workers that this agent started, and the consumers of its datasets. */
+  private void admit(WorkerId id, FromWorker.Hello hello, LocalConnection connection)
+      throws LocalServer.RefusedException {
+    var worker = running.get(id);
+    if (consumersActor != null && consumers.admits(id, hello)) {
+      consumersActor.tell(new ConsumersActor.Connected(id, connection));
+    } else if (worker != null && worker.hasToken(hello.token())) {
+      worker.offer(connection);
+    } else {
+      throw new LocalServer.RefusedException(
+          "unknown worker or wrong token: worker=" + id + " pid=" + hello.pid());
     }
   }
 
-  /** Once, whoever comes first. */
-  private static void tellEnd(Running worker) {
-    Runnable end;
-    synchronized (worker) {
-      end = worker.end;
-      worker.end = null;
-    }
-    if (end != null) {
-      end.run();
-    }
-  }
-
-  /** What becomes of one process. */
-  private final class Watch implements WorkerLauncher.Listener, DeathWatch.Listener {
-    private final WorkerId id;
-    private final Running worker;
-
-    Watch(WorkerId id, Running worker) {
-      this.id = id;
-      this.worker = worker;
+  /** What the workers of this node share. */
+  private final class Node implements WorkerActor.Node {
+    @Override
+    public void post(AgentEvent event) {
+      sink.accept(event);
     }
 
     @Override
-    public void started(long pid) {
-      AgentAction.Signal pending;
-      synchronized (worker) {
-        worker.pid = pid;
-        pending = worker.pending;
-      }
+    public void started(WorkerId id, long pid) {
       try {
         pages.remember(id, pid);
       } catch (IOException e) {
         LOG.warn("cannot note the process of a worker: worker={} pid={}", id, pid, e);
       }
       priority.started(id, pid);
-      sink.accept(new AgentEvent.WorkerStarted(id, pid));
-      if (pending != null) {
-        signal(pending);
+    }
+
+    @Override
+    public void heard(WorkerId id, FromWorker message) {
+      if (message instanceof FromWorker.Gang gang) {
+        gangs.accept(id, gang);
+      } else if (!states.takes(id, message)) {
+        priority.received(message);
+        sink.accept(new AgentEvent.Said(id, message));
       }
     }
 
     @Override
-    public void startFailed(String reason) {
-      forget();
-      sink.accept(new AgentEvent.StartFailed(id, reason));
+    public void print(WorkerId id, String line) {
+      settings.console().accept(prefix(id) + line);
     }
 
-    /** Its last words (finished, failed) may still be in the socket: they come first. */
     @Override
-    public void ended(Exit exit, long noticedNs) {
-      try {
-        pages.forget(id);
-      } catch (IOException e) {
-        LOG.warn("cannot forget the process of a worker: worker={}", id, e);
-      }
-      end(exit, noticedNs);
+    public Path page(WorkerId id) {
+      return pages.file(id);
     }
 
-    /**
-     * The kernel closes its socket only after its memory is gone; what its step thread said is in
-     * it already, and nobody else there says anything.
-     */
     @Override
-    public void dying(Exit exit, long noticedNs) {
-      end(exit, noticedNs);
-      server.hearOut(id);
+    public ExitEvidence evidence(long oomKillsAtLaunch) {
+      var logs = running.values().stream().filter(w -> w.plain).map(w -> w.spec.logs()).toList();
+      return inspector.inspect(oomKillsAtLaunch, logs, System.nanoTime());
     }
 
-    private void end(Exit exit, long noticedNs) {
-      Runnable end =
-          () -> {
-            var evidence = exit.success() ? ExitEvidence.NONE : evidence();
-            long applied = forget();
-            tellLastWords(exit);
-            sink.accept(new AgentEvent.WorkerEnded(id, exit, noticedNs, applied, evidence));
-          };
-      synchronized (worker) {
-        if (worker.ending) {
-          return;
-        }
-        worker.ending = true;
-        if (worker.connected) {
-          worker.end = end;
-          later(worker);
-          return;
-        }
-      }
-      end.run();
-    }
-
-    private ExitEvidence evidence() {
-      var logs =
-          running.values().stream()
-              .filter(w -> w.plain)
-              .map(w -> w.logs)
-              .filter(Objects::nonNull)
-              .toList();
-      return inspector.inspect(worker.oomKillsAtLaunch, logs, System.nanoTime());
-    }
-
-    private void tellLastWords(Exit exit) {
-      boolean mute = worker.plain || worker.unchanged && !exit.equals(Exit.FENCED);
-      var words =
-          worker.speaks && !mute
-              ? LastWords.ofGpu(worker.logs, exit)
-              : LastWords.of(worker.logs, exit);
-      if (!words.isEmpty()) {
-        sink.accept(new AgentEvent.Said(id, new FromWorker.Failed(0, -1, words)));
-      }
-    }
-
-    /** Should somebody else hold the socket open, the end is told without them. */
-    private void later(Running of) {
-      try {
-        looks.schedule(() -> tellEnd(of), LAST_WORDS_MS, TimeUnit.MILLISECONDS);
-      } catch (RejectedExecutionException closing) {
-        LOG.debug("shutting down, the exit of a worker is not reported: worker={}", id);
-      }
-    }
-
-    private long forget() {
+    @Override
+    public long release(WorkerId id) {
       try {
         return pages.remove(id);
       } catch (IOException e) {
         LOG.warn("cannot remove control page: worker={}", id, e);
         return 0;
       } finally {
-        worker.buffers.remove();
         states.ended(id);
         priority.ended(id);
         running.remove(id); // last: whoever closes takes the folder along, and looks here before
       }
     }
-  }
-
-  /** Lets in the workers that this agent started. */
-  private final class WorkersDoor implements LocalServer.Door {
-    @Override
-    public ToWorker.Welcome admit(WorkerId id, FromWorker.Hello hello)
-        throws LocalServer.RefusedException {
-      if (consumers.admits(id, hello)) {
-        return consumers.welcome();
-      }
-      Running worker = running.get(id);
-      if (worker == null
-          || !MessageDigest.isEqual(
-              worker.token.getBytes(StandardCharsets.UTF_8),
-              String.valueOf(hello.token()).getBytes(StandardCharsets.UTF_8))) {
-        throw new LocalServer.RefusedException(
-            "unknown worker or wrong token: worker=" + id + " pid=" + hello.pid());
-      }
-      return worker.welcome;
-    }
 
     @Override
-    public void connected(WorkerId worker) {
-      if (worker.consumer()) {
-        return;
-      }
-      Running process = running.get(worker);
-      if (process != null) {
-        synchronized (process) {
-          process.connected = true;
-          process.speaks = true;
-        }
-      }
-      sink.accept(new AgentEvent.Connected(worker));
-    }
-
-    @Override
-    public void said(WorkerId worker, FromWorker message) {
-      if (worker.consumer() && !(message instanceof FromWorker.DatasetRequest)) {
-        LOG.warn("ignored, a consumer takes ranges only: consumer={} message={}", worker, message);
-        return;
-      }
-      if (states.takes(worker, message)) {
-        return;
-      }
-      if (message instanceof FromWorker.Ready) {
-        watchForDeath(worker);
-      }
-      priority.received(message);
-      sink.accept(new AgentEvent.Said(worker, message));
-    }
-
-    @Override
-    public void disconnected(WorkerId worker, String reason) {
-      if (worker.consumer()) {
-        sink.accept(new AgentEvent.Said(worker, ConsumersDoor.left()));
-        return;
-      }
-      sink.accept(new AgentEvent.Disconnected(worker, reason));
-      Running process = running.get(worker);
-      if (process != null) {
-        synchronized (process) {
-          process.connected = false;
-        }
-        tellEnd(process);
+    public void exited(WorkerId id) {
+      try {
+        pages.forget(id);
+      } catch (IOException e) {
+        LOG.warn("cannot forget the process of a worker: worker={}", id, e);
       }
     }
   }

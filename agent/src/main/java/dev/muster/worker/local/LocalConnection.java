@@ -1,6 +1,5 @@
 package dev.muster.worker.local;
 
-import dev.muster.protocol.WorkerId;
 import dev.muster.protocol.frame.FrameDecoder;
 import dev.muster.protocol.frame.Frames;
 import dev.muster.protocol.frame.MalformedFrameException;
@@ -10,161 +9,176 @@ import dev.muster.protocol.local.LocalMessage;
 import dev.muster.protocol.local.ToWorker;
 import java.io.IOException;
 import java.nio.ByteBuffer;
-import java.nio.channels.ClosedSelectorException;
+import java.nio.channels.CancelledKeyException;
 import java.nio.channels.SelectionKey;
 import java.nio.channels.Selector;
 import java.nio.channels.SocketChannel;
-import java.util.concurrent.ArrayBlockingQueue;
-import java.util.concurrent.BlockingQueue;
+import java.util.ArrayDeque;
+import java.util.Optional;
+import java.util.Queue;
 import java.util.concurrent.atomic.AtomicReference;
+import java.util.function.Consumer;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * One worker's connection: a thread that reads, a thread that writes from a bounded queue. The
- * channel does not block, so that the reader can be told that nothing more will come.
+ * One worker's connection, which never blocks. It has one owner at a time: the server until the
+ * hello, and then an actor. Only {@link #close} may be called by another thread.
  */
-final class LocalConnection {
+public final class LocalConnection {
   private static final Logger LOG = LoggerFactory.getLogger(LocalConnection.class);
-  private static final int MAX_QUEUED = 256;
-  private static final long STACK_BYTES = 256 * 1024;
+  private static final int QUEUED_BYTES_MAX = 64 << 20;
 
-  private final LocalServer server;
+  /** More than a socket's buffer holds, and few enough that the owner gets to its other work. */
+  private static final int READS_PER_TURN = 256;
+
   private final SocketChannel channel;
+  private final SelectionKey key;
   private final LocalCodec codec = new LocalCodec();
-  private final BlockingQueue<byte[]> queue = new ArrayBlockingQueue<>(MAX_QUEUED);
+  private final FrameDecoder decoder = new FrameDecoder(LocalMessage.MAX_FRAME_BYTES);
+  private final ByteBuffer buffer = ByteBuffer.allocate(16 * 1024);
+  private final Queue<byte[]> received = new ArrayDeque<>();
+  private final Queue<ByteBuffer> unsent = new ArrayDeque<>();
   private final AtomicReference<String> closedBecause = new AtomicReference<>();
-  private final Selector readable;
-  private volatile boolean lastWords; // what is in the socket now is all there will be
-  private WorkerId worker; // reader thread; null before its hello
+  private volatile Runnable whenReady = () -> {};
+  private long unsentBytes;
 
-  LocalConnection(LocalServer server, SocketChannel channel) throws IOException {
-    this.server = server;
+  LocalConnection(SocketChannel channel, Selector selector) throws IOException {
     this.channel = channel;
-    this.readable = Selector.open();
     channel.configureBlocking(false);
-    channel.register(readable, SelectionKey.OP_READ);
+    this.key = channel.register(selector, SelectionKey.OP_READ, this);
   }
 
-  void start() {
-    Thread.ofPlatform().daemon().stackSize(STACK_BYTES).name("local-reader").start(this::read);
+  /** After each {@link #serve}, the server's thread runs this once, when there is more to do. */
+  public void whenReady(Runnable notification) {
+    whenReady = notification;
   }
 
-  boolean send(ToWorker message) {
-    byte[] frame = Frames.encode(codec.encode(message), LocalMessage.MAX_FRAME_BYTES);
-    if (!queue.offer(frame)) {
-      close("does not read: queued=" + MAX_QUEUED);
+  void ready() {
+    interest(0);
+    whenReady.run();
+  }
+
+  /** Queues what the socket does not take at once. Returns false if the connection is closed. */
+  public boolean send(ToWorker message) {
+    if (unsentBytes >= QUEUED_BYTES_MAX) {
+      close("does not read: queuedBytes=" + unsentBytes);
+    }
+    if (closedBecause.get() != null) {
       return false;
+    }
+    var frame = Frames.encode(codec.encode(message), LocalMessage.MAX_FRAME_BYTES);
+    unsent.add(ByteBuffer.wrap(frame));
+    unsentBytes += frame.length;
+    flush();
+    if (!unsent.isEmpty()) {
+      listen();
     }
     return true;
   }
 
-  private void read() {
-    var writer =
-        Thread.ofPlatform().daemon().stackSize(STACK_BYTES).name("local-writer").start(this::write);
+  /** A worker that has closed its end may have sent last words, so only reading ends here. */
+  private void flush() {
     try {
-      readFrames();
-      close("end of file");
-    } catch (MalformedFrameException | LocalServer.RefusedException | IllegalArgumentException e) {
-      LOG.warn("closing a worker's connection: worker={} reason={}", worker, e.getMessage());
-      close(e.getMessage());
-    } catch (IOException | ClosedSelectorException e) {
-      close(String.valueOf(e.getMessage()));
-    } finally {
-      close("reader failed");
-      writer.interrupt();
-      server.left(worker, this);
-      if (worker != null) {
-        server.door().disconnected(worker, closedBecause.get());
-      }
-    }
-  }
-
-  private void readFrames()
-      throws IOException, MalformedFrameException, LocalServer.RefusedException {
-    var decoder = new FrameDecoder(LocalMessage.MAX_FRAME_BYTES);
-    var buffer = ByteBuffer.allocate(16 * 1024);
-    while (true) {
-      boolean last = lastWords; // asked before the socket is
-      int bytes = channel.read(buffer.clear());
-      if (bytes < 0 || bytes == 0 && last) {
-        return;
-      }
-      if (bytes == 0) {
-        readable.select(key -> {});
-      }
-      for (byte[] frame : decoder.feed(buffer.flip())) {
-        heard(codec.decodeFromWorker(frame));
-      }
-    }
-  }
-
-  /** Ends the reading where the socket is empty, as at the end of the stream. Any thread. */
-  void hearOut() {
-    lastWords = true;
-    readable.wakeup();
-  }
-
-  private void heard(FromWorker message) throws LocalServer.RefusedException {
-    if (worker != null) {
-      server.door().said(worker, message);
-    } else if (message instanceof FromWorker.Hello hello) {
-      greet(hello);
-    } else {
-      throw new LocalServer.RefusedException(
-          "expected hello first: actual=" + message.getClass().getSimpleName());
-    }
-  }
-
-  private void greet(FromWorker.Hello hello) throws LocalServer.RefusedException {
-    if (hello.version() != LocalMessage.VERSION) {
-      throw new LocalServer.RefusedException(
-          "worker protocol version: expected="
-              + LocalMessage.VERSION
-              + " actual="
-              + hello.version());
-    }
-    WorkerId id = WorkerId.parse(hello.worker());
-    ToWorker.Welcome welcome = server.door().admit(id, hello);
-    server.admitted(id, this);
-    worker = id;
-    send(welcome);
-    server.door().connected(id);
-  }
-
-  private void write() {
-    try {
-      while (closedBecause.get() == null) {
-        var frame = ByteBuffer.wrap(queue.take());
-        while (frame.hasRemaining()) {
-          if (channel.write(frame) == 0) {
-            awaitRoom();
-          }
+      while (!unsent.isEmpty()) {
+        channel.write(unsent.peek());
+        if (unsent.peek().hasRemaining()) {
+          return;
         }
+        unsentBytes -= unsent.remove().limit();
       }
-    } catch (IOException | ClosedSelectorException e) {
+    } catch (IOException e) {
+      LOG.debug("a worker no longer reads: cause={}", e.toString());
+      unsent.clear();
+      unsentBytes = 0;
+    }
+  }
+
+  /** Sends what is queued, and hands over each message that has arrived. */
+  public void serve(Consumer<FromWorker> listener) {
+    flush();
+    for (int reads = 0; ; reads++) {
+      for (var message = decoded(); message != null; message = decoded()) {
+        listener.accept(message);
+      }
+      if (reads == READS_PER_TURN || !read()) {
+        break;
+      }
+    }
+    listen();
+  }
+
+  /** Returns the first message if it has arrived, and leaves the others for {@link #serve}. */
+  Optional<FromWorker> first() {
+    while (received.isEmpty() && read()) {
+      // until its frame is whole
+    }
+    var message = Optional.ofNullable(decoded());
+    if (message.isEmpty()) {
+      listen();
+    }
+    return message;
+  }
+
+  private boolean read() {
+    try {
+      int bytes = channel.read(buffer.clear());
+      if (bytes < 0) {
+        close("end of file");
+      } else {
+        received.addAll(decoder.feed(buffer.flip()));
+      }
+      return bytes > 0;
+    } catch (MalformedFrameException e) {
+      refuse(e.getMessage());
+    } catch (IOException e) {
       close(String.valueOf(e.getMessage()));
-    } catch (InterruptedException ended) {
-      Thread.currentThread().interrupt();
+    }
+    return false;
+  }
+
+  private FromWorker decoded() {
+    try {
+      return received.isEmpty() ? null : codec.decodeFromWorker(received.remove());
+    } catch (MalformedFrameException | IllegalArgumentException e) {
+      refuse(e.getMessage());
+      return null;
     }
   }
 
-  /** A worker that does not read is rare; the reader interrupts this when the connection closes. */
-  private void awaitRoom() throws IOException {
-    try (var writable = Selector.open()) {
-      channel.register(writable, SelectionKey.OP_WRITE);
-      writable.select();
+  private void listen() {
+    interest(SelectionKey.OP_READ | (unsent.isEmpty() ? 0 : SelectionKey.OP_WRITE));
+    key.selector().wakeup();
+  }
+
+  private void interest(int operations) {
+    try {
+      key.interestOps(operations);
+    } catch (CancelledKeyException closed) {
+      // its owner learns that from closedBecause
     }
   }
 
-  /** Idempotent; the first reason counts. Any thread. */
-  void close(String reason) {
+  /** Closes the connection of a worker that has broken the protocol, and logs why. */
+  public void refuse(String reason) {
+    LOG.warn("closing a worker's connection: reason={}", reason);
+    received.clear();
+    close(reason);
+  }
+
+  /** Returns the first reason for which it was closed; empty while it is open. */
+  public Optional<String> closedBecause() {
+    return Optional.ofNullable(closedBecause.get());
+  }
+
+  /** Does nothing if it is closed already. */
+  public void close(String reason) {
     if (closedBecause.compareAndSet(null, reason)) {
       try {
         channel.close();
-        readable.close(); // wakes the reader, which cleans up
+        key.selector().wakeup(); // which releases the descriptor
       } catch (IOException e) {
-        LOG.debug("close failed: worker={}", worker, e);
+        LOG.debug("close failed", e);
       }
     }
   }

@@ -2,28 +2,24 @@ package dev.muster.worker.local;
 
 import dev.muster.protocol.WorkerId;
 import dev.muster.protocol.local.FromWorker;
-import dev.muster.protocol.local.ToWorker;
+import dev.muster.protocol.local.LocalMessage;
 import java.io.IOException;
 import java.net.StandardProtocolFamily;
 import java.net.UnixDomainSocketAddress;
+import java.nio.channels.SelectionKey;
+import java.nio.channels.Selector;
 import java.nio.channels.ServerSocketChannel;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.attribute.PosixFilePermissions;
-import java.util.Map;
-import java.util.Set;
-import java.util.concurrent.ConcurrentHashMap;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Listens on a Unix socket of mode 0600 for the workers of one agent. A connection is closed, with
- * a logged reason, when its first message is not a hello that the {@link Door} lets in, when it
- * sends a malformed, oversized or unknown frame, and when it does not read what it is sent; the
- * others are not disturbed.
- *
- * <p>Any thread may send; nothing here blocks a sender.
+ * Listens on a Unix socket of mode 0600 for the workers of one agent. Its one thread waits for all
+ * connections, reads the hello of each, and from then on only wakes the connection's owner. A
+ * connection whose first message is not a hello that the {@link Door} lets in is closed.
  */
 public final class LocalServer implements AutoCloseable {
   /** sun_path of sockaddr_un holds 108 bytes, the last is 0. */
@@ -31,24 +27,15 @@ public final class LocalServer implements AutoCloseable {
 
   private static final Logger LOG = LoggerFactory.getLogger(LocalServer.class);
 
-  /**
-   * Who may connect, and who hears what is said. Called from one thread per connection; must not
-   * block.
-   */
+  /** Decides who may connect. Called by the server's thread; must not block. */
   public interface Door {
     /**
-     * The welcome for a worker whose hello is right.
+     * Gives the connection to its owner, which serves it from now on.
      *
-     * @throws RefusedException wrong token, version or worker; closes the connection
+     * @throws RefusedException wrong token or worker; closes the connection
      */
-    ToWorker.Welcome admit(WorkerId worker, FromWorker.Hello hello) throws RefusedException;
-
-    void connected(WorkerId worker);
-
-    void said(WorkerId worker, FromWorker message);
-
-    /** Once per admitted connection, the last call for it. */
-    void disconnected(WorkerId worker, String reason);
+    void admit(WorkerId worker, FromWorker.Hello hello, LocalConnection connection)
+        throws RefusedException;
   }
 
   /** A hello that is not let in. */
@@ -60,9 +47,8 @@ public final class LocalServer implements AutoCloseable {
 
   private final Path path;
   private final Door door;
+  private final Selector selector = Selector.open();
   private volatile ServerSocketChannel socket;
-  private final Set<LocalConnection> open = ConcurrentHashMap.newKeySet();
-  private final Map<WorkerId, LocalConnection> admitted = new ConcurrentHashMap<>();
   private volatile boolean closed;
 
   /**
@@ -72,13 +58,21 @@ public final class LocalServer implements AutoCloseable {
   public LocalServer(Path path, Door door) throws IOException {
     this.path = path;
     this.door = door;
-    listen();
+    try {
+      listen();
+    } catch (IOException e) {
+      selector.close();
+      throw e;
+    }
+    Thread.ofPlatform().daemon().name("local-server").start(this::serve);
   }
 
   private void listen() throws IOException {
     var bound = bind(path);
+    bound.configureBlocking(false);
+    bound.register(selector, SelectionKey.OP_ACCEPT);
     socket = bound;
-    Thread.ofPlatform().daemon().name("local-server").start(() -> accept(bound));
+    selector.wakeup();
   }
 
   /** Creates the socket's file again after it was deleted. Open connections are not affected. */
@@ -112,62 +106,63 @@ public final class LocalServer implements AutoCloseable {
     }
   }
 
-  private void accept(ServerSocketChannel bound) {
-    while (!closed) {
-      try {
-        var connection = new LocalConnection(this, bound.accept());
-        open.add(connection);
-        connection.start();
-      } catch (IOException e) {
-        if (!closed && bound == socket) {
-          LOG.error("no worker can connect any more: socket={}", path, e);
+  private void serve() {
+    try (selector) {
+      while (!closed) {
+        selector.select(this::ready);
+      }
+      for (var key : selector.keys()) {
+        if (key.attachment() instanceof LocalConnection connection) {
+          connection.close("the agent ends");
         }
-        return;
+      }
+    } catch (IOException e) {
+      LOG.error("no worker is heard any more: socket={}", path, e);
+    }
+  }
+
+  private void ready(SelectionKey key) {
+    if (key.attachment() instanceof LocalConnection connection) {
+      connection.ready();
+    } else {
+      accept((ServerSocketChannel) key.channel(), key);
+    }
+  }
+
+  private void accept(ServerSocketChannel bound, SelectionKey key) {
+    try {
+      var channel = bound.accept();
+      if (channel != null) {
+        var connection = new LocalConnection(channel, selector);
+        connection.whenReady(() -> greet(connection));
+      }
+    } catch (IOException e) {
+      key.cancel();
+      if (!closed && bound == socket) {
+        LOG.error("no worker can connect any more: socket={}", path, e);
       }
     }
   }
 
-  /**
-   * @return whether it was queued; not whether the worker will read it
-   */
-  public boolean send(WorkerId worker, ToWorker message) {
-    var connection = admitted.get(worker);
-    return connection != null && connection.send(message);
-  }
-
-  /** Closes the worker's connection, if it has one, which ends the worker. */
-  public void hangUp(WorkerId worker, String reason) {
-    var connection = admitted.get(worker);
-    if (connection != null) {
-      connection.close(reason);
+  private void greet(LocalConnection connection) {
+    try {
+      var first = connection.first().orElse(null);
+      if (first instanceof FromWorker.Hello hello) {
+        requireVersion(hello);
+        door.admit(WorkerId.parse(hello.worker()), hello, connection);
+      } else if (first != null) {
+        connection.refuse("expected hello first: actual=" + first.getClass().getSimpleName());
+      }
+    } catch (RefusedException | RuntimeException e) { // this thread serves the other workers too
+      connection.refuse(String.valueOf(e.getMessage()));
     }
   }
 
-  /**
-   * A worker that says nothing more: what it has said is heard, then its connection is closed,
-   * without waiting for the end of its stream.
-   */
-  public void hearOut(WorkerId worker) {
-    var connection = admitted.get(worker);
-    if (connection != null) {
-      connection.hearOut();
-    }
-  }
-
-  Door door() {
-    return door;
-  }
-
-  void admitted(WorkerId worker, LocalConnection connection) throws RefusedException {
-    if (admitted.putIfAbsent(worker, connection) != null) {
-      throw new RefusedException("already connected: worker=" + worker);
-    }
-  }
-
-  void left(WorkerId worker, LocalConnection connection) {
-    open.remove(connection);
-    if (worker != null) {
-      admitted.remove(worker, connection);
+  private static void requireVersion(FromWorker.Hello hello) throws RefusedException {
+    if (hello.version() != LocalMessage.VERSION) {
+      throw new RefusedException(
+          "worker protocol version: expected=%d actual=%d"
+              .formatted(LocalMessage.VERSION, hello.version()));
     }
   }
 
@@ -175,7 +170,7 @@ public final class LocalServer implements AutoCloseable {
   public void close() throws IOException {
     closed = true;
     socket.close();
-    open.forEach(c -> c.close("the agent ends"));
+    selector.wakeup();
     Files.deleteIfExists(path);
   }
 }

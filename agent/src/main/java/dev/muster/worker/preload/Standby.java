@@ -110,7 +110,7 @@ final class Standby implements WorkerLauncher.Listener {
 
   /** Returns false if it has ended, and the rank has to be started otherwise. */
   boolean become(LaunchSpec rank, WorkerLauncher.Listener listener, ProcessLauncher processes) {
-    if (!processes.reassign(pid, rank, listener)) {
+    if (!processes.reassign(pid, listener)) {
       return false;
     }
     try (var closing = link) {

@@ -55,7 +55,6 @@ public final class ProcessLauncher implements WorkerLauncher {
     volatile boolean asked; // by an order, whose giver has a limit
     volatile boolean killed;
     volatile Listener listener;
-    volatile OutputFollower.Following following; // null: its output is not shown
     boolean told; // of its end; guarded by this
 
     Started(Child process, String mark, long graceNs) {
@@ -67,7 +66,6 @@ public final class ProcessLauncher implements WorkerLauncher {
   }
 
   private final ExecutorService starter;
-  private final OutputFollower output;
   private final WardenLink warden;
   private final String setsid;
   private final Map<Long, Started> running = new ConcurrentHashMap<>();
@@ -81,12 +79,11 @@ public final class ProcessLauncher implements WorkerLauncher {
   /**
    * @param warden told of every group, closed with this; may be null
    */
-  public ProcessLauncher(OutputFollower output, WardenLink warden) {
-    this(output, warden, findOnPath("setsid"));
+  public ProcessLauncher(WardenLink warden) {
+    this(warden, findOnPath("setsid"));
   }
 
-  ProcessLauncher(OutputFollower output, WardenLink warden, String setsid) {
-    this.output = output;
+  ProcessLauncher(WardenLink warden, String setsid) {
     this.warden = warden;
     this.setsid = setsid;
     this.starter =
@@ -134,7 +131,7 @@ public final class ProcessLauncher implements WorkerLauncher {
     var started = new Started(process, mark, spec.graceNs());
     running.put(pid, started);
     guard(pid, mark);
-    assign(started, spec, listener);
+    assign(started, listener);
     var end =
         process
             .exit()
@@ -146,12 +143,11 @@ public final class ProcessLauncher implements WorkerLauncher {
   }
 
   /**
-   * Goes on as if {@code spec} had been started as this process, whose former listener hears no
-   * more.
+   * Gives a process to another listener; its former one hears no more.
    *
    * @return false if the process has ended
    */
-  public boolean reassign(long pid, LaunchSpec spec, Listener listener) {
+  public boolean reassign(long pid, Listener listener) {
     Started started = running.get(pid);
     if (started == null) {
       return false;
@@ -160,13 +156,12 @@ public final class ProcessLauncher implements WorkerLauncher {
       if (started.told || started.killed) {
         return false;
       }
-      assign(started, spec, listener);
+      assign(started, listener);
       return true;
     }
   }
 
-  private void assign(Started started, LaunchSpec spec, Listener listener) {
-    started.following = spec.name().isEmpty() ? null : output.follow(spec.name(), spec.logs());
+  private void assign(Started started, Listener listener) {
     started.listener = listener;
     listener.started(started.process.handle().pid());
   }
@@ -242,9 +237,6 @@ public final class ProcessLauncher implements WorkerLauncher {
       warden.remove(pid);
     }
     started.listener.ended(Exit.ofJava(started.process.exit().join()), noticedNs);
-    if (started.following != null) {
-      started.following.finish();
-    }
   }
 
   private ProcessBuilder builder(LaunchSpec spec) throws IOException {
@@ -280,7 +272,7 @@ public final class ProcessLauncher implements WorkerLauncher {
     Files.createDirectories(
         spec.logs(),
         PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rwx------")));
-    return List.of(OutputFollower.stdout(spec.logs()), OutputFollower.stderr(spec.logs()));
+    return List.of(ProcessOutput.stdout(spec.logs()), ProcessOutput.stderr(spec.logs()));
   }
 
   /** Whether each process leads a group, so that all that it starts can be ended with it. */

@@ -119,7 +119,7 @@ class AgentRuntimeTest {
     run = RunFolder.create(folder.resolve("r1"));
     shared = folder.resolve("shm");
     runtime = new AgentRuntime(new HostSettings(NODE, run, shared, console::add, groups));
-    runtime.start(events::add);
+    runtime.start(events::add, TestActors.SPAWNER);
     next(AgentEvent.Started.class);
   }
 

@@ -57,7 +57,7 @@ class EarlyDeathTest {
             line -> {},
             new SharedMemoryGroups());
     runtime = new AgentRuntime(settings, null, NoticesHeldBack::new);
-    runtime.start(events::add);
+    runtime.start(events::add, TestActors.SPAWNER);
   }
 
   @AfterEach

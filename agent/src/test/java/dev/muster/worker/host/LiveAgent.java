@@ -23,8 +23,7 @@ import java.util.concurrent.TimeUnit;
 import java.util.function.Predicate;
 
 /**
- * The agent's core and its runtime on one thread, without actors; a test plays the master and
- * acknowledges nothing.
+ * The agent's core and its runtime on one thread; a test plays the master and acknowledges nothing.
  */
 final class LiveAgent implements Effects<AgentEvent>, AutoCloseable {
   private final ScheduledExecutorService loop =
@@ -41,7 +40,7 @@ final class LiveAgent implements Effects<AgentEvent>, AutoCloseable {
     core =
         new Agent(
             new AgentSettings(settings.node(), 1, "localhost", slots, TimeUnit.HOURS.toNanos(1)));
-    runtime.start(this::tell);
+    runtime.start(this::tell, TestActors.SPAWNER);
     tell(new AgentEvent.LinkUp());
   }
 

@@ -4,8 +4,6 @@ import static dev.muster.worker.agent.AgentFixtures.replicaReady;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import dev.muster.protocol.NodeId;
-import dev.muster.protocol.WorkerId;
 import dev.muster.protocol.frame.Frames;
 import dev.muster.protocol.local.FromWorker;
 import dev.muster.protocol.local.LocalMessage;
@@ -18,6 +16,8 @@ import java.nio.file.attribute.PosixFilePermissions;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.BlockingQueue;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.AfterEach;
@@ -30,7 +30,6 @@ import org.junit.jupiter.api.io.TempDir;
 @Timeout(60)
 @Tag("slow")
 class LocalServerTest {
-  private static final WorkerId WORKER = new WorkerId(new NodeId("n0"), 3);
   private static final ToWorker.Welcome WELCOME =
       new ToWorker.Welcome(1, "r", "/page", "/shm", "/log", 1, 2, 3, Map.of("k", "v"));
 
@@ -38,32 +37,31 @@ class LocalServerTest {
   private final BlockingQueue<String> heard = new LinkedBlockingQueue<>();
   private LocalServer server;
 
+  private final ExecutorService owner = Executors.newSingleThreadExecutor();
+  private LocalConnection connection; // on the owner's thread
+
   private final LocalServer.Door door =
-      new LocalServer.Door() {
-        @Override
-        public ToWorker.Welcome admit(WorkerId worker, FromWorker.Hello hello)
-            throws LocalServer.RefusedException {
-          if (!hello.token().equals("secret")) {
-            throw new LocalServer.RefusedException("wrong token");
-          }
-          return WELCOME;
+      (worker, hello, offered) -> {
+        if (!hello.token().equals("secret")) {
+          throw new LocalServer.RefusedException("wrong token");
         }
-
-        @Override
-        public void connected(WorkerId worker) {
+        owner.execute(() -> {
+          connection = offered;
+          offered.whenReady(() -> owner.execute(this::serve));
+          offered.send(WELCOME);
           heard.add("connected " + worker);
-        }
-
-        @Override
-        public void said(WorkerId worker, FromWorker message) {
-          heard.add("said " + message);
-        }
-
-        @Override
-        public void disconnected(WorkerId worker, String reason) {
-          heard.add("disconnected " + reason);
-        }
+          serve();
+        });
       };
+
+  private void serve() {
+    connection.serve(message -> heard.add("said " + message));
+    connection.closedBecause().ifPresent(reason -> heard.add("disconnected " + reason));
+  }
+
+  private boolean send(ToWorker message) throws Exception {
+    return owner.submit(() -> connection.send(message)).get();
+  }
 
   @BeforeEach
   void open() throws IOException {
@@ -73,6 +71,7 @@ class LocalServerTest {
   @AfterEach
   void close() throws IOException {
     server.close();
+    owner.shutdown();
   }
 
   private LocalClient client() throws IOException {
@@ -100,23 +99,23 @@ class LocalServerTest {
     try (var client = admitted()) {
       client.say(replicaReady("tokens"));
       assertThat(next()).isEqualTo("said " + replicaReady("tokens"));
-      assertThat(server.send(WORKER, new ToWorker.Stop("bye"))).isTrue();
+      assertThat(send(new ToWorker.Stop("bye"))).isTrue();
       assertThat(client.hear()).isEqualTo(new ToWorker.Stop("bye"));
     }
     assertThat(next()).isEqualTo("disconnected end of file");
-    assertThat(server.send(WORKER, new ToWorker.Stop("late"))).isFalse();
+    assertThat(send(new ToWorker.Stop("late"))).isFalse();
   }
 
   @Test
-  void givenTheSocketStaysOpen_whenAWorkerIsHeardOut_thenWhatItSaidComesBeforeTheEnd()
-      throws Exception {
+  void givenMoreThanTheSocketHolds_whenTheWorkerReadsLate_thenItGetsAllInOrder() throws Exception {
     try (var client = admitted()) {
-      client.say(replicaReady("tokens"));
-      client.say(new FromWorker.Joined(4));
-      server.hearOut(WORKER);
-      assertThat(next()).isEqualTo("said " + replicaReady("tokens"));
-      assertThat(next()).isEqualTo("said Joined[generation=4]");
-      assertThat(next()).isEqualTo("disconnected end of file");
+      var padding = "x".repeat(LocalMessage.MAX_FRAME_BYTES / 2);
+      for (int number = 0; number < 100; number++) {
+        assertThat(send(new ToWorker.Stop(number + padding))).isTrue();
+      }
+      for (int number = 0; number < 100; number++) {
+        assertThat(client.hear()).isEqualTo(new ToWorker.Stop(number + padding));
+      }
     }
   }
 
@@ -157,24 +156,14 @@ class LocalServerTest {
   }
 
   @Test
-  void givenAWorkerIsConnected_whenASecondSaysItsName_thenTheSecondIsClosed() throws Exception {
-    try (var first = admitted();
-        var second = client()) {
-      second.say(hello(1, "secret"));
-      assertThat(second.hear()).isNull();
-      first.say(replicaReady("tokens"));
-      assertThat(next()).isEqualTo("said " + replicaReady("tokens"));
-    }
-  }
-
-  @Test
   void givenWorkerThatDoesNotRead_whenItsQueueIsFull_thenItIsClosedAndTheSenderNeverBlocks()
       throws Exception {
     var client = admitted();
     var large = new ToWorker.Stop("x".repeat(LocalMessage.MAX_FRAME_BYTES / 2));
-    while (server.send(WORKER, large)) {
+    while (send(large)) {
       // until the socket's buffer and the queue are full
     }
+    owner.execute(this::serve);
     assertThat(next()).startsWith("disconnected does not read");
     client.close();
   }

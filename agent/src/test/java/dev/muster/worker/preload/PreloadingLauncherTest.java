@@ -7,7 +7,6 @@ import dev.muster.protocol.run.ParentFile;
 import dev.muster.protocol.run.RunFiles;
 import dev.muster.worker.os.ProcessStat;
 import dev.muster.worker.process.LaunchSpec;
-import dev.muster.worker.process.OutputFollower;
 import dev.muster.worker.process.Priorities;
 import dev.muster.worker.process.ProcessLauncher;
 import dev.muster.worker.process.WorkerLauncher;
@@ -42,7 +41,6 @@ class PreloadingLauncherTest {
   @TempDir Path folder;
   private final List<String> notes = new CopyOnWriteArrayList<>();
   private final List<WorkerLauncher> launchers = new ArrayList<>();
-  private final OutputFollower output = new OutputFollower((name, line) -> {});
   private Path script;
   private List<String> program;
   private Path libraries;
@@ -89,7 +87,6 @@ class PreloadingLauncherTest {
   @AfterEach
   void close() {
     launchers.forEach(WorkerLauncher::close);
-    output.close();
   }
 
   private PreloadingLauncher launcher() {
@@ -100,7 +97,7 @@ class PreloadingLauncherTest {
     var hook = Path.of("../python/muster/preload").toAbsolutePath().normalize();
     var places = new PreloadingLauncher.Places(hook, folder.resolve("s"), folder.resolve("n0"));
     var cache = Map.of("XDG_CACHE_HOME", folder.resolve("cache").toString());
-    var processes = new ProcessLauncher(output, null);
+    var processes = new ProcessLauncher(null);
     var launcher =
         new PreloadingLauncher(
             processes,

@@ -4,7 +4,6 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.muster.protocol.Exit;
 import dev.muster.worker.process.LaunchSpec;
-import dev.muster.worker.process.OutputFollower;
 import dev.muster.worker.process.ProcessLauncher;
 import dev.muster.worker.process.WorkerLauncher;
 import java.io.IOException;
@@ -49,7 +48,6 @@ class StandbysTest {
 
   @TempDir Path folder;
   private final BlockingQueue<String> notes = new LinkedBlockingQueue<>();
-  private final OutputFollower output = new OutputFollower((name, line) -> {});
   private final Memory memory = new Memory();
   private final Map<String, String> variables = new HashMap<>();
   private PreloadingLauncher launcher;
@@ -106,7 +104,7 @@ class StandbysTest {
     var hook = Path.of("../python/muster/preload").toAbsolutePath().normalize();
     launcher =
         new PreloadingLauncher(
-            new ProcessLauncher(output, null),
+            new ProcessLauncher(null),
             new PreloadingLauncher.Places(hook, folder.resolve("s"), folder.resolve("n0")),
             Map.of("XDG_CACHE_HOME", folder.resolve("cache").toString()),
             notes::add,
@@ -118,7 +116,6 @@ class StandbysTest {
   @AfterEach
   void close() {
     launcher.close();
-    output.close();
   }
 
   private Rank start(int number, int port) {

@@ -14,6 +14,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
@@ -25,9 +26,8 @@ import org.junit.jupiter.api.io.TempDir;
 class ProcessLauncherTest {
   @TempDir Path folder;
   private final BlockingQueue<String> console = new LinkedBlockingQueue<>();
-  private final OutputFollower output =
-      new OutputFollower((name, line) -> console.add(name + ": " + line));
-  private final ProcessLauncher launcher = new ProcessLauncher(output, null);
+  private final ProcessLauncher launcher = new ProcessLauncher(null);
+  private ProcessOutput output;
 
   /** What the launcher said of one process. */
   private static final class Heard implements ProcessLauncher.Listener {
@@ -51,10 +51,15 @@ class ProcessLauncherTest {
     }
   }
 
+  @BeforeEach
+  void follow() {
+    output = new ProcessOutput(folder.resolve("logs"), line -> console.add("w: " + line));
+  }
+
   @AfterEach
   void close() {
     launcher.close();
-    output.close();
+    output.end();
   }
 
   private Heard start(String... command) {
@@ -86,13 +91,21 @@ class ProcessLauncherTest {
   }
 
   private String line() throws InterruptedException {
-    return console.poll(30, TimeUnit.SECONDS);
+    for (int looks = 0; looks < 3000; looks++) {
+      output.read();
+      var line = console.poll(10, TimeUnit.MILLISECONDS);
+      if (line != null) {
+        return line;
+      }
+    }
+    return null;
   }
 
   @Test
   void givenCommand_whenItExits_thenCodeAndOutputAreKnown() throws Exception {
     var heard = start("sh", "-c", "echo $GREETING; echo oops >&2; printf 'last words'; exit 3");
     assertThat(heard.exit.get()).isEqualTo(Exit.code(3));
+    output.end();
     assertThat(List.of(line(), line(), line()))
         .containsExactlyInAnyOrder("w: hello", "w: oops", "w: last words");
     assertThat(folder.resolve("logs/stdout.log")).hasContent("hello\nlast words");
@@ -202,7 +215,7 @@ class ProcessLauncherTest {
 
   @Test
   void givenNoSetsid_whenKilled_thenDescendantsAreSignalledOneByOne() throws Exception {
-    try (var fallback = new ProcessLauncher(output, null, null)) {
+    try (var fallback = new ProcessLauncher(null, null)) {
       var heard = start(fallback, "sh", "-c", "sh -c 'sleep 1000 & echo $!; wait' & wait");
       long grandchild = Long.parseLong(line().substring(3));
       fallback.kill(heard.pid.get());
@@ -213,13 +226,13 @@ class ProcessLauncherTest {
 
   @Test
   void givenEndlessLine_whenFollowed_thenItIsCut() throws IOException {
-    var lines = new OutputFollower.Lines();
-    var bytes = new byte[OutputFollower.Lines.MAX_BYTES + 100];
+    var lines = new ProcessOutput.Lines();
+    var bytes = new byte[ProcessOutput.Lines.MAX_BYTES + 100];
     java.util.Arrays.fill(bytes, (byte) 'x');
     assertThat(lines.feed(java.nio.ByteBuffer.wrap(bytes))).isEmpty();
     assertThat(lines.feed(java.nio.ByteBuffer.wrap("\nnext".getBytes())))
         .singleElement()
-        .satisfies(l -> assertThat(l).hasSize(OutputFollower.Lines.MAX_BYTES + 3).endsWith("x..."));
+        .satisfies(l -> assertThat(l).hasSize(ProcessOutput.Lines.MAX_BYTES + 3).endsWith("x..."));
     assertThat(lines.rest()).containsExactly("next");
   }
 }

@@ -13,6 +13,8 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Executors;
+import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
@@ -30,9 +32,12 @@ class WardenTest {
   public static final class AgentMain {
     public static void main(String[] arguments) throws Exception {
       Path folder = Path.of(arguments[0]);
-      var output = new OutputFollower((name, line) -> System.out.println(line));
+      var output = new ProcessOutput(folder.resolve("logs"), System.out::println);
+      var _ =
+          Executors.newSingleThreadScheduledExecutor(Thread.ofPlatform().daemon().factory())
+              .scheduleWithFixedDelay(output::read, 0, 20, TimeUnit.MILLISECONDS);
       var warden = new WardenLink(folder.resolve("lease.log"), folder.resolve("warden.log"));
-      var launcher = new ProcessLauncher(output, warden);
+      var launcher = new ProcessLauncher(warden);
       var started = new CompletableFuture<Long>();
       launcher.start(
           new LaunchSpec(

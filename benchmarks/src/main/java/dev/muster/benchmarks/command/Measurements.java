@@ -48,6 +48,7 @@ public final class Measurements implements BenchModule {
         NoticesCommand.class,
         TorchrunHostsCommand.class,
         ConsoleCommand.class,
+        GangHostsCommand.class,
         GangsCommand.class);
   }
 }

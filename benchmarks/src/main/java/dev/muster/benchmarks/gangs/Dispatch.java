@@ -14,15 +14,21 @@ import java.util.concurrent.CompletableFuture;
 
 /** Programs of one stage on all devices of an island, which do next to nothing. */
 public final class Dispatch implements AutoCloseable {
+  static final String ISLAND = "island";
+
   private final Program program;
   private final Islands islands;
   private final Islands.Client client;
 
   /** Starts the island. */
   public Dispatch(Hosts where, int hosts, int devices) {
-    program =
-        new Program("dispatch", List.of(new Program.Stage("stage", "island", hosts * devices)));
-    islands = new Islands(Map.of("island", new Islands.Size(hosts, devices)), where);
+    this(new Islands(Map.of(ISLAND, new Islands.Size(hosts, devices)), where), hosts * devices);
+  }
+
+  /** Takes over islands of which one is {@link #ISLAND}, with so many devices. */
+  Dispatch(Islands islands, int devices) {
+    this.islands = islands;
+    program = new Program("dispatch", List.of(new Program.Stage("stage", ISLAND, devices)));
     client = islands.client("client", 1);
   }
 
@@ -47,6 +53,11 @@ public final class Dispatch implements AutoCloseable {
 
   /** One round of so many programs of each kind. */
   public Figures measure(int programs) {
+    return measure(programs, programs);
+  }
+
+  /** The same with fewer programs that form a group. */
+  Figures measure(int programs, int meeting) {
     var startNs = new long[programs];
     for (int i = 0; i < programs; i++) {
       long askedNs = System.nanoTime(); // processes of one machine read the same clock
@@ -58,7 +69,7 @@ public final class Dispatch implements AutoCloseable {
         startNs,
         perSecond(programs, shard -> null),
         perSecond(
-            programs,
+            meeting,
             shard -> {
               shard.group().barrier();
               return null;

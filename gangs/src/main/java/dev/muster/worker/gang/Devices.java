@@ -43,6 +43,13 @@ final class Devices {
     hosts.remove((Integer) host);
   }
 
+  void admit(int host) {
+    if (!lives(host)) {
+      hosts.add(host);
+      hosts.sort(null);
+    }
+  }
+
   /** What was kept free for gangs that found no room may be taken again. */
   void unreserve() {
     Arrays.fill(reserved, false);

@@ -26,4 +26,10 @@ public record GangCommand(
    * @param rank of the first within the gang
    */
   public record Part(int host, int first, int count, int rank) {}
+
+  /** Returns the order as a process with only this one of the host's devices computes it. */
+  public GangCommand of(int device) {
+    var own = new Part(part.host, 0, part.count, part.rank + device - part.first);
+    return new GangCommand(number, program, stage, name, inputs, size, own);
+  }
 }

@@ -60,6 +60,7 @@ public final class GangHost implements Core<ToHost> {
       case GangMessage.Ready ready -> ready(ready.order(), fx);
       case GangMessage.Ended ended -> ended(ended, fx);
       case GangMessage.Failed failed -> failed(failed, fx);
+      case GangMessage.Admitted _ -> {} // it matters only to the way here
       case GangMessage.Drop drop -> drop(drop.programs(), fx);
     }
   }

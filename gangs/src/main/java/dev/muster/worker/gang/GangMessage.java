@@ -37,6 +37,12 @@ public sealed interface GangMessage {
   /** A host is gone, and its devices with it. */
   record HostLost(int host) implements ToIsland {}
 
+  /** A lost host has devices again, which know of no earlier order. */
+  record HostBack(int host) implements ToIsland {}
+
+  /** Answers {@link HostBack}: the orders after this one are for the new devices. */
+  record Admitted() implements ToHost {}
+
   /** The program ended elsewhere; its client knows. */
   record Abandon(ProgramId program) implements ToIsland {}
 

@@ -77,6 +77,11 @@ public final class Island implements Core<ToIsland> {
       case GangMessage.Done done -> done(done, fx);
       case GangMessage.Broke broke -> broke(broke, fx);
       case GangMessage.HostLost lost -> lost(lost.host(), fx);
+      case GangMessage.HostBack back -> {
+        devices.admit(back.host());
+        tell(hosts.get(back.host()), new GangMessage.Admitted(), fx);
+        place(fx);
+      }
       case GangMessage.Abandon abandon -> abandon(abandon.program(), fx);
     }
   }

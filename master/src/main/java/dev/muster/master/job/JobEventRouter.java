@@ -567,6 +567,7 @@ final class JobEventRouter {
         heartbeats.lives(node.id, fx.nowNs());
         figures.planned(planned.steps());
       }
+      case ToMaster.Gang _ -> {} // only a controller of gangs asks for these
       case ToMaster.WorkRate rate -> {
         heartbeats.lives(node.id, fx.nowNs());
         figures.worked(rate);

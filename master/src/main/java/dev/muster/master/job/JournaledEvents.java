@@ -73,6 +73,7 @@ final class JournaledEvents {
       case ToMaster.StepTimes _,
           ToMaster.StepsPlanned _,
           ToMaster.WorkRate _,
+          ToMaster.Gang _,
           ToMaster.WorkerTuned _,
           ToMaster.TransportChosen _,
           ToMaster.NoticesFailed _ ->

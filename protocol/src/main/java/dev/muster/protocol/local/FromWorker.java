@@ -61,6 +61,9 @@ public sealed interface FromWorker extends LocalMessage {
   /** How many steps the training is to have in all; of a script that alone knows it. */
   record Planned(long steps) implements FromWorker {}
 
+  /** From a device of gangs; see {@link ToWorker.Gang}. */
+  record Gang(List<String> frames) implements FromWorker {}
+
   /**
    * How fast the group trains, by its framework's count; from rank 0. An unknown figure is 0.
    *

@@ -352,6 +352,9 @@ public sealed interface ToWorker extends LocalMessage {
    */
   record SaveLast(long generation, int shard, int shards) implements ToWorker {}
 
+  /** For a device of gangs: messages of {@code worker.gang.line}, each in Base64. */
+  record Gang(List<String> frames) implements ToWorker {}
+
   /** Leave at the next step boundary and exit with 0. */
   record Stop(String reason) implements ToWorker {}
 }

@@ -9,6 +9,7 @@ import dev.muster.protocol.SkippedBatches;
 import dev.muster.protocol.WorkerId;
 import dev.muster.protocol.job.JobSpec;
 import dev.muster.protocol.job.Revision;
+import java.util.Arrays;
 import java.util.Collections;
 import java.util.List;
 import java.util.Map;
@@ -518,4 +519,22 @@ public sealed interface ToAgent extends Message {
    * decision of the agent.
    */
   record ReadStack(long request, WorkerId worker) implements ToAgent {}
+
+  /** For an agent that hosts gangs: a message of its controller, which no master sends. */
+  record Gang(byte[] frame) implements ToAgent {
+    @Override
+    public boolean equals(Object other) {
+      return other instanceof Gang gang && Arrays.equals(frame, gang.frame);
+    }
+
+    @Override
+    public int hashCode() {
+      return Arrays.hashCode(frame);
+    }
+
+    @Override
+    public String toString() {
+      return "Gang[bytes=" + frame.length + "]";
+    }
+  }
 }

@@ -826,4 +826,22 @@ public sealed interface ToMaster extends Message {
    * @param index as {@code nvidia-smi} numbers it
    */
   record AssignedGpu(WorkerId worker, int index, String uuid) {}
+
+  /** From an agent that hosts gangs: a message to its controller. */
+  record Gang(byte[] frame) implements ToMaster {
+    @Override
+    public boolean equals(Object other) {
+      return other instanceof Gang gang && Arrays.equals(frame, gang.frame);
+    }
+
+    @Override
+    public int hashCode() {
+      return Arrays.hashCode(frame);
+    }
+
+    @Override
+    public String toString() {
+      return "Gang[bytes=" + frame.length + "]";
+    }
+  }
 }

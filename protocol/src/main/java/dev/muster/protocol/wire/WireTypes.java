@@ -172,6 +172,8 @@ final class WireTypes {
           new Registration(ToMaster.GpusChecked.class, 174),
           new Registration(ToMaster.GpuTime.class, 175),
           new Registration(ToAgent.TimeGpus.class, 149),
+          new Registration(ToMaster.Gang.class, 176),
+          new Registration(ToAgent.Gang.class, 147),
           new Registration(ToAgent.Shutdown.class, 107));
 
   private WireTypes() {}

@@ -118,7 +118,7 @@ public final class HostConnection implements AutoCloseable {
   }
 
   /**
-   * What {@link #send(byte[])} takes.
+   * Returns the frame of a message.
    *
    * @throws IllegalArgumentException the message is too large
    */
@@ -128,12 +128,7 @@ public final class HostConnection implements AutoCloseable {
 
   /** Sends behind all that was sent before; lost when the other end is gone. */
   public void send(Object message) {
-    send(encode(message));
-  }
-
-  /** A message that was encoded once for several lines. */
-  public void send(byte[] encoded) {
-    queue.add(encoded);
+    queue.add(encode(message));
   }
 
   private void sendQueued() {

@@ -59,5 +59,16 @@ public sealed interface HostConnectionMessage {
               new Registration(Inputs.class, 212),
               new Registration(Output.class, 213),
               new Registration(Over.class, 214),
-              new Registration(Left.class, 215)));
+              new Registration(Left.class, 215),
+              new Registration(GangMessage.Ended.class, 216),
+              new Registration(GangMessage.Failed.class, 217),
+              new Registration(AgentMessage.Open.class, 218),
+              new Registration(AgentMessage.Opened.class, 219),
+              new Registration(AgentMessage.Broken.class, 220),
+              new Registration(AgentMessage.Holders.class, 221),
+              new Registration(AgentMessage.PeerLost.class, 222),
+              new Registration(AgentMessage.Compute.class, 223),
+              new Registration(AgentMessage.Cancel.class, 224),
+              new Registration(AgentMessage.Locate.class, 225),
+              new Registration(AgentMessage.Located.class, 226)));
 }

@@ -34,6 +34,21 @@ public final class SharedFolder implements AutoCloseable {
     Files.move(hidden, door(), StandardCopyOption.ATOMIC_MOVE);
   }
 
+  /** Makes one to which no host connects, so its socket only shows that the owner is alive. */
+  public static SharedFolder withoutHosts() throws IOException {
+    var folder = new SharedFolder();
+    Thread.startVirtualThread(() -> {
+      try {
+        while (true) {
+          folder.accept().close();
+        }
+      } catch (IOException closed) {
+        // The folder is gone.
+      }
+    });
+    return folder;
+  }
+
   private static void sweep(Path parent) throws IOException {
     try (var folders = Files.newDirectoryStream(parent, NAME + "*")) {
       for (var folder : folders) {

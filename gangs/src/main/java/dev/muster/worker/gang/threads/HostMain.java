@@ -6,25 +6,17 @@ import dev.muster.worker.gang.GangAction;
 import dev.muster.worker.gang.GangHost;
 import dev.muster.worker.gang.GangMessage;
 import dev.muster.worker.gang.GangMessage.ToHost;
-import dev.muster.worker.gang.ProgramId;
 import dev.muster.worker.gang.line.HostConnection;
 import dev.muster.worker.gang.line.HostConnectionMessage;
 import dev.muster.worker.gang.line.SharedFolder;
-import dev.muster.worker.gang.line.Values;
 import java.io.IOException;
 import java.lang.management.ManagementFactory;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.Map;
-import java.util.concurrent.ConcurrentHashMap;
-import java.util.concurrent.ExecutionException;
-import java.util.concurrent.FutureTask;
 
 /** The process of one host: its core, its devices, and the line to its island. */
 public final class HostMain {
-  private static final int REASON_CHARS_MAX = 16 << 10;
-
   /** Options of a JVM that name a port or a file, which two cannot share. */
   private static final String NOT_SHARED =
       "-(agentlib|agentpath|javaagent|Xrunjdwp|Dcom\\.sun\\.management|Xloggc|Xlog:.*file=|"
@@ -33,17 +25,16 @@ public final class HostMain {
 
   private final Path folder;
   private final HostConnection line;
-  private final Values values = new Values(StageWork.class);
-  private final Map<ProgramId, Hosted> programs = new ConcurrentHashMap<>();
+  private final HostedPrograms programs;
   private final HostThreads threads;
   private final HostLoop loop;
-
-  private record Hosted(Computation computation, RemoteData data) {}
 
   private HostMain(Path folder, HostConnection line, String island, int number, int devices) {
     this.folder = folder;
     this.line = line;
-    this.threads = new HostThreads(island + "/" + number, devices, this::computation, this::toCore);
+    this.programs = new HostedPrograms(line::send);
+    this.threads =
+        new HostThreads(island + "/" + number, devices, programs::computation, this::toCore);
     this.loop =
         new HostLoop(new GangHost(GangMessage.island(island), number, devices), this::perform);
   }
@@ -103,7 +94,7 @@ public final class HostMain {
   }
 
   /** A thread of the user may end as it likes; without memory nobody knows what else has. */
-  private static void uncaught(Throwable e) {
+  static void uncaught(Throwable e) {
     e.printStackTrace();
     if (e instanceof VirtualMachineError) {
       Runtime.getRuntime().halt(1);
@@ -114,8 +105,8 @@ public final class HostMain {
     for (var next = line.receive(); next.isPresent(); next = line.receive()) {
       switch (next.get()) {
         case HostConnectionMessage.Begin begin -> begin(begin);
-        case HostConnectionMessage.Inputs(var id, int stage, var all) -> came(id, stage, all);
-        case HostConnectionMessage.Over(var id) -> over(id);
+        case HostConnectionMessage.Inputs inputs -> programs.came(inputs);
+        case HostConnectionMessage.Over(var id) -> programs.over(id);
         case ToHost message -> loop.on(message);
         default -> throw new IllegalStateException("not for a host: " + next.get());
       }
@@ -123,43 +114,9 @@ public final class HostMain {
   }
 
   private void begin(HostConnectionMessage.Begin begin) {
-    var id = begin.program();
     var its = folder.resolve(begin.folder());
-    var data = new RemoteData(id, begin.stages(), its, values, line);
     var groups = new SharedMemoryGroups().unrecorded();
-    var uses = new ReferenceCount(() -> line.send(new HostConnectionMessage.Left(id)));
-    var work = work(begin.work(), RemoteProgram.work(its));
-    programs.put(
-        id, new Hosted(new Computation(begin.stages(), work, groups, its, data, uses), data));
-  }
-
-  /** Read by the first device that needs it: what is wrong there ends its program only. */
-  private StageWork work(byte[] written, Path file) {
-    var read = new FutureTask<>(() -> (StageWork) values.read(written, file));
-    return shard -> {
-      read.run();
-      try {
-        return read.get().compute(shard);
-      } catch (ExecutionException e) {
-        throw new IOException("cannot read the program's work: " + e.getCause(), e);
-      }
-    };
-  }
-
-  private void came(ProgramId id, int stage, List<byte[]> all) {
-    var program = programs.get(id);
-    if (program != null) {
-      program.data().came(stage, all);
-    }
-  }
-
-  private void over(ProgramId id) {
-    programs.remove(id).computation().close();
-  }
-
-  private Computation computation(ProgramId id) {
-    var program = programs.get(id);
-    return program == null ? null : program.computation();
+    programs.begin(begin, its, new StageGroups.OnOneMachine(begin.stages(), groups, its));
   }
 
   /** A core that broke an invariant decides no more: better a lost host than one that is mute. */
@@ -175,13 +132,9 @@ public final class HostMain {
   private void perform(GangAction action) {
     switch (action) {
       case GangAction.Tell(var island, GangMessage.Broke(int host, long order, var why)) ->
-          line.send(new GangMessage.Broke(host, order, shortened(why)));
+          line.send(new GangMessage.Broke(host, order, HostedPrograms.shortened(why)));
       case GangAction.Tell(var island, var message) -> line.send(message);
       default -> threads.perform(action);
     }
-  }
-
-  private static String shortened(String why) {
-    return why.length() <= REASON_CHARS_MAX ? why : why.substring(0, REASON_CHARS_MAX) + "…";
   }
 }

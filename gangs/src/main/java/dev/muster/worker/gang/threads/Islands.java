@@ -11,12 +11,14 @@ import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.Function;
 import org.apache.pekko.actor.typed.ActorRef;
 
 /**
  * Islands of devices that many clients share, threads of this JVM or of {@link Hosts processes that
- * it starts}. An actor for each island puts the gangs of all programs in one order, so that their
- * collectives never wait for each other in a circle. Any thread.
+ * it starts}, or worker processes on the hosts of a {@link Controller}. An actor for each island
+ * puts the gangs of all programs in one order, so that their collectives never wait for each other
+ * in a circle. Any thread.
  *
  * {@snippet :
  * try (var islands = new Islands(Map.of("a", new Islands.Size(2, 2)))) {
@@ -66,8 +68,30 @@ public final class Islands implements AutoCloseable {
    * @throws IllegalStateException a process did not start
    */
   public Islands(Map<String, Size> sizes, Hosts hosts) {
+    this(sizes, hosts == Hosts.THREADS ? ThreadHostPool::new : _ -> new ProcessHostPool());
+  }
+
+  /**
+   * Starts islands whose hosts are node agents; returns when enough of them have joined. An agent
+   * takes the place of a host that has no more devices than it has slots. If its {@code --domains}
+   * name an island, it takes a place there.
+   *
+   * @param sizes of islands, by name
+   * @param controller is closed with the islands
+   * @throws IllegalStateException the devices of an agent do not start
+   */
+  public Islands(Map<String, Size> sizes, Controller controller) {
+    this(sizes, _ -> controller.pool());
+  }
+
+  private Islands(Map<String, Size> sizes, Function<Actors, HostPool> pool) {
     this.sizes = Map.copyOf(sizes);
-    this.home = hosts == Hosts.THREADS ? new ThreadHostPool(actors) : new ProcessHostPool();
+    try {
+      this.home = pool.apply(actors);
+    } catch (RuntimeException e) {
+      actors.close();
+      throw e;
+    }
     try {
       sizes.forEach(this::startIsland);
       home.ready();

@@ -92,15 +92,8 @@ final class ProcessHostPool implements HostPool {
 
   @Override
   public void begin(ProgramId id, Program program, StageWork work) {
-    try {
-      var its = folder.path().resolve(Long.toString(begun.incrementAndGet()));
-      programs.put(id, new RemoteProgram(id, program, work, values, its));
-    } catch (IOException e) {
-      throw new IllegalArgumentException(
-          "the work of program %s must run in other processes: %s"
-              .formatted(program.name(), e.getMessage()),
-          e);
-    }
+    var its = folder.path().resolve(Long.toString(begun.incrementAndGet()));
+    programs.put(id, RemoteProgram.of(id, program, work, values, its));
   }
 
   /** Reading may take long: not on the thread of an actor. */

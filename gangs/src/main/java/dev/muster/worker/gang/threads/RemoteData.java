@@ -2,7 +2,6 @@ package dev.muster.worker.gang.threads;
 
 import dev.muster.worker.gang.Program;
 import dev.muster.worker.gang.ProgramId;
-import dev.muster.worker.gang.line.HostConnection;
 import dev.muster.worker.gang.line.HostConnectionMessage;
 import dev.muster.worker.gang.line.Values;
 import java.io.IOException;
@@ -11,6 +10,7 @@ import java.nio.file.Path;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.Consumer;
 
 /** What stages get and give on a host that is a process: all comes from and goes to its island. */
 final class RemoteData implements StageData {
@@ -18,11 +18,11 @@ final class RemoteData implements StageData {
   private final Program program;
   private final Path folder;
   private final Values values;
-  private final HostConnection line;
+  private final Consumer<Object> line;
   private final Results written; // as it came
   private final Map<Integer, List<Object>> read = new ConcurrentHashMap<>();
 
-  RemoteData(ProgramId id, Program program, Path folder, Values values, HostConnection line) {
+  RemoteData(ProgramId id, Program program, Path folder, Values values, Consumer<Object> line) {
     this.id = id;
     this.program = program;
     this.folder = folder;
@@ -55,7 +55,7 @@ final class RemoteData implements StageData {
   public void put(int stage, int rank, Object output) throws IOException {
     int small = RemoteProgram.smallBytes(program.stages().get(stage).devices());
     var value = values.write(output, RemoteProgram.output(folder, stage, rank), small);
-    line.send(new HostConnectionMessage.Output(id, stage, rank, value));
+    line.accept(new HostConnectionMessage.Output(id, stage, rank, value));
   }
 
   @Override

@@ -24,7 +24,7 @@ final class RemoteProgram {
 
   private final Program program;
   private final Path folder;
-  private final byte[] begin;
+  private final HostConnectionMessage.Begin begin;
   private final Results results;
   private final ReferenceCount uses;
 
@@ -43,10 +43,24 @@ final class RemoteProgram {
     try {
       var bytes = values.write(work, work(folder), SMALL_BYTES);
       var name = folder.getFileName().toString();
-      this.begin = HostConnection.encode(new HostConnectionMessage.Begin(id, name, program, bytes));
+      this.begin = new HostConnectionMessage.Begin(id, name, program, bytes);
+      HostConnection.encode(begin); // refuses a program that no message can hold
     } catch (IOException | RuntimeException e) {
       uses.leave();
       throw e;
+    }
+  }
+
+  /** Makes one in a new folder, or refuses work that cannot travel. */
+  static RemoteProgram of(
+      ProgramId id, Program program, StageWork work, Values values, Path folder) {
+    try {
+      return new RemoteProgram(id, program, work, values, folder);
+    } catch (IOException e) {
+      throw new IllegalArgumentException(
+          "the work of program %s must run in other processes: %s"
+              .formatted(program.name(), e.getMessage()),
+          e);
     }
   }
 
@@ -60,13 +74,17 @@ final class RemoteProgram {
     return folder.resolve(stage + "-" + rank);
   }
 
+  Path output(int stage, int rank) {
+    return output(folder, stage, rank);
+  }
+
   /** What a value may have that is no file. */
   static int smallBytes(int devices) {
     return Math.min(SMALL_BYTES, STAGE_BYTES / devices);
   }
 
-  /** Frame that tells a host of it. */
-  byte[] begin() {
+  /** The message that tells a host of it. */
+  HostConnectionMessage.Begin begin() {
     return begin;
   }
 

@@ -2,6 +2,7 @@ package dev.muster.worker.gang.threads;
 
 import dev.muster.collectives.Communicator;
 import java.util.List;
+import java.util.Optional;
 import java.util.function.Function;
 import java.util.function.Supplier;
 
@@ -57,6 +58,10 @@ public final class Shard {
       group = joined.get();
     }
     return group;
+  }
+
+  Optional<Communicator> formed() {
+    return Optional.ofNullable(group);
   }
 
   void close() {

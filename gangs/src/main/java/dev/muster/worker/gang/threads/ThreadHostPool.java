@@ -70,9 +70,9 @@ final class ThreadHostPool implements HostPool {
   @Override
   public void begin(ProgramId id, Program program, StageWork work) {
     var results = new Results(program);
-    var groups = new LocalGroups(); // gone with it
+    var groups = new StageGroups.OnOneMachine(program, new LocalGroups(), Path.of("gangs"));
     var uses = new ReferenceCount(() -> {});
-    var computation = new Computation(program, work, groups, Path.of("gangs"), results, uses);
+    var computation = new Computation(program, work, groups, results, uses);
     programs.put(id, new Running(computation, results));
   }
 

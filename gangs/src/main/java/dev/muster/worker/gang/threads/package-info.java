@@ -1,5 +1,5 @@
 /**
- * Islands to be embedded: actors for the cores of gangs, and devices that are threads, of this JVM
- * or of processes that it starts.
+ * Islands to be embedded: actors for the cores of gangs, and devices that are threads of this JVM,
+ * threads of processes that it starts, or worker processes of node agents.
  */
 package dev.muster.worker.gang.threads;

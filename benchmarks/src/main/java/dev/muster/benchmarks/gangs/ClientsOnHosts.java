@@ -1,0 +1,224 @@
+package dev.muster.benchmarks.gangs;
+
+import dev.muster.collectives.Buffer;
+import dev.muster.worker.gang.Program;
+import dev.muster.worker.gang.threads.Controller;
+import dev.muster.worker.gang.threads.Islands;
+import dev.muster.worker.gang.threads.ProgramLostException;
+import dev.muster.worker.gang.threads.Shard;
+import java.io.IOException;
+import java.lang.foreign.ValueLayout;
+import java.net.InetSocketAddress;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Arrays;
+import java.util.List;
+import java.util.Locale;
+import java.util.Map;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.Supplier;
+
+/**
+ * The controller of {@code muster bench gang-hosts}, with two clients on three hosts. A line that
+ * begins with {@link #ASK} is a request to the process that owns the hosts.
+ */
+public final class ClientsOnHosts {
+  static final String ASK = "! ";
+  static final int DEVICES = 6;
+  private static final int STEPS = 10;
+  private static final int SHARED_PROGRAMS = 240;
+  private static final Duration STAGE = Duration.ofMillis(10);
+
+  private final Islands.Client trainer;
+  private final Islands.Client other;
+  private PipelinedModel model = PipelinedModel.initial();
+  private int redoneSteps;
+  private volatile boolean held = true;
+
+  private ClientsOnHosts(Islands islands) {
+    trainer = islands.client("trainer", 2);
+    other = islands.client("other", 1);
+  }
+
+  /** Takes a new folder, this host's address, and the rounds and programs to time. */
+  public static void main(String[] words) throws IOException {
+    var controller = Controller.listen(Path.of(words[0]), new InetSocketAddress(words[1], 0));
+    System.out.println(ASK + controller.joinCommand());
+    var size = new Islands.Size(3, DEVICES / 3);
+    var islands = new Islands(Map.of(Dispatch.ISLAND, size), controller);
+    var clients = new ClientsOnHosts(islands);
+    try (var dispatch = new Dispatch(islands, DEVICES)) {
+      int programs = Integer.parseInt(words[3]);
+      for (int round = -3; round < Integer.parseInt(words[2]) && programs > 0; round++) {
+        var figures = dispatch.measure(programs, 20);
+        if (round >= 0) { // the others warm the JVMs up
+          System.out.println("Muster      " + figures);
+        }
+      }
+      clients.share();
+      clients.trainThroughPowerLoss();
+    }
+    System.exit(clients.held ? 0 : 1);
+  }
+
+  private void check(boolean holds, String format, Object... figures) {
+    say((holds ? "" : "FAILED: ") + format, figures);
+    held &= holds;
+  }
+
+  private static void say(String format, Object... figures) {
+    System.out.println(String.format(Locale.ROOT, format, figures));
+  }
+
+  private static Program chain(int devices) {
+    return new Program(
+        "chain",
+        List.of(
+            new Program.Stage("first", Dispatch.ISLAND, devices),
+            new Program.Stage("second", Dispatch.ISLAND, devices, "first")));
+  }
+
+  /** Both clients always have programs waiting, whose stages all take equally long. */
+  private void share() {
+    var ofTrainer = new AtomicInteger();
+    var ofOther = new AtomicInteger();
+    var all = new ArrayList<CompletableFuture<?>>();
+    var counts = new CompletableFuture<Integer>();
+    for (int program = 0; program < SHARED_PROGRAMS; program++) {
+      all.add(other.run(chain(DEVICES), ClientsOnHosts::occupy).thenRun(ofOther::incrementAndGet));
+      all.add(
+          trainer
+              .run(chain(DEVICES), ClientsOnHosts::occupy)
+              .thenRun(() -> {
+                if (ofTrainer.incrementAndGet() == SHARED_PROGRAMS) {
+                  counts.complete(ofOther.get());
+                }
+              }));
+    }
+    all.forEach(CompletableFuture::join);
+    double ratio = (double) SHARED_PROGRAMS / counts.join();
+    check(
+        ratio > 1.6 && ratio < 2.5,
+        "with shares of 2 and 1, the clients finished %d and %d programs: %.2f to 1",
+        SHARED_PROGRAMS,
+        counts.join(),
+        ratio);
+  }
+
+  private static Object occupy(Shard shard) throws InterruptedException {
+    Thread.sleep(STAGE);
+    return shard.rank();
+  }
+
+  /** Each stage adds the ranks' numbers up by an all-reduce. */
+  private static Object reduce(Shard shard) {
+    var number = shard.group().allocate(Float.BYTES);
+    float own = shard.stage().equals("first") ? 1 : (Float) shard.input("first").get(shard.rank());
+    number.set(ValueLayout.JAVA_FLOAT, 0, own);
+    shard.group().allReduce(Buffer.float32(number));
+    return number.get(ValueLayout.JAVA_FLOAT, 0);
+  }
+
+  /** Returns false if the program is lost. */
+  private boolean reduces(int devices) {
+    var sums = unlessLost(() -> other.run(chain(devices), ClientsOnHosts::reduce));
+    if (sums != null
+        && !sums.get("second").stream().allMatch(it -> it.equals(1f * devices * devices))) {
+      check(false, "an all-reduce over %d devices gave %s", devices, sums);
+    }
+    return sums != null;
+  }
+
+  private static Map<String, List<Object>> unlessLost(
+      Supplier<CompletableFuture<Map<String, List<Object>>>> program) {
+    try {
+      return program.get().join();
+    } catch (CompletionException e) {
+      if (e.getCause() instanceof ProgramLostException) {
+        return null;
+      }
+      throw e;
+    }
+  }
+
+  /** Returns false if the step is lost. */
+  private boolean step() {
+    var before = model;
+    var result =
+        unlessLost(() ->
+            trainer.run(
+                PipelinedModel.PROGRAM,
+                shard -> before.compute(shard.stage(), name -> shard.input(name).getFirst())));
+    redoneSteps += result == null ? 1 : 0;
+    model = result == null ? model : (PipelinedModel) result.get("update").getFirst();
+    return result != null;
+  }
+
+  private void train() {
+    for (int until = model.step() + STEPS; model.step() < until; ) {
+      step();
+    }
+  }
+
+  private void trainThroughPowerLoss() {
+    var isTraining = new AtomicBoolean(true);
+    var finished = new AtomicInteger();
+    var lost = new AtomicInteger();
+    var beside =
+        CompletableFuture.runAsync(() -> {
+          for (int turn = 0; isTraining.get(); turn++) {
+            (reduces(3 + turn % 2) ? finished : lost).incrementAndGet();
+          }
+        });
+    train();
+    check(lost.get() + redoneSteps == 0, "no program is lost while all hosts are up");
+    System.out.println(ASK + "power off");
+    long offNs = System.nanoTime();
+    while (redoneSteps + lost.get() == 0) {
+      step();
+    }
+    final double noticedSeconds = (System.nanoTime() - offNs) / 1e9;
+    train();
+    check(
+        !reduces(DEVICES),
+        "a host has lost power, which ended its programs after %.1f s",
+        noticedSeconds);
+    System.out.println(ASK + "power on");
+    long onNs = System.nanoTime();
+    while (!reduces(DEVICES)) {
+      step();
+    }
+    say(
+        "all %d devices compute %.1f s after its power is back",
+        DEVICES, (System.nanoTime() - onNs) / 1e9);
+    train();
+    isTraining.set(false);
+    beside.join();
+    check(
+        redoneSteps <= 1 && lost.get() <= 1,
+        "lost were %d of the trainer's programs, and %d of %d that reduce across hosts",
+        redoneSteps,
+        lost.get(),
+        lost.get() + finished.get());
+    compareWithOneProcess();
+  }
+
+  private void compareWithOneProcess() {
+    var alone = PipelinedModel.initial().stepInOneProcess();
+    double first = alone.loss();
+    while (alone.step() < model.step()) {
+      alone = alone.stepInOneProcess();
+    }
+    check(
+        Arrays.deepEquals(alone.weights(), model.weights()) && model.loss() < first,
+        "after %d pipelined steps the loss is %.6f, from %.6f; one process gives %.6f",
+        model.step(),
+        model.loss(),
+        first,
+        alone.loss());
+  }
+}
