@@ -132,7 +132,8 @@ class GpuHostTest {
   @Test
   void givenBuiltInGptAndGpus_whenRanksAreKilled_thenNcclGivesTheParametersOfAnUndisturbedRun()
       throws IOException {
-    assertReducesOnNcclAndSurvivesKills(List.of());
+    assertReducesOnNcclAndSurvivesKills(
+        List.of("-Dmuster.worker.settings.width=16", "-Dmuster.worker.settings.layers=1"));
   }
 
   @Test
@@ -148,6 +149,7 @@ class GpuHostTest {
   }
 
   private void assertReducesOnNcclAndSurvivesKills(List<String> trainer) throws IOException {
+    muster.environment("JAVA_TOOL_OPTIONS", "-Dmuster.log.level=INFO");
     var undisturbed = train(trainer).awaitResult();
     var killed = train(trainer, "--fail", "rank=1@step=20", "--fail", "rank=0@step=40");
     assertThat(killed.awaitResult().recoveries()).hasSize(2);

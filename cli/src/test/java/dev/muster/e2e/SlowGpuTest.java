@@ -35,10 +35,11 @@ class SlowGpuTest {
     var emulator = EmulatedGpus.environment();
     emulator.forEach(muster::environment);
     muster.environment("GPU_EMULATOR_DEVICES", "2");
+    var python = emulator.getOrDefault("PYTHON_EXEC", System.getenv("PYTHON_EXEC"));
     var folder = new RunFolder(muster.directory().resolve(ProcessTable.unique("timed")));
     var line =
         "master --run-dir %s --workers 2 --spares 0 --elastic -Dmuster.job.start-timeout=10m %s %s"
-            .formatted(folder.root(), emulator.get("PYTHON_EXEC"), Torch.script("timed_gpus.py"));
+            .formatted(folder.root(), python, Torch.script("timed_gpus.py"));
     var master = muster.command(folder, line.split(" "));
     join(master, "a", "");
     join(master, "b", "1:20");

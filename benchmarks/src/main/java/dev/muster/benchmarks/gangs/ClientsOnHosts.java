@@ -20,6 +20,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.BooleanSupplier;
 import java.util.function.Supplier;
 
 /**
@@ -35,8 +36,10 @@ public final class ClientsOnHosts {
 
   private final Islands.Client trainer;
   private final Islands.Client other;
+  private final AtomicInteger changes = new AtomicInteger(); // 1: power off; 2: that is noticed
+  private final AtomicInteger lostWithHost = new AtomicInteger();
+  private final AtomicInteger lostElsewhere = new AtomicInteger();
   private PipelinedModel model = PipelinedModel.initial();
-  private int redoneSteps;
   private volatile boolean held = true;
 
   private ClientsOnHosts(Islands islands) {
@@ -153,58 +156,71 @@ public final class ClientsOnHosts {
             trainer.run(
                 PipelinedModel.PROGRAM,
                 shard -> before.compute(shard.stage(), name -> shard.input(name).getFirst())));
-    redoneSteps += result == null ? 1 : 0;
     model = result == null ? model : (PipelinedModel) result.get("update").getFirst();
     return result != null;
   }
 
   private void train() {
     for (int until = model.step() + STEPS; model.step() < until; ) {
-      step();
+      counted(this::step);
     }
   }
 
   private void trainThroughPowerLoss() {
     var isTraining = new AtomicBoolean(true);
     var finished = new AtomicInteger();
-    var lost = new AtomicInteger();
-    var beside =
+    final var beside =
         CompletableFuture.runAsync(() -> {
           for (int turn = 0; isTraining.get(); turn++) {
-            (reduces(3 + turn % 2) ? finished : lost).incrementAndGet();
+            int devices = 3 + turn % 2;
+            finished.addAndGet(counted(() -> reduces(devices)) ? 1 : 0);
           }
         });
     train();
-    check(lost.get() + redoneSteps == 0, "no program is lost while all hosts are up");
-    System.out.println(ASK + "power off");
-    long offNs = System.nanoTime();
-    while (redoneSteps + lost.get() == 0) {
-      step();
-    }
-    final double noticedSeconds = (System.nanoTime() - offNs) / 1e9;
+    losePower();
     train();
-    check(
-        !reduces(DEVICES),
-        "a host has lost power, which ended its programs after %.1f s",
-        noticedSeconds);
     System.out.println(ASK + "power on");
     long onNs = System.nanoTime();
     while (!reduces(DEVICES)) {
-      step();
+      counted(this::step);
     }
-    say(
-        "all %d devices compute %.1f s after its power is back",
-        DEVICES, (System.nanoTime() - onNs) / 1e9);
+    say("all devices compute %.1f s after its power is back", (System.nanoTime() - onNs) / 1e9);
     train();
     isTraining.set(false);
     beside.join();
     check(
-        redoneSteps <= 1 && lost.get() <= 1,
-        "lost were %d of the trainer's programs, and %d of %d that reduce across hosts",
-        redoneSteps,
-        lost.get(),
-        lost.get() + finished.get());
+        lostElsewhere.get() == 0,
+        "%d programs ended with the host, and %d at other times; %d reduced across hosts",
+        lostWithHost.get(),
+        lostElsewhere.get(),
+        finished.get());
     compareWithOneProcess();
+  }
+
+  /** A program on all devices ends when the controller notices the loss. */
+  private void losePower() {
+    changes.incrementAndGet();
+    System.out.println(ASK + "power off");
+    long offNs = System.nanoTime();
+    var step = CompletableFuture.runAsync(() -> counted(this::step));
+    while (unlessLost(() -> other.run(chain(DEVICES), ClientsOnHosts::occupy)) != null) {
+      offNs = System.nanoTime();
+    }
+    say(
+        "a host's loss of power ended its programs after %.1f s",
+        (System.nanoTime() - offNs) / 1e9);
+    changes.incrementAndGet();
+    step.join();
+  }
+
+  /** A program may be lost only if it ran while the dead host still had gangs. */
+  private boolean counted(BooleanSupplier program) {
+    int before = changes.get();
+    boolean isDone = program.getAsBoolean();
+    if (!isDone) {
+      (before <= 1 && changes.get() >= 1 ? lostWithHost : lostElsewhere).incrementAndGet();
+    }
+    return isDone;
   }
 
   private void compareWithOneProcess() {
