@@ -4,7 +4,7 @@ import java.util.concurrent.TimeUnit;
 
 /**
  * Who goes first of members that want to lead at the same moment: the one with the lowest address.
- * If all did, each would vote for itself, and nobody would lead before the next attempt. One
+ * If all did, each would vote for itself, and there would be no leader before the next attempt. One
  * thread.
  */
 final class ElectionTieBreak {

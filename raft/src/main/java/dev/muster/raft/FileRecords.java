@@ -14,7 +14,7 @@ import org.h2.mvstore.type.StringDataType;
 
 /** Records in a file of H2's store, which commits many changes as one and has checksums. */
 final class FileRecords implements Records {
-  /** Of all that is in the records, too. Since 2 there are notes. */
+  /** The format version, which also covers the contents of the records. Version 2 has notes. */
   private static final int FORMAT = 2;
 
   private static final int OLDEST = 1;

@@ -30,7 +30,7 @@ final class LogStore implements RaftStore {
     this.records = records;
   }
 
-  /** Of the newest entry that is there, or in a snapshot; 0: none. */
+  /** Returns the index of the newest entry in the log or in a snapshot; 0 if there is none. */
   static long newest(MemoryRecords.Disk disk) {
     return Stream.of(disk.last(ENTRIES), disk.last(CHUNKS))
         .filter(name -> !name.isEmpty())

@@ -445,7 +445,7 @@ final class RaftLog implements SharedLog {
   /**
    * Who only asks whether he would get votes is refused by a member that knows a later term, and
    * MicroRaft does not learn of that term by it: it would ask in the former one for ever. A request
-   * for a vote tells it; nobody grants one to a log that is less than empty.
+   * for a vote tells it; no member grants one to a log that is less than empty.
    */
   private void learnTerm(PreVoteResponse refused) {
     var known = node.getTerm();

@@ -23,7 +23,7 @@ public interface Records extends AutoCloseable {
   /** Returns once the disk has all changes. */
   void flush() throws IOException;
 
-  /** Whether something could not be written: nobody knows what the disk has. */
+  /** Returns whether a write has failed, so that the contents of the disk are unknown. */
   boolean failed();
 
   @Override

@@ -14,7 +14,7 @@ import java.util.concurrent.TimeUnit;
 /**
  * Time as MicroRaft sees it: it counts in whole seconds, which is slow for hosts of one network, so
  * its second is a fifth of ours. At its start the clock of a member that was there before says 0:
- * it may have heard a leader just then, and votes for nobody before that one's time is over.
+ * it may have heard a leader just then, and grants no vote before that leader's time is over.
  *
  * <p>Moments in which this member itself got no processor do not count: on a host that is
  * overloaded it would take its own pauses for the silence of others, and masters would change again

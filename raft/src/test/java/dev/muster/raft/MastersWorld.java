@@ -303,7 +303,7 @@ final class MastersWorld {
     apart = List.of();
   }
 
-  /** From now on it hears nobody, and nobody hears it; empty: all hear each other again. */
+  /** Partitions this master from all others, in both directions; an empty name heals that. */
   void cutOff(String name) {
     apart = List.of(name);
   }

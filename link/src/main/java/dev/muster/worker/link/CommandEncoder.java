@@ -20,7 +20,7 @@ final class CommandEncoder {
    * A command as one link sends it.
    *
    * @param frame with its length; shared among links
-   * @param base of that link's next large command
+   * @param base the base against which that link's next large command is packed
    */
   record Encoded(byte[] frame, byte[] base) {}
 

@@ -9,7 +9,8 @@ import javax.net.ssl.SSLContext;
  * What both ends of an agent link must share; each proves it to the other before any message.
  *
  * @param tls with the certificate of this end; null: the link stays on this host, unencrypted
- * @param desk of the end that listens with TLS, for those that have no certificate yet; else null
+ * @param desk issues certificates to peers that have none yet; null except at the end that listens
+ *     with TLS
  */
 public record LinkIdentity(RunId run, Secret secret, SSLContext tls, Handshake.Desk desk) {
   /** On one host. */

@@ -32,7 +32,7 @@ public record LinkLimits(
       new LinkLimits(
           Duration.ofSeconds(5), Duration.ofSeconds(10), Duration.ZERO, 8192, 16L << 20, 64);
 
-  /** Of links with TLS: the first handshake of a JVM takes seconds on a busy host. */
+  /** Limits for links with TLS: the first handshake of a JVM takes seconds on a busy host. */
   public static final LinkLimits ENCRYPTED =
       new LinkLimits(
           Duration.ofSeconds(20),
@@ -43,8 +43,8 @@ public record LinkLimits(
           DEFAULT.unregistered);
 
   /**
-   * Of an agent that has several masters: it asks the next one soon, also when a master stands
-   * still.
+   * Limits for an agent that has several masters: it tries the next one soon, even when a master
+   * only stalls.
    */
   public static final LinkLimits OF_SEVERAL =
       new LinkLimits(

@@ -17,7 +17,7 @@ final class LinkMismatch {
   /**
    * Returns the difference and its remedy; empty if the failure may pass.
    *
-   * @param failure of the connection or its handshake; null for none
+   * @param failure why the connection or its handshake failed; null for none
    * @param otherRun the name that a master of another run gave when it connected to this one
    */
   static Optional<String> of(Throwable failure, RunId run, Optional<RunId> otherRun) {

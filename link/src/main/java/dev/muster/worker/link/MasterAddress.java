@@ -12,7 +12,8 @@ public interface MasterAddress extends Supplier<Optional<InetSocketAddress>> {
    * A master that does not lead says who does.
    *
    * @param leader HOST:PORT
-   * @return false: nobody is there; the master that was asked will say when another one leads
+   * @return false if no leader is reachable there; the master that was asked will say when another
+   *     one leads
    */
   default boolean named(String leader) {
     return true;

@@ -94,7 +94,8 @@ public final class OwnAddress {
   }
 
   /**
-   * Of several cards the one with the default route.
+   * Returns the address of the only network interface or, if there are several, of the one with the
+   * default route.
    *
    * @param cards their addresses by name
    */
@@ -157,7 +158,7 @@ public final class OwnAddress {
     }
   }
 
-  /** Of this host, as the kernel has it; asks no name server. */
+  /** Returns the kernel's name for this host, without asking a name server. */
   public static String name() {
     try {
       return Files.readString(NAME).strip();
@@ -186,7 +187,7 @@ public final class OwnAddress {
     }
   }
 
-  /** Of the card that has this address; empty: none has. */
+  /** Returns the name of the network interface that has this address; empty if none has it. */
   public static Optional<String> card(InetAddress address) {
     try {
       return Optional.ofNullable(NetworkInterface.getByInetAddress(address))

@@ -69,7 +69,7 @@ final class Registry {
   private RunId otherRun; // that a refused master asked for last; null: none did
 
   /**
-   * Nobody is connected.
+   * Creates a registry with no links.
    *
    * @param masters gets what other masters say; null: there are none
    */

@@ -90,7 +90,7 @@ public final class SeveralMasters implements MasterAddress {
     return tried;
   }
 
-  /** Of HOST:PORT, also with an address of IPv6 in brackets. */
+  /** Parses HOST:PORT; the host may be an IPv6 address in brackets. */
   static InetSocketAddress address(String text) {
     int colon = text.lastIndexOf(':');
     var host = text.substring(0, colon).replaceAll("^\\[|]$", "");

@@ -73,7 +73,7 @@ public final class TransferPool {
    * Runs all transfers, or as many as began before the first failure. None is running any more when
    * this returns or throws, so the caller may then free their memory.
    *
-   * @param bytes of all transfers together
+   * @param bytes the total size of all transfers
    * @param meanwhile called often on the caller's thread; ends the transfers if it throws
    * @throws IOException the first failure that retries did not mend, or the caller was interrupted
    */

@@ -189,7 +189,7 @@ class MasterLinksTest {
     expect(links.atMaster, "n0 Register");
     links.server.send(PeerId.agent(agent.node), new ToAgent.Elsewhere("127.0.0.1:1"));
     expect(agent.told, "down another master is the leader");
-    expect(agent.told, "up"); // nobody is at the other address
+    expect(agent.told, "up"); // no master listens at the other address
     agent.client.close("end");
   }
 

@@ -79,7 +79,8 @@ public record CrashLoop(
   /**
    * Why the job ends with this kill, the latest of the series; empty if it is restarted.
    *
-   * @param limit of kills; two thirds of it are enough if the OOM killer caused them
+   * @param limit the number of kills that ends the job; two thirds of it are enough if the OOM
+   *     killer caused them
    */
   public Optional<String> end(Failure failure, Kill kill, int limit) {
     if (kills < limit && 3 * oomKills < 2 * limit) {

@@ -15,7 +15,7 @@ final class StartupError {
   private static final int NOT_EXECUTABLE = 126;
   private static final int NOT_FOUND = 127;
 
-  /** Python's, by their class; of a user's own classes nobody knows. */
+  /** Python's built-in errors, by class name; what a user's own classes mean is unknown. */
   private static final Set<String> ERRORS =
       Set.of(
           "SyntaxError",
@@ -28,7 +28,10 @@ final class StartupError {
           "NotADirectoryError",
           "IsADirectoryError");
 
-  /** Of argparse, click and getopt; of Python about a script, of a shell about its text. */
+  /**
+   * Matches usage errors from argparse, click and getopt, Python's error for a script that it
+   * cannot open, and a shell's syntax error.
+   */
   private static final Pattern REFUSED =
       Pattern.compile("\\busage:|: can't open file |syntax error", Pattern.CASE_INSENSITIVE);
 

@@ -77,7 +77,7 @@ public final class MasterCluster {
   /**
    * Joins in the background, when {@link MemberStart} says so.
    *
-   * @param name of the cluster: letters, digits and hyphens, the same for all masters
+   * @param name the cluster's name: letters, digits and hyphens, the same for all masters
    * @param address the HOST:PORT at which other masters reach this one
    */
   public synchronized void start(String name, String address) {

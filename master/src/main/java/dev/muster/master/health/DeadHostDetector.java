@@ -67,8 +67,8 @@ public final class DeadHostDetector {
   /**
    * What the witnesses have found out about a silent node.
    *
-   * @param gone nobody was answered
-   * @param by whom the host answered, or did not, in order
+   * @param gone whether the node's host answered no witness
+   * @param by the witness that the host answered or, if gone, those it did not answer, in order
    * @param askedNs what was heard of the node since then says more than this
    */
   public record Verdict(NodeId about, boolean gone, List<NodeId> by, long askedNs) {}
@@ -115,7 +115,7 @@ public final class DeadHostDetector {
   private long number;
 
   /**
-   * Nobody has been asked.
+   * Creates a detector that has asked no witness yet.
    *
    * @param silenceNs after which others are asked; too short: many needless questions, too long: a
    *     loss is noticed late
@@ -187,8 +187,8 @@ public final class DeadHostDetector {
    * A new master waits for the nodes of a group: who is to be asked about those that are missing.
    * The others have trained with them, so they know the way.
    *
-   * @param missing of the group, not heard of since this master began
-   * @param here of the group, linked
+   * @param missing the group's nodes that have not been heard from since this master started
+   * @param here the group's nodes that are linked to this master
    */
   public List<Question> ask(List<Seen> missing, List<Seen> here, long nowNs) {
     var questions = new ArrayList<Question>();
@@ -242,7 +242,10 @@ public final class DeadHostDetector {
     return strangers;
   }
 
-  /** Who was answered by the host of a node since that fell silent; empty: nobody was asked. */
+  /**
+   * Returns the witnesses that a node's host has answered since the node fell silent; empty if none
+   * was asked.
+   */
   public List<NodeId> answeredTo(NodeId about) {
     var way = ways.get(about);
     return way == null ? List.of() : way.answered;

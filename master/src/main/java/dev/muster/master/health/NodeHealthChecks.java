@@ -95,7 +95,7 @@ public final class NodeHealthChecks {
    * @param apart each of them is well, but not with the other
    */
   public record Findings(Map<NodeId, Flaw> broken, Map<NodeId, Slowness> slow, Set<Pair> apart) {
-    /** Nobody has to be left out or named. */
+    /** Returns whether no node has to be excluded or reported. */
     public boolean allWell() {
       return broken.isEmpty() && slow.isEmpty() && apart.isEmpty();
     }
@@ -108,13 +108,13 @@ public final class NodeHealthChecks {
   private final Map<NodeId, List<Trial>> byNode = new HashMap<>(); // looked up, never walked
   private int rounds;
 
-  /** Nobody has been tried; each is a partner for the others. */
+  /** Creates the checks with no node tested yet; each node is a partner for the others. */
   public NodeHealthChecks(Collection<NodeId> nodes, long knownWorkNs) {
     this(nodes, List.of(), knownWorkNs);
   }
 
   /**
-   * Nobody has been tried.
+   * Creates the checks with no node tested yet.
    *
    * @param helpers are known to be well, and partners only
    * @param knownWorkNs what such a node took before, so that it shows when most have become slow;
@@ -217,8 +217,8 @@ public final class NodeHealthChecks {
   }
 
   /**
-   * Who failed with most others, with two at least, or with the only one, whom another reached;
-   * null: nobody is to blame alone.
+   * Returns the node that failed with the most partners: at least two, or its only partner if
+   * another node reached that one. Returns null if no single node is to blame.
    */
   private NodeId worst(Set<Pair> failed) {
     var counts = new TreeMap<NodeId, Integer>();

@@ -476,7 +476,10 @@ final class JobEventRouter {
     }
   }
 
-  /** Given up with its node; only that a worker has ended is of use: nobody waits for it then. */
+  /**
+   * Refuses a message from a node that was declared dead. Only a worker's exit is still of use: the
+   * job need not wait for that worker any more.
+   */
   private void refuse(NodeId from, ToMaster message, Effects<JobEvent> fx) {
     fx.note(
         "message.refused",

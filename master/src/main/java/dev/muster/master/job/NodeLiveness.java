@@ -59,7 +59,7 @@ final class NodeLiveness {
   private boolean returned; // one has
 
   /**
-   * Of the nodes of one job.
+   * Creates the liveness tracker for the nodes of one job.
    *
    * @param witnesses what other hosts say of a silent one
    * @param ledger told that a node's memory is lost
@@ -247,7 +247,7 @@ final class NodeLiveness {
     if (!job.nodesReturn() || node.linked()) {
       return false;
     }
-    boolean awaited = job.group().spans(node.id); // nobody waits for a spare
+    boolean awaited = job.group().spans(node.id); // the job does not wait for a spare
     return returned && awaited
         ? nowNs - returnedNs < job.config().reconnectNs()
         : nowNs - startedNs < job.config().nodeTimeoutNs();

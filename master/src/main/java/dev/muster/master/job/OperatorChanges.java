@@ -25,7 +25,6 @@ final class OperatorChanges {
   private final GroupLife groupLife;
   private final JobEndDecision ending;
 
-  /** Of one job. */
   OperatorChanges(
       JobState state,
       Fleet fleet,

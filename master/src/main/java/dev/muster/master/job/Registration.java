@@ -44,11 +44,11 @@ final class Registration {
   private final String firstNodes; // a node may repeat its line after the run was resized
 
   /**
-   * Of the nodes of one job.
+   * Creates the handler that registers the nodes of one job.
    *
    * @param lostHolders told that a node's workers are heard of again
    * @param ledger told what is in the node's memory
-   * @param adoption of its workers
+   * @param adoption takes over the node's workers
    */
   Registration(
       JobState state,

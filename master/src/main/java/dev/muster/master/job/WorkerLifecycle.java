@@ -32,7 +32,7 @@ final class WorkerLifecycle {
   private final JobShutdown closing;
 
   /**
-   * Of one job.
+   * Creates the tracker for the workers of one job.
    *
    * @param state told whether each worker holds a part
    * @param hung workers with a hang verdict, until they are gone
@@ -112,7 +112,7 @@ final class WorkerLifecycle {
   }
 
   /**
-   * A worker is gone and nobody saw how.
+   * Handles a worker that is gone without a reported exit status.
    *
    * @param detectNs since its node was heard of last
    */

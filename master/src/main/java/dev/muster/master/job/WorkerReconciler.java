@@ -25,7 +25,7 @@ final class WorkerReconciler {
   private final FailureAccounting blame;
 
   /**
-   * Of the agents of one job.
+   * Creates the reconciler for the agents of one job.
    *
    * @param hung workers with a hang verdict, until they are gone
    */

@@ -21,8 +21,8 @@ import java.util.TreeSet;
 import java.util.function.Function;
 
 /**
- * Of what kind an object in a {@link ObjectGraph} is. Numbers in the bytes: new ones come last.
- * Those that have a comparator are filled after all others, since it may look at any object.
+ * The kind of an object in an {@link ObjectGraph}. The ordinals are serialized, so new kinds come
+ * last. Kinds that have a comparator are filled after all others, since it may look at any object.
  */
 enum GraphKind {
   END,
@@ -72,7 +72,9 @@ enum GraphKind {
     this.empty = empty;
   }
 
-  /** Of an object of the JDK; the lists, sets and maps that it does not name cannot change. */
+  /**
+   * Returns the kind of a JDK object. Lists, sets and maps of unlisted classes count as immutable.
+   */
   static GraphKind ofJdk(Object object) {
     var kind = BY_CLASS.get(object.getClass());
     if (kind != null) {

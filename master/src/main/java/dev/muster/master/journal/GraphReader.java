@@ -44,7 +44,7 @@ final class GraphReader {
   /**
    * As it was read.
    *
-   * @param type of what it is, or of its elements; null: the kind says it
+   * @param type the class of the object, or of its elements; null if the kind implies it
    * @param order number of the comparator, 0: none
    * @param values primitives, and {@link Reference}s to others
    */

@@ -38,7 +38,7 @@ public final class ObjectGraph {
   /**
    * Makes an object what another one was.
    *
-   * @param fresh of the same class as what was written; broken when this fails
+   * @param fresh an object of the class that was written; broken when this fails
    * @param given by class, to stand for what was given at writing
    * @throws ChangedException another version wrote it
    * @throws IOException damaged

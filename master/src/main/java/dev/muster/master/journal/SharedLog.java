@@ -51,7 +51,7 @@ public interface SharedLog {
 
   /** The time in which one member leads. */
   interface Term {
-    /** Of the run's first leader 1; larger than that of any before. */
+    /** Returns the term's number: 1 for the run's first leader, and larger than any before. */
     long number();
 
     /** All that counted when it began, oldest first; from the newest that begins on. */
@@ -87,11 +87,11 @@ public interface SharedLog {
     /**
      * Goes on with what the file has, or begins once all members are there.
      *
-     * @param file of this member alone
+     * @param file the log file, which this member alone uses
      * @param own one of the members
      * @param members addresses, the same for each
      * @param terms on which all must agree, as lines of NAME=VALUE
-     * @param seed of its random numbers
+     * @param seed the seed for this member's random numbers
      * @throws IOException the file is in use, cannot be written, or is of other members
      */
     SharedLog open(

@@ -66,7 +66,7 @@ public final class MeshPlan {
    * @param former the placement of {@code previous}; null if there is none
    * @param offered distinct survivors and newcomers, at least one for each rank; of nodes, and of
    *     the newcomers on a node, earlier ones are preferred
-   * @param domains of a node, outermost first
+   * @param domains gives the domains of a node, outermost first
    */
   public static List<WorkerId> seat(
       Placement next,

@@ -38,7 +38,7 @@ final class NodePool {
    * Sorts workers into their nodes. A domain is where its first node is, so the first node stays
    * first, and nodes that are in order already stay so.
    *
-   * @param domains of a node, outermost first
+   * @param domains gives the domains of a node, outermost first
    */
   NodePool(List<WorkerId> workers, Function<NodeId, List<String>> domains) {
     this.domains = domains;

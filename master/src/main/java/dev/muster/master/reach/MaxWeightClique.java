@@ -22,7 +22,7 @@ public final class MaxWeightClique {
   }
 
   /**
-   * Of equal sets always the same one.
+   * Returns the heaviest set found; among sets of equal weight, always the same one.
    *
    * @param weights above 0, by place
    * @param apart by place, from whom; both ways

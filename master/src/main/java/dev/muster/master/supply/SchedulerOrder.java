@@ -25,7 +25,7 @@ public sealed interface SchedulerOrder {
   /**
    * What came of an order.
    *
-   * @param id of the request that a {@link Submit} has made
+   * @param id the id of the request that a {@link Submit} has made
    * @param refusal the scheduler's words; empty if it has obeyed
    */
   record Outcome(SchedulerOrder order, String id, String refusal) {}

@@ -8,7 +8,10 @@ import java.util.concurrent.TimeUnit;
  * while it was cut off, and whoever could have told it is gone. Pure.
  */
 final class IsolationTimeout {
-  /** Their hosts are up, and nobody listens there: longer than a master takes to start again. */
+  /**
+   * How long to wait while the other masters' hosts are up but no master listens there: longer than
+   * a master takes to restart.
+   */
   static final long GONE_NS = TimeUnit.SECONDS.toNanos(60);
 
   /** Agents of the run have given up long before. */
@@ -21,8 +24,8 @@ final class IsolationTimeout {
   /**
    * Looks again.
    *
-   * @param led somebody leads, as far as this master knows
-   * @param gone nobody listens at the addresses of all others
+   * @param led whether there is a leader, as far as this master knows
+   * @param gone whether no master listens at any of the other addresses
    * @return why it ends; empty: it waits on
    */
   Optional<String> look(long nowNs, boolean led, boolean gone) {

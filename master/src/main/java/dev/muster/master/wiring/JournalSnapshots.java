@@ -24,7 +24,7 @@ public final class JournalSnapshots {
   }
 
   /**
-   * Of the core as it is now.
+   * Returns a snapshot of the core as it is now.
    *
    * @param carried as the core says
    */

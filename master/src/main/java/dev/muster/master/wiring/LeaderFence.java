@@ -11,7 +11,7 @@ import java.util.Queue;
 /**
  * Nothing leaves a master that another one may have followed: no order, and no lease. Orders wait
  * until the other masters have confirmed this one again, as after a moment in which it stood still;
- * if another one leads by then, nobody gets them. Any thread.
+ * if another one leads by then, they are never sent. Any thread.
  */
 public final class LeaderFence implements Transport {
   private record Order(PeerId to, Message message) {}

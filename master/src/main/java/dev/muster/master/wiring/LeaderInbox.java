@@ -29,7 +29,10 @@ public final class LeaderInbox {
     inbox.open(at::tell);
   }
 
-  /** Of an agent; one that had come before this master led comes again. */
+  /**
+   * Passes an agent's message to the core. An agent that registered before this master led
+   * registers again.
+   */
   synchronized void received(NodeId node, ToMaster message) {
     if (message instanceof ToMaster.Register) {
       registered.add(node);

@@ -41,14 +41,14 @@ public final class LeaderTracker implements SharedLog.Listener, LinkHandler {
   private final Consumer<Throwable> fatal;
 
   private final TreeSet<NodeId> linked = new TreeSet<>();
-  private final List<Runnable> waiting = new ArrayList<>(); // until somebody leads
+  private final List<Runnable> waiting = new ArrayList<>(); // until a leader is known
   private volatile NodeLinks server; // null before there is one
   private volatile Consumer<byte[]> notes = _ -> {};
   private LeaderInbox leading; // null: another master leads, or none
   private String leader = ""; // empty: not known
 
   /**
-   * Nobody leads yet.
+   * Creates a tracker that knows no leader yet.
    *
    * @param own address of this master
    * @param changes runs them one after the other; a start of the core takes its time
@@ -176,7 +176,7 @@ public final class LeaderTracker implements SharedLog.Listener, LinkHandler {
     return leader;
   }
 
-  /** Runs it once somebody leads, which may be now. */
+  /** Runs the task once a leader is known, which may be now. */
   void whenKnown(Runnable task) {
     synchronized (this) {
       if (leader.isEmpty()) {
@@ -236,7 +236,7 @@ public final class LeaderTracker implements SharedLog.Listener, LinkHandler {
     }
     if (now != null) {
       now.received(node, message);
-    } else if (!other.isEmpty()) { // else it waits until somebody leads
+    } else if (!other.isEmpty()) { // else it waits until a leader is known
       order(node, new ToAgent.Elsewhere(other));
     }
   }

@@ -18,13 +18,13 @@ public final class LeaderlessTimeout {
   private long sinceNs;
   private long patienceNs = FIRST_NS;
 
-  /** Nobody has ever led. */
+  /** Creates the timeout for a master that has not seen a leader yet. */
   public LeaderlessTimeout() {}
 
   /**
    * Looks again.
    *
-   * @param led somebody leads, as far as this master knows
+   * @param led whether there is a leader, as far as this master knows
    * @return whether its agents are to look elsewhere now
    */
   public boolean isTooLong(long nowNs, boolean led) {

@@ -6,8 +6,8 @@ import java.util.List;
  * The masters of a run that has several.
  *
  * @param own HOST:PORT of this one; in a named run its seat
- * @param all of them, the same for each
- * @param round of a named run; otherwise 0
+ * @param all all masters of the run; the list is the same on each
+ * @param round the round of a named run; otherwise 0
  */
 public record MasterGroup(String own, List<String> all, long round) {
   /** Copies the list. */

@@ -40,7 +40,7 @@ final class MasterRelay implements Operator, RunReport.Outlet {
   record Wanted(
       String by, long request, String worker, boolean errors, long from, @Nullable Boolean stack) {}
 
-  /** Of it, or why there is none. */
+  /** A piece of a worker's output, or why there is none. */
   record Piece(long request, byte[] bytes, String problem) {}
 
   private final String own;
@@ -53,11 +53,11 @@ final class MasterRelay implements Operator, RunReport.Outlet {
   private final Map<Long, CompletableFuture<byte[]>> awaited = new ConcurrentHashMap<>();
 
   /**
-   * Of one master.
+   * Creates the relay of one master.
    *
    * @param own its address
    * @param links to the others
-   * @param answers of the core to operators
+   * @param answers the core's answers to operators
    * @param outputs asks agents that are linked to this master
    */
   MasterRelay(
@@ -136,7 +136,7 @@ final class MasterRelay implements Operator, RunReport.Outlet {
 
   // ---- operators on this host
 
-  /** Whoever leads hears it; if nobody does, the next one. */
+  /** Sends a stop request to the leader or, if there is none, to the next one. */
   void stop(String reason) {
     who.whenKnown(() -> {
       if (who.here()) {

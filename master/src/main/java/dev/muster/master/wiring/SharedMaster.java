@@ -128,7 +128,7 @@ public final class SharedMaster implements RunningMaster {
    *
    * @param config as the run was started
    * @param wanted the same, but maybe of another size now
-   * @param listen of the own address
+   * @param listen the socket address at which this master listens
    * @param founding the token that all masters of a new run share
    * @param fatal told of a broken invariant; must end the process
    * @throws IOException the address, the secret or the folder cannot be used (definite)

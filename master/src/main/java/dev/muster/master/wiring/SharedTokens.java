@@ -39,13 +39,13 @@ final class SharedTokens implements Handshake.Desk {
   private final Admissions admissions;
   private final BooleanSupplier led;
   private SharedLog.Term term; // the newest of this master; null: it has not led
-  private Wish wish; // the newest; null: nobody waits
+  private Wish wish; // the newest; null: no caller waits
   private InForce inForce; // null: this master does not know it yet
 
   /**
-   * Of one master.
+   * Creates one master's view of the tokens.
    *
-   * @param admissions of its run folder
+   * @param admissions the admissions in this master's run folder
    * @param led whether it knows who leads: else it may have missed that a token was withdrawn
    */
   SharedTokens(Admissions admissions, BooleanSupplier led) {
@@ -82,11 +82,11 @@ final class SharedTokens implements Handshake.Desk {
   }
 
   /**
-   * Somebody wants others in force.
+   * Asks the leader to replace the tokens in force.
    *
-   * @param tokens none: nobody new may join
+   * @param tokens the new tokens; if empty, no new host may join
    * @param ask tells the master that leads
-   * @return complete once this master takes them; until then nobody knows
+   * @return completes once this master accepts them; until then the outcome is unknown
    */
   CompletionStage<Answer> replace(List<Token> tokens, Asking ask) {
     var wanted = InForce.of(tokens);

@@ -8,8 +8,8 @@ import org.slf4j.LoggerFactory;
 
 /**
  * Rehearses to lead while another master does: reads the journal as a new leader would, and throws
- * the result away. A JVM that reads it for the first time takes most of a second, in which nobody
- * decides. One thread decides, any may read.
+ * the result away. A JVM that reads it for the first time takes most of a second, in which no
+ * master decides. One thread decides, any may read.
  */
 final class StandbyWarmUp {
   private static final Logger LOG = LoggerFactory.getLogger(StandbyWarmUp.class);

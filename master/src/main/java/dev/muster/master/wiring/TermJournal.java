@@ -9,7 +9,7 @@ public final class TermJournal implements Journal {
   private final SharedLog.Term term;
   private final JobCodec codec = new JobCodec();
 
-  /** Of a term that has just begun. */
+  /** Creates the journal of a term that has just begun. */
   public TermJournal(SharedLog.Term term) {
     this.term = term;
   }

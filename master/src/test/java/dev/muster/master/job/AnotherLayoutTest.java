@@ -16,7 +16,7 @@ import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
 
 /**
- * Ranks that hold a model together lose one that nobody replaces: two nodes with two ranks each.
+ * Ranks that hold a model together lose one that is not replaced: two nodes with two ranks each.
  */
 class AnotherLayoutTest {
   private static final NodeId STAYS = new NodeId("a");
@@ -121,7 +121,7 @@ class AnotherLayoutTest {
     assertThat(job.differentInReplay()).isEmpty();
   }
 
-  /** Both ranks of the other layout hold a half, and nobody has a copy. */
+  /** Both ranks of the other layout hold a half, and neither half has a replica. */
   private void comesBack(long step) {
     trains("dp,pp=2,tp=2");
     loses();

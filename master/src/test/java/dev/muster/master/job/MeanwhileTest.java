@@ -99,7 +99,7 @@ class MeanwhileTest {
     assertThat(job.groups()).as(job.notes()).isEqualTo(1);
   }
 
-  /** Nobody can take its place, and nobody knows when its node is back. */
+  /** No spare can take the worker's place, and it is unknown when its node will be back. */
   @Test
   void givenANodeThatIsLost_whenItIsBack_thenItsWorkersTakePartAgain() {
     var config = DrivenJob.config(2, 1, 2, JobSpec.Checkpoint.OFF).trainingMeanwhile(true);

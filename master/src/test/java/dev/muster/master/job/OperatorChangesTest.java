@@ -66,7 +66,7 @@ class OperatorChangesTest {
     assertThat(job.revoked(NODE)).as(job.notes()).isEqualTo(new Generation(2));
   }
 
-  /** Nobody trains, and no event is to be expected that would make the master look again. */
+  /** No group trains, and no event is expected that would make the master look again. */
   @Test
   void givenAGroupThatWaitsForAWorker_whenFewerAreWanted_thenItGoesOnAtOnce() {
     var job = trains(new DrivenJob(2, 2, 1));

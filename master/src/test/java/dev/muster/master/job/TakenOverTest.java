@@ -191,7 +191,7 @@ class TakenOverTest {
     assertThat(job.persists()).as(job.notes()).hasSize(2).allMatch(order -> order.step() == 1_000);
   }
 
-  /** The former master ordered it, and members brought it there while nobody led. */
+  /** The former master ordered the checkpoint, and members stored it while there was no leader. */
   @Test
   void givenAnEarlierCheckpointOnItsWay_whenMembersAreThrough_thenTheLastStepFollowsIt() {
     var job = trains(savingLocally(10, 60 * SECOND, 3, 0, ""));

@@ -38,7 +38,7 @@ public final class FailureAccounting {
   /**
    * Nothing has failed yet.
    *
-   * @param exposure told how often the job fails by nobody's fault
+   * @param exposure told of infrastructure failures and hangs
    * @param evidence put behind the first cause
    * @param restarts may end a job whose budget is not used up
    */
@@ -169,7 +169,10 @@ public final class FailureAccounting {
     }
   }
 
-  /** It ended unseen: until its agent tells how, it is charged as nobody's fault. */
+  /**
+   * Records a worker whose exit was not seen: until its agent reports the cause, the failure is
+   * charged as an infrastructure failure.
+   */
   public void awaitCause(WorkerId worker) {
     unexplained.await(worker);
   }

@@ -39,13 +39,13 @@ public final class JobEndDecision {
   private final FailureAccounting blame;
   private final FinalStepResults finish;
   private final JobShutdown closing;
-  private StopDeadline stop; // null: nobody has asked for the end
+  private StopDeadline stop; // null: no stop has been requested
 
   /** Told once all is saved; null: the job ends. */
   private transient Consumer<Effects<JobEvent>> leavers;
 
   /**
-   * Nobody wants the end yet.
+   * Creates the decision for a job with no stop requested yet.
    *
    * @param salvage brings the newest step to storage; to tell {@link #saved} when it is over
    */
@@ -198,8 +198,8 @@ public final class JobEndDecision {
   }
 
   /**
-   * Somebody asks for the end: the last step is saved first. Asked again, not just by several at
-   * once, the job ends without.
+   * Handles a stop request: the last step is saved first. On a second request, other than several
+   * that arrive together, the job ends without saving.
    */
   public void stop(String why, Effects<JobEvent> fx) {
     boolean again = stop != null && stop.isAgain(fx.nowNs());

@@ -45,7 +45,7 @@ public final class JobShutdown {
   private final AnomalyLog anomalies;
   private final FiredFaults faults = new FiredFaults();
   private Outcome outcome; // null before it is decided
-  private StopDeadline terms; // null: nobody has asked for the end
+  private StopDeadline terms; // null: no stop has been requested
   private boolean awaitsProcesses;
   private boolean keepsSnapshots;
   private int signal = ToAgent.Shutdown.SIGTERM; // by which plain commands are asked to end
@@ -97,7 +97,7 @@ public final class JobShutdown {
     return outcome != null && outcome.success();
   }
 
-  /** Somebody wants the end, within a time. */
+  /** Records the deadline of a stop request. */
   void within(StopDeadline asked) {
     terms = asked;
   }
@@ -215,7 +215,7 @@ public final class JobShutdown {
     return state.phase() == Phase.ENDING && awaitsProcesses;
   }
 
-  /** Somebody does not want to wait for them. */
+  /** Cancels the job when a stop request does not wait for processes that outlive the last step. */
   void endProcesses(String why, Effects<JobEvent> fx) {
     String text = "%s; the last step was completed, %s was still running after it";
     decide(Outcome.cancelled(text.formatted(why, living())));

@@ -4,7 +4,7 @@ import dev.muster.protocol.job.JobSpec;
 import dev.muster.protocol.job.StopBudget;
 
 /**
- * How a job ends that somebody has asked to: within a time, after which a scheduler would kill it.
+ * The deadline by which a job must end after a stop request, before a scheduler would kill it.
  * Pure.
  *
  * @param askedNs when that was first
@@ -26,7 +26,7 @@ record StopDeadline(long askedNs, long withinNs) {
     return new StopDeadline(nowNs, job.stopWithinNs());
   }
 
-  /** Whether a request that comes now is another one, of somebody who does not want to wait. */
+  /** Returns whether a request that arrives now is a second one, which asks not to wait. */
   boolean isAgain(long nowNs) {
     return nowNs - askedNs >= TOGETHER_NS;
   }

@@ -17,7 +17,7 @@ public final class AbsentStateHolders {
   private final Heartbeats heartbeats;
 
   /**
-   * Of one job.
+   * Creates the tracker for one job.
    *
    * @param lost workers of nodes that were given up
    */

@@ -21,7 +21,7 @@ import java.util.TreeMap;
  * @param step the newest that a member reports
  * @param saveEvery the longest interval between two snapshots that a node was given
  * @param parts which shard each rank holds; empty if unknown
- * @param restarts of an unmanaged command before this group
+ * @param restarts how often an unmanaged command was restarted before this group
  */
 public record AdoptedGroup(
     Group group,

@@ -34,7 +34,7 @@ public final class BadStepHandler {
   private final LinkedHashSet<String> recorded = new LinkedHashSet<>();
 
   /**
-   * Of the groups of one job.
+   * Creates the handler for the groups of one job.
    *
    * @param ledger told which saved states are worth nothing
    */

@@ -337,7 +337,10 @@ public final class CommandGroup implements GroupLife {
     return Seating.balanced(node -> 0, free);
   }
 
-  /** Then others may be on their way too. After the loss of a node nobody is waited for. */
+  /**
+   * Returns whether a node has registered since gathering began, so that others may be on their way
+   * too. After the mere loss of a node, the group waits for no other.
+   */
   private boolean nodesCome(List<WorkerId> places) {
     return !places.isEmpty() && sinceNs(places, places.size()) >= state.gatheringSinceNs();
   }
@@ -454,7 +457,7 @@ public final class CommandGroup implements GroupLife {
   /**
    * Starts all ranks.
    *
-   * @param endpoint of the store; empty or of port 0: rank 0 serves it
+   * @param endpoint the store's address; if it is empty or has port 0, rank 0 serves the store
    */
   private void launch(String endpoint, Effects<JobEvent> fx) {
     restarts++;
@@ -543,7 +546,8 @@ public final class CommandGroup implements GroupLife {
   }
 
   /**
-   * Of ranks that tell their steps; -1: they do not, and nobody knows whether they get anywhere.
+   * Returns the committed step; -1 if the ranks do not report steps, so that their progress is
+   * unknown.
    */
   private long reachedStep() {
     tellsSteps |= state.committedStep() > 0;
@@ -556,7 +560,7 @@ public final class CommandGroup implements GroupLife {
     return exit.success() || exit.terminated() || graceOver && exit.signal() == SIGKILL;
   }
 
-  /** Somebody whom a bystander may have lost: that is the failure. */
+  /** Charges this failure instead of the bystander's, since this rank may be the peer it lost. */
   private void culprit(Failure failure, String text, Effects<JobEvent> fx) {
     if (PeerLoss.in(failure.error())) {
       return;
@@ -589,7 +593,10 @@ public final class CommandGroup implements GroupLife {
         "");
   }
 
-  /** One that only lost a peer is charged once all have ended and nobody else was the cause. */
+  /**
+   * Handles a failed rank. One that only lost a peer is charged once all ranks have ended and no
+   * other was the cause.
+   */
   private void failed(Failure failure, String text, Effects<JobEvent> fx) {
     fitness.lost(failure, fx.nowNs());
     if (PeerLoss.in(failure.error())) {
@@ -699,7 +706,7 @@ public final class CommandGroup implements GroupLife {
   @Override
   public void workerReady(WorkerId worker, Effects<JobEvent> fx) {}
 
-  /** Of ranks that tell their steps. */
+  /** Handles a hang verdict, which only ranks that report their steps can get. */
   @Override
   public void hung(ToMaster.WorkerHung hung, Effects<JobEvent> fx) {
     var worker = fleet.worker(hung.worker()).filter(w -> !w.condemned());

@@ -48,7 +48,7 @@ public final class ConnectivityChecks {
   private boolean meets; // the group's members are on their way to each other
   private boolean armed;
 
-  /** Of the nodes of one job. */
+  /** Creates the checks for the nodes of one job. */
   public ConnectivityChecks(JobView job, Fleet fleet, AgentCommands orders) {
     this.job = job;
     this.fleet = fleet;

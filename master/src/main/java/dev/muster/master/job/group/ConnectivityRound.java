@@ -25,7 +25,7 @@ final class ConnectivityRound {
    * One of them.
    *
    * @param asked by node, to whom it was to connect
-   * @param answers of those that have told
+   * @param answers by node that has answered, the peers that it did not reach
    * @param untilNs then it ends with what is known
    */
   record Trial(
@@ -116,7 +116,7 @@ final class ConnectivityRound {
     return !open.isEmpty();
   }
 
-  /** Nobody will answer: another master asked. */
+  /** Drops the open trials: another master started them, so no answer will arrive. */
   void forget() {
     open.clear();
   }

@@ -26,7 +26,7 @@ public final class CordonedNodes {
   private final TreeSet<NodeId> asked = new TreeSet<>(); // until their group has ended
   private final TreeMap<NodeId, Long> resting = new TreeMap<>(); // incarnations of their agents
 
-  /** Of the nodes of one job. */
+  /** Creates the tracker for the nodes of one job. */
   public CordonedNodes(
       JobView job,
       Fleet fleet,

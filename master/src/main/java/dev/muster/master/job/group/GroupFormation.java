@@ -51,10 +51,10 @@ public final class GroupFormation {
   private StartChoice.Start start; // of the current group
 
   /**
-   * Of the groups of one job.
+   * Creates the formation stage for the groups of one job.
    *
-   * @param ledger of the states that no worker needs to hold
-   * @param parts of a sharded state that several members hold
+   * @param ledger knows the saved states, which no worker needs to hold
+   * @param parts knows which parts of a sharded state the members hold
    * @param saves how often members are to save
    * @param layouts that groups may have
    * @param anomalies knows which checks are turned off

@@ -47,7 +47,7 @@ public interface GroupLife {
   void exited(ToMaster.WorkerExited exited, Worker worker, Effects<JobEvent> fx);
 
   /**
-   * A worker is gone and nobody saw how; it is already out of the fleet.
+   * Handles a worker that is gone without a reported exit status; it is already out of the fleet.
    *
    * @param detectNs since its node was heard of last
    */
@@ -86,7 +86,7 @@ public interface GroupLife {
   /** A node has listed the checkpoints in the storage. */
   default void checkpointsListed(ToMaster.CheckpointsListed listed, Effects<JobEvent> fx) {}
 
-  /** Of its state. */
+  /** Returns what checkpoints the group's state. */
   default Checkpointing checkpoints() {
     return Checkpointing.NONE;
   }

@@ -39,7 +39,7 @@ public final class GroupRevocation {
   private boolean fenced; // every member is certainly stopped by the end of its lease
 
   /**
-   * Of the groups of one job.
+   * Creates the revocation stage for the groups of one job.
    *
    * @param leftOut told of members that do not answer in time
    * @param holders told who answers at last

@@ -48,7 +48,7 @@ public final class GroupStartup {
   private final Map<Milestone, RollCall> reached = new EnumMap<>(Milestone.class);
 
   /**
-   * Of the groups of one job.
+   * Creates the startup stage for the groups of one job.
    *
    * @param formation knows what to tell the nodes
    * @param reach told when members are to meet, and have

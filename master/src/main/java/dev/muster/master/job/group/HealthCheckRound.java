@@ -69,7 +69,7 @@ final class HealthCheckRound {
     return expected;
   }
 
-  /** Whether nobody is waited for any more; a node that is gone tells nothing. */
+  /** Returns whether the round waits for no node any more; a node that is gone cannot answer. */
   boolean over(long nowNs) {
     return untilNs != ConnectivityRound.NEVER
         && (open == 0 || untilNs <= nowNs || onlyGoneAreOpen());
@@ -112,7 +112,7 @@ final class HealthCheckRound {
     return failures.get(pair);
   }
 
-  /** What this node said when it reached nobody; empty: nothing. */
+  /** Returns the problem that this node reported when it reached no peer; empty if none. */
   String problem(NodeId node) {
     var answer = answers.get(node);
     return answer == null ? "" : answer.problem();
@@ -123,7 +123,7 @@ final class HealthCheckRound {
     return untilNs;
   }
 
-  /** Nobody will answer: another master asked. */
+  /** Drops the round: another master started it, so no answer will arrive. */
   void forget() {
     untilNs = ConnectivityRound.NEVER;
     failures.clear();

@@ -58,7 +58,7 @@ public final class HealthCheckScheduler {
   private record Tried(long incarnation, long atNs) {}
 
   /**
-   * Of the nodes of one job.
+   * Creates the scheduler for the nodes of one job.
    *
    * @param reach told of two that are well, but not with each other
    */
@@ -144,7 +144,7 @@ public final class HealthCheckScheduler {
         return true;
       }
       if (machines.size() < 2) {
-        return true; // the others of a later time have somebody to be compared with
+        return true; // nodes that join later have a peer to be compared with
       }
       begin(machines, List.of(), fx);
     }
@@ -358,7 +358,7 @@ public final class HealthCheckScheduler {
   private void arm(Effects<JobEvent> fx) {
     long nextNs = round.untilNs();
     for (var waits : patience.values()) {
-      if (waits.dueNs() > fx.nowNs()) { // others begin as soon as nobody is held up
+      if (waits.dueNs() > fx.nowNs()) { // overdue checks begin as soon as they delay no node
         nextNs = Math.min(nextNs, waits.dueNs());
       }
     }

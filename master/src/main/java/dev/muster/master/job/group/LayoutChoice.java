@@ -22,7 +22,7 @@ public final class LayoutChoice {
   private int stillborn; // in a row
   private int kept; // ranks whose layout is the only one; 0: any
 
-  /** Of the groups of one job. */
+  /** Creates the layout choice for the groups of one job. */
   public LayoutChoice(JobView job) {
     this.job = job;
     var spec = job.spec();

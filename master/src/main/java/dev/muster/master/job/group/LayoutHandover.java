@@ -37,7 +37,7 @@ public final class LayoutHandover {
   private long step; // that they hold
   private long untilNs;
 
-  /** Of the groups of one job. */
+  /** Creates the handover for the groups of one job. */
   public LayoutHandover(
       JobView job,
       Fleet fleet,

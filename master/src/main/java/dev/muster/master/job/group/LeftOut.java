@@ -23,7 +23,7 @@ public final class LeftOut {
   private final AgentCommands orders;
   private final LostHolders lostHolders;
 
-  /** Of the groups of one job. */
+  /** Creates the tracker for the groups of one job. */
   public LeftOut(
       JobView job, StepProgress steps, Fleet fleet, AgentCommands orders, LostHolders lostHolders) {
     this.job = job;

@@ -50,9 +50,9 @@ public final class QuorumWait {
    * For the groups of one job.
    *
    * @param shares how many ranks and processes one node gets
-   * @param parts of the state that workers hold
+   * @param parts knows which parts of the state the workers hold
    * @param holders that may hold later steps in their workers
-   * @param inventory of what may be on storage
+   * @param inventory finds out which checkpoints are on storage
    * @param storage knows which nodes share it
    * @param fitness knows whom the group goes on without, and whom it had better
    * @param recoveries know what another group costs
@@ -252,14 +252,15 @@ public final class QuorumWait {
     fx.timer(RECHECK, waitNs, new JobEvent.Recheck());
   }
 
-  /** Nobody is waited for any more. */
+  /** Stops waiting for workers. */
   void end(Effects<JobEvent> fx) {
     fx.cancel(RECHECK);
   }
 
   /**
-   * Whether somebody could join a group that trains with fewer workers than wanted. A worker may
-   * have become ready at any time: while the smaller group began, or while its node was away.
+   * Returns whether a worker could join a group that trains with fewer workers than wanted. A
+   * worker may have become ready at any time: while the smaller group began, or while its node was
+   * away.
    */
   boolean couldGrow(Effects<JobEvent> fx) {
     return state.phase() == Phase.TRAINING

@@ -5,7 +5,7 @@ package dev.muster.master.job.group;
  * in between, so that a link that comes and goes does not end a group again and again.
  *
  * @param tries since it was well for long
- * @param dueNs of the next one
+ * @param dueNs when the next try is due
  */
 record ReconnectBackoff(int tries, long dueNs) {
   static final ReconnectBackoff NEW = new ReconnectBackoff(0, Long.MIN_VALUE);

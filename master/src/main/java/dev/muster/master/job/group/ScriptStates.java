@@ -29,7 +29,7 @@ final class ScriptStates implements Checkpointing {
     }
   }
 
-  /** Why the newest state is not on storage; empty: it is, or nobody saved any. */
+  /** Returns why the newest state is not on storage; empty if it is, or if no rank saved any. */
   String problem() {
     return problems.values().stream().collect(Collectors.joining("; "));
   }

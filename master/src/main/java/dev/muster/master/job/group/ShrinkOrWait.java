@@ -93,7 +93,7 @@ final class ShrinkOrWait {
   /**
    * By the steps of the next hour.
    *
-   * @param sizes of groups that could form now, fewer than wanted
+   * @param sizes the world sizes that could form now, all smaller than wanted
    * @param starting others that were launched and are not ready yet
    */
   Way best(List<Integer> sizes, int starting, Effects<JobEvent> fx) {

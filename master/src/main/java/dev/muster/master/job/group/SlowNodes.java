@@ -29,7 +29,7 @@ final class SlowNodes {
     return byMachine.put(node.machine(), slowness) == null;
   }
 
-  /** Null: it is as fast as others, or nobody knows. */
+  /** Returns how slow the node is; null if it is as fast as the others, or its speed is unknown. */
   Slowness of(Node node) {
     return byMachine.get(node.machine());
   }

@@ -25,8 +25,8 @@ import java.util.stream.IntStream;
  * Which step a new group goes on from, and where its members take the state: from members that hold
  * it, else the newest of memory and storage, else training starts again.
  *
- * <p>A replicated state is read once, by the source, and passed on from there. Of a sharded one
- * each member reads its boxes, unless nobody has moved and all hold the same step, or what one
+ * <p>A replicated state is read once, by the source, and passed on from there. With a sharded state
+ * each member reads its boxes, unless no member has moved and all hold the same step, or what one
  * lacks is held by others.
  */
 final class StartChoice {

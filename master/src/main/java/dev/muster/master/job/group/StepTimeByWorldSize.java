@@ -17,7 +17,7 @@ final class StepTimeByWorldSize {
   private long sinceStep;
 
   /**
-   * Of a job that has not trained yet.
+   * Creates the estimate for a job that has not trained yet.
    *
    * @param early whether a few steps will do until there are more
    */
@@ -46,7 +46,10 @@ final class StepTimeByWorldSize {
     return !stepNs.isEmpty();
   }
 
-  /** Of so many workers; where nobody has tried, they share what others did. */
+  /**
+   * Returns the step time with this many workers. A world size that has not been measured is scaled
+   * linearly from one that has.
+   */
   double stepNs(int workers) {
     var near = stepNs.ceilingEntry(workers);
     var known = near == null ? stepNs.lastEntry() : near;

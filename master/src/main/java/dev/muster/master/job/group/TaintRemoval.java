@@ -83,7 +83,7 @@ public final class TaintRemoval {
   /**
    * All that came after the sound step is wrong.
    *
-   * @param number of the finding in the log
+   * @param number the finding's number in the log
    */
   void rollBack(ToMaster.Anomaly found, List<WorkerId> blamed, long number, Effects<JobEvent> fx) {
     long soundStep = soundStep(found);

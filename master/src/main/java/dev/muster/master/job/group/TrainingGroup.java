@@ -58,7 +58,7 @@ public final class TrainingGroup implements GroupLife {
   private final Lending lending;
   private final Datasets datasets;
 
-  /** Of one job, which goes from one group to the next. */
+  /** Creates the lifecycle of one job, which goes from one group to the next. */
   public TrainingGroup(
       JobState state,
       JobEndDecision ending,
@@ -345,7 +345,10 @@ public final class TrainingGroup implements GroupLife {
     }
   }
 
-  /** Nobody's failure: the next group goes on from something else, if anything can help. */
+  /**
+   * Handles a failed restore, which is charged to no worker: the next group resumes from another
+   * source, if any can help.
+   */
   @Override
   public void restoreFailed(ToMaster.RestoreFailed failed, Effects<JobEvent> fx) {
     if (state.grouped() && state.isNewest(failed.generation())) {

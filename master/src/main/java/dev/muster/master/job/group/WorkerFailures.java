@@ -44,7 +44,7 @@ public final class WorkerFailures {
   private final Set<WorkerId> hung;
 
   /**
-   * Of the managed workers of one job.
+   * Creates the classifier for the managed workers of one job.
    *
    * @param hung told of workers with a hang verdict
    */
@@ -92,13 +92,16 @@ public final class WorkerFailures {
     return line.isEmpty() ? "ended with " + exited.exit() : "failed with " + line;
   }
 
-  /** Nobody saw how it ended. */
+  /** Returns the casualty for a worker whose exit was not seen. */
   Casualty lost(Worker worker, String text, long detectNs) {
     return new Casualty(
         failure(worker, FailureKind.INFRASTRUCTURE, Exit.signal(9), ""), text, detectNs);
   }
 
-  /** It is killed; empty: it was known, or nobody can say so any more. */
+  /**
+   * Has a hung worker killed and returns the casualty; empty if the worker is already gone or
+   * condemned, or the verdict is from an older group.
+   */
   Optional<Casualty> hung(ToMaster.WorkerHung told, Effects<JobEvent> fx) {
     var worker = fleet.worker(told.worker()).filter(w -> !w.condemned());
     if (worker.isEmpty() || told.generation().isBefore(job.group().generation())) {

@@ -6,6 +6,6 @@ package dev.muster.master.job.journal;
  * said in short, which is enough for a job whose processes are gone.
  *
  * @param carried a {@code JobEvent.Carried}
- * @param state of the job's core
+ * @param state the serialized state of the job's core
  */
 public record JournalSnapshot(JournalEntry carried, byte[] state) {}

@@ -10,7 +10,7 @@ import java.util.stream.IntStream;
  *
  * @param entry what was recorded
  * @param decisions what came out this time
- * @param generation of the job's group after it
+ * @param generation the generation of the job's group after this entry
  */
 public record ReplayedEntry(JournalEntry entry, List<String> decisions, Generation generation) {
   private static final Pattern BLANKS = Pattern.compile("\\s+");

@@ -45,7 +45,7 @@ public final class CheckpointCommit implements Rounds.Port {
   private Generation postponed = Generation.NONE;
 
   /**
-   * Of one job.
+   * Creates the checkpoint committer for one job.
    *
    * @param ledger told what is on storage
    * @param status read for whoever asks in vain
@@ -291,8 +291,8 @@ public final class CheckpointCommit implements Rounds.Port {
   }
 
   /**
-   * What the end of the job would lose, and why, to be said behind how far it came. Empty: nothing,
-   * or nobody tried to save it.
+   * Returns what the end of the job would lose, and why, to be appended to how far it came. Empty
+   * if nothing is lost, or no save was attempted.
    */
   public Optional<String> lost() {
     var unstored = ledger.unstored();
@@ -321,7 +321,7 @@ public final class CheckpointCommit implements Rounds.Port {
   public boolean lastAwaited() {
     long last = job.spec().lastStep();
     return settings().persists()
-        && !job.spec().openEnded() // nobody knew that this step would be the last
+        && !job.spec().openEnded() // an open-ended job does not know its last step ahead
         && job.spec().worker().managed()
         && job.grouped()
         && lastProblem.isEmpty()

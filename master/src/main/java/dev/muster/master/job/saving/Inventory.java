@@ -34,7 +34,7 @@ public final class Inventory {
   private final CheckpointLedger ledger;
   private boolean wanted;
   private boolean withoutJournal; // until the storage has been read
-  private NodeId asked; // null: nobody yet
+  private NodeId asked; // null: no node has been asked yet
   private long limitNs;
   private int attempts;
   private String problem = "no node has answered";
@@ -128,7 +128,10 @@ public final class Inventory {
     }
   }
 
-  /** One of a generation that no journal of this run knows is somebody else's. */
+  /**
+   * Adds a checkpoint to the ledger, unless no journal of this run knows its generation: then it
+   * belongs to another run.
+   */
   private boolean added(ToMaster.Stored stored) {
     return !job.highest().isBefore(stored.generation())
         && ledger.stored(new Point(stored.step(), stored.generation()));

@@ -17,8 +17,8 @@ import java.util.function.Consumer;
  * no step in two: whoever is ended in the midst of one may hold another step than its peers, and
  * parts of different steps are no state.
  *
- * <p>Each member tells the newest step that it has begun, and begins no other. A step that one of
- * them has not begun can be committed by nobody. So they stand once each has applied the least of
+ * <p>Each member reports the newest step that it has begun, and begins no other. No member can
+ * commit a step that one of them has not begun. So they halt once each has applied the least of
  * these steps.
  */
 final class StepBoundaryHalt {
@@ -32,7 +32,7 @@ final class StepBoundaryHalt {
   private boolean awaited;
 
   /**
-   * Of the groups of one job.
+   * Creates the halt for the groups of one job.
    *
    * @param stands told once: members stand, or are not waited for any longer
    */
@@ -47,7 +47,7 @@ final class StepBoundaryHalt {
   /**
    * Asks all members to halt.
    *
-   * @param limitNs a step that takes longer is given up: nobody has committed it
+   * @param limitNs a step that takes longer is given up: no member has committed it
    */
   void begin(long limitNs, Effects<JobEvent> fx) {
     awaited = true;
@@ -90,7 +90,7 @@ final class StepBoundaryHalt {
     return applied >= begun;
   }
 
-  /** The group has ended, or nobody waits for it any longer. */
+  /** Ends the wait: the group has ended, or its halt is no longer needed. */
   void end(Effects<JobEvent> fx) {
     if (awaited) {
       forget(fx);

@@ -84,7 +84,7 @@ public final class StorageMap {
         .toList();
   }
 
-  /** Of these nodes, the first that can write to each storage. */
+  /** Returns, for each storage, the first of these nodes that can write to it. */
   List<NodeId> oneOfEach(Collection<NodeId> nodes) {
     var seen = new TreeSet<String>();
     var first = new ArrayList<NodeId>();

@@ -164,7 +164,7 @@ public final class BadStepPolicy {
   /**
    * Decides about a batch that a rank could not load.
    *
-   * @param budget of such batches in the whole job
+   * @param budget how many such batches the whole job may skip
    */
   public Decision failedToLoad(Anomaly batch, int budget) {
     if (badBatches >= budget) {

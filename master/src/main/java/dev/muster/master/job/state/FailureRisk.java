@@ -9,13 +9,13 @@ public final class FailureRisk {
   private final Exposure exposure;
   private final Recoveries recoveries;
 
-  /** Of one job. */
+  /** Creates the estimate for one job. */
   public FailureRisk(Exposure exposure, Recoveries recoveries) {
     this.exposure = exposure;
     this.recoveries = recoveries;
   }
 
-  /** Of what a save on this tier helps against. */
+  /** Returns the rate of the failures that a save on this tier protects against. */
   public FailureRate rate(Tier tier, long nowNs) {
     return exposure.rate(tier, nowNs);
   }

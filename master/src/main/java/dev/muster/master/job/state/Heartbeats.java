@@ -73,8 +73,8 @@ public final class Heartbeats {
   }
 
   /**
-   * Nobody who holds the last step acknowledged this end of a group: the leases of the others must
-   * run out, so they are not renewed.
+   * Stops renewing the leases of the nodes that have not acknowledged this revocation. No holder of
+   * the last step has acknowledged it, so those leases must run out.
    */
   public void outlast(Revocation revocation) {
     outlasted = revocation;
@@ -85,7 +85,10 @@ public final class Heartbeats {
     outlasted = null;
   }
 
-  /** Whether a beat renews the node's lease; not where nobody knows what its workers do. */
+  /**
+   * Returns whether a heartbeat renews the node's lease; it does not while the master cannot tell
+   * what the node's workers do.
+   */
   public boolean renews(NodeId node) {
     return !fleet.anyLeftOut(node) && (outlasted == null || !outlasted.misses(node));
   }

@@ -14,8 +14,8 @@ import java.util.function.IntToLongFunction;
 
 /**
  * Which part of a sharded state each worker holds, as its group has told: some layouts have each
- * part several times. As long as somebody lives who holds each part of one step, nothing is lost,
- * and workers that told this get what they lack from each other.
+ * part several times. As long as each part of one step is held by a live worker, nothing is lost,
+ * and workers that reported this get what they lack from each other.
  */
 public final class HeldShards {
   private Map<WorkerId, Integer> partOf = Map.of(); // looked up, never walked

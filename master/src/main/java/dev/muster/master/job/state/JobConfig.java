@@ -54,7 +54,7 @@ public record JobConfig(
         .withMaxKillsWithoutProgress(terms.maxKillsWithoutProgress());
   }
 
-  /** Of a job whose nodes are given up after a third of their lease. */
+  /** Returns the configuration of a job whose nodes are given up after a third of their lease. */
   public static JobConfig of(RunId run, JobSpec job, int agents, long leaseNs, long beatNs) {
     long nodeTimeoutNs = Math.min(Math.max(leaseNs / 3, 4 * beatNs), leaseNs);
     return new JobConfig(
@@ -145,7 +145,7 @@ public record JobConfig(
         maxKillsWithoutProgress);
   }
 
-  /** Of which one agent may have so many at most; 0: any number. */
+  /** Returns a copy in which one agent may have at most this many ranks; 0: any number. */
   public JobConfig withRanksPerAgent(int most) {
     return new JobConfig(
         run,

@@ -100,10 +100,7 @@ public sealed interface JobEvent {
   /** An operator asked for the end of the run. */
   record StopRequested(String reason) implements JobEvent {}
 
-  /**
-   * The same, of somebody who has heard a signal that the ranks of a plain command are to hear as
-   * well.
-   */
+  /** A stop request caused by a signal that the ranks of a plain command are to receive as well. */
   record Signalled(int signal, String reason) implements JobEvent {}
 
   /**
@@ -186,7 +183,7 @@ public sealed interface JobEvent {
   enum Wait {
     /** every node's acknowledgement of the revoke */
     ACKNOWLEDGEMENTS,
-    /** the end of the last lease, when nobody acknowledged */
+    /** the end of the last lease, when no node acknowledged */
     LEASE,
     /** the first step of a new group */
     FIRST_STEP,

@@ -37,13 +37,13 @@ public final class JobState implements JobSize, JobHistory {
   private boolean continuesAfterSave;
 
   /**
-   * Of a sharded state: those whose parts make it up when they are all of one step. A group has to
-   * be restored by all before it is that; until then some may hold what they did in another place.
+   * The members whose shards make up the whole state when all are of one step. A group counts only
+   * once all its members have restored; until then some may hold the shard of a former rank.
    */
   private List<Member> whole = List.of();
 
   /**
-   * Of a job that begins to gather workers.
+   * Creates the state of a job that begins to gather workers.
    *
    * @param fleet knows who of it is in the group
    */

@@ -20,7 +20,7 @@ public interface JobView {
     return config().job();
   }
 
-  /** Of the master that decides now: grows with every start of one. */
+  /** Returns the incarnation of the master that decides now; it grows with every master start. */
   long incarnation();
 
   /** Which part of its life it is in. */

@@ -19,7 +19,7 @@ public final class ProgressPublisher {
   private final Stragglers stragglers;
   private final AnomalyLog anomalies;
 
-  /** Of one job. */
+  /** Creates the publisher for one job. */
   public ProgressPublisher(
       JobView job,
       Fleet fleet,

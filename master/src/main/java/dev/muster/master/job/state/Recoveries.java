@@ -211,7 +211,10 @@ public final class Recoveries {
     }
   }
 
-  /** Of a script that has reported steps before, the recovery goes on until the next one. */
+  /**
+   * Records a restart. If the script has reported steps before, the recovery lasts until it reports
+   * the next one.
+   */
   private void restarted(RecoveryClock restart, Generation generation, Effects<JobEvent> fx) {
     restart.restarted(generation);
     var recovery = restart.reportRestart(evidence.behind(restart.revoked));

@@ -29,7 +29,7 @@ public final class SavePacing {
   private int every;
   private int longest; // of this generation
   private int ordered; // since the group was formed, which began with another number; 0: none
-  private RollCall told; // since the last choice; null: nobody has
+  private RollCall told; // nodes that reported since the last choice; null: none has
   private long blockedNs;
   private long stepNs;
   private long snapshotNs; // the cost behind the newest choice

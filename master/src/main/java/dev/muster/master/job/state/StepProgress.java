@@ -5,8 +5,8 @@ import dev.muster.master.job.fleet.Worker;
 import dev.muster.protocol.SkippedBatches;
 
 /**
- * How far a job has come, and which step a member may hold that is not heard of any more: a later
- * one than the master knows of, as nobody tells it each step.
+ * How far a job has come, and which step a member that has fallen silent may hold: a later one than
+ * the master knows of, since the master is not told of every step.
  */
 public final class StepProgress {
   private final LostHolders lostHolders;
@@ -29,7 +29,7 @@ public final class StepProgress {
     return start;
   }
 
-  /** Of the data, which steps leave out. */
+  /** Returns the batches of the data that training skips. */
   public SkippedBatches skipped() {
     return skipped;
   }
@@ -51,7 +51,7 @@ public final class StepProgress {
     told = step;
   }
 
-  /** Somebody holds this step, so it is committed. */
+  /** Records that a worker holds this step, so it is committed. */
   public void reached(long step) {
     committed = Math.max(committed, step);
     anySeen |= step > 0;
@@ -98,7 +98,7 @@ public final class StepProgress {
     anySeen |= step > 0;
   }
 
-  /** The group is told to begin; nobody knows how far it will come. */
+  /** Records that the group is told to begin; how far it will come is unknown. */
   public void begin() {
     lastTold = false;
     someRestored = false;

@@ -20,7 +20,7 @@ public final class TrainingFigures {
   private long plannedSteps;
   private transient Utilization utilization; // null until a rank has reported its rates
 
-  /** Of a node whose members train in the newest group. */
+  /** Records the heartbeat of a node whose members train in the newest group. */
   public void beat(ToMaster.NodeDigest digest) {
     loss = digest.loss();
     rates.put(digest.node(), digest.unitsPerSecond());

@@ -13,7 +13,7 @@ public final class WorkerDevices {
    * Something that can be blamed for wrong results.
    *
    * @param name such as {@code GPU 1} or {@code worker n0/1}
-   * @param uuid of a GPU; empty for a process
+   * @param uuid the GPU's UUID; empty for a process
    */
   public record Device(NodeId node, String name, String uuid) {
     /** Returns whether it is a GPU. */

@@ -27,16 +27,16 @@ public final class WorkersPerNode {
   private final Fleet fleet;
   private final transient List<Node> byNodeRank = new ArrayList<>(); // follows the fleet
 
-  /** Of the nodes of this fleet. */
+  /** Creates the policy for the nodes of this fleet. */
   public WorkersPerNode(JobSize job, Fleet fleet) {
     this.job = job;
     this.fleet = fleet;
   }
 
   /**
-   * Of {@code processes}: for the first group, also of another master, its share as long as
-   * expected nodes may still be on their way, which is until last call after the first one; later
-   * any number.
+   * Returns how many of {@code processes} one node may get. For the first group, also that of a new
+   * master, this is its share while expected nodes may still be on their way, which is until last
+   * call after the first one; later any number.
    */
   public int ofNode(int processes, long nowNs) {
     if (!job.firstGroup() && !job.nodesReturn()) {

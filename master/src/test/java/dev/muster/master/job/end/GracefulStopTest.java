@@ -22,8 +22,8 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
 /**
- * Two workers on two nodes at step 107, snapshots every 10 steps, a checkpoint every hour; somebody
- * asks for the end.
+ * Two workers on two nodes at step 107, snapshots every 10 steps, a checkpoint every hour; then a
+ * stop is requested.
  */
 class GracefulStopTest {
   private static final NodeId A = new NodeId("a");

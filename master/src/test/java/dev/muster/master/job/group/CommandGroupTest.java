@@ -235,7 +235,7 @@ class CommandGroupTest {
     assertThat(elastic.result()).isNull();
   }
 
-  /** Nobody is on the way, so nobody is waited for. */
+  /** No node is on its way, so the group waits for none. */
   @Test
   void givenANodeThatIsLost_whenEnoughAreLeft_thenTheyBeginAgainAtOnce() {
     var elastic = new DrivenJob(DrivenJob.plain(3, 2, 3).withRanksPerAgent(1));

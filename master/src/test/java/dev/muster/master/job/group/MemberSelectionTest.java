@@ -21,7 +21,7 @@ import dev.muster.protocol.message.ToMaster;
 import java.util.List;
 import org.junit.jupiter.api.Test;
 
-/** A later group of two, of spares only: nobody of the former is left. */
+/** A later group of two, of spares only: no member of the former group is left. */
 class MemberSelectionTest {
   private final Fleet fleet = new Fleet();
   private final JobState state =
