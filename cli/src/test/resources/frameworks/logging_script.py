@@ -112,7 +112,7 @@ def lightning():
 
 
 class Loggers:
-    """Of rank 0. W&B gets no step, and the configuration changes with each start."""
+    """The loggers of rank 0. W&B gets no step, and the configuration changes with each start."""
 
     def __init__(self):
         import mlflow

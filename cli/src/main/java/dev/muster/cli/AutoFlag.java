@@ -13,7 +13,7 @@ import java.util.Map;
 import java.util.function.Consumer;
 import picocli.CommandLine.Option;
 
-/** {@code --auto}: what nobody has said is chosen, and changed while the run goes on. */
+/** {@code --auto}: chooses the settings that the user left unset, and adjusts them mid-run. */
 final class AutoFlag {
   private static final String WORKERS = "muster.job.workers";
   private static final String MIN_WORKERS = "muster.job.min-workers";

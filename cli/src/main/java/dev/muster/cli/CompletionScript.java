@@ -53,7 +53,8 @@ final class CompletionScript {
   }
 
   /**
-   * The same, which starts zsh's own completion only where nobody has, and leaves aliases alone.
+   * Returns the script for zsh. It runs compinit only if that has not run yet, and leaves aliases
+   * alone.
    */
   static String zsh(CommandLine muster) {
     return "(( $+functions[compdef] )) || { autoload -U +X compinit && compinit -u }\n"

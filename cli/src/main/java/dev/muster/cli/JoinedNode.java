@@ -28,7 +28,7 @@ final class JoinedNode {
    * Until the job is over or a signal; the exit code.
    *
    * @param own the job as this node's line describes it
-   * @param keys of the configuration that the line sets
+   * @param keys the configuration keys that the command line sets
    */
   static int follow(RendezvousEndpoint meeting, JobFile own, Set<String> keys)
       throws IOException, InterruptedException {

@@ -78,7 +78,7 @@ final class JoiningHost {
     return folder;
   }
 
-  /** Of a host that has joined. */
+  /** Returns the credentials of a host that has joined; the masters renew its certificate. */
   static Credentials credentials(HostEnrollment joining, List<HostPort> masters) {
     return new Credentials(joining.own(), former -> again(former, masters));
   }

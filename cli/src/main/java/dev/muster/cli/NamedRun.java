@@ -39,7 +39,7 @@ import java.util.function.Consumer;
  *
  * @param home {@code runs/NAME}
  * @param job as this node's line describes it, with a checkpoint location
- * @param restarts of the master, and of the agent, within five minutes
+ * @param restarts restarts allowed for the master, and for the agent, within five minutes
  */
 record NamedRun(
     String name,

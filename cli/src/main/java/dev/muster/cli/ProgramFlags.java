@@ -203,7 +203,7 @@ final class ProgramFlags {
     return what;
   }
 
-  /** Of the file that {@link #hasTimed}. */
+  /** Reads the measured steps from the {@code --timed} file. Requires {@link #hasTimed}. */
   MeasuredSteps timed(Optional<TransformerSpec> model, Cluster on, ProgramTraits software)
       throws IOException {
     if (!Files.isRegularFile(timed) || Files.size(timed) > TABLE_BYTES_MAX) {

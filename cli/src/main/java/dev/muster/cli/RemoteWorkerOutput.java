@@ -17,7 +17,7 @@ final class RemoteWorkerOutput {
     this.worker = worker;
   }
 
-  /** Of a worker without a log on this host. */
+  /** Returns the output, through the master, of a worker that has no log on this host. */
   static RemoteWorkerOutput of(FoundRun run, String worker) throws IOException {
     var console = run.console();
     if (console.isEmpty()) {

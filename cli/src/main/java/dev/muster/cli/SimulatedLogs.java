@@ -5,7 +5,7 @@ import ch.qos.logback.classic.Logger;
 import java.util.List;
 import org.slf4j.LoggerFactory;
 
-/** What simulated masters would write to their logs: nobody reads it in a report. */
+/** Silences the logs of simulated masters, which would only clutter a report. */
 public final class SimulatedLogs {
   private SimulatedLogs() {}
 

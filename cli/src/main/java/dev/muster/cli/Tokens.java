@@ -9,7 +9,10 @@ import java.util.concurrent.atomic.AtomicBoolean;
 
 /** Tokens as users give them: the word itself, or a file that holds it. */
 public final class Tokens {
-  /** Of the environment. Ranks have another one of this name, which is no token of a run. */
+  /**
+   * The environment variable with the run's token. Ranks get a variable of the same name, which
+   * does not hold a run token.
+   */
   public static final String VARIABLE = "MUSTER_TOKEN";
 
   private static final String START = "mu1.";
@@ -18,7 +21,7 @@ public final class Tokens {
 
   private Tokens() {}
 
-  /** That of the environment; null: there is none. */
+  /** Returns the token that the environment gives; null if there is none. */
   public static Token given() {
     var text = System.getenv(VARIABLE);
     boolean meant = text != null && (text.startsWith(START) || text.contains("/"));

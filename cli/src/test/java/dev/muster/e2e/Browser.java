@@ -66,7 +66,7 @@ final class Browser implements AutoCloseable {
       switch (told.path("method").asText()) {
         case "" ->
             Optional.ofNullable(answers.remove(told.path("id").asInt()))
-                .ifPresent(answer -> answer.complete(told)); // nobody waits for that of a question
+                .ifPresent(answer -> answer.complete(told)); // no caller awaits the reply to YES
         case "Page.javascriptDialogOpening" -> from.sendText(YES, true);
         case "Runtime.exceptionThrown" -> problems.add(parameters.toString());
         case "Runtime.consoleAPICalled" -> note(parameters.path("type"), parameters);

@@ -14,7 +14,7 @@ import org.junit.jupiter.params.provider.CsvSource;
 @Timeout(Await.TEST_SECONDS)
 @Tag("frameworks")
 class CompileCacheTest {
-  /** Of all runs, so that g++ builds each kernel once. */
+  /** The cache that all runs share, so that g++ builds each kernel once. */
   @TempDir static Path cache;
 
   @RegisterExtension final MusterRuns muster = new MusterRuns();

@@ -86,7 +86,7 @@ class LostPartTest {
         4, "batch=8", List.of(3), "--tp", "2", "--spares", "0", "-Dmuster.worker.settings.zero=3");
   }
 
-  /** Of both copies the ranks with the same half of each matrix. */
+  /** Kills, in both replicas, the rank that holds the same half of each matrix. */
   @Test
   void givenTwoCopies_whenBothRanksWithAPartDie_thenAllGoBackToTheSnapshotInMemory() {
     train(4, "batch=8", List.of(0, 2), "--tp", "2", "--spares", "2");

@@ -96,7 +96,7 @@ class SeveralHostsTest {
     assertThat(log("a")).doesNotContain("missing samples");
   }
 
-  /** With a lease so long that nobody finds out by waiting. */
+  /** The lease is so long that its expiry cannot be what detects the loss. */
   @Test
   @Tag("gate")
   void givenThreeHosts_whenOneLosesItsPower_thenTheOthersFindOutAndTheSpareTakesItsPlace()

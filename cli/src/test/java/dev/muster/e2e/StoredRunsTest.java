@@ -36,7 +36,10 @@ class StoredRunsTest {
   private static final String FIRST = "1fb371b";
   private static final String SECOND = "c6a3a325";
 
-  /** Of the runs of c6a3a325. {@code -Dmuster.stored.steps=5000} runs them to their own end. */
+  /**
+   * The step at which the runs of c6a3a325 stop. {@code -Dmuster.stored.steps=5000} runs them to
+   * their own end.
+   */
   private static final int LAST_STEP = Integer.getInteger("muster.stored.steps", 400);
 
   /** The runs of 1fb371b, killed near step 500, are shortened to this. */

@@ -59,8 +59,8 @@ public final class ChromiumPage implements AutoCloseable {
   /**
    * Processor time of the main thread of a page, with style, layout and painting.
    *
-   * @param meanMs a second
-   * @param most of one second
+   * @param meanMs mean processor time per second
+   * @param most the load in the busiest second
    */
   public record Load(double meanMs, Busy most) {
     @Override

@@ -26,7 +26,7 @@ public final class ServedRun {
 
   private ServedRun() {}
 
-  /** Runs until nobody wants it any more. */
+  /** Serves the run until standard input is closed. */
   public static void main(String[] arguments) throws Exception {
     Thread.ofPlatform().daemon().start(ServedRun::endWithInput);
     var folder = RunFolder.create(Path.of(arguments[0]));

@@ -11,8 +11,8 @@ import java.util.function.Consumer;
 /**
  * The steps of one run of {@code cost.py}.
  *
- * @param medianSeconds of a step
- * @param meanSeconds of a step, snapshots included
+ * @param medianSeconds median step time
+ * @param meanSeconds mean step time, snapshots included
  * @param checkSeconds the mean time of a step within the checks
  */
 public record CheckCost(double medianSeconds, double meanSeconds, double checkSeconds) {

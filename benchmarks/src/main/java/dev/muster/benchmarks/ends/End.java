@@ -10,7 +10,7 @@ import java.util.List;
 import java.util.Random;
 import java.util.concurrent.TimeUnit;
 
-/** A way in which runs end that nobody takes for a failure. */
+/** A way for a run to end that does not count as a failure. */
 enum End {
   /** Ctrl-C. */
   INTERRUPT,

@@ -41,7 +41,7 @@ final class EndedRun {
    * A run that is not there yet.
    *
    * @param scratch for its folder and what it prints
-   * @param flags of the first {@code muster run}
+   * @param flags the flags of the first {@code muster run}
    * @param python program for scripts
    */
   EndedRun(Path scratch, String name, List<String> flags, String python) {
@@ -147,7 +147,7 @@ final class EndedRun {
         .orElse("no result");
   }
 
-  /** Of what it printed. */
+  /** Returns the last lines that the run printed. */
   List<String> lastWords() throws IOException {
     return Logs.tail(log, LAST_WORDS);
   }

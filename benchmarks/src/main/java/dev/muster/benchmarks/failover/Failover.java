@@ -38,8 +38,8 @@ public final class Failover implements AutoCloseable {
   /**
    * What trains.
    *
-   * @param ranks of each host
-   * @param spares of each host
+   * @param ranks ranks per host
+   * @param spares spares per host
    * @param job the end of the line of {@code muster master}: model and settings, or a script
    */
   public record Plan(int ranks, int spares, List<String> job) {}

@@ -40,7 +40,7 @@ final class Masters implements AutoCloseable {
    *
    * @param scratch an empty folder that all hosts see
    * @param job flags of {@code muster master}
-   * @param slots of each host
+   * @param slots worker slots per host
    */
   Masters(Path scratch, List<String> job, int slots) throws IOException {
     this.scratch = scratch;

@@ -13,7 +13,7 @@ import java.util.stream.Collectors;
  *     taken over and the group trains
  * @param groups that were formed because of it
  * @param lostSteps committed ones that are made again
- * @param awaitedLease nobody was left who knew the last step: a lease had to run out
+ * @param awaitedLease whether a lease had to expire because no survivor knew the last step
  * @param milestones seconds after the loss, in order: who leads, how the group ends, and the next
  */
 public record Turn(
@@ -24,7 +24,7 @@ public record Turn(
     boolean awaitedLease,
     List<Milestone> milestones) {
 
-  /** Of what the masters told. */
+  /** An event that the masters reported, with its time after the loss. */
   public record Milestone(String what, double atSeconds) {}
 
   /** For people. */

@@ -10,8 +10,8 @@ import java.util.List;
  *
  * @param minutes that it took
  * @param load average of the machine, mean of those minutes
- * @param cores of the machine
- * @param events of these minutes
+ * @param cores number of cores of the machine
+ * @param events the run's events during these minutes
  */
 public record Vigil(long minutes, double load, int cores, List<Event> events) {
   /** How many nodes were given up. */

@@ -21,9 +21,9 @@ public final class FleetBench {
   /**
    * What to measure.
    *
-   * @param ranks of each agent
+   * @param ranks ranks per agent
    * @param processes among which the agents are divided
-   * @param losses of a rank, of which the median is reported
+   * @param losses how many times a rank is lost; the median is reported
    * @param idle for how long the group trains undisturbed
    * @param limit for each thing that is waited for
    */

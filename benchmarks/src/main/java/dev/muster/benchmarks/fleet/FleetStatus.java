@@ -9,7 +9,7 @@ import java.util.stream.LongStream;
  * all processes of a host share.
  *
  * @param master the incarnation of the master that has welcomed all of them; 0 if none has
- * @param generation of the group that all of them are in; 0 if there is none
+ * @param generation the generation of the group that all of them are in; 0 if there is none
  * @param linksLost how often a link ended after its welcome
  * @param leasesExpired how often a real agent would have killed its workers
  * @param standbyMissing standby links that are still to be opened

@@ -8,7 +8,7 @@ import java.util.Random;
 /**
  * A kill that follows a step.
  *
- * @param fraction of the next step that passes first, for {@link Moment#STEP}
+ * @param fraction how much of the next step passes before the kill, for {@link Moment#STEP}
  */
 public record Kill(int step, int rank, Moment moment, double fraction) {
   static final int RANKS = 2;

@@ -49,7 +49,7 @@ public final class GpuBench {
    *
    * @param ranks that share the device
    * @param kills under each backend
-   * @param mib of state in a snapshot; 0: as the device allows
+   * @param mib size of the state in a snapshot, in MiB; 0: as the device allows
    */
   public record Plan(String python, int ranks, int kills, int mib) {}
 
@@ -188,7 +188,7 @@ public final class GpuBench {
     }
   }
 
-  /** Of the entries into a group by processes that had been in one before. */
+  /** Reports how many surviving ranks kept their device state when they joined a new group. */
   private void survivors(String backend, Path entries) throws IOException {
     var again = Scripts.lines(entries).stream().filter(e -> e.get("again").asBoolean()).toList();
     long kept = again.stream().filter(entry -> entry.get("kept").asBoolean()).count();

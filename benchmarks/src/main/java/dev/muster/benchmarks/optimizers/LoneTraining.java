@@ -106,7 +106,7 @@ public final class LoneTraining {
           trainer.beforeEvaluation();
           System.out.println(SEEN + " " + number + " " + trainer.evaluate().loss());
           if (System.out.checkError()) {
-            return; // nobody reads it any more
+            return; // the reader has closed standard output
           }
         }
       }

@@ -11,7 +11,7 @@ import java.util.function.ToDoubleFunction;
  * The ratio of two sums over paired samples, so that a rare, large cost counts in full.
  *
  * @param margin half of the 95 % interval; infinite for one pair
- * @param median of the pairs' own ratios
+ * @param median the median of the per-pair ratios
  */
 record Ratio(double value, double margin, double median) {
   /** The 97.5 % quantiles of Student's t for few degrees of freedom. */

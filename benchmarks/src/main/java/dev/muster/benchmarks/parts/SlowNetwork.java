@@ -21,7 +21,7 @@ import java.util.concurrent.TimeUnit;
  * What came of a run of two ranks, each on a test host with a slow cable.
  *
  * @param loss on the held-out text
- * @param history of the run
+ * @param history the samples in the run's history
  */
 public record SlowNetwork(double loss, List<Sample> history) {
   private static final String MASTER = "a:7400";
@@ -30,7 +30,7 @@ public record SlowNetwork(double loss, List<Sample> history) {
    * Plays one.
    *
    * @param scratch an empty folder
-   * @param rate of each cable, such as {@code 1gbit}
+   * @param rate bandwidth of each host's link, such as {@code 1gbit}
    * @param job flags of {@code muster master}
    */
   public static SlowNetwork train(Path scratch, String rate, List<String> job)

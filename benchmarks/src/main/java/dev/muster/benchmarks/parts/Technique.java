@@ -6,7 +6,7 @@ import java.util.List;
 /**
  * A way to train the shipped GPT.
  *
- * @param flags of {@code muster run}
+ * @param flags flags for {@code muster run}
  */
 public record Technique(String name, int workers, List<String> flags) {
   private static final String SETTING = "-Dmuster.worker.settings.";

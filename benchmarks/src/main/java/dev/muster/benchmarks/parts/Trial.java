@@ -21,7 +21,7 @@ import java.util.concurrent.locks.LockSupport;
  * What a run took. Ranks are weighed in the first half of its steps, which takes time, and steps
  * are timed in the second.
  *
- * @param stepMs of the middle one; NaN: there was none
+ * @param stepMs median step time; NaN if no step was timed
  * @param workedMs processor time of a step, of the busiest thread of any rank; much less: other
  *     programs had its core, or it waited
  * @param rankBytes most that a rank had in memory, without files that it maps
@@ -36,8 +36,8 @@ public record Trial(double stepMs, double workedMs, long rankBytes) {
   /**
    * Plays one run.
    *
-   * @param folder of it, new
-   * @param more flags
+   * @param folder a new folder for the run
+   * @param more additional flags for {@code muster run}
    */
   public static Trial of(Technique technique, int steps, Path folder, List<String> more)
       throws IOException, InterruptedException {

@@ -42,7 +42,7 @@ final class Work {
     }
   }
 
-  /** Of the busiest thread; NaN: there were no steps. */
+  /** Returns the busiest thread's processor time per step; NaN if there were no steps. */
   double stepMs() {
     long most =
         last.entrySet().stream()

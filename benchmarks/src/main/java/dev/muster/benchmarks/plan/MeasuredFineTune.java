@@ -16,7 +16,7 @@ import java.util.regex.Pattern;
  * A fine-tune whose planned memory is compared with PyTorch's allocator.
  *
  * @param config the model's config.json
- * @param flags of {@code muster plan}, which peak_memory.py reads too
+ * @param flags flags for {@code muster plan}, which peak_memory.py reads too
  */
 public record MeasuredFineTune(String model, Path config, String flags) {
   private static final Pattern TENSORS = Pattern.compile("all tensors +([\\d.]+)");

@@ -17,7 +17,7 @@ public record PublishedTable(String use, String kind, String name, List<Step> st
   /**
    * One published run.
    *
-   * @param arguments of {@code muster plan} that describe it
+   * @param arguments the {@code muster plan} arguments that describe the run
    */
   public record Step(double seconds, List<String> arguments) {
     static Step parse(String line) {

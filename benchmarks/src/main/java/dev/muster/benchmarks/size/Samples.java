@@ -17,7 +17,7 @@ import java.util.stream.Stream;
  * The measurements of one size. A report is always made from their printed lines, so a result file
  * gives the same one later.
  *
- * @param stateMb of both hosts together
+ * @param stateMb size of the state on both hosts together
  */
 public record Samples(long stateMb, Map<Figure, List<Double>> values) {
   private static final Pattern LINE =

@@ -42,10 +42,10 @@ public final class SizeBench {
    * How to measure.
    *
    * @param muster begins the line of one of its commands
-   * @param rounds of each save
+   * @param rounds how many times each kind of save is measured
    * @param recoveries restores from each storage, and losses of a host
    * @param link a host's rate, as tc writes it
-   * @param connectionBytesPerSecond of each connection to the bucket
+   * @param connectionBytesPerSecond bandwidth of each connection to the bucket
    */
   public record Plan(
       String python,

@@ -42,7 +42,7 @@ record StepLog(List<Span> spans) {
    * @param beganNs on the first rank
    * @param firstEndNs on the first rank
    * @param endedNs on the last rank
-   * @param digests of each rank's state; of a commit, only at a snapshot
+   * @param digests the digest of each rank's state; a commit has them only at a snapshot
    */
   record Span(
       Kind kind,

@@ -213,7 +213,7 @@ public final class KilledScript implements AutoCloseable {
     return WAIT.asLongAs(launcher::isAlive).until(look);
   }
 
-  /** Of all its processes that are no JVM; what several share counts once. */
+  /** Returns the memory of the launcher's non-JVM descendants; shared pages count once. */
   public long memoryBytes() {
     return launcher
         .descendants()

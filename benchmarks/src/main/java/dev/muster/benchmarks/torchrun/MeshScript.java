@@ -38,7 +38,7 @@ public final class MeshScript {
    * With these for all layouts.
    *
    * @param scratch a folder that exists
-   * @param kills of one rank each
+   * @param kills how many times a single rank is killed
    * @param say told of each kill
    */
   public MeshScript(String python, Path scratch, int kills, long seed, Consumer<String> say) {
@@ -52,13 +52,13 @@ public final class MeshScript {
   /**
    * What became of one.
    *
-   * @param others ranks that ended though nobody had killed them
+   * @param others number of ranks that exited without being killed
    * @param last when all died at once that held one part of the state
-   * @param difference the largest of a parameter to that of a run in which nobody died, relative to
-   *     the largest parameter
+   * @param difference the largest deviation of a parameter from that of a run without failures,
+   *     relative to the largest parameter
    */
   public record Outcome(List<Recovery> singly, Recovery last, long others, double difference) {
-    /** Of the recoveries from the death of one rank. */
+    /** Returns the median time to recover from the death of one rank. */
     public double medianMs() {
       var times = singly.stream().mapToDouble(Recovery::totalMs).toArray();
       return times.length == 0 ? 0 : Median.upper(times);

@@ -20,7 +20,7 @@ import java.util.Optional;
  *
  * @param every steps between two saves
  * @param between least time for which a process trains before it is killed
- * @param asyncMode of torchtitan's checkpointer
+ * @param asyncMode the async mode of torchtitan's checkpointer
  */
 public record KilledTrainer(
     LargeTrainer trainer, int every, int kills, Duration between, String asyncMode) {

@@ -11,8 +11,8 @@ import java.util.stream.IntStream;
 /**
  * What one rank's processes have written ({@code timeline.py}). Pure.
  *
- * @param bytes of the rank's state
- * @param copySeconds of each memory copy of that size
+ * @param bytes size of the rank's state
+ * @param copySeconds duration of each memory copy of that size
  */
 public record Timeline(List<Step> steps, long bytes, List<Double> copySeconds) {
   /** The first saves of a process allocate buffers and start workers. */

@@ -134,7 +134,7 @@ def moe(_: muster.Run) -> tuple[nn.Module, Loss, DeviceMesh]:
 
 
 def parameters(model: nn.Module) -> Iterator[float]:
-    """Of all ranks, one after the other."""
+    """Yields the parameters of all ranks, in rank order."""
     own = torch.cat([whole(parameter).reshape(-1) for parameter in model.parameters()])
     for rank in range(dist.get_world_size()):
         size = torch.tensor(own.numel())

@@ -18,7 +18,7 @@ final class DeviceCheck {
    * Compares what the host has, what PyTorch can use and what the job asks for.
    *
    * @param visible by the device files or the driver
-   * @param ranks of this node; 0 without a job
+   * @param ranks number of ranks on this node; 0 without a job
    */
   static Finding count(int visible, List<Gpu> usable, int ranks) {
     if (usable.isEmpty() && visible == 0) {

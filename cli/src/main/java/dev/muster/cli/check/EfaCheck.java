@@ -15,7 +15,7 @@ import java.util.stream.Stream;
  * Whether NCCL can use Amazon's EFA adapters, and abort connections on them. Both depend on the
  * network plugin aws-ofi-nccl, which is found as NCCL and the dynamic linker would find it.
  *
- * @param root of the file system
+ * @param root the root of the file system
  */
 record EfaCheck(Path root, Map<String, String> environment) {
   private static final String SUBJECT = "efa";

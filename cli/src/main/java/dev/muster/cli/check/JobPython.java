@@ -19,7 +19,7 @@ import java.util.Optional;
  * The Python that a job's ranks would run in.
  *
  * @param script the script or module with its arguments; empty if the job is no Python script
- * @param environment of the ranks
+ * @param environment the environment variables of the ranks
  */
 record JobPython(
     String interpreter, List<String> script, boolean elastic, Map<String, String> environment) {

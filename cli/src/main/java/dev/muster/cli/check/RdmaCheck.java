@@ -11,7 +11,7 @@ import java.util.Map;
 /**
  * Whether NCCL can use RDMA here: it must open an adapter and lock memory for it.
  *
- * @param root of the file system
+ * @param root the root of the file system
  */
 record RdmaCheck(Path root, Map<String, String> environment) {
   private static final String SUBJECT = "memlock";

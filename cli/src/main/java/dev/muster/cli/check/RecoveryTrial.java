@@ -17,7 +17,7 @@ import java.util.Optional;
  * A real run on this node's devices, in which a rank is killed. Its script compares the final
  * weights with those of an undisturbed training.
  *
- * @param output of {@code muster run}
+ * @param output what {@code muster run} printed
  */
 record RecoveryTrial(Finding finding, String output) {
   static final String SUBJECT = "trial";

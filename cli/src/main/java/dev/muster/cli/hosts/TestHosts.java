@@ -52,8 +52,8 @@ public final class TestHosts implements AutoCloseable {
       """;
 
   /**
-   * The first process of a host, which takes in orphans and whose end is that of all others. What
-   * is mounted here nobody else sees. Arguments: the host's folder and name.
+   * The first process of a host: it adopts orphans, and its exit ends all other processes. Its
+   * mounts are private to the host. Arguments: the host's folder and name.
    */
   private static final String FIRST =
       """
@@ -129,7 +129,7 @@ public final class TestHosts implements AutoCloseable {
    * Starts hosts that live until {@link #close}.
    *
    * @param set tells them from others on this machine
-   * @param owner their end makes the hosts leftovers; null: nobody's
+   * @param owner the process whose exit makes the hosts leftovers; null: no owner
    * @param disks existing folders of which each host has its own, empty at first
    * @param kept folders below these that all hosts share nevertheless
    * @throws IOException such a set exists, or the machine allows none; nothing is left behind
@@ -153,7 +153,7 @@ public final class TestHosts implements AutoCloseable {
         run(script(CABLE, hosts.mark(), name, CARD, address(name), address6(name)));
         hosts.boot(name, names);
       }
-      if (ProcessHandle.current().equals(owner)) { // also when somebody types Ctrl-C
+      if (ProcessHandle.current().equals(owner)) { // also on Ctrl-C
         Runtime.getRuntime().addShutdownHook(new Thread(hosts::endIfUp, "hosts-end"));
       }
       return hosts;
@@ -163,7 +163,7 @@ public final class TestHosts implements AutoCloseable {
     }
   }
 
-  /** Those that somebody else has started; empty: there are none. */
+  /** Returns the hosts of a set that was started earlier; empty if there is no such set. */
   public static Optional<TestHosts> find(String set) {
     var folder = PLACE.resolve(MARK + set);
     return Files.isDirectory(folder) ? Optional.of(new TestHosts(folder)) : Optional.empty();
@@ -295,7 +295,7 @@ public final class TestHosts implements AutoCloseable {
     run(script(shaped, mark() + "-" + name, CARD, rate));
   }
 
-  /** Pulls the cable: packets are lost and nobody is told. */
+  /** Pulls the cable: packets are dropped, and no peer gets an error. */
   public void unplug(String name) throws IOException {
     run(List.of("ip", "-n", mark() + "-switch", "link", "set", "muster-" + name, "down"));
   }
@@ -388,7 +388,7 @@ public final class TestHosts implements AutoCloseable {
     }
   }
 
-  /** Of owners that are gone. */
+  /** Removes the hosts whose owner process is gone. */
   private static void sweep() throws IOException {
     try (var sets = Files.newDirectoryStream(PLACE, MARK + "*")) {
       for (var set : sets) {

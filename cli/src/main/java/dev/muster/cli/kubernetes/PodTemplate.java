@@ -13,9 +13,9 @@ import java.util.TreeMap;
 /**
  * The pod that is one node of a run.
  *
- * @param name of the run's objects
+ * @param name the name of the run's Kubernetes objects
  * @param secret the Secret with the token
- * @param arguments of {@code muster}
+ * @param arguments the arguments for {@code muster}
  */
 record PodTemplate(
     String name,

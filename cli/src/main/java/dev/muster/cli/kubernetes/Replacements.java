@@ -12,8 +12,8 @@ import java.util.stream.IntStream;
  * What a run needs to replace its pods: an account with rights to its own Job, and the blocker pods
  * that {@code dev.muster.scheduler.kubernetes} describes.
  *
- * @param name of the run's objects
- * @param cap of {@code --replace-nodes}; 0: the run needs nothing
+ * @param name the name of the run's Kubernetes objects
+ * @param cap the value of {@code --replace-nodes}; 0: the run needs nothing
  */
 record Replacements(String name, int cap) {
   private static final String RBAC = "rbac.authorization.k8s.io";

@@ -27,7 +27,7 @@ public final class AutopilotDriver {
   private final Consumer<String> screen;
   private Progress before = Progress.NONE;
 
-  /** Of a run whose master is on this host. */
+  /** Creates a driver for a run whose master is on this host. */
   public AutopilotDriver(RunFolder folder, Settings job, Autopilot pilot, Consumer<String> screen) {
     this.folder = folder;
     this.job = job;

@@ -33,7 +33,7 @@ public final class Measurement {
   /**
    * With the interpreter that scripts are started with.
    *
-   * @param home of the installation; null: unknown
+   * @param home Muster's installation folder; null if unknown
    */
   public Measurement(Map<String, String> environment, String home) {
     this.environment = environment;
@@ -87,7 +87,7 @@ public final class Measurement {
             memoryRate,
             start,
             found.path("exchange").asDouble(start / 10),
-            found.path("waiting").asDouble(1)); // of GPUs nobody measured it
+            found.path("waiting").asDouble(1)); // not measured on GPUs
     return found.has("layerSeconds")
         ? measured.seen(
             layer(found), found.path("layerBatch").asInt(), found.path("layerSeconds").asDouble())

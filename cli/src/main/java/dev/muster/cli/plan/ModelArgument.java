@@ -31,7 +31,7 @@ public final class ModelArgument {
   /**
    * Counts with the interpreter that scripts are started with.
    *
-   * @param home of the installation; null: unknown
+   * @param home Muster's installation folder; null if unknown
    * @param limit how long transformers may take
    */
   public ModelArgument(Map<String, String> environment, String home, Duration limit) {

@@ -21,7 +21,7 @@ public final class ObservedFailureRate {
 
   private ObservedFailureRate() {}
 
-  /** Of these runs together, living or ended. */
+  /** Returns the failure rate over all of these runs, live or ended. */
   public static ObservedFailureRate of(List<RunFolder> runs) throws IOException {
     var seen = new ObservedFailureRate();
     for (var run : runs) {
@@ -37,7 +37,7 @@ public final class ObservedFailureRate {
 
   private void read(Event event) {
     if (event.topic().equals("master.resumed")) {
-      atMillis = event.atEpochMillis(); // nobody knows for how long ranks went on without a master
+      atMillis = event.atEpochMillis(); // how long ranks ran without a master is unknown
     }
     until(event.atEpochMillis());
     switch (event.topic()) {

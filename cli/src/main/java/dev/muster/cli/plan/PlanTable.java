@@ -26,7 +26,7 @@ public final class PlanTable {
    * Layouts, the fastest first, and what else to expect.
    *
    * @param stages what those of the first layout hold
-   * @param failuresPerGpuDay of the cluster
+   * @param failuresPerGpuDay the cluster's failure rate
    */
   public static List<String> lines(Plan plan, List<Memory> stages, double failuresPerGpuDay) {
     boolean text = plan.tokens() > 0;
@@ -123,7 +123,7 @@ public final class PlanTable {
                 slower.getCount(), 100 * slower.getAverage(), 100 * slower.getMax());
   }
 
-  /** Of the fastest layout. */
+  /** Describes what GPU failures cost the fastest layout. */
   private static String losses(Plan plan, double perGpuDay) {
     var outlook = FailureForecast.of(plan.cluster().kind(), plan.best().getFirst(), perGpuDay);
     return say(

@@ -26,7 +26,7 @@ public final class StepProfileReader {
   private StepProfileReader() {}
 
   /**
-   * Of the newest group that has trained.
+   * Returns the step profile of the newest group that has trained.
    *
    * @throws UserError it made too few steps to say anything
    */
@@ -41,13 +41,13 @@ public final class StepProfileReader {
     return of(progress, seconds, job);
   }
 
-  /** Of ranks whose steps take so long. */
+  /** Returns the profile of the ranks in {@code progress}, given their step time. */
   static StepProfile of(Progress progress, double stepSeconds, Settings job) {
     var ranks = progress.ranks().stream().map(rank -> rank(rank, stepSeconds)).toList();
     return StepProfile.of(ranks, stepSeconds, places(ranks.size(), job));
   }
 
-  /** Whoever does not say what its steps go on computes all the time. */
+  /** A rank that reports no breakdown of its steps counts as computing all the time. */
   private static StepProfile.Rank rank(Progress.Rank of, double stepSeconds) {
     if (of.stepMs().isEmpty()) {
       return new StepProfile.Rank(of.node(), stepSeconds, 0);
@@ -72,7 +72,9 @@ public final class StepProfileReader {
         : Runtime.getRuntime().availableProcessors();
   }
 
-  /** Of the last minute in which a group trained; NaN: it made none. */
+  /**
+   * Returns the mean step time over the last minute in which a group trained; NaN without steps.
+   */
   static double stepSeconds(List<Sample> samples) {
     var trained = samples.stream().filter(s -> s.state() == RunState.RUNNING).toList();
     if (trained.isEmpty()) {

@@ -16,7 +16,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.regex.Pattern;
 
-/** Reads a table of steps that somebody has timed, a layout a line. One use. */
+/** Reads a table of measured step times, one layout per line. Single use. */
 public final class StepTable {
   private static final CsvMapper CSV = new CsvMapper();
   private static final int VOCABULARY = 51_200; // GPT-2's, as Megatron-LM pads it
@@ -66,7 +66,7 @@ public final class StepTable {
   /**
    * For steps that computed this again.
    *
-   * @param model of all lines, unless the table has the sizes of GPTs
+   * @param model the model for all lines, unless the table gives the sizes of GPTs
    */
   public StepTable(Optional<TransformerSpec> model, Recompute recompute) {
     this.model = model;

@@ -16,10 +16,10 @@ public final class ForkParents {
   private ForkParents() {}
 
   /**
-   * One of them.
+   * One fork parent.
    *
-   * @param sharedBytes of its memory, with ranks
-   * @param ownBytes of its memory
+   * @param sharedBytes memory that it shares with ranks
+   * @param ownBytes its private memory
    */
   public record Row(String node, long pid, long sharedBytes, long ownBytes) {}
 

@@ -25,7 +25,7 @@ public final class MasterSupervisor {
   /**
    * Starts nothing yet.
    *
-   * @param command of the master; the end of its standard input is the end of this process
+   * @param command the master's command line; its standard input closes when this process ends
    * @param restarts within {@link RestartLimit#WINDOW_NS}
    * @param say gets a line when the master died
    */
@@ -63,7 +63,7 @@ public final class MasterSupervisor {
     return master;
   }
 
-  /** It had begun its work, and nobody wanted its end. */
+  /** Returns whether the master had started its work and then exited unexpectedly. */
   private synchronized boolean died() throws IOException {
     boolean begun =
         RunFiles.read(folder.master(), MasterFile.class)

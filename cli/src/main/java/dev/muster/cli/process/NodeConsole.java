@@ -134,7 +134,10 @@ public final class NodeConsole {
     return lines;
   }
 
-  /** Of the nodes that share a log, the one that recorded the outcome prints it, if it is one. */
+  /**
+   * Returns whether this node prints the summary. Among nodes that share a log, the one that
+   * recorded the outcome does; if none of them recorded it, the first does.
+   */
   private boolean summarizes(Outcome outcome) {
     var ofThisLog =
         shown.holders().values().stream()

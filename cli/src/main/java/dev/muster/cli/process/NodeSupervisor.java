@@ -69,7 +69,7 @@ public final class NodeSupervisor {
    * Starts nothing yet.
    *
    * @param passedOn signals that the ranks of a plain command hear instead of SIGTERM
-   * @param restarts of the master, and of the agent, within five minutes
+   * @param restarts restarts allowed for the master, and for the agent, within five minutes
    */
   public NodeSupervisor(
       NodeFolder files,

@@ -68,7 +68,7 @@ final class RunDisplay {
    * Shows nothing before its start.
    *
    * @param worker what it runs: the output of scripts is shown, that of our own trainers is not
-   * @param choice of that output
+   * @param choice which of that output is shown
    * @param attempts where it is found as well
    */
   RunDisplay(

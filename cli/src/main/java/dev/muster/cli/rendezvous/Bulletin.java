@@ -5,7 +5,7 @@ package dev.muster.cli.rendezvous;
  * other nodes need not poll the storage. It only decides when they read; they believe nothing but
  * what they read.
  *
- * @param version of the newest record; 0 if the holder has not reached the storage lately
+ * @param version the newest record's version; 0 if the holder has not reached the storage lately
  * @param rollCalls grows whenever announcements have vanished, and all nodes are to repeat theirs
  */
 public record Bulletin(long version, long rollCalls) {

@@ -5,7 +5,7 @@ import dev.muster.worker.link.OwnAddress;
 /**
  * One {@code muster run} process of a named run, and where the others reach it.
  *
- * @param name of the node, which a later process may take over
+ * @param name the node's name, which a later process may take over
  * @param instance random, so that a process is never mistaken for an earlier one at its address
  * @param launch the scheduler's name for the start of the job that it belongs to, or empty
  * @param host an IP address

@@ -6,7 +6,7 @@ import dev.muster.protocol.run.RunState;
 /**
  * How an attempt of a named run ended.
  *
- * @param exitCode of {@code muster run} on every node
+ * @param exitCode the exit code of {@code muster run} on every node
  * @param node the name of the node that recorded it
  */
 public record Outcome(int exitCode, String node, Result result) {

@@ -93,8 +93,8 @@ public final class RendezvousStore {
   /**
    * The records in the storage.
    *
-   * @param authentic the newest that is; null if none is
-   * @param versions of all, the highest first
+   * @param authentic the newest authentic record; null if there is none
+   * @param versions the versions of all records, highest first
    */
   record Records(RunRecord authentic, List<Long> versions) {
     boolean endInForgery() {

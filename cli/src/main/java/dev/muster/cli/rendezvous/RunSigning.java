@@ -66,7 +66,7 @@ public final class RunSigning {
   }
 
   /**
-   * Returns whether nobody has to confirm the record: its writer could read the token anyway, or
+   * Returns whether the record needs no confirmation: its writer could read the token anyway, or
    * the run has never had a token that outlives its host, and no reload.
    *
    * @param shared false if only this host has the token

@@ -32,7 +32,7 @@ final class NodeMessages {
    * @param problem why it cannot take part; empty if it can
    * @param address at which other hosts can probably reach it
    * @param port one that was free
-   * @param token of the resumed run; empty if it has none
+   * @param token the resumed run's token; empty if it has none
    */
   record Facts(
       String version,

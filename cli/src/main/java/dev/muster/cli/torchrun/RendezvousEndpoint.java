@@ -10,7 +10,7 @@ import java.util.regex.Pattern;
  *
  * @param host a name or an address
  * @param first whether this node has the master
- * @param rank of this node; null: not said
+ * @param rank this node's rank; null if not given
  */
 public record RendezvousEndpoint(String host, int port, boolean first, Integer rank) {
   private static final Pattern THIS_MACHINE =
@@ -23,7 +23,7 @@ public record RendezvousEndpoint(String host, int port, boolean first, Integer r
    * What was said.
    *
    * @param nodes null: not said
-   * @param rank of this node; null: not said
+   * @param rank this node's rank; null if not given
    * @param address HOST:PORT, or a host alone; null: not said
    * @param port without one in the address
    */

@@ -30,7 +30,7 @@ import org.junit.jupiter.params.provider.MethodSource;
  * interfaces of the beans, what the examples import, and every type of ours that these show.
  */
 class ReleasedApiTest {
-  /** Beans are called by users and implemented by nobody else: they may learn more. */
+  /** Users call the beans but only Muster implements them, so they may gain methods. */
   private static final String BEANS = "dev.muster.master.jmx.";
 
   static List<String> releases() {

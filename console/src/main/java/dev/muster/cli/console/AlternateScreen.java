@@ -11,7 +11,7 @@ import java.util.concurrent.TimeUnit;
 
 /** A terminal that is ours alone until it is closed; what was on it comes back then. */
 public final class AlternateScreen implements AutoCloseable {
-  /** Of a screen without limits. */
+  /** The size of a screen with unlimited rows. */
   public static final Size PAPER = new Size(160, Integer.MAX_VALUE);
 
   private static final Size SMALLEST = new Size(80, 24);

@@ -7,7 +7,8 @@ import java.util.concurrent.TimeUnit;
 /**
  * A console that is no terminal: a file, a pipe. What processes print goes there byte for byte,
  * with a prefix before each line. A line that is not finished comes once it has waited, so that a
- * question is seen; when somebody else speaks meanwhile, it is ended, and its rest begins anew.
+ * question is seen; if other output arrives meanwhile, the line is ended, and its rest starts a new
+ * one.
  */
 final class PlainOutput {
   private static final long WAITS_NS = TimeUnit.MILLISECONDS.toNanos(250);
@@ -19,7 +20,7 @@ final class PlainOutput {
     this.out = out;
   }
 
-  /** Whether somebody is in the midst of a line. */
+  /** Returns whether a stream has left a line unfinished. */
   boolean lineOpen() {
     return open != null;
   }
@@ -28,7 +29,7 @@ final class PlainOutput {
     return open == voice;
   }
 
-  /** Ends the line that somebody has begun. */
+  /** Ends the unfinished line, if there is one. */
   void breakLine() {
     if (open != null) {
       out.write('\n');

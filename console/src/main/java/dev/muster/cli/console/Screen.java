@@ -75,7 +75,7 @@ public final class Screen {
    * Shows what a process printed; a line that is not finished only when {@link #look} finds it old
    * enough.
    *
-   * @param prefix of each of its lines
+   * @param prefix printed before each of the process's lines
    */
   public synchronized void say(
       StreamLineBuffer voice, String prefix, byte[] bytes, int length, long nowNs) {
@@ -106,7 +106,7 @@ public final class Screen {
     out.flush();
   }
 
-  /** Whether nobody can read this any more: a pipe was closed, a terminal is gone. */
+  /** Returns whether the output has no reader any more: a pipe was closed, a terminal is gone. */
   public synchronized boolean closed() {
     return out.checkError();
   }

@@ -24,7 +24,7 @@ public final class StreamLineBuffer {
   /** It went back to the start of its line, to write over it. */
   boolean returned;
 
-  /** The line that it had begun was ended, because somebody else had something to say. */
+  /** Whether this stream's unfinished line was ended to make way for other output. */
   boolean interrupted;
 
   /** Colours that it has set and not taken back. */

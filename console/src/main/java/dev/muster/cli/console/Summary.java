@@ -30,7 +30,7 @@ public final class Summary {
   }
 
   /**
-   * @param exitCode of the command, which a signal may have decided
+   * @param exitCode the command's exit code, which a signal may have decided
    */
   public static List<String> lines(Result result, int exitCode, String folder) {
     return lines(result, exitCode, folder, true);

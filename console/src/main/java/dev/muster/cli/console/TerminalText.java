@@ -22,7 +22,7 @@ record TerminalText(String text, String style) {
    * Takes what a terminal may show.
    *
    * @param line without its end; of what it wrote over itself, the last is shown
-   * @param style of the line before
+   * @param style the style in effect at the end of the previous line
    */
   static TerminalText of(String line, String style) {
     var written = lastWritten(line);

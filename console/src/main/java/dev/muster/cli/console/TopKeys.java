@@ -20,7 +20,7 @@ public enum TopKeys {
   /** Says nothing here. */
   OTHER;
 
-  /** Of the bytes that a terminal sends for one key. */
+  /** Returns the key for the bytes that a terminal sends for one key press. */
   static TopKeys of(String bytes) {
     return switch (bytes) {
       case "\u001b[A", "\u001bOA" -> UP;

@@ -16,8 +16,8 @@ import java.util.Map;
 /**
  * The account and the history of a run, from what its master has told: lines of {@code
  * events.jsonl} and {@code history.jsonl} in the order of time. What they leave open is filled in
- * with what is known later (the phases of a recovery), or with the mean (half a step, where nobody
- * heard when the last one was committed). One thread.
+ * with what is known later (the phases of a recovery), or with the mean (half a step, where the
+ * time of the last commit is unknown). One thread.
  */
 public final class RunAccount {
   private static final long MS = 1_000_000L;
@@ -35,7 +35,7 @@ public final class RunAccount {
   private long beginEpochMillis = -1;
   private long nowNs;
   private long generation;
-  private boolean commands; // plain ones: nobody knows their steps
+  private boolean commands; // the job runs plain commands, which report no steps
   private long startStep;
   private long formedNs;
   private boolean over;
@@ -75,8 +75,8 @@ public final class RunAccount {
     long inFlightNs; // on the step that did not commit
 
     /**
-     * A newer step was committed by then, nobody heard when: at the pace of those before, but at
-     * least half a step ago.
+     * Records that a newer step was committed by {@code byNs}, at an unknown time. Assumes the pace
+     * of the earlier steps, but a commit at least half a step ago.
      */
     void committed(long newer, long byNs) {
       if (newer <= step) {
@@ -232,7 +232,7 @@ public final class RunAccount {
     }
     endAll(host);
     if (host.leaves) {
-      resize(host, 0); // in order: nobody pays for it any more
+      resize(host, 0); // it left in order: its slots are no longer charged
       return;
     }
     if (!over) {

@@ -69,8 +69,8 @@ public final class Console implements AutoCloseable {
   /**
    * One state of a run in all its forms.
    *
-   * @param parts of its page
-   * @param marks of the parts, another one for another content
+   * @param parts the parts of the run's page, by id
+   * @param marks a fingerprint of each part, which changes with its content
    */
   public record Shown(
       RunView view, String title, Map<String, String> parts, Map<String, String> marks) {

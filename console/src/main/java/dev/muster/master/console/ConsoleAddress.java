@@ -35,7 +35,7 @@ public final class ConsoleAddress implements ConsoleRequests {
    * Returns the {@link RemoteConsole} of a master on any host.
    *
    * @param address IP:PORT
-   * @param authority of the run, which certifies the caller
+   * @param authority the run's certificate authority, which certifies the caller
    */
   public static ConsoleAddress remote(String address, Authority authority) {
     var own = authority.identity(Authority.Role.MASTER, Instant.now());

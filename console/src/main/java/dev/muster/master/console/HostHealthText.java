@@ -49,7 +49,7 @@ final class HostHealthText {
     return Long.toString(Math.round(bytes / GIB));
   }
 
-  /** Of a worker; empty: unknown. */
+  /** Formats a worker's memory use; empty if unknown. */
   static String worker(long bytes) {
     return bytes <= 0 ? "" : String.format(Locale.ROOT, "%.1f GiB", bytes / GIB);
   }

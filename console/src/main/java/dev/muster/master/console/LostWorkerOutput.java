@@ -10,9 +10,9 @@ interface LostWorkerOutput {
           page.add(" <button data-act=\"output\" data-target=\"{}\">Last output</button>", worker);
 
   /**
-   * Adds them.
+   * Adds a worker's last output to the page.
    *
-   * @param worker {@code node/number}; empty or null: nobody knows whose they would be
+   * @param worker {@code node/number}; empty or null if the lost worker is unknown
    */
   void add(String worker, Html page);
 

@@ -29,7 +29,7 @@ final class OperatorActions {
    *     {@code drain} or {@code reload}
    * @param target worker or node, where one is needed
    * @param generation that the operator looks at; what needs no target does not depend on it
-   * @param arguments of a reload; null keeps them
+   * @param arguments the new arguments for a reload; null keeps the current ones
    * @param settings that a reload changes; null for none
    */
   record Order(

@@ -34,7 +34,10 @@ final class PageFragmentCache {
     return last.markup();
   }
 
-  /** Of pictures of all the time: changes every second at first, and ever more rarely. */
+  /**
+   * Returns the cache key for charts of the whole run. It changes every second at first, then ever
+   * more rarely.
+   */
   static long moment(long elapsedNs) {
     long every = Math.max(1, Long.highestOneBit(elapsedNs / POINTS / SECOND_NS));
     return elapsedNs / SECOND_NS / every * every;

@@ -57,9 +57,9 @@ public final class RunPage {
   }
 
   /**
-   * Of a run that goes on, for a reader who can do something to it.
+   * Returns the page of a live run, for a reader who can act on the run.
    *
-   * @param kept of the page before this one
+   * @param kept the fragments cached from the previous page
    */
   static RunPage living(RunRecord record, RunView view, PageFragmentCache kept) {
     return new RunPage(record, view, true, kept, LostWorkerOutput.ASKED_FOR);

@@ -46,12 +46,12 @@ public final class RunRecord {
   private final Map<Long, String> lost = new HashMap<>(); // worker, by the recovery's generation
   private JobSnapshot job; // null before the first progress
   private Result result; // null while the run goes on
-  private Predicted predicted; // null: nobody did
+  private Predicted predicted; // null: there is no prediction
   private long updatedEpochMillis;
   private String cause = ""; // why the newest group ended
   private String firstLost = ""; // worker, since a group trained
 
-  /** Of a run of this job, which has told nothing yet. */
+  /** Creates an empty record for a run of this job. */
   public RunRecord(JobSpec job) {
     this.figures = new JobFigures(job);
     this.checkpoints = job.checkpoint().folder();
@@ -115,7 +115,7 @@ public final class RunRecord {
     return job == null ? null : job.spent(slotSeconds(account()));
   }
 
-  /** Whose loss a generation recovered from; empty: nobody knows. */
+  /** Returns the worker whose loss a generation recovered from; empty if unknown. */
   String lost(long generation) {
     return lost.getOrDefault(generation, "");
   }
@@ -223,7 +223,7 @@ public final class RunRecord {
     samples.until(Long.MAX_VALUE, this::sample);
   }
 
-  /** Of a run without a living master, from its folder. */
+  /** Reads the record of a run without a live master from its folder. */
   public static RunRecord of(RunFolder folder, JobSpec job) throws IOException {
     var record = new RunRecord(job);
     record.read(folder, Long.MAX_VALUE);

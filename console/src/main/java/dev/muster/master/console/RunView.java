@@ -19,8 +19,9 @@ import java.util.Map;
  * @param job null before the master has published one
  * @param result null while the run goes on
  * @param beganEpochMillis when its first event was written
- * @param updatedEpochMillis of its newest event or progress
- * @param slotSeconds of each class that has any, by its name; a slot is a place for one worker
+ * @param updatedEpochMillis the time of its newest event or progress report
+ * @param slotSeconds slot time per class that has any, by class name; a slot is a place for one
+ *     worker
  * @param allocatedSlotSeconds the sum of them
  * @param recoveries the newest, oldest first
  * @param events the newest, oldest first
@@ -57,17 +58,17 @@ public record RunView(
   }
 
   /**
-   * Of one rank.
+   * The breakdown of one rank's step time.
    *
    * @param stepMs by activity: data, forward, backward, compute, update, save, and wait (for
    *     others)
    */
   public record RankTime(int rank, Map<String, Double> stepMs) {}
 
-  /** Of the curve. */
+  /** A point on the loss curve. */
   public record Point(long step, double loss) {}
 
-  /** Of all slots, spent on steps that count; NaN before there was any time. */
+  /** Returns the share of slot time spent on steps that count; NaN before any time has passed. */
   public double productiveShare() {
     return slotSeconds.getOrDefault("productive", 0.0) / allocatedSlotSeconds;
   }

@@ -48,6 +48,6 @@ public interface GroupMXBean {
       @Description("Reason, for the log") String reason,
       @Description("The job's name, to confirm") String confirm);
 
-  /** Of one rank. */
+  /** The breakdown of one rank's step time. */
   record RankTimes(int rank, String worker, Map<String, Double> milliseconds) {}
 }

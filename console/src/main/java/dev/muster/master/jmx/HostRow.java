@@ -6,7 +6,7 @@ import java.util.Map;
 /**
  * What a node's host says of itself. NaN and -1: it does not say.
  *
- * @param freeBytes of its memory, what programs could still take
+ * @param freeBytes host memory that programs could still allocate
  * @param clockOffsetSeconds by which its clock is ahead of the master's, less what a message takes
  * @param leaseLeftSeconds for which its ranks may go on without word from the master
  * @param workerBytes in memory, by worker
@@ -25,13 +25,13 @@ public record HostRow(
     gpus = List.copyOf(gpus);
   }
 
-  /** Of one that has said nothing yet. */
+  /** Returns the row of a host that has not reported yet. */
   public static HostRow silent(String node, double leaseLeftSeconds) {
     return new HostRow(node, -1, -1, Double.NaN, leaseLeftSeconds, Map.of(), List.of());
   }
 
   /**
-   * A GPU of it.
+   * One GPU of the host.
    *
    * @param busyRatio share of the time in which it computes
    * @param eccErrors that could not be corrected, since its driver was loaded

@@ -12,8 +12,8 @@ import javax.management.NotificationBroadcasterSupport;
 import javax.management.ObjectName;
 
 /**
- * Tells subscribers of failures, recoveries, anomalies and checkpoints as they come. On a thread of
- * its own: one that is slow holds up nobody else.
+ * Tells subscribers of failures, recoveries, anomalies and checkpoints as they come. Runs on its
+ * own thread, so that a slow subscriber does not block the master.
  */
 final class JmxNotifier extends NotificationBroadcasterSupport implements AutoCloseable {
   static final String FAILURE = "dev.muster.failure";

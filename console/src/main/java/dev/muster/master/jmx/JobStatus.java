@@ -48,7 +48,7 @@ public record JobStatus(
     inDoubt = inDoubt == null ? List.of() : inDoubt;
   }
 
-  /** Of a bean, which may be that of an older master. */
+  /** Reads the status from a bean, which may be that of an older master. */
   public static JobStatus of(JobMXBean job) {
     return new JobStatus(
         job.getState(),

@@ -158,7 +158,7 @@ public final class MusterBeans implements AutoCloseable {
     try {
       server.unregisterMBean(name);
     } catch (InstanceNotFoundException gone) {
-      // somebody's console removed it; that is what we wanted
+      // a JMX client has already removed it, which is what we wanted
     } catch (JMException e) {
       throw new IllegalStateException("cannot unregister MBean: name=" + name, e);
     }

@@ -41,7 +41,7 @@ public interface Operator {
   /**
    * What a worker printed on its host, a piece of it from a byte on; empty: no more yet.
    *
-   * @param errors of its standard error; otherwise of its standard output
+   * @param errors true for the worker's standard error, false for its standard output
    * @return fails with why there is none
    */
   default CompletionStage<byte[]> output(WorkerId worker, boolean errors, long from) {
@@ -101,7 +101,7 @@ public interface Operator {
     throw new UnsupportedOperationException("rotateToken");
   }
 
-  /** Lets nobody new join until there is another token. */
+  /** Withdraws the token: no new host can join until there is another one. */
   default CompletionStage<Answer> withdrawToken(String reason) {
     throw new UnsupportedOperationException("withdrawToken");
   }

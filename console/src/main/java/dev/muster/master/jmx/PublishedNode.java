@@ -7,7 +7,7 @@ final class PublishedNode implements NodeMXBean {
   private final JobOperations operations;
   private volatile Rows rows;
 
-  /** Of one moment. */
+  /** The node's row and its host's row, taken at the same moment. */
   record Rows(MasterSnapshot.NodeRow node, HostRow host) {}
 
   PublishedNode(Rows rows, JobOperations operations) {

@@ -37,10 +37,10 @@ import javax.net.ssl.SSLContext;
  * and what these may do ({@link Roles}). The run folder has all that a console needs.
  */
 public final class RemoteBeans implements AutoCloseable {
-  /** Nobody comes from elsewhere. */
+  /** Stands for no remote access to the beans. */
   public static final RemoteBeans NONE = new RemoteBeans(null, null, null);
 
-  /** Of a store that holds nothing secret; consoles ask for one. */
+  /** The password of the trust store, which holds nothing secret; JMX consoles ask for one. */
   static final String STORE_PASSWORD = "muster";
 
   private static final String HOST_NAME = "java.rmi.server.hostname";

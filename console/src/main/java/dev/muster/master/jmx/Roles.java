@@ -12,8 +12,8 @@ import javax.security.auth.Subject;
 
 /**
  * What consoles on other machines may do. Both roles read all beans and hear their notifications;
- * the operator may call the operations of Muster's own. Nobody makes, removes or changes a bean, or
- * calls those of the JVM, by which one could run any program.
+ * the operator may call the operations of Muster's own. No role may create, remove or change a
+ * bean, or call those of the JVM, by which one could run any program.
  */
 final class Roles {
   static final String MONITOR = "monitor";
@@ -25,7 +25,7 @@ final class Roles {
   /** Operations that only read. */
   private static final Set<String> READS = Set.of("since", "readOutput", "stack");
 
-  /** Of the JVM's threads: consoles show them. */
+  /** The JVM's thread bean. Its queries are allowed, because JMX consoles show threads. */
   private static final String THREADS = "java.lang:type=Threading";
 
   private Roles() {}
@@ -79,7 +79,7 @@ final class Roles {
         && (READS.contains(operation) || role().equals(OPERATOR));
   }
 
-  /** Of whoever asks now; empty: nobody that was asked for a password. */
+  /** Returns the role of the current caller; empty if the caller was not authenticated. */
   private static String role() {
     var subject = Subject.current();
     return subject == null

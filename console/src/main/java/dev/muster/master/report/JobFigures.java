@@ -21,7 +21,7 @@ public final class JobFigures {
   private long step = -1;
   private long progressed; // when the step or the group was another one for the last time
 
-  /** Of this job, which has told nothing yet. */
+  /** Creates the figures of a job that has reported nothing yet. */
   public JobFigures(JobSpec job) {
     this.job = job;
     this.incidents = new Incidents(job.maxRestarts());

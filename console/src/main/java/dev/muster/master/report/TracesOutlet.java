@@ -44,7 +44,7 @@ public final class TracesOutlet implements RunReport.Outlet {
   private boolean refused; // told once in a row
 
   /**
-   * Of one run.
+   * Creates an outlet for the traces of one run.
    *
    * @param collector web address without the path
    */

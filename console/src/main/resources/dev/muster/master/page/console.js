@@ -33,7 +33,7 @@ const KEPT = "data-kept";
 const isKept = (node) => node.nodeType === Node.ELEMENT_NODE && node.hasAttribute(KEPT);
 const shown = {}; // the rows of each part, as text
 
-// Of a thousand rows few differ, and reading all would take the browser longest: the others stand as empty ones.
+// Few of a thousand rows change, and parsing all is the browser's main cost, so unchanged rows become empty stubs.
 function abridge(id, markup) {
   const rows = markup.split(ROWS);
   const before = shown[id] || [];

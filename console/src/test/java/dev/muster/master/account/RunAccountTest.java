@@ -123,7 +123,7 @@ class RunAccountTest {
     assertThat(account.share(TimeClass.PRODUCTIVE)).isBetween(0.3, 0.6);
   }
 
-  /** Nobody tells a step with it: that of the next group's start says what was committed. */
+  /** The revocation reports no step: the next group's start step says what was committed. */
   @Test
   void givenAGroupThatEndsToGrow_thenItsStepsCount() {
     var slots = Map.<String, Object>of("node", "n0", "slots", 1);

@@ -41,7 +41,7 @@ class SameFiguresTest {
 
   @TempDir private Path temp;
 
-  /** Nobody acts. */
+  /** An operator that no test should call. */
   static final class Nobody implements Operator {
     @Override
     public void stop(String job, long generation, String reason) {

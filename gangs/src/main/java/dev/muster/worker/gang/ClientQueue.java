@@ -39,7 +39,8 @@ final class ClientQueue implements Comparable<ClientQueue> {
   /**
    * Puts the stages of a program behind those that wait.
    *
-   * @param leastNs what the last one that got a place had used: nobody saves up what was not wanted
+   * @param leastNs the usage of the client that was placed last; an idle client is raised to it, so
+   *     that it cannot save up unused time
    */
   void add(RunningProgram program, int newWeight, double leastNs) {
     if (waiting.isEmpty() && placed == 0) {

@@ -109,7 +109,7 @@ final class Devices {
     }
   }
 
-  /** Of those that live, the one with this number. */
+  /** Maps an index among the live devices to the device's number in the island. */
   private int device(int number) {
     return hosts.get(number / perHost) * perHost + number % perHost;
   }

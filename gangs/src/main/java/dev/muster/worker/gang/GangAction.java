@@ -19,7 +19,7 @@ public sealed interface GangAction extends Effects.Action {
    * Puts a gang's part behind all that the device has to do already; {@link GangMessage.Ended} when
    * it is computed.
    *
-   * @param device of this host
+   * @param device the device's index on this host
    */
   record Start(GangCommand order, int device) implements GangAction {}
 

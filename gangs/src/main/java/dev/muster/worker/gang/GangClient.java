@@ -19,7 +19,7 @@ public final class GangClient implements Core<ToClient> {
   /**
    * One client.
    *
-   * @param share of each island's time, beside the shares of others
+   * @param share the client's share of each island's time, relative to those of other clients
    */
   public GangClient(PeerId self, int share) {
     this.self = self;

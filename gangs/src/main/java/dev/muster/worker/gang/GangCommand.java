@@ -6,7 +6,7 @@ import java.util.List;
  * Tells a host its part of a gang.
  *
  * @param number the gang's place in the one order of its island
- * @param name of the stage
+ * @param name the stage's name
  * @param inputs numbers of the stages that it gets something from
  * @param size devices of the whole gang
  */
@@ -23,7 +23,7 @@ public record GangCommand(
    *
    * @param first the lowest of them, from 0 on each host
    * @param count how many, one after the other
-   * @param rank of the first within the gang
+   * @param rank the first device's rank within the gang
    */
   public record Part(int host, int first, int count, int rank) {}
 

@@ -17,7 +17,7 @@ public sealed interface GangMessage {
   /**
    * A client wants this computed.
    *
-   * @param share of the island's time that the client gets, beside those of the others
+   * @param share the client's share of the island's time, relative to those of other clients
    */
   record Submit(SubGraph part, int share) implements ToIsland {}
 

@@ -34,7 +34,7 @@ public final class HostRoster implements Core<HostRoster.Event> {
   /**
    * The room for one host.
    *
-   * @param number of the host in its island
+   * @param number the host's index in its island
    */
   public record Place(String island, int number, int devices) {}
 

@@ -59,7 +59,7 @@ public final class Island implements Core<ToIsland> {
   /**
    * One island.
    *
-   * @param devices of each host
+   * @param devices devices per host
    */
   public Island(String name, int hosts, int devices) {
     this.name = name;

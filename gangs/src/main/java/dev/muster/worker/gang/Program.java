@@ -16,7 +16,7 @@ public record Program(String name, List<Stage> stages) {
   /**
    * One computation of several devices at once.
    *
-   * @param name of its own within the program
+   * @param name the stage's name, unique within the program
    * @param devices how many compute it together
    * @param inputs names of earlier stages
    */

@@ -149,7 +149,7 @@ public final class HostConnection implements AutoCloseable {
     }
   }
 
-  /** Nobody may wait for what is not sent any more. */
+  /** Closes the channel, so that no reader waits for messages that will never be sent. */
   private void end() {
     try {
       channel.close();

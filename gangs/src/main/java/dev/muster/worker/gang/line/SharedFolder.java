@@ -29,7 +29,7 @@ public final class SharedFolder implements AutoCloseable {
     sweep(parent);
     path = Files.createTempDirectory(parent, NAME);
     door = ServerSocketChannel.open(StandardProtocolFamily.UNIX);
-    var hidden = path.resolve(DOOR + ".new"); // until somebody listens
+    var hidden = path.resolve(DOOR + ".new"); // hidden until the socket listens
     door.bind(UnixDomainSocketAddress.of(hidden));
     Files.move(hidden, door(), StandardCopyOption.ATOMIC_MOVE);
   }

@@ -63,7 +63,7 @@ public final class Values {
    * Writes a value.
    *
    * @param file to be made if the value is large
-   * @param bytesMax of a small one
+   * @param bytesMax the largest size of a value that is returned instead of written to the file
    * @return the value; of no length: it is in the file
    * @throws IOException it cannot travel, or is too large; the message says why
    */

@@ -17,8 +17,8 @@ final class Computation {
   /**
    * One program.
    *
-   * @param uses of the folder where its groups meet: each device that computes, beside the program
-   *     itself
+   * @param uses counts the users of the folder where the program's groups meet: each device that
+   *     computes, and the program itself
    */
   Computation(
       Program program, StageWork work, StageGroups groups, StageData data, ReferenceCount uses) {
@@ -76,7 +76,7 @@ final class Computation {
   void cancel(String why) {
     data.end(why);
     if (!uses.enter()) {
-      return; // nobody is inside, nor will be
+      return; // no device is inside the computation, and none can enter
     }
     try {
       groups.revoke(why);

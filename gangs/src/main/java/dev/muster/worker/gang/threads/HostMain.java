@@ -42,7 +42,7 @@ public final class HostMain {
   /**
    * Starts such a process with this JVM's class path and options.
    *
-   * @param number of the host among all of this door
+   * @param number the host's index among all hosts that connect to this socket
    */
   static Process start(Path door, Secret secret, int number, HostPool.Place place)
       throws IOException {
@@ -93,7 +93,10 @@ public final class HostMain {
     }
   }
 
-  /** A thread of the user may end as it likes; without memory nobody knows what else has. */
+  /**
+   * A user's thread may die of any exception, but after a JVM error, such as running out of memory,
+   * other threads may have died too, so the process halts.
+   */
   static void uncaught(Throwable e) {
     e.printStackTrace();
     if (e instanceof VirtualMachineError) {

@@ -21,7 +21,7 @@ final class HostThreads implements AutoCloseable {
   /**
    * One host.
    *
-   * @param computations of all programs that run; null for others
+   * @param computations returns the computation of a running program; null for other programs
    * @param core gets what the host says of itself
    */
   HostThreads(
@@ -69,7 +69,7 @@ final class HostThreads implements AutoCloseable {
     }
   }
 
-  /** The host is gone: its devices take no more, and what they do is waited for by nobody. */
+  /** The host is gone: its devices take no more work, and running work is not awaited. */
   @Override
   public void close() {
     devices.forEach(ExecutorService::shutdownNow);

@@ -40,7 +40,7 @@ public final class Islands implements AutoCloseable {
   /**
    * Size of an island.
    *
-   * @param devices of each host
+   * @param devices devices per host
    */
   public record Size(int hosts, int devices) {
     /** Checks both numbers. */
@@ -55,7 +55,7 @@ public final class Islands implements AutoCloseable {
   /**
    * Starts islands whose devices are threads of this JVM.
    *
-   * @param sizes of islands, by name
+   * @param sizes the size of each island, by name
    */
   public Islands(Map<String, Size> sizes) {
     this(sizes, Hosts.THREADS);
@@ -64,7 +64,7 @@ public final class Islands implements AutoCloseable {
   /**
    * Starts islands; returns when all of their hosts can compute.
    *
-   * @param sizes of islands, by name
+   * @param sizes the size of each island, by name
    * @throws IllegalStateException a process did not start
    */
   public Islands(Map<String, Size> sizes, Hosts hosts) {
@@ -76,7 +76,7 @@ public final class Islands implements AutoCloseable {
    * takes the place of a host that has no more devices than it has slots. If its {@code --domains}
    * name an island, it takes a place there.
    *
-   * @param sizes of islands, by name
+   * @param sizes the size of each island, by name
    * @param controller is closed with the islands
    * @throws IllegalStateException the devices of an agent do not start
    */
@@ -114,7 +114,7 @@ public final class Islands implements AutoCloseable {
     }
   }
 
-  /** Nobody decides any more: what runs would be waited for without end. */
+  /** Fails all running programs: without a scheduler their clients would wait forever. */
   private void broken(Throwable error) {
     loseAll("the scheduler broke: " + error);
   }
@@ -132,11 +132,11 @@ public final class Islands implements AutoCloseable {
   }
 
   /**
-   * Somebody who has programs computed.
+   * Creates a client, which submits programs.
    *
-   * @param name of its own
-   * @param share of the time of all devices: a client with 2 gets twice as much as one with 1,
-   *     while both want more than there is
+   * @param name a name that no other client has
+   * @param share the client's share of the time of all devices: a client with 2 gets twice as much
+   *     as one with 1, while both want more than there is
    */
   public synchronized Client client(String name, int share) {
     var id = GangMessage.client(name);
