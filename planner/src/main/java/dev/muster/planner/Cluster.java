@@ -24,7 +24,7 @@ public record Cluster(int gpus, ClusterSpec kind, Efficiency of) {
     return new Cluster(number, measured.card(), measured.efficiency(number));
   }
 
-  /** What programs do by themselves there: cores have nobody who would exchange meanwhile. */
+  /** Returns the default program traits here. CPU cores cannot overlap communication. */
   public ProgramTraits software() {
     var usual = kind.processor() ? new ProgramTraits(true, false, false) : ProgramTraits.TODAY;
     return of.generation().isPresent() ? usual : usual.with(Framework.MEASURED, 0);

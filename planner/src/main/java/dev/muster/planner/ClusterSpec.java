@@ -5,7 +5,7 @@ package dev.muster.planner;
  * is reached.
  *
  * @param operations dense matrix products in 16 bits, per second
- * @param memoryBytes of one GPU
+ * @param memoryBytes the memory of one GPU
  * @param memoryRate bytes per second within a GPU
  * @param nodeRate bytes per second that a GPU sends to others of its node
  * @param networkRate bytes per second that a GPU's share of the network carries to other nodes
@@ -40,7 +40,7 @@ public record ClusterSpec(
         processor);
   }
 
-  /** Of a number that models compute with. */
+  /** Returns the size in bytes of the numbers that models compute with. */
   public int numberBytes() {
     return processor ? 4 : 2;
   }

@@ -7,12 +7,12 @@ import java.util.List;
  * experts, dense layers among those with experts, latent attention, state-space blocks.
  *
  * @param family the {@code model_type} of its language model, such as {@code qwen3}
- * @param parameters of the whole model, with biases, norms and a vision tower
+ * @param parameters the parameter count of the whole model, with biases, norms and a vision tower
  * @param embedding weights of the token embedding
- * @param linears of the repeated layers, without the output layer
+ * @param linears the linear layers within the repeated layers, without the output layer
  * @param expertLayers layers that have routed experts
  * @param attentionLayers layers that compute attention scores
- * @param valueWidth of one head's values; latent attention has narrower values than keys
+ * @param valueWidth the width of one head's values; latent attention has narrower values than keys
  */
 public record Composition(
     String family,

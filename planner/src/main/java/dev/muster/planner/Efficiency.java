@@ -5,17 +5,17 @@ import java.util.Optional;
 /**
  * What hardware and programs reach of the rates on data sheets; the same for all models.
  *
- * @param matrix of the peak, in large matrix products
- * @param memory of the rate within a GPU
- * @param node of the rate between GPUs of a node
- * @param network of the rate between nodes
- * @param output of the peak, where words are predicted
+ * @param matrix share of the peak rate reached in large matrix products
+ * @param memory share of the memory bandwidth reached within a GPU
+ * @param node share of the bandwidth reached between GPUs of a node
+ * @param network share of the bandwidth reached between nodes
+ * @param output share of the peak rate reached in the output layer
  * @param startSeconds that a host takes to start the kernels of a layer, forward and backward
  * @param crowdedSeconds that this takes longer where more than four ranks share each matrix
  * @param unhidden share of the time for starting kernels that computing does not hide
  * @param collectiveSeconds that an exchange takes at least
  * @param hopSeconds that passing activations on takes at least
- * @param fixedSeconds of a step, whatever its size
+ * @param fixedSeconds the overhead of a step, whatever its size
  * @param layers what measured steps have taught beyond these
  * @param generation whose rates replace these for programs with fused attention; empty where the
  *     rates were measured
@@ -69,7 +69,7 @@ public record Efficiency(
           LayerFactors.NONE,
           Optional.of(GpuGeneration.HOPPER));
 
-  /** Of a program that takes so many times as long for whatever it computes. */
+  /** Returns the efficiency of a program whose computations take {@code times} as long. */
   public Efficiency slower(double times) {
     return new Efficiency(
         matrix / times,

@@ -13,8 +13,8 @@ package dev.muster.planner;
 public record FailureForecast(
     double apartSeconds, double backSeconds, double savedSeconds, double trains, int spares) {
   /**
-   * Of a GPU with its share of the node: 419 failures of a job on 16,384 GPUs in 54 days ("The
-   * Llama 3 herd of models", 2024).
+   * The failure rate of a GPU with its share of the node: 419 failures of a job on 16,384 GPUs in
+   * 54 days ("The Llama 3 herd of models", 2024).
    */
   public static final double FAILURES_PER_GPU_DAY = 419 / 54.0 / 16_384;
 

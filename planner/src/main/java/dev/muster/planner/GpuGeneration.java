@@ -16,7 +16,7 @@ public enum GpuGeneration {
   /** Fitted on B200s and GB200s; PyTorch's attention is taken from the H100. */
   BLACKWELL(0.62, 1.88, 0.177, 0.43);
 
-  /** Of large matrix products in 16 bits. */
+  /** Share of the peak rate reached in large 16-bit matrix products. */
   final double matrix;
 
   /** How many times as fast these are in FP8. */

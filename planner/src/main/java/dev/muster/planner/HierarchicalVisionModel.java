@@ -6,10 +6,10 @@ import java.util.List;
  * A model for pictures whose layers grow wider and have fewer patches with each stage, as Swin's
  * do. Plans know layers of one kind: as many of them, with the same weights and operations in all.
  *
- * @param width of the first stage; each next one is twice as wide
- * @param layers of each stage
+ * @param width the width of the first stage; each next one is twice as wide
+ * @param layers the number of layers in each stage
  * @param patches along a side of the picture in the first stage; each next one has half as many
- * @param kinds of pictures that it tells apart
+ * @param kinds the number of image classes
  */
 record HierarchicalVisionModel(int width, List<Integer> layers, int patches, int kinds) {
   private static final int HEAD = 32;

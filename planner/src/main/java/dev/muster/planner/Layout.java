@@ -7,10 +7,10 @@ import dev.muster.protocol.pipeline.Pipeline;
  * How a training is cut.
  *
  * @param tensor ranks that share each matrix
- * @param stages of the pipeline
+ * @param stages the number of pipeline stages
  * @param data copies of the model that train side by side
  * @param microBatch sequences that a copy computes at once
- * @param chunks of the model that each stage has; more than one: interleaved
+ * @param chunks model chunks per stage; more than one: interleaved
  * @param recompute which activations are computed again in the backward pass
  * @param sequenceParallel whether what tensor parallelism leaves whole is cut along the sequence
  * @param zero what copies of the model share among themselves instead of each having it: 0 nothing,

@@ -128,9 +128,9 @@ public record MeasuredCluster(
   }
 
   /**
-   * Reads one.
+   * Parses a cluster description.
    *
-   * @param name of the file, for errors
+   * @param name the file's name, for error messages
    * @throws IllegalArgumentException it is no such file; says what is wrong
    */
   public static MeasuredCluster read(String name, String text) {

@@ -10,7 +10,7 @@ import java.util.stream.Collectors;
 import java.util.stream.IntStream;
 
 /**
- * Steps that somebody has timed on one kind of cluster: what they teach, and how far plans are off.
+ * Steps timed on one kind of cluster, used to calibrate the planner and to measure its error.
  */
 public record MeasuredSteps(List<Step> steps, ClusterSpec cluster, ProgramTraits software) {
   private static final double FACTOR_MIN =

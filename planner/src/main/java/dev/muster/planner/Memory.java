@@ -7,14 +7,14 @@ import dev.muster.planner.Layout.Recompute;
  * activation recomputation in large transformer models").
  *
  * @param states weights, gradients, and what the optimizer keeps
- * @param activations of the layers
+ * @param activations the activations that the layers keep
  * @param output what predicting words takes beside them
  * @param others what programs take in any case: contexts, buffers of exchanges, fragments
- * @param host of its node, for what lies there of all its GPUs
+ * @param host the host memory that the offloaded states of all GPUs of its node take
  */
 public record Memory(double states, double activations, double output, double others, double host) {
 
-  /** Of a GPU's memory: what is beyond it is lost to fragments. */
+  /** The usable share of a GPU's memory; the rest is lost to fragmentation. */
   static final double USABLE = 0.94;
 
   private static final double OTHERS = 3.0 * (1 << 30);
@@ -31,7 +31,10 @@ public record Memory(double states, double activations, double output, double ot
     return states + activations + output + others;
   }
 
-  /** Of the stage that holds most: the first has most activations, the last predicts words. */
+  /**
+   * Returns the memory of the fullest stage: the first has most activations, the last has the
+   * logits.
+   */
   public static Memory of(
       TransformerSpec model,
       ClusterSpec cluster,
@@ -43,7 +46,7 @@ public record Memory(double states, double activations, double output, double ot
     return last.total() > first.total() ? last : first;
   }
 
-  /** Of one stage, from 0. */
+  /** Returns the memory of one stage, counted from 0. */
   public static Memory ofStage(
       TransformerSpec model,
       ClusterSpec cluster,
@@ -107,7 +110,7 @@ public record Memory(double states, double activations, double output, double ot
                 layout.kept()));
   }
 
-  /** Of one layer and micro-batch. */
+  /** Returns the activation bytes of one layer for one micro-batch. */
   private static double layer(TransformerSpec model, Layout layout, ProgramTraits software) {
     double stream =
         (double) layout.microBatch() * model.sequence() * model.hidden() / layout.context();
@@ -126,9 +129,9 @@ public record Memory(double states, double activations, double output, double ot
   }
 
   /**
-   * Of one token in a layer with fused attention and without dropout. Megatron's gated activation
-   * keeps only its inputs. Selective recomputation does the same, and also drops the norms' outputs
-   * and what latent attention widens.
+   * Returns the activation bytes of one token in a layer with fused attention and without dropout.
+   * Megatron's gated activation keeps only its inputs. Selective recomputation does the same, and
+   * also drops the norms' outputs and what latent attention widens.
    */
   private static double fusedToken(TransformerSpec model, Layout layout, ProgramTraits software) {
     boolean selective = layout.recompute() == Recompute.SCORES;

@@ -3,8 +3,8 @@ package dev.muster.planner;
 /**
  * What DeepSpeed needs when states of a training lie in the memory of the hosts; its own estimates.
  *
- * @param hostBytes of each node
- * @param gpuBytes of each GPU
+ * @param hostBytes the host memory needed on each node
+ * @param gpuBytes the memory needed on each GPU
  */
 public record Offload(double hostBytes, double gpuBytes) {
   private static final double BUFFERS = 1.5; // of what lies in a host's memory

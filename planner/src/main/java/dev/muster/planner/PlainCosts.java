@@ -43,7 +43,10 @@ record PlainCosts(
     return tokens() * model.hidden();
   }
 
-  /** Of a micro-batch, forward and backward: the GPU computes while the host starts kernels. */
+  /**
+   * Returns a layer's seconds for one micro-batch, forward and backward. The GPU computes while the
+   * host launches kernels.
+   */
   @Override
   public double layer(Recompute recompute, double exchanges) {
     double again = recompute == Recompute.ALL ? 4.0 / FORWARD_AND_BACKWARD : 1;

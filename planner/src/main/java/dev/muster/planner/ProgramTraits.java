@@ -9,7 +9,7 @@ import dev.muster.protocol.pipeline.Schedule;
  * @param overlapsGradients copies of the model exchange gradients while others are still computed
  * @param overlapsTensors ranks that share a matrix exchange parts while others are still computed,
  *     if they are of one node: that needs GPUs which reach each other's memory
- * @param schedule of its stages
+ * @param schedule its pipeline schedule
  * @param recipe its number formats and optimizer
  * @param framework whose kernels it runs
  * @param shardGroup ranks among which ZeRO shards the states, as in hybrid sharding; 0: all

@@ -9,10 +9,10 @@ import java.util.Optional;
 /**
  * A training script as it was measured: some steps by one rank, with no other to wait for.
  *
- * @param samples of a step
- * @param parts of the model that a step calls, each of which starts some kernels
- * @param stepSeconds all of it
- * @param updateSeconds of that, what the optimizer took
+ * @param samples samples per step
+ * @param parts the number of model parts that a step calls, each of which launches some kernels
+ * @param stepSeconds the duration of a whole step
+ * @param updateSeconds the part of {@code stepSeconds} that the optimizer took
  * @param workedSeconds processor time of a step; less: it waited
  * @param peakBytes that the rank held at most, program and all
  * @param gpu whether it computed there
@@ -30,7 +30,7 @@ public record ScriptProfile(
     long peakBytes,
     boolean gpu,
     Optional<TransformerSpec> transformer) {
-  /** Of the layer whose start {@link MeasuredCluster} knows. */
+  /** The number of parts in the layer whose launch time {@link MeasuredCluster} records. */
   private static final int PARTS_OF_LAYER = 10;
 
   /**
@@ -93,7 +93,7 @@ public record ScriptProfile(
     return Math.min(parts * each, stepSeconds - updateSeconds);
   }
 
-  /** Of each sample beside that, where it was measured. */
+  /** Returns the measured seconds per sample, without kernel launches and the optimizer. */
   double sampleSeconds(MeasuredCluster here) {
     return Math.max(0, stepSeconds - updateSeconds - startSeconds(here)) / samples;
   }

@@ -7,7 +7,7 @@ import dev.muster.protocol.pipeline.ScheduleSimulation;
 /**
  * For how long stages wait for each other. Times are seconds of a micro-batch, forward and back.
  *
- * @param layers of the model
+ * @param layers the number of layers in the model
  * @param output that predicting words takes
  * @param hop that a stage takes to pass activations on, from all its chunks
  */
@@ -35,7 +35,7 @@ record StageTimes(
     return schedule == Schedule.ZERO_BUBBLE ? Math.max(0, equal - more) : equal;
   }
 
-  /** Of the busiest stage in a step, when all do the lists of tasks that the trainer does. */
+  /** Returns how long the busiest stage waits in a step, with the trainer's task lists. */
   double waiting() {
     int all = pipeline.microBatches();
     int some = ROUNDS * pipeline.stages();

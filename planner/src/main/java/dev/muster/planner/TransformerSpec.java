@@ -10,7 +10,8 @@ import java.util.Optional;
  * what is said of one layer is the mean over all.
  *
  * @param hidden width of the stream between layers
- * @param headWidth of one attention head; heads × headWidth may differ from {@code hidden}
+ * @param headWidth the width of one attention head; heads × headWidth may differ from
+ *     {@code hidden}
  * @param keyHeads heads of keys and values, fewer than {@code heads} with grouped queries
  * @param feedForward width within the feed-forward block, of one expert
  * @param gated whether that block has a third matrix (SwiGLU and its kin)
@@ -191,7 +192,7 @@ public record TransformerSpec(
     return attentionWeights() + experts * blockWeights() + router + small;
   }
 
-  /** Of those, what ranks can share out that have different experts; 0: there are none. */
+  /** Returns the weights of one layer that expert parallelism can shard; 0 without experts. */
   public long expertWeights() {
     if (composition.isPresent()) {
       return composition.get().weights(Role.EXPERT) / layers;
@@ -199,7 +200,7 @@ public record TransformerSpec(
     return experts == 1 ? 0 : experts * blockWeights();
   }
 
-  /** Of the embedding; the output's own matrix, where it has one, is as large. */
+  /** Returns the number of embedding weights; an untied output matrix has as many. */
   public long embeddingWeights() {
     return composition.isPresent() ? composition.get().embedding() : (long) vocabulary * hidden;
   }

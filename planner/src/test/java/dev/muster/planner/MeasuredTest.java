@@ -55,7 +55,7 @@ class MeasuredTest {
   }
 
   /**
-   * Of a table.
+   * Reads the rows of a table of measurements.
    *
    * @param offset columns before the number of GPUs
    */
@@ -90,7 +90,7 @@ class MeasuredTest {
     assertThat(meanError(rows("several_nodes.csv", 1), Recompute.ALL)).isLessThan(0.10);
   }
 
-  /** Of all layouts that were measured for the same model, batch and number of GPUs. */
+  /** The best is the fastest layout measured for the same model, batch and number of GPUs. */
   @Test
   void givenAModel_whenTheFastestLayoutIsChosen_thenItIsHardlySlowerThanTheBest()
       throws IOException {

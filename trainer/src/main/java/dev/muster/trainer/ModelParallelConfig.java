@@ -81,7 +81,7 @@ record ModelParallelConfig(
         deviceBytes);
   }
 
-  /** Of a rank; in a rehearsal the first. */
+  /** Returns the coordinates of a rank; in a rehearsal, those of rank 0. */
   RankCoordinates seat(int rank, int worldSize) {
     return axes.seat(rank, worldSize, chunks, sequenceParallel);
   }

@@ -77,7 +77,7 @@ record ParallelAxes(Mesh mesh, boolean named) {
   }
 
   /**
-   * Of a rank; in a rehearsal the first.
+   * Returns the coordinates of a rank; in a rehearsal, those of rank 0.
    *
    * @param chunks in which a stage has its layers
    */

@@ -116,7 +116,7 @@ public record ParallelGroups(
     }
   }
 
-  /** Of what the last stages know, the sum over all copies. */
+  /** Sums the last stage's value over all replicas and broadcasts the sum to every stage. */
   double sum(double share) {
     try (var arena = Arena.ofConfined()) {
       var memory = arena.allocate(JAVA_DOUBLE);

@@ -27,12 +27,12 @@ public record RankCoordinates(
     return matrix.of();
   }
 
-  /** Of the pipeline. */
+  /** Returns the number of pipeline stages. */
   public int stages() {
     return layers.of();
   }
 
-  /** From 0. */
+  /** Returns this rank's pipeline stage, counted from 0. */
   public int stage() {
     return layers.own();
   }

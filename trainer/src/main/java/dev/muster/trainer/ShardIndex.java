@@ -10,7 +10,7 @@ import java.util.List;
  * @param of how many there are
  */
 public record ShardIndex(int own, int of) {
-  /** Of something that is not cut. */
+  /** The index of the only shard of something that is not sharded. */
   public static final ShardIndex ALL = new ShardIndex(0, 1);
 
   /** The place of a rank among those that differ from it along some axes only. */

@@ -69,7 +69,7 @@ class PartExchangesTest {
     assertThat(travels(mesh, 2) - travels(mesh, 1)).isEqualTo(2 * times);
   }
 
-  /** Of both ranks together. */
+  /** Returns the number of uneven all-to-all calls of both ranks together. */
   private static int travels(String mesh, int steps) throws Exception {
     var settings =
         PartTrainingTest.settings("mesh", mesh, "layers", "1", "experts", "4", "batch", "2");

@@ -102,7 +102,7 @@ class PartTrainingTest {
         steps);
   }
 
-  /** Of one process. */
+  /** Returns the outcome of training in one process. */
   private static Outcome whole(Map<String, String> settings) throws Exception {
     if (!WHOLE.containsKey(settings)) {
       WHOLE.put(settings, train(settings, 1, STEPS).getFirst());

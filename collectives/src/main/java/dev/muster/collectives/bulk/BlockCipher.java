@@ -11,10 +11,10 @@ import javax.crypto.spec.GCMParameterSpec;
 import javax.crypto.spec.SecretKeySpec;
 
 /**
- * Blocks beside an encrypted connection, as safe as on it: each is a series of AES-256-GCM records,
- * which nobody else reads, changes, repeats or leaves out unnoticed. The receiving end makes a key
- * for its direction, and the encrypted connection takes it to the sending end. Threads as {@link
- * Carrier} says.
+ * Sends blocks outside an encrypted connection, as safely as on it: each is a series of AES-256-GCM
+ * records, which a third party cannot read, nor change, replay or drop unnoticed. The receiver
+ * makes a key for its direction and sends it over the encrypted connection. See {@link Carrier} for
+ * the threading rules.
  */
 final class BlockCipher implements Carrier {
   private static final String ALGORITHM = "AES/GCM/NoPadding";

@@ -16,7 +16,7 @@ import java.time.Duration;
  * </pre>
  */
 final class CarrierSwitch {
-  /** Of a transport that has TCP only. */
+  /** The switch of a transport that has TCP only. */
   static final CarrierSwitch UNAVAILABLE =
       new CarrierSwitch((_, _) -> {
         throw TransferException.refused("this transport has no Aeron");

@@ -14,7 +14,7 @@ final class SignBlocks {
   /** Elements that share a size. */
   static final int ELEMENTS = 1024;
 
-  /** Of a block: its size, padded, and its signs. */
+  /** The bytes of an encoded block: its padded scale, then its sign bits. */
   static final int BYTES = Long.BYTES + ELEMENTS / Byte.SIZE;
 
   private static final int SIGN = 1 << 31;
@@ -31,9 +31,9 @@ final class SignBlocks {
   }
 
   /**
-   * Writes a block and leaves in {@code values} what it leaves out of them.
+   * Encodes a block and leaves the quantization error in {@code values}.
    *
-   * @param count of the values, at most {@link #ELEMENTS}
+   * @param count the number of values, at most {@link #ELEMENTS}
    */
   static void write(float[] values, int count, MemorySegment blocks, long block) {
     final float size = (float) Math.sqrt(squares(values, count) / count);

@@ -113,7 +113,7 @@ public final class SignedMean {
     }
   }
 
-  /** Of what all ranks sent for the own part. */
+  /** Averages the blocks that all ranks sent for this rank's part, and encodes the mean. */
   private void means(MemorySegment errors, MemorySegment next, MemorySegment mean) {
     long owned = part().count();
     for (long block = 0; block < SignBlocks.count(owned); block++) {

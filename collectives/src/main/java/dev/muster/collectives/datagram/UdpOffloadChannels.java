@@ -26,7 +26,7 @@ public final class UdpOffloadChannels {
   /**
    * What the driver hands over at once: its MTU, as it sees it.
    *
-   * @param datagramBytes of one datagram, a multiple of 32
+   * @param datagramBytes the size of one datagram, a multiple of 32
    */
   public static int unitBytes(int datagramBytes) {
     int most = Math.min(UNIT_BYTES_MAX / datagramBytes, FrameBoundaries.DATAGRAMS_MAX);

@@ -15,7 +15,7 @@ public final class Gathered {
   private final Reduction reduction;
 
   /**
-   * Of one rank.
+   * Creates the instance for one rank.
    *
    * @param order all ranks, as their inputs are reduced
    */

@@ -39,9 +39,9 @@ public final class SubCommunicator extends ForwardingCommunicator {
   private final MemorySegment counts;
 
   /**
-   * Nobody is asked or waited for.
+   * Creates the subgroup locally, without contacting or waiting for other ranks.
    *
-   * @param ranks of {@code all}, among them its own
+   * @param ranks the members' ranks in {@code all}, including this rank
    */
   public SubCommunicator(Communicator all, List<Integer> ranks) {
     super(all);

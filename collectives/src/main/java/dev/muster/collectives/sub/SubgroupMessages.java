@@ -34,8 +34,9 @@ final class SubgroupMessages {
   }
 
   /**
-   * Every member to every other one: each gives to the next but n and takes from the last but n, so
-   * nobody waits in a circle. What has no bytes is not sent; both sides know.
+   * Exchanges data between all pairs of members. In round n each sends to the member n places ahead
+   * and receives from the one n places behind, which avoids deadlock. Empty messages are not sent;
+   * both sides know the sizes.
    *
    * @param gives by taker
    * @param takes by giver
@@ -63,7 +64,7 @@ final class SubgroupMessages {
     all.run(message, Stream.NONE).await();
   }
 
-  /** Of all ranks, not of the members alone. */
+  /** Returns the rank in the parent group of the member at {@code place}. */
   int rank(int place) {
     return ranks[place];
   }

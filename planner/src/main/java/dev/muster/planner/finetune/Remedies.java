@@ -21,7 +21,7 @@ public final class Remedies {
   /**
    * One way to make it fit.
    *
-   * @param flags of {@code muster plan}, to be added or to replace those of the same name
+   * @param flags the {@code muster plan} flags to add, replacing any of the same name
    */
   public record Remedy(String flags, Footprint footprint) {}
 

@@ -5,9 +5,9 @@ import dev.muster.planner.Recipe.Format;
 /**
  * The bytes of a number at each place in a model.
  *
- * @param compute of the operands of matmuls
- * @param stream of the embeddings, the norms and the residual stream
- * @param trained of a trained weight or its gradient; PEFT keeps adapters in 32 bits
+ * @param compute bytes per element of matmul operands
+ * @param stream bytes per element of the embeddings, the norms and the residual stream
+ * @param trained bytes per trained weight or gradient; PEFT keeps adapters in 32 bits
  * @param autocast whether each matmul casts its own operands; FSDP and DeepSpeed cast the weights
  *     beforehand instead
  */

@@ -59,11 +59,11 @@ public final class Autopilot {
   /**
    * How the run stands.
    *
-   * @param generation of its group: another one begins a new window
+   * @param generation the generation of the run's group; a new one begins a new window
    * @param wanted workers; more than there are: some were lost, or are on their way
    * @param places for workers, spares included; 0: unknown
    * @param recoveries until now
-   * @param pace of its newest steps
+   * @param pace the profile of the most recent steps
    */
   public record Seen(
       double seconds,
@@ -124,7 +124,7 @@ public final class Autopilot {
     begin = now;
     var judged = trial;
     trial = null;
-    // After a failure nobody knows whether the change or the loss has made the difference.
+    // After a failure it is unclear whether the change or the loss made the difference.
     boolean comparable = judged != null && judged.before().recoveries() == now.recoveries();
     if (comparable && stepsPerHour < KEEP * judged.stepsPerHour()) {
       neverAgain(judged.change());

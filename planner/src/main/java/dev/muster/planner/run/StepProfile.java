@@ -10,8 +10,8 @@ import java.util.stream.Stream;
  * What the steps of a run go on, and how long they would take under other conditions. A step has
  * the same samples then; ranks share them equally, and wait for the slowest of them.
  *
- * @param ranks of the run
- * @param exchangeSeconds of a step, beside what the slowest rank does by itself
+ * @param ranks what each rank of the run does in a step
+ * @param exchangeSeconds communication time per step, beyond the slowest rank's own work
  * @param places how many ranks can compute at the same time: GPUs, or cores
  */
 public record StepProfile(List<Rank> ranks, double exchangeSeconds, int places) {
@@ -33,7 +33,7 @@ public record StepProfile(List<Rank> ranks, double exchangeSeconds, int places) 
     }
   }
 
-  /** Checks that there is somebody who steps. */
+  /** Checks that there is at least one rank and one place to compute. */
   public StepProfile {
     if (ranks.isEmpty() || places < 1) {
       throw new IllegalArgumentException(
@@ -42,13 +42,13 @@ public record StepProfile(List<Rank> ranks, double exchangeSeconds, int places) 
     ranks = List.copyOf(ranks);
   }
 
-  /** Of ranks whose steps take so long in all. */
+  /** Returns the profile of ranks whose steps take {@code stepSeconds}, communication included. */
   public static StepProfile of(List<Rank> ranks, double stepSeconds, int places) {
     double own = ranks.stream().mapToDouble(Rank::seconds).max().orElse(0);
     return new StepProfile(ranks, Math.max(0, stepSeconds - own), places);
   }
 
-  /** Of a step. */
+  /** Returns the duration of a step. */
   public double seconds() {
     return slowest().seconds() + exchangeSeconds;
   }

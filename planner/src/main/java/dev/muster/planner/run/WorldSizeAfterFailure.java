@@ -29,14 +29,14 @@ public record WorldSizeAfterFailure(
     double replacedSeconds) {
   private static final double HOUR = 3600;
 
-  /** What a group of warm processes takes to form anew, where nobody has measured it. */
+  /** How long a group of warm processes takes to form again, when no measurement exists. */
   public static final double REGROUP_SECONDS = 1;
 
   /**
-   * Of a run that loses a node.
+   * Creates the estimate for a run that loses {@code node}.
    *
-   * @param whole its pace before
-   * @param spares warm ones on other nodes
+   * @param whole the run's step profile before the loss
+   * @param spares warm spares on other nodes
    */
   public static WorldSizeAfterFailure of(
       StepProfile whole,

@@ -13,7 +13,7 @@ import org.junit.jupiter.api.RepetitionInfo;
 import org.junit.jupiter.api.Test;
 
 class AutopilotTest {
-  /** A run that does what it is told, and whose steps take what somebody says. */
+  /** A run that obeys the autopilot, and whose step times the test sets. */
   private static final class Run {
     final List<AutopilotChange> changes = new ArrayList<>();
     final Autopilot pilot;

@@ -9,7 +9,7 @@ import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
 
 class StepProfileTest {
-  /** Of so many nodes with two ranks each, which compute for a second and update for 0.1 s. */
+  /** Returns a profile with two ranks per node, which compute for 1 s and update for 0.1 s. */
   static StepProfile of(int nodes) {
     var ranks =
         IntStream.range(0, 2 * nodes)

@@ -8,7 +8,7 @@ import java.util.Optional;
  * A Java class as the command of a job. Which JVM runs it, with which flags, is up to the
  * installation of each agent, so the job names neither.
  *
- * @param classPath of the user's classes and libraries
+ * @param classPath the path to the user's classes and libraries
  * @param call name of the class and its arguments
  */
 public record JavaClass(String classPath, List<String> call) {

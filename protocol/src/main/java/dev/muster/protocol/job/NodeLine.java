@@ -14,9 +14,10 @@ import java.util.function.BiFunction;
  * with its own arguments and number of ranks. The rest of the job is the master's, so a node whose
  * line contradicts it is rejected.
  *
- * @param ranks of this node; 0: as the job says
- * @param command of its ranks; empty: the job's, with the job's environment and settings
- * @param environment of its ranks, over that of the job
+ * @param ranks the number of ranks on this node; 0: as the job says
+ * @param command the command that its ranks run; empty: the job's, with the job's environment and
+ *     settings
+ * @param environment the variables of its ranks, which override those of the job
  * @param settings that say how this command is started
  * @param terms what the line says about the whole run, by flag
  */

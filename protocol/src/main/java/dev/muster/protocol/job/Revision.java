@@ -18,7 +18,7 @@ import java.util.stream.Collectors;
  * What reloads have changed of a job's workers. It applies to the command of every node, since each
  * may have its own interpreter and script.
  *
- * @param number of the reload, from 1
+ * @param number the reload's sequence number, from 1
  * @param arguments replace all of the program's own; null keeps those
  * @param settings override those of {@code muster.worker.settings}
  */

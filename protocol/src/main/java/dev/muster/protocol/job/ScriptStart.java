@@ -10,7 +10,7 @@ import java.util.Optional;
  * @param macros whether {@code ${local_rank}} in an argument is the rank's
  * @param virtualLocalRank whether each rank sees one GPU and takes itself for local rank 0
  * @param preload whether ranks of Python scripts may be forked from a process that has imported
- *     what they will import; empty: nobody has said so
+ *     what they will import; empty if the setting is absent
  */
 public record ScriptStart(boolean macros, boolean virtualLocalRank, Optional<Boolean> preload) {
   public static final String MACROS = "macros";

@@ -14,7 +14,7 @@ import java.util.function.Supplier;
 public record UserFolders(Map<String, String> environment, Supplier<String> home) {
   private static final String OURS = "muster";
 
-  /** Of the user who runs this process. */
+  /** Returns the folders of the user who runs this process. */
   public static UserFolders own() {
     return new UserFolders(System.getenv(), UserPath::home);
   }

@@ -4,7 +4,7 @@ package dev.muster.protocol.job;
 public final class UserPath {
   private UserPath() {}
 
-  /** {@code ~} is the user's folder, as in a shell: nobody means a folder of that name. */
+  /** Expands a leading {@code ~} to the user's home folder, as a shell does. */
   public static String expand(String text) {
     return text.equals("~") || text.startsWith("~/") ? home() + text.substring(1) : text;
   }

@@ -6,27 +6,27 @@ import java.util.Arrays;
 public sealed interface ToMasters extends Message {
   /** What is said. */
   enum Subject {
-    /** Nothing: the other end answers with the same. */
+    /** A ping without payload; the other end answers with a ping. */
     LIFE,
-    /** Of the log that they keep together. */
+    /** A message about the masters' replicated log. */
     LOG,
     /** The leader's reports, in the JSON of the run folder. */
     EVENT,
     PROGRESS,
     RESULT,
-    /** Somebody wants the job to stop; the reason. */
+    /** A request to stop the job; carries the reason. */
     STOP,
-    /** Somebody wants a checkpoint; the reason. */
+    /** A request for a checkpoint; carries the reason. */
     CHECKPOINT,
-    /** Somebody wants another worker for this one; its id and, on the next line, the reason. */
+    /** A request to replace a worker; carries its id and, on the next line, the reason. */
     REPLACE,
-    /** Somebody wants a node to leave; likewise. */
+    /** A request to drain a node; carries its id and, on the next line, the reason. */
     DRAIN,
-    /** Somebody wants to see what a worker printed, in JSON. */
+    /** A request for a worker's output, in JSON. */
     OUTPUT_WANTED,
-    /** A piece of it, likewise. */
+    /** A piece of a worker's output, in JSON. */
     OUTPUT,
-    /** Somebody wants other tokens in force, in JSON. */
+    /** A request to change the join tokens, in JSON. */
     TOKENS,
     /** Where the sender stands in the masters' Pekko Cluster, in JSON. */
     CLUSTER

@@ -33,7 +33,7 @@ public final class ScheduleSimulation {
    *
    * @param time until the last stage has done its last work
    * @param kept passes through a chunk that each stage had to remember at once, at most
-   * @param played of each stage in order
+   * @param played the computations that ran, in order for each stage
    */
   public record Step(double time, List<Integer> kept, List<Played> played) {}
 

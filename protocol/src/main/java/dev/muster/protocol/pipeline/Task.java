@@ -5,7 +5,7 @@ package dev.muster.protocol.pipeline;
  * after the other, with all other stages between. Micro-batches and chunks are numbered from 0.
  */
 public sealed interface Task {
-  /** Of the stage that does it. */
+  /** Returns the index of the model chunk within the stage that runs this task. */
   int chunk();
 
   /** The samples that it is about. */

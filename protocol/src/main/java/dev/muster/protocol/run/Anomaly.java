@@ -8,13 +8,13 @@ import java.util.TreeMap;
 /**
  * A silent failure that was found, and what was done about it.
  *
- * @param generation of the group in which it was found
+ * @param generation the generation of the group in which it was found
  * @param step at which it was found
  * @param kind one of the constants of this class
  * @param ranks those that are blamed; empty if none can be
- * @param node of the first blamed rank; empty if there is none
- * @param device of the first blamed rank, such as {@code GPU 1} or {@code worker n0/1}; may be
- *     empty
+ * @param node the node of the first blamed rank; empty if there is none
+ * @param device the device of the first blamed rank, such as {@code GPU 1} or {@code worker n0/1};
+ *     may be empty
  * @param remedy what was done, such as {@code rolled back to step 48}; empty if it was only
  *     reported
  * @param text a sentence for the user

@@ -6,7 +6,7 @@ package dev.muster.protocol.run;
  * @param token that reading and acting need
  */
 public record ConsoleFile(String host, int port, String token) {
-  /** Of the page, for its browser alone: what is behind # is sent to nobody. */
+  /** Returns the console's URL. The token is in the fragment, which browsers do not send. */
   public String url() {
     return "http://" + host + ":" + port + "/#" + token;
   }

@@ -21,7 +21,7 @@ public final class FileCopies {
     refresh();
   }
 
-  /** Of the files that a new master, a new agent or {@code --resume} reads. */
+  /** Returns the copies of the files that a new master, a new agent or {@code --resume} reads. */
   public static FileCopies of(RunFolder folder) {
     return new FileCopies(
         List.of(

@@ -11,7 +11,8 @@ import java.util.regex.Pattern;
  *
  * @param lostSteps committed before, and given up; {@link Recovery#UNKNOWN} for a script that is
  *     restarted as a whole, and may resume from a checkpoint of its own
- * @param goesBack on purpose, to go on with other data; else nobody is left who holds them
+ * @param goesBack whether the rollback is deliberate, to continue with other data; otherwise no
+ *     surviving worker holds the lost steps
  * @param reason why now
  * @param source what the state is read from, {@code memory} or {@code storage}; empty: its members
  *     hold it, or training begins

@@ -9,7 +9,7 @@ import java.util.Optional;
  * file just before it exits, so that a supervisor does not take the exit code for a crash.
  *
  * @param runEnded true: the run is over; false: it continues, and its master rejected this node
- * @param exitCode of the agent
+ * @param exitCode the agent's exit code
  */
 public record NodeOutcome(boolean runEnded, int exitCode, String reason) {
   private static final int FIRST_SIGNAL_CODE = 129;

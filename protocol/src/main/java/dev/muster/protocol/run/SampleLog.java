@@ -14,7 +14,7 @@ public final class SampleLog {
   private final Path file;
   private boolean started; // this writer has written
 
-  /** Of this file, which need not exist. */
+  /** Creates a log backed by {@code file}, which need not exist. */
   public SampleLog(Path file) {
     this.file = file;
   }

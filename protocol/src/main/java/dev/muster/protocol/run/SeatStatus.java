@@ -8,7 +8,7 @@ import java.util.Optional;
  * What a master of a named run reports to its node's supervisor: {@link RunFolder#seatStatus}. It
  * is written once the master listens, and again whenever the leader changes.
  *
- * @param pid of the master; the file outlives it
+ * @param pid the master's process id; the file outlives the process
  * @param address IP:PORT at which it listens
  * @param founded whether the masters of all seats have met, which the first election waits for
  * @param leader the seat of the leader; empty while this master knows of none

@@ -40,9 +40,9 @@ public record Admission(RunId run, Secret secret, List<X509Certificate> chain) {
   }
 
   /**
-   * Of a master that has proved itself.
+   * Parses an admission received from an authenticated master.
    *
-   * @throws IllegalArgumentException something else
+   * @throws IllegalArgumentException the bytes are not an admission
    */
   public static Admission of(byte[] bytes) {
     var in = ByteBuffer.wrap(bytes);

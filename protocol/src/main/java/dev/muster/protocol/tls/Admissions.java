@@ -42,7 +42,7 @@ public final class Admissions implements Handshake.Desk {
     this.authority = Authority.of(Secret.read(folder.authority()));
   }
 
-  /** Of a run whose master listens to other hosts; empty: it does not. */
+  /** Returns the run's admissions; empty if its master does not listen to other hosts. */
   public static Optional<Admissions> find(RunFolder folder) throws IOException {
     return Files.exists(folder.authority())
         ? Optional.of(new Admissions(folder))
@@ -80,7 +80,7 @@ public final class Admissions implements Handshake.Desk {
     return admissions;
   }
 
-  /** In force, the newest last; none: nobody new may join. */
+  /** Returns the valid tokens, the newest last. If there are none, no new host may join. */
   public List<Token> tokens() throws IOException {
     return RunFiles.read(folder.tokens(), Tokens.class)
         .orElseThrow(() -> new NoSuchFileException(folder.tokens().toString()))
@@ -116,7 +116,7 @@ public final class Admissions implements Handshake.Desk {
     return Token.of(authority);
   }
 
-  /** From now on nobody new may join. Hosts that have joined stay. */
+  /** Withdraws all tokens, so that no new host may join. Hosts that have joined stay. */
   public void withdraw() throws IOException {
     replace(List.of());
     JmxAccess.rotate(folder); // also if the tokens were withdrawn before

@@ -134,8 +134,8 @@ public final class Authority {
   }
 
   /**
-   * Of a master for programs that are no part of the run, which look at the name by which they
-   * reached it.
+   * Issues a master's identity for clients outside the run, which verify the host name that they
+   * connected to.
    *
    * @param host a name, or an address as numbers
    */
@@ -150,7 +150,7 @@ public final class Authority {
     try {
       var name =
           numbers
-              ? Der.tagged(0x87, InetAddress.getByName(host).getAddress()) // asks nobody
+              ? Der.tagged(0x87, InetAddress.getByName(host).getAddress()) // no DNS lookup
               : Der.tagged(0x82, host.getBytes(StandardCharsets.US_ASCII));
       return extension(OTHER_NAMES, false, Der.sequence(name));
     } catch (UnknownHostException e) {

@@ -61,9 +61,9 @@ final class Der {
   }
 
   /**
-   * Bits from the first one on.
+   * Encodes a BIT STRING.
    *
-   * @param unused of the last byte
+   * @param unused the number of unused bits in the last byte
    */
   static byte[] bits(int unused, byte[] content) {
     return tagged(0x03, new byte[] {(byte) unused}, content);

@@ -29,7 +29,7 @@ public record Identity(PrivateKey key, List<X509Certificate> chain) {
   private static final Pattern BLOCK =
       Pattern.compile("-----BEGIN ([A-Z ]+)-----([^-]+)-----END \\1-----");
 
-  /** Of the authority. */
+  /** Returns the certificate of the authority. */
   public X509Certificate authority() {
     return chain.getLast();
   }

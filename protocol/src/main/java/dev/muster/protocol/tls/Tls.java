@@ -36,7 +36,7 @@ public final class Tls {
   private Tls() {}
 
   /**
-   * Of a member of the run.
+   * Returns the TLS context of a member of the run.
    *
    * @param own asked at every handshake, for it is renewed
    */
@@ -44,19 +44,19 @@ public final class Tls {
     return context(new Keys(own), trusting(own.get().authority()));
   }
 
-  /** Of a master, whose certificate is renewed before it expires. */
+  /** Returns the TLS context of a master, whose certificate is renewed before it expires. */
   public static SSLContext master(Authority authority) {
     Supplier<Identity> fresh = () -> authority.identity(Role.MASTER, Instant.now());
     var own = new AtomicReference<>(fresh.get());
     return member(() -> own.updateAndGet(i -> i.ages(Instant.now()) ? fresh.get() : i));
   }
 
-  /** Of a member that connects to the master and to nobody else. */
+  /** Returns the TLS context of a member that accepts only a master as its peer. */
   public static SSLContext towardsMaster(Supplier<Identity> own) {
     return context(new Keys(own), new OfMaster(trusting(own.get().authority())));
   }
 
-  /** Of a stranger with a token: it trusts the master whose authority has that hash. */
+  /** Returns the TLS context of a joining host, which trusts the authority hashed in the token. */
   public static SSLContext stranger(Token token) {
     return context(null, new ByHash(token.authority()));
   }

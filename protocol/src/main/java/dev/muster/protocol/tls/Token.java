@@ -15,7 +15,7 @@ import java.util.Optional;
  * @param secret 16 bytes
  */
 public record Token(byte[] authority, byte[] secret) {
-  /** Of the secret. */
+  /** The length of the secret. */
   public static final int BYTES = 16;
 
   private static final int HASH_BYTES = 32;

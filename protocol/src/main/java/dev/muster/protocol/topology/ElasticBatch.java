@@ -43,8 +43,8 @@ public record ElasticBatch(int batch, List<Integer> replicas, List<Integer> micr
   /**
    * What is asked for.
    *
-   * @param largest batch
-   * @param preferLarger of two batches that as many numbers of replicas can share
+   * @param largest the largest batch allowed
+   * @param preferLarger whether the larger batch wins when two fit equally many replica counts
    */
   public record Wish(
       int largest,

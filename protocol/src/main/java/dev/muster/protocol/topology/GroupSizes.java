@@ -16,9 +16,9 @@ public record GroupSizes(int unit, int ranksPerShare, Optional<ElasticBatch> bat
   private static final int NONE = 0;
 
   /**
-   * As a job names its layout and its batch.
+   * Returns the group sizes that a job's layout and batch allow.
    *
-   * @param settings of its workers
+   * @param settings the job's worker settings
    * @throws IllegalArgumentException they cannot be read, in a sentence for users
    */
   public static GroupSizes of(Map<String, String> settings) {

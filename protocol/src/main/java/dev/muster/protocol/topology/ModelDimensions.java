@@ -7,7 +7,7 @@ import java.util.stream.IntStream;
  * What layouts cut a model by: heads go to ranks of tensor parallelism, layers to stages of a
  * pipeline, experts to ranks of expert parallelism.
  *
- * @param heads of attention; 0: unknown
+ * @param heads the number of attention heads; 0: unknown
  * @param layers likewise
  * @param experts in each layer, likewise
  */

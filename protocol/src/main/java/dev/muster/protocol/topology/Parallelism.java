@@ -36,7 +36,7 @@ public enum Parallelism {
   private static final List<String> ENDINGS =
       List.of("", "size", "parallel", "parallelsize", "paralleldegree", "modelparallelsize");
 
-  /** Of a name that is shorter, two wrong letters make another word. */
+  /** Names this long may have two typos; in a shorter name, two make another word. */
   private static final int LONG_NAME = 8;
 
   private final List<String> names;

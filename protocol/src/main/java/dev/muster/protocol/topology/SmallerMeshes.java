@@ -38,7 +38,7 @@ public final class SmallerMeshes {
           .thenComparing(SmallerMeshes::kept, SmallerMeshes::compare)
           .reversed();
 
-  /** Nobody has measured the other one: it has to promise more than a guess is wrong by. */
+  /** The factor by which another mesh must use more ranks: its speed is only an estimate. */
   private static final double PROMISE = 1.25;
 
   private final GroupSizes own;
@@ -52,9 +52,9 @@ public final class SmallerMeshes {
   }
 
   /**
-   * As a job allows them.
+   * Returns the smaller meshes that a job allows.
    *
-   * @param settings of its workers
+   * @param settings the job's worker settings
    * @throws IllegalArgumentException they cannot be read, in a sentence for users
    */
   public static SmallerMeshes of(Map<String, String> settings) {

@@ -24,7 +24,7 @@ public final class Stages {
    * The heaviest part, which all others wait for, is as light as can be; then the lightest as heavy
    * as can be. A part may be empty.
    *
-   * @param weights of the layers, not negative
+   * @param weights the weight of each layer, not negative
    */
   public static List<Integer> balanced(List<? extends Number> weights, int parts) {
     Divisibility.positive("parts", parts);
@@ -36,7 +36,7 @@ public final class Stages {
     return cuts(until, parts, heaviest);
   }
 
-  /** Of the best way to cut. */
+  /** Returns the weight of the heaviest part in the best partition. */
   private static double heaviest(double[] until, int parts) {
     double[] best = until.clone(); // of the first layers in one part
     for (int part = 2; part <= parts; part++) {

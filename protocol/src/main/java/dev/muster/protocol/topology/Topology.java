@@ -118,9 +118,9 @@ public final class Topology {
   }
 
   /**
-   * Whoever has these places, whatever the others are.
+   * Returns the ranks at the given coordinates, whatever their coordinates on other axes.
    *
-   * @param places allowed ones of some axes; none of an axis means nobody
+   * @param places the allowed coordinates by axis; an empty collection matches no rank
    * @return ascending
    */
   public List<Integer> ranksAt(Map<String, ? extends Collection<Integer>> places) {

@@ -43,7 +43,7 @@ public final class RecordSchemas {
     this.lines = lines;
   }
 
-  /** Of text that {@link #text} gave. */
+  /** Parses the output of {@link #text}. */
   public static RecordSchemas parse(String text) {
     var lines = new TreeMap<Integer, String>();
     text.lines()
@@ -105,9 +105,10 @@ public final class RecordSchemas {
   }
 
   /**
-   * Of a type that was written otherwise than this version does it; null: it was the same.
+   * Returns a serializer for a type that was written with another schema than this version's, or
+   * null if the schema is the same.
    *
-   * @param types of this version, by number
+   * @param types this version's types, by number
    */
   Serializer<?> former(Registration of, RecordSchemas current, Map<Integer, Class<?>> types) {
     var line = lines.get(of.id());

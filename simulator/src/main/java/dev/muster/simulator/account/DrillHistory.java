@@ -5,7 +5,7 @@ import dev.muster.simulator.cluster.ClusterListener;
 
 /** The history of a simulated fleet. */
 public final class DrillHistory extends History implements ClusterListener {
-  /** Of so many nodes. */
+  /** Creates the history of a fleet with this many nodes. */
   public DrillHistory(int nodes) {
     super(nodes);
   }

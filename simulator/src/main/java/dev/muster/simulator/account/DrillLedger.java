@@ -5,7 +5,9 @@ import dev.muster.simulator.cluster.ClusterListener;
 
 /** The account of a simulated fleet. */
 public final class DrillLedger extends Ledger implements ClusterListener {
-  /** Of nodes with so many slots each, all of them down at first. */
+  /**
+   * Creates the ledger for {@code nodes} nodes with {@code slots} slots each, all down at first.
+   */
   public DrillLedger(int nodes, int slots) {
     super(nodes, slots);
   }

@@ -14,7 +14,7 @@ import dev.muster.worker.agent.AgentEvent;
  * compared with.
  */
 public final class EventByEventTime implements TimeSkipping {
-  /** Nobody is ever calm, so there is nothing to make up for. */
+  /** No node is ever treated as calm, so there are no skipped events to make up for. */
   private static final OfNode PLAYED =
       new OfNode() {
         @Override

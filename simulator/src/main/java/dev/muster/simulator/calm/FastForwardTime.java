@@ -19,8 +19,8 @@ import java.util.Optional;
 
 /**
  * Skips what calm nodes do by themselves: beats, leases, looks for hangs, and the way from one
- * group into the next. What that would have left behind is computed once somebody could see it. Not
- * for jobs that make checkpoints of their own: their nodes do more than that.
+ * group into the next. The resulting state is computed only when it could be observed. Not for jobs
+ * that make checkpoints of their own: their nodes do more than that.
  */
 public final class FastForwardTime implements TimeSkipping {
   private final World world;
@@ -84,7 +84,7 @@ public final class FastForwardTime implements TimeSkipping {
 
   /**
    * Until the node would have been found silent, health checks may find something. That it is
-   * fenced or forgotten later tells nobody anything.
+   * fenced or forgotten later gives them nothing new to find.
    */
   @Override
   public void disturbed() {

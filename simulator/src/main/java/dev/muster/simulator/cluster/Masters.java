@@ -51,12 +51,12 @@ public interface Masters {
    */
   void inside(Consumer<Effects<JobEvent>> what);
 
-  /** Somebody asks for the end of the job; false when nobody hears it. */
+  /** Requests that the job stop; returns false if no master receives the request. */
   default boolean stop(String reason) {
     return ask(new JobEvent.StopRequested(reason));
   }
 
-  /** Somebody asks that the workers take edited code; false when nobody hears it. */
+  /** Requests that the workers reload edited code; returns false if no master receives it. */
   default boolean reload() {
     return ask(new JobEvent.ReloadRequested(0, null, Map.of(), "the drill asks for it"));
   }

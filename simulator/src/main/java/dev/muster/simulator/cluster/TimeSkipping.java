@@ -59,7 +59,7 @@ public interface TimeSkipping {
     /** Call before a worker dies: the next beat will not tell of it, those before have. */
     void tellOfWorkers();
 
-    /** Call before a member ends: its agent knows its steps, which nobody can look up later. */
+    /** Call before a member ends: its agent needs its steps, which cannot be looked up later. */
     void learnSteps();
 
     /** A look at its members may find one that hangs, until {@code untilNs} at least. */

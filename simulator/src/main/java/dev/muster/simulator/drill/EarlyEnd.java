@@ -8,9 +8,10 @@ import java.util.Optional;
 
 /**
  * The end of a drill whose job makes checkpoints, long before its last step: a trainer throws
- * wherever it runs from then on, and asks never to be restarted, or somebody stops the job. Nothing
- * else happens, or one fault more. The storage must hold what memory held whole, after a stop also
- * the step at which training was; what does not get there in time stays in the memory of its hosts.
+ * wherever it runs from then on, and asks never to be restarted, or an operator stops the job.
+ * Nothing else happens, or one fault more. The storage must hold what memory held whole, after a
+ * stop also the step at which training was; what does not get there in time stays in the memory of
+ * its hosts.
  */
 final class EarlyEnd {
   private static final String STREAM = "failed-end";
@@ -31,7 +32,7 @@ final class EarlyEnd {
     STORAGE_OUT
   }
 
-  /** Longer than the master may take after a failure, which nobody is in a hurry to hear of. */
+  /** Longer than the master may take to end the job after a failure, which is not urgent. */
   private static final long LIMIT_NS = 400_000_000_000L;
 
   private static final long SOON_NS = 1_000_000_000L;
@@ -65,7 +66,7 @@ final class EarlyEnd {
     long held = cluster.saved().newestInMemory(loses(also) ? node : -1);
     final long expected = stands ? Math.max(held, cluster.committed()) : held;
     if (!begin(cause)) {
-      return Optional.empty(); // nobody trains
+      return Optional.empty(); // no worker is training
     }
     world.after(Math.floorMod(draw(3), SOON_NS), () -> strike(also, node));
     long limitNs = cause == Cause.STOP ? stopNs(also) : LIMIT_NS;
@@ -91,7 +92,7 @@ final class EarlyEnd {
     return also == Also.NOTHING || also == Also.CRASH ? withinNs : 2 * withinNs;
   }
 
-  /** Whether the storage can have it all before nobody waits any longer. */
+  /** Returns whether the checkpoint can reach storage before the job stops waiting for it. */
   private boolean inTime(Cause cause, Also also) {
     long writeNs = drill.slots() * drill.saving().persistNs(1);
     boolean calm = also == Also.NOTHING || also == Also.CRASH;
@@ -110,7 +111,7 @@ final class EarlyEnd {
                 .formatted(how, expected, stored, cluster.saved().newestLeft()));
   }
 
-  /** Whose first failure nobody was left to tell of. */
+  /** Fails a trainer repeatedly until the job ends, in case its first failure went unreported. */
   private void failAgain() {
     if (cluster.result() == null) {
       cluster.workers().failTrainer(draw(2));

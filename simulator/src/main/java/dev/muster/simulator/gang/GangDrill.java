@@ -23,10 +23,10 @@ public record GangDrill(
   /**
    * Size of an island.
    *
-   * @param devices of each host
+   * @param devices devices per host
    */
   public record Size(int hosts, int devices) {
-    /** Of the whole island. */
+    /** Returns the number of devices in the whole island. */
     public int all() {
       return hosts * devices;
     }
@@ -37,7 +37,7 @@ public record GangDrill(
    *
    * @param ahead how many of them it has submitted that are not over
    * @param programs after how many it stops, if the time is not over before
-   * @param computeNs of each stage
+   * @param computeNs the compute time of each stage
    */
   public record Client(
       String name, int share, int ahead, long programs, Program program, List<Long> computeNs) {}
@@ -45,8 +45,8 @@ public record GangDrill(
   /**
    * What messages and hosts take.
    *
-   * @param sendNs of the sender's time for each message
-   * @param receiveNs of the receiver's time
+   * @param sendNs the sender's time per message
+   * @param receiveNs the receiver's time per message
    * @param prepareNs until a host has memory and code for a gang
    * @param transferNs until results are on the devices of another stage
    * @param noticeNs until the scheduler knows that a host is gone
@@ -61,7 +61,7 @@ public record GangDrill(
    * What has to come out; that nothing waits for ever and all devices keep one order is always
    * expected.
    *
-   * @param computing of the time of all devices, the least share in which they compute
+   * @param computing the minimum share of all devices' time that is spent computing
    * @param sharesWithin how far a client's part of the time may be off, as a share of it; below 0:
    *     any
    */

@@ -19,7 +19,7 @@ public final class GangDrills {
 
   private GangDrills() {}
 
-  /** Of those that come with the simulator. */
+  /** Returns the names of the gang drills that come with the simulator. */
   public static List<String> names() {
     return NAMES;
   }

@@ -8,8 +8,8 @@ import java.util.Map;
  * What came out of one seed.
  *
  * @param clients by name
- * @param dispatchNs of each gang, in the order of places: from its place in the order until all of
- *     its devices had it before them
+ * @param dispatchNs each gang's dispatch latency, in scheduling order: from getting its place in
+ *     the order until all of its devices had it queued
  * @param computing share of the time of all devices in which they computed
  * @param told what was lost, as clients were told, one line for each message
  * @param broken what must not happen, and did
@@ -28,7 +28,7 @@ public record GangOutcome(
    *
    * @param programs that were computed until the end of the time
    * @param lost that ended early
-   * @param share of all that was computed
+   * @param share the client's share of all that was computed
    * @param due what its share would be; only clients that always have something to do get theirs
    */
   public record ClientTotals(long programs, long lost, double share, double due) {

@@ -20,11 +20,11 @@ import dev.muster.worker.link.SeveralMasters;
 final class AgentLink {
   private static final long PROOF_NS = 3_000_000; // both ends show who they are
   private static final long REFUSED_NS = 200_000;
-  private static final long UNREACHED_NS = 2_000_000_000; // until nobody waits for it any more
+  private static final long UNREACHED_NS = 2_000_000_000; // connect timeout
   private static final long DOUBT_NS = LinkLimits.OF_SEVERAL.doubt().toNanos();
   private static final long SILENCE_NS = LinkClient.PATIENCE * DOUBT_NS;
   private static final long HANDSHAKE_NS = LinkClient.HANDSHAKE_PATIENCE * DOUBT_NS;
-  private static final long KNOCKS_NS = 200_000_000; // until nobody has answered
+  private static final long KNOCKS_NS = 200_000_000; // timeout of unanswered probes
 
   private final World world;
   private final SharedMasters masters;
@@ -205,7 +205,7 @@ final class AgentLink {
     }
   }
 
-  /** The host is gone: nobody hears of it. */
+  /** Drops the link of a host that died, without notifying the master. */
   void vanish() {
     if (connection != null) {
       connection.close();

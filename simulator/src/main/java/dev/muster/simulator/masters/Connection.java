@@ -3,7 +3,8 @@ package dev.muster.simulator.masters;
 import dev.muster.protocol.NodeId;
 
 /**
- * Of an agent to one process of a master. Either end may take it for open when the other does not.
+ * A connection from an agent to one master process. Either end may consider it open when the other
+ * does not.
  */
 record Connection(
     AgentLink client, MasterProcess server, SimulatedStream up, SimulatedStream down) {

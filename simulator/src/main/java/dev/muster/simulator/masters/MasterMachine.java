@@ -83,9 +83,9 @@ final class MasterMachine {
   }
 
   /**
-   * Its process is gone, and back later.
+   * Ends the master's process and restarts it after {@code forNs}.
    *
-   * @param power gone, too: nobody is told
+   * @param power whether the machine loses power too, so that peers are not notified
    */
   void end(boolean power, long forNs) {
     dark |= power;

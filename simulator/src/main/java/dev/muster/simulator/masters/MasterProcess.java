@@ -153,9 +153,9 @@ final class MasterProcess implements SharedLog.Host, SharedLog.Listener, NodeLin
   }
 
   /**
-   * It is gone.
+   * Ends this process.
    *
-   * @param silently nobody is told
+   * @param silently whether its clients get no end of file
    */
   void end(boolean silently) {
     alive = false;

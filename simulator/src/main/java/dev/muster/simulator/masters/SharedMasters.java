@@ -36,7 +36,7 @@ public final class SharedMasters implements Masters {
   private final List<String> addresses;
   private final List<MasterMachine> machines;
   private final TreeMap<PeerId, AgentLink> links = new TreeMap<>();
-  private LeaderJob leading; // the newest that does; null: nobody
+  private LeaderJob leading; // the newest leader's job; null: no leader
   private Result result; // null while the job goes on
 
   /** Made by {@link Masters.Way}. */

@@ -22,7 +22,7 @@ class RandomMastersTest {
   /**
    * Each found a fault: two masters that were left asked for votes in terms so far apart that
    * neither got any (82), workers started with numbers that a former master had used, which its
-   * journal lacked, and that nobody told to be gone (93).
+   * journal lacked, and that no master told to exit (93).
    */
   @ParameterizedTest
   @ValueSource(longs = {82, 93})

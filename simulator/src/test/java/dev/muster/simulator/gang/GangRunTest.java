@@ -85,7 +85,7 @@ class GangRunTest {
   /**
    * What is found when the last host keeps another order.
    *
-   * @param devices of each gang, and hosts
+   * @param devices the number of devices in each gang, which is also the number of hosts
    */
   private static List<String> swapped(int devices) {
     var drill =

@@ -97,7 +97,7 @@ class DeclaredCheckpointTest {
 
   /**
    * Ranks that stand still for a checkpoint, or read one, do not hang: before, while and after one
-   * of them crashes. Nobody else is charged.
+   * of them crashes. No other rank is blamed.
    */
   @ParameterizedTest
   @CsvSource({

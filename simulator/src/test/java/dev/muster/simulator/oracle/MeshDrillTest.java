@@ -34,9 +34,9 @@ class MeshDrillTest {
   }
 
   /**
-   * The same.
+   * Returns the steps from which the groups of a drill went on.
    *
-   * @param sizes of these groups are added
+   * @param sizes receives the world size of each group
    */
   private static List<Long> starts(String drill, long seed, HostKind kind, List<Integer> sizes) {
     var starts = new ArrayList<Long>();

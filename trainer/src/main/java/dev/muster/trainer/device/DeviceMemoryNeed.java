@@ -22,7 +22,7 @@ public record DeviceMemoryNeed(long ends, long block, int blocks) {
   /**
    * Places for blocks or their gradients.
    *
-   * @param bytes of the device that may be used, {@link #least} or more
+   * @param bytes the device memory that may be used, {@link #least} or more
    */
   public int places(long bytes) {
     return (int) ((Math.min(bytes, most()) - 2 * ends) / block);

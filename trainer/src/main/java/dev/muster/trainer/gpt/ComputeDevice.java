@@ -78,7 +78,7 @@ class ComputeDevice {
     return torch.empty(shape, options, new org.bytedeco.pytorch.MemoryFormatOptional());
   }
 
-  /** Of the last dimension. */
+  /** Applies layer normalization over the last dimension. */
   Tensor norm(Tensor x, TensorOptional weight, TensorOptional bias) {
     return torch.layer_norm(x, new long[] {x.size(x.dim() - 1)}, weight, bias, EPSILON, false);
   }

@@ -115,10 +115,9 @@ final class DeviceOperands implements Operands {
   }
 
   /**
-   * With copies of these.
+   * Creates operands that are device copies of {@code weights}.
    *
-   * @param bytes of the device that they may take, as many as {@link DeviceMemoryNeed#least} or
-   *     more
+   * @param bytes the device memory that they may take, at least {@link DeviceMemoryNeed#least}
    */
   DeviceOperands(Weights weights, ComputeDevice processor, long bytes) {
     this.weights = weights;

@@ -7,7 +7,7 @@ import dev.muster.trainer.settings.Settings;
  * The experts of a block: layers of which each byte goes through some only, so that a model has
  * more parameters than it computes with.
  *
- * @param count of each block; 0: one layer for all bytes
+ * @param count experts per block; 0: one layer for all bytes
  * @param choices experts that each byte goes through
  * @param capacity bytes that an expert computes of a window, as a multiple of its fair share; 0: as
  *     many as come

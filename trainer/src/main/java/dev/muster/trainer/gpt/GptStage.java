@@ -57,7 +57,7 @@ public final class GptStage implements AutoCloseable {
   /**
    * What is done for a number of micro-batches.
    *
-   * @param uses of blocks, one after the other
+   * @param uses the uses of blocks, in execution order
    */
   private record Order(List<Task> tasks, List<Use> uses) {}
 

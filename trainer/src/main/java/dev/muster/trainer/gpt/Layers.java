@@ -34,7 +34,7 @@ final class Layers implements AutoCloseable {
   /**
    * Before a pass, forward or back.
    *
-   * @param attentions of its own, empty at first
+   * @param attentions the pass's own sparse attention records, empty at first
    */
   void turnTo(Deque<SparseAttention.Seen> attentions) {
     if (sparse != null) {
@@ -131,7 +131,7 @@ final class Layers implements AutoCloseable {
   /**
    * What some bytes of each window make of all that are not later, without the last bias.
    *
-   * @param answers of the whole window
+   * @param answers the keys and values of the whole window
    * @param from place of the first query's byte in it
    */
   Tensor mixed(Tensor queries, Tensor answers, long from, String prefix) {
@@ -196,7 +196,7 @@ final class Layers implements AutoCloseable {
   /**
    * What an expert makes of some bytes.
    *
-   * @param expert of those that this process has
+   * @param expert the index among the experts that this process holds
    */
   Tensor expert(Tensor x, String prefix, int expert) {
     Tensor expand = get(prefix + "experts.expand.weight").select(0, expert);

@@ -177,7 +177,7 @@ public final class MachineBenchmarkRank {
     return times.get(times.size() / 4);
   }
 
-  /** Of a call that ends with that of the slowest rank: whatever disturbs one core holds up all. */
+  /** Returns the median seconds until the slowest rank is done: one disturbed core delays all. */
   private double untilAllAreDone(Runnable work) {
     work.run();
     communicator.barrier().await();

@@ -23,9 +23,9 @@ final class RotaryEmbedding {
   private final MemorySegment sines;
 
   /**
-   * Of heads of this width, which is even.
+   * Creates the embedding for heads of this width, which must be even.
    *
-   * @param context positions
+   * @param context the number of positions
    */
   RotaryEmbedding(int context, int width, ComputeDevice processor) {
     this.processor = processor;
@@ -45,10 +45,10 @@ final class RotaryEmbedding {
   }
 
   /**
-   * Of heads side by side.
+   * Applies the rotation to all heads of {@code x}.
    *
    * @param x {@code float32[batch, heads, time, width]}
-   * @param from position of the first
+   * @param from the position of the first time step
    */
   Tensor turned(Tensor x, long from) {
     Tensor cosine = rows(cosines, x, from);

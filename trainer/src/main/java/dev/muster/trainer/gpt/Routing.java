@@ -34,7 +34,7 @@ public record Routing(int capacity, List<Route> kept) {
   private record Wish(int token, int expert, double score) {}
 
   /**
-   * Of tokens that are routed together.
+   * Assigns experts to tokens that are routed together.
    *
    * @param scores by token and expert
    * @param choices experts that each token wants: those with its highest scores, of equal ones the

@@ -70,7 +70,7 @@ final class SparseAttention extends TensorTensorHook {
    * What some bytes of each window make of those that they look at.
    *
    * @param queries {@code [batch, heads, time, width of a head]}
-   * @param keys of whole windows, with as many heads or one for all
+   * @param keys the keys of whole windows, with as many heads as the queries or one for all
    * @param from place of the first query's byte in its window, where a block begins
    * @return {@code [batch, time, heads, width of a head]}
    */

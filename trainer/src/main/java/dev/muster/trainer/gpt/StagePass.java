@@ -45,10 +45,10 @@ final class StagePass implements AutoCloseable {
   private final Deque<SparseAttention.Seen> attentions = new ArrayDeque<>();
 
   /**
-   * Begins.
+   * Begins the pass.
    *
    * @param layers over {@code operands}
-   * @param batch of this micro-batch alone, until the pass is closed
+   * @param batch the data of this micro-batch alone, in use until the pass is closed
    * @param scale factor of each byte's loss; 0: the batch does not count
    */
   StagePass(
@@ -187,7 +187,7 @@ final class StagePass implements AutoCloseable {
   /**
    * Adds to the stream what the ranks work out together.
    *
-   * @param share of this rank, from the whole width to the whole width
+   * @param share computes this rank's contribution; its input and output have the full width
    * @param biases that are added once
    */
   private Tensor branch(Tensor x, String norm, Function<Tensor, Piece> share, String... biases) {
@@ -372,7 +372,10 @@ final class StagePass implements AutoCloseable {
     return processor.toHost(sums.log().sub(wanted).sum()).item_float() * scale;
   }
 
-  /** Of bytes {@code int64}: where this rank has them, and whether it has them at all. */
+  /**
+   * Maps {@code int64} byte values to indices in this rank's vocabulary shard, with a mask of those
+   * that it holds.
+   */
   private final class Here {
     private final Tensor index;
     private final Tensor own; // 1 or 0
@@ -394,7 +397,7 @@ final class StagePass implements AutoCloseable {
   /**
    * The way back through all pieces.
    *
-   * @param gradient of what the stage gave; null: it ended with the loss
+   * @param gradient the gradient of the stage's output; null: the stage ended with the loss
    * @return gradient of what the stage was given; null: it began with bytes
    */
   Tensor backward(Tensor gradient) {
@@ -418,7 +421,7 @@ final class StagePass implements AutoCloseable {
     return reduced(part, ReduceOp.SUM);
   }
 
-  /** In the part's own memory: nobody needs it any more. */
+  /** All-reduces {@code part}, possibly in place: the caller no longer needs its values. */
   private Tensor reduced(Tensor part, ReduceOp op) {
     if (seat.parts() == 1) {
       return part.detach().contiguous();

@@ -202,7 +202,10 @@ public final class CompressedOptimizer implements Optimizer {
     }
   }
 
-  /** Of all rows that this rank has: more than one after a smaller group than there may be. */
+  /**
+   * Sets this rank's compression error from the sum of its rows. It has several rows in a group
+   * smaller than the largest allowed.
+   */
   private void leftOut() {
     long used = oneRow ? 1 : lastRow() - firstRow();
     for (long from = 0; from < elements; from += STRIP) {

@@ -12,7 +12,7 @@ import java.util.stream.IntStream;
 /**
  * The part of a model's parameters that one rank holds, while others hold the rest.
  *
- * @param layout of what it holds, in one flat buffer
+ * @param layout the layout of the parameters that the rank holds, in one flat buffer
  * @param slices what each slot there is of the whole
  */
 public record ModelShardLayout(Layout layout, List<Slice> slices) {
@@ -20,7 +20,7 @@ public record ModelShardLayout(Layout layout, List<Slice> slices) {
    * A box of one parameter.
    *
    * @param whole the parameter as a model in one piece has it
-   * @param shape of the whole; may have its first side in two
+   * @param shape the shape of the whole parameter; its first dimension may be split in two
    * @param box {@code [from, to)} per dimension
    * @param everywhere whether all ranks hold it in full
    * @param counted whether this rank, of all that hold the same box of one copy, adds it to the
@@ -42,7 +42,7 @@ public record ModelShardLayout(Layout layout, List<Slice> slices) {
   /**
    * Parameters that are used together.
    *
-   * @param block of the model; {@link #ENDS} before and behind all blocks
+   * @param block the index of the model's block; {@link #ENDS} before and behind all blocks
    * @param experts whether they are those of its experts, which fewer ranks compute with
    */
   public record Unit(int block, boolean experts) {
@@ -56,7 +56,7 @@ public record ModelShardLayout(Layout layout, List<Slice> slices) {
     return new ModelShardLayout(builder.build(), List.copyOf(slices));
   }
 
-  /** Of a unit alone. */
+  /** Returns the layout of one unit's slices. */
   ModelShardLayout of(Unit unit) {
     return of(slices.stream().filter(slice -> slice.unit().equals(unit)).toList());
   }
@@ -104,7 +104,7 @@ public record ModelShardLayout(Layout layout, List<Slice> slices) {
   /**
    * Some rows of a slot, as the runtime wants them.
    *
-   * @param prefix of the name
+   * @param prefix the prefix of the tensor's name
    * @param everywhere whether all ranks have the same rows
    */
   NamedTensor tensor(String prefix, Shard shard, MemorySegment memory, boolean everywhere) {

@@ -9,6 +9,6 @@ import dev.muster.trainer.ShardIndex;
  * @param experts likewise; where layers deal them out, fewer ranks have the same
  */
 public record ReplicaIndex(ShardIndex parameters, ShardIndex experts) {
-  /** Of a rank that keeps all it computes with. */
+  /** The index of a rank that keeps all parameters that it computes with. */
   public static final ReplicaIndex ONE = new ReplicaIndex(ShardIndex.ALL, ShardIndex.ALL);
 }

@@ -35,12 +35,12 @@ final class ShardedParameterUnit {
   /**
    * With the values that a model starts with.
    *
-   * @param share of the ranks that compute with it: which rows it keeps
+   * @param share this rank's index among those that use the unit, which decides the rows it keeps
    * @param room for all parameters
    * @param apart whether other units use the room, so that its own rows are kept elsewhere
    * @param summed whether other units use the memory of the gradients
    * @param twice whether a step has a second pass, at another place
-   * @param arena of what it keeps
+   * @param arena allocates the memory that the unit keeps
    */
   ShardedParameterUnit(
       ModelShardLayout part,
@@ -167,7 +167,7 @@ final class ShardedParameterUnit {
     return sums.isEmpty() ? in(gradients) : sums;
   }
 
-  /** Squares of the gradients of its own rows, as far as nobody else adds them. */
+  /** Returns the sum of squared gradients of its own rows, except those another rank counts. */
   double square(GradientNorm norm) {
     if (!share.cut() && same.rank() > 0) {
       return 0;
@@ -185,7 +185,7 @@ final class ShardedParameterUnit {
   /**
    * After the first of two passes: keeps its gradients, and goes where they point.
    *
-   * @param times of them
+   * @param times the factor by which the gradients are scaled for that move
    */
   void leave(float times) {
     var gradient = summed();
@@ -199,8 +199,8 @@ final class ShardedParameterUnit {
   /**
    * Changes its own rows; uses no collective.
    *
-   * @param normHere of all gradients of the first pass, if there were two
-   * @param norm of those of the last pass
+   * @param normHere the norm of all gradients of the first pass, if there were two
+   * @param norm the norm of all gradients of the last pass
    */
   void apply(AdamW adamW, double normHere, double norm, long step) {
     var last = summed();
@@ -214,7 +214,7 @@ final class ShardedParameterUnit {
     }
   }
 
-  /** Of all parameters. */
+  /** Returns the size of all parameters of the unit. */
   long bytes() {
     return room.byteSize();
   }

@@ -28,10 +28,11 @@ public final class SharpnessAware implements Optimizer {
   private double norm;
 
   /**
-   * How it looks around.
+   * The hyperparameters of weighted SAM.
    *
-   * @param distance of the other place
-   * @param weight of what is steeper there, below 1; 0.5 is plain SAM, 0 AdamW alone
+   * @param distance how far the parameters are perturbed (rho)
+   * @param weight the weight of the sharpness term (gamma), below 1; 0.5 is plain SAM, 0 AdamW
+   *     alone
    */
   public record Config(double distance, double weight) {
     static Config from(Settings settings) {

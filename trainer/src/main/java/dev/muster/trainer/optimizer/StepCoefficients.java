@@ -3,8 +3,8 @@ package dev.muster.trainer.optimizer;
 /**
  * What one step has in common for all elements.
  *
- * @param scale of the gradients, which clips them
- * @param rate of learning
+ * @param scale the factor that clips the gradients
+ * @param rate the learning rate
  * @param epsilon see {@link AdamW.Config}
  * @param correction1 what the first moment lacks, as it began at zero
  * @param former1 what it lacked a step before; 0 in the first
@@ -24,7 +24,7 @@ record StepCoefficients(
     float single,
     float rows) {
   /**
-   * Of a step.
+   * Returns the coefficients of a step.
    *
    * @param step 1-based
    */

@@ -13,8 +13,8 @@ import java.util.concurrent.TimeUnit;
 
 /**
  * A text in a file that may be larger than all memory: each read asks for its own bytes. Not
- * mapped, because a mapped file that somebody cuts short ends the process without a word; and no
- * channel, because an interrupt closes those.
+ * mapped, because truncating a mapped file ends the process without a message; and no channel,
+ * because an interrupt closes those.
  *
  * <p>Who writes to the file while it is trained on is told so: within a second when the text itself
  * has changed. What is appended is left out, and a file that was put in its place is not read: this
@@ -29,7 +29,7 @@ final class TextFile implements Text, AutoCloseable {
   private Optional<Seen> seen;
   private long lookedNs = System.nanoTime();
 
-  /** Another one: somebody has written to the file, or replaced it. */
+  /** The file's size and modification time; a change means that it was written to or replaced. */
   private record Seen(long sizeBytes, FileTime modified) {}
 
   private TextFile(Path path, RandomAccessFile file, Optional<TextFingerprint> known)
@@ -46,7 +46,7 @@ final class TextFile implements Text, AutoCloseable {
   /**
    * Opens a file to train on.
    *
-   * @param known of the text that the run began with
+   * @param known the fingerprint of the text that the run began with
    * @throws ChangedTextException the file holds another one
    */
   static TextFile open(Path path, Optional<TextFingerprint> known) throws IOException {

@@ -11,7 +11,7 @@ record TextFingerprint(long bytes, int sum) {
   private static final int BLOCKS = 64;
   private static final int BLOCK_BYTES = 4096;
 
-  /** Of the first {@code bytes} of a text: what was appended since does not count. */
+  /** Returns the fingerprint of the first {@code bytes} of a text, ignoring later appends. */
   static TextFingerprint of(Text text, long bytes) {
     var sum = new CRC32C();
     var block = new byte[(int) Math.min(BLOCK_BYTES, bytes)];

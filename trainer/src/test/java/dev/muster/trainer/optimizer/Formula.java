@@ -6,13 +6,13 @@ import java.util.List;
 /**
  * What the papers say that an optimizer does, worked out element by element in float64.
  *
- * @param rate of learning, the same at each step
- * @param slots of the parameters
+ * @param rate the learning rate, the same at each step
+ * @param slots the slots of the parameters
  */
 record Formula(AdamW.Config config, double rate, List<Layout.Slot> slots) {
   private static final double[] CURVES = {1, 0.2, 3, 0.5, 0.01};
 
-  /** Of a bowl that is steeper further out, and whose middle moves about. */
+  /** Returns the gradient of a bowl that is steeper further out, and whose minimum moves. */
   static double gradient(double value, int slot, int place, long step) {
     double from = value - 0.3 * Math.sin(0.7 * step + place + 2 * slot);
     return CURVES[place % CURVES.length] * (from + from * from * from);

@@ -38,8 +38,8 @@ final class ReplayVerdict {
 
   /**
    * Returns the ranks that were suspect in one of two computations and not the same in the other.
-   * Of these, only those that went wrong at the earliest reduction count, because the input of a
-   * later one may be computed from a wrong sum.
+   * Only the ranks that went wrong at the earliest reduction count, because the input of a later
+   * one may be computed from a wrong sum.
    */
   static List<Integer> changed(List<Reading> before, List<Reading> after) {
     var suspectBefore = suspects(before);

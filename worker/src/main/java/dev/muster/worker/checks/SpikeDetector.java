@@ -55,7 +55,7 @@ final class SpikeDetector {
   /**
    * Judges the loss of the next step.
    *
-   * @param samples of the step; a short batch is noisier
+   * @param samples the number of samples in the step; a short batch is noisier
    */
   Optional<Spike> observe(long step, double loss, long samples) {
     mostSamples = Math.max(mostSamples, samples);

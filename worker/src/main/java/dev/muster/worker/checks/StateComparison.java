@@ -28,8 +28,8 @@ final class StateComparison {
   /**
    * Tensors that differ.
    *
-   * @param names of those that this rank holds
-   * @param digests of the first one, by rank
+   * @param names the names of the differing tensors that this rank holds
+   * @param digests the digests of the first differing tensor, by rank
    */
   record Difference(List<String> names, SortedMap<Integer, Long> digests, List<Integer> minority) {}
 
@@ -74,7 +74,7 @@ final class StateComparison {
   /**
    * Compares the ranks' tensors; a collective.
    *
-   * @param digests of these tensors; null on a rank that holds no state
+   * @param digests the digests of {@code tensors}; null on a rank that holds no state
    */
   Optional<Difference> compare(List<NamedTensor> tensors, long[] digests) {
     var own = digests == null ? List.<NamedTensor>of() : tensors;

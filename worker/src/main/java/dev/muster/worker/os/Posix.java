@@ -124,7 +124,7 @@ public final class Posix {
     }
   }
 
-  /** A thread, by its number for the kernel, runs only where nobody else wants to. */
+  /** Gives a thread, named by its kernel thread id, the lowest priority. */
   public static void lowerPriority(long thread) {
     setPriority(thread, LAST);
   }
@@ -175,9 +175,9 @@ public final class Posix {
   }
 
   /**
-   * Waits until a child that Java did not start has ended, and takes notice of it.
+   * Waits for a child that Java did not start to end, and reaps it.
    *
-   * @return as {@link Process#exitValue()}; 255 when somebody else took notice
+   * @return as {@link Process#exitValue()}; 255 if the child was reaped elsewhere
    */
   public static int waitFor(long pid) {
     try (var arena = Arena.ofConfined()) {
@@ -194,7 +194,7 @@ public final class Posix {
     }
   }
 
-  /** Whether there is a child that has ended and of which nobody has taken notice. */
+  /** Returns whether a child has ended and has not been reaped yet. */
   public static boolean anyEnded() {
     try (var arena = Arena.ofConfined()) {
       var notice = arena.allocate(NOTICE_BYTES, 8);

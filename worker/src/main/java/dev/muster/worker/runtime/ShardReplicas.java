@@ -84,10 +84,10 @@ final class ShardReplicas {
   }
 
   /**
-   * Whoever lacks its part gets it from the first that has the same.
+   * Copies each missing shard from the first rank that holds a replica of it.
    *
    * @param holds told which step this rank's memory has: none while it is overwritten
-   * @throws UnreadableStateException on all ranks: nobody has some part; nothing was changed
+   * @throws UnreadableStateException on all ranks, if no rank holds some shard; nothing was changed
    */
   void complete(long step, LongConsumer holds) throws UnreadableStateException {
     for (int rank = 0; rank < held.length; rank++) {

@@ -19,10 +19,10 @@ final class WarmUpLayout extends ForwardingCommunicator {
   private final Map<String, Communicator> made = new HashMap<>();
 
   /**
-   * Beside a group that one process plays.
+   * Wraps a group whose ranks all run in one process.
    *
-   * @param groups of which each rank is played here, too
-   * @param spec of {@code all}
+   * @param groups creates the subgroups, whose ranks also run in this process
+   * @param spec the specification of {@code all}
    */
   WarmUpLayout(Communicator all, Mesh mesh, Groups groups, Groups.Spec spec) {
     super(all);

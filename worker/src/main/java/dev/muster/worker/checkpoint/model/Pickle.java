@@ -28,10 +28,10 @@ final class Pickle {
     /** Its class, or for a class or constant its own name, such as {@code torch.float32}. */
     final String type;
 
-    /** Of a list, tuple or set. */
+    /** The elements of a list, tuple or set. */
     final List<Object> elements = new ArrayList<>();
 
-    /** Of a dict. */
+    /** The items of a dict. */
     final Map<Object, Object> items = new LinkedHashMap<>();
 
     /** Its {@code __dict__}. */

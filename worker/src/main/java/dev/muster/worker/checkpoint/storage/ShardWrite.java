@@ -26,7 +26,7 @@ final class ShardWrite {
    * Prepares the write.
    *
    * @param tensors by name
-   * @param blocks of the whole file
+   * @param blocks the blocks of the whole file
    */
   ShardWrite(
       byte[] header,

@@ -17,8 +17,8 @@ public record VerifiedReader(CheckpointStorage storage, Manifest manifest) {
   /**
    * Memory that gets what its box has in common with a stored tensor.
    *
-   * @param file of the shard that holds the tensor
-   * @param memory of exactly the box, row-major; the rest of it stays
+   * @param file the shard file that holds the tensor
+   * @param memory holds exactly the box, row-major; elements outside the overlap stay unchanged
    */
   public record Target(String file, Manifest.Tensor tensor, Box box, MemorySegment memory) {}
 

@@ -40,12 +40,12 @@ class ReshardingTest {
   /**
    * How a tensor is cut.
    *
-   * @param stage of as many as there are layers
+   * @param stage its stage in a pipeline with one stage per layer
    * @param dimension that is cut; -1: every rank of the stage has all of it
    * @param along the axis that cuts it
    */
   private record Weight(Tensor tensor, int stage, int dimension, String along) {
-    /** Of which ranks that share a weight have a piece each, as ZeRO-1 deals it. */
+    /** Returns the moments, which ZeRO-1 shards among the ranks that share the weight. */
     private Tensor moments() {
       return new Tensor("adamw.m/" + tensor.name(), DType.FLOAT32, tensor.shape());
     }

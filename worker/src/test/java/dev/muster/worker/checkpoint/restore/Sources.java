@@ -16,7 +16,7 @@ import java.util.stream.IntStream;
 /** Saves what ranks hold, and opens it as a new group would. */
 record Sources(Path folder) {
   /**
-   * Of step 9, generation 2.
+   * Returns a source with the ranks' state at step 9, generation 2.
    *
    * @param what names it among those of a test
    */
