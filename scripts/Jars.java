@@ -21,7 +21,7 @@ import java.util.zip.ZipOutputStream;
 final class Jars {
   private static final String MANIFEST = "META-INF/MANIFEST.MF";
 
-  /** Of CUDA's libraries Muster calls two, and the rest would be a tenth of the archive. */
+  /** Muster calls only two of CUDA's libraries, and the rest would be a tenth of the archive. */
   private static final Pattern CUDA = Pattern.compile(".*/cuda-[^/]*linux[^/]*\\.jar");
 
   private static final Pattern UNUSED = Pattern.compile(".*/libjni(?!cudart|nccl|javacpp).*\\.so");

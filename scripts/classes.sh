@@ -20,7 +20,7 @@ find_archive() {
   [ "$(jars_key "${jar%/*}")" != "$shipped" ] || return 0
   date_jars "${jar%/*}" 2>/dev/null || : # pip gives files the date of their installation
   key=$(jars_key "${jar%/*}")
-  [ "$key" = "$shipped" ] || archive=${kept:+$kept/muster-$key.jsa} # somebody else's files, or jars were added
+  [ "$key" = "$shipped" ] || archive=${kept:+$kept/muster-$key.jsa} # another user's files, or jars were added
 }
 
 # Makes a missing archive of an installation. Arguments go to flock: -n leaves it to another process that has begun.

@@ -10,6 +10,6 @@ case "${XDG_CACHE_HOME:-}" in
 *) kept=${HOME:+$HOME/.cache/muster} ;;
 esac
 read -r version commit <"$home/build"
-kept=${kept:+$kept/$version-$commit} # the installation itself may belong to somebody else
+kept=${kept:+$kept/$version-$commit} # the installation itself may belong to another user
 . "$home/scripts/launch.sh"
 launch "$@"

@@ -53,7 +53,7 @@ class StuckTest(unittest.TestCase):
         self.assertFalse(self.seen(COMPUTES, "/torch/autograd/some.py", 60))
 
     def test_who_sends_to_a_rank_that_dies_never_returns(self) -> None:
-        """Of a message that has not gone yet; then no cut helps."""
+        """The receiver dies before the message has gone out, so cutting the sockets does not help."""
         self.lose_receiver(lambda message: dist.irecv(message, 0), lambda message, _: dist.send(message, 1))
 
     def test_nor_does_one_that_leaves_before_it_has_sent(self) -> None:

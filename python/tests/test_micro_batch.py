@@ -146,7 +146,7 @@ class MicroBatchTest(unittest.TestCase):
         micro.batch()
         micro.leaves()
         self.kills += 1
-        self.assertEqual(16, self.joined(Run()).batch().micro)  # and is killed by somebody
+        self.assertEqual(16, self.joined(Run()).batch().micro)  # then it is killed, but not by the OOM killer
         run = Run()
         self.assertEqual(16, self.joined(run).batch().micro)
         self.assertEqual([], run.told)

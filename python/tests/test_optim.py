@@ -18,7 +18,7 @@ BETA1, BETA2 = 0.9, 0.999
 
 
 def gradient(value, row, column, step):
-    """Of a bowl whose middle moves about."""
+    """Returns the gradient of a bowl whose middle moves about."""
     return CURVES[row][column] * (value - 0.3 * math.sin(0.7 * step + row + 2 * column))
 
 
@@ -192,7 +192,7 @@ class SharpnessTest(unittest.TestCase):
             return loss
 
         losses = []
-        for _ in range(STEPS):  # nobody clears the gradients between two steps
+        for _ in range(STEPS):  # the loop does not clear the gradients between two steps
             if first_pass_by_hand:
                 closure()
             losses.append(optimizer.step(closure).item())

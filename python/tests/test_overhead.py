@@ -110,7 +110,7 @@ def stack(layers):
 
 
 def lines_in_a_step(folder, model, in_tail=lambda model, step: None):
-    """Of Muster's Python, with the walk and a tail."""
+    """Traces the lines of Muster's Python that run in one step, with the walk and a tail."""
     optimizer = torch.optim.SGD(model.parameters(), 0.1)
     agent = mock.MagicMock(folder=str(folder), welcome={}, checks={}, **{"over.return_value": False})
     form = {"rank": 0, "localRank": 0, "worldSize": 1, "generation": 1, "startStep": 0, "sourceRank": 0, "needState": []}

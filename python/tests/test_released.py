@@ -41,7 +41,7 @@ def public(names) -> list:
 
 
 def parameters(function) -> list:
-    """Of each: name, kind, whether a call may leave it out, and its default if that is a literal."""
+    """Returns each parameter's name, kind, whether a call may leave it out, and its default if that is a literal."""
     return [
         [p.name, int(p.kind), p.default is not inspect.Parameter.empty or p.kind in OPTIONAL]
         + ([repr(p.default)] if isinstance(p.default, (bool, int, float, str, tuple)) else [])

@@ -29,7 +29,7 @@ def state(rank: int, begin: int, end: int, factor: float = 1.0) -> replicas.Foun
 
 class ReplicasTest(unittest.TestCase):
     def complete(self, size: int, wants: list[tuple[int, int]], has: list[tuple[int, int] | None]) -> None:
-        """Each rank gets its rows, and what is no tensor of somebody who lives."""
+        """Each rank gets its rows, and the non-tensor state of a surviving rank."""
 
         def work(rank: int) -> None:
             mine = has[rank]

@@ -1,4 +1,4 @@
-"""Updates of parts as if these were all there is: nobody can tell them from those that PyTorch makes."""
+"""Updating each shard as if it were the whole tensor gives the same result as PyTorch's own update."""
 
 from __future__ import annotations
 

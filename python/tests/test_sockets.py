@@ -36,7 +36,7 @@ def answers(client: socket.socket, server: socket.socket) -> bool:
 
 
 class Outcome(threading.Thread):
-    """Of a call that waits for others."""
+    """Runs a call that waits for other ranks in a thread, and keeps its result or error."""
 
     def __init__(self, work: Callable[[], Any]) -> None:
         super().__init__(daemon=True)
@@ -56,7 +56,7 @@ def group(store: dist.Store, rank: int) -> dist.ProcessGroupGloo:
 
 
 class Dying(dist.Store):
-    """Of a rank that is lost once it has told its address."""
+    """The store of a rank that is lost once it has told its address."""
 
     def __init__(self, real: dist.Store) -> None:
         super().__init__()
@@ -141,7 +141,7 @@ class SocketsTest(unittest.TestCase):
             self.assertTrue(answers(*pair))
         server.settimeout(0)
         with self.assertRaises(BlockingIOError):
-            server.accept()  # nobody has knocked
+            server.accept()  # no client has connected
         with socket.create_connection(server.getsockname()) as late:
             self.assertEqual(server.getsockname(), peer(late))
 

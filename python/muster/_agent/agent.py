@@ -43,7 +43,7 @@ class Agent:
         self._begun = (0, 0)  # newest generation and step
         self._last = None  # the order to save what is held, as the job ends
         self.save_every = 0  # steps between two snapshots; 0: none
-        self._signalled = False  # somebody asked this process to end
+        self._signalled = False  # a signal has asked this process to end
         self.left = 0  # the newest generation of which it has told the agent that it has left
         floor = float(self.checks.get("hang-floor", 0))
         self._phases = PhaseWatch(self.page, threading.get_ident(), threading.get_native_id(), floor, self.is_leaving)
@@ -154,7 +154,7 @@ class Agent:
         if not self._signalled and self._halt["generation"] != generation:
             return False
         with self._news:
-            self._begun = generation, self.page.step()  # so nobody commits the one in flight
+            self._begun = generation, self.page.step()  # so no rank commits the step in flight
             if self._halt["generation"] != generation:
                 self._halt = {"generation": generation}
         self._tell_halted(generation)

@@ -23,7 +23,7 @@ _abort_locks: weakref.WeakKeyDictionary[Any, threading.Lock] = weakref.WeakKeyDi
 
 
 def is_nccl2(backend: Any) -> bool:
-    """Of an NCCL backend. Its lazy variant counts too."""
+    """Whether this NCCL backend is ProcessGroupNCCL2. Its lazy variant counts too."""
     return hasattr(backend, "name") and backend.name() != "nccl"
 
 
@@ -86,7 +86,8 @@ def _revoke(backend: Any) -> None:
 
 @functools.lru_cache(maxsize=None)
 def _revoke_function() -> Any:
-    """Of the NCCL that PyTorch calls, searched in the order of the dynamic linker. None if it is linked in and hidden."""
+    """Returns `ncclCommRevoke` of the NCCL that PyTorch calls, searched in the order of the dynamic linker.
+    None if NCCL is linked in and hidden."""
     for library in (None, "libtorch_cuda.so"):
         with contextlib.suppress(OSError, AttributeError):
             return ctypes.CDLL(library, os.RTLD_NOLOAD).ncclCommRevoke
@@ -95,7 +96,7 @@ def _revoke_function() -> Any:
 
 @contextlib.contextmanager
 def without_warnings() -> Iterator[None]:
-    """Of PyTorch's C++ code. The shutdown of an aborted backend warns, with a stack trace, that it was aborted."""
+    """Silences the warnings of PyTorch's C++ code: the shutdown of an aborted backend warns, with a stack trace."""
     try:
         level = ctypes.c_int.in_dll(ctypes.CDLL("libc10.so", os.RTLD_NOLOAD), "FLAGS_caffe2_log_level")
     except (OSError, ValueError):  # a build that logs through glog

@@ -21,7 +21,7 @@ RECENT_STEPS = 5
 
 
 class Sampling:
-    """Of one rank. Activities are numbered from 0.
+    """The sampling schedule of one rank. Activities are numbered from 0.
 
     waiting: the activity of a rank that waits for others
     """

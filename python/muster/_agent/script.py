@@ -21,7 +21,7 @@ session: Any = None
 
 
 class Script:
-    """Of this process."""
+    """This process's connection to its agent."""
 
     def __init__(self) -> None:
         of = os.environ

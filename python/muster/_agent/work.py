@@ -52,7 +52,7 @@ class Meter:
 
 
 def of_threads(native_ids: Iterable[int]) -> Usage:
-    """Of this process; one that has ended is left out."""
+    """Returns the usage of these threads of this process. A thread that has ended is left out."""
     seconds, moved = 0.0, 0
     for each in native_ids:
         with contextlib.suppress(OSError):
@@ -62,7 +62,7 @@ def of_threads(native_ids: Iterable[int]) -> Usage:
 
 
 def of_delegates(waiting: int) -> Usage:
-    """Of the script's other Python threads and of all processes below this one, such as a compiler's pool and what that starts.
+    """Returns the usage of the script's other Python threads and of all descendant processes, such as a compiler's pool.
 
     waiting: the native id of the thread that waits for them"""
     others = {each.native_id for each in threading.enumerate() if each.native_id and not each.name.startswith("muster-")}

@@ -45,7 +45,7 @@ TARGET = "target.json"  # in the snapshot, beside the files of the checkpoint
 
 
 class BackgroundSaves:
-    """Of this rank. At most one is on its way to its folder."""
+    """The background saves of this rank. At most one is being written to its folder at a time."""
 
     def __init__(self) -> None:
         self.recalled: dict[str, dict[str, Any]] = {}  # by the id of a save, this rank's files from before the restart

@@ -61,7 +61,7 @@ def is_blocked(stack: list[sites.Frame], entries: list[dict[str, Any]]) -> bool:
 
 
 def report(step: int, stack: list[sites.Frame], entries: list[dict[str, Any]]) -> Report:
-    """Of this rank, whose training thread has that stack."""
+    """Returns the report of this rank's collectives. `stack` is that of its training thread."""
     folders = {os.path.dirname(file): name for name in sites.FRAMEWORKS if (file := getattr(sys.modules.get(name), "__file__", None))}
     function = sites.function_in(stack)
     here = sites.site(stack, folders)

@@ -18,7 +18,7 @@ INSTALLED = re.compile(r"/(?:site|dist)-packages/([^/]+)")
 
 
 class Frame(NamedTuple):
-    """Of a stack, which lists the innermost first."""
+    """One frame of a stack. A stack lists its innermost frame first."""
 
     file: str
     line: int
@@ -26,7 +26,7 @@ class Frame(NamedTuple):
 
 
 def stack_of(frame: FrameType | None) -> list[Frame]:
-    """Of a running thread."""
+    """Returns the stack of a running thread, from `frame` outwards."""
     stack = []
     while frame:
         stack.append(Frame(frame.f_code.co_filename, frame.f_lineno or 0, frame.f_code.co_name))

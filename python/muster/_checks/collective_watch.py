@@ -151,7 +151,7 @@ class CollectiveWatch:
             self._connected().post(self._member.rank, report._replace(ended=self._ended, aborted=self._aborted))
             self._add("waits", int(not self._ended))
             count, self._posted = self._add("posted", int(not self._posted)), True
-            if count == self._member.world_size and self._add("waits", 0):  # when all have just ended, nobody reads the reports
+            if count == self._member.world_size and self._add("waits", 0):  # when all have just ended, no rank reads the reports
                 self._judge()
 
     def _withdraw(self) -> None:

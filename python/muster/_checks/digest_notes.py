@@ -18,7 +18,7 @@ CRC_BYTES = 4
 
 
 class DigestNotes:
-    """Of one rank in one group.
+    """The digest notes of one rank in one group.
 
     token: the same on the ranks of this group, and on no others
     """

@@ -35,9 +35,9 @@ class _FirstAttempt(NamedTuple):
 
 
 class GradientCheck:
-    """Of one entry into the training function.
+    """Checks the gradients during one entry into the training function.
 
-    former: of this process's former entry
+    former: the check of this process's former entry
 
     can_replay: false if the processes would have to be replaced to enter another group
     is_recomputing: backward passes are Muster's, not the script's

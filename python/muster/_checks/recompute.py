@@ -40,7 +40,8 @@ class _Offer(NamedTuple):
 
 
 class Recomputation:
-    """Of one group. All ranks take the same branches, since these depend only on the step and on what was gathered."""
+    """The recomputation check of one group. All ranks take the same branches, since these depend only on the step and on
+    what was gathered."""
 
     def __init__(self, run: Any, every: int) -> None:
         self._run, self._every = run, every

@@ -70,7 +70,7 @@ class _Arrival(NamedTuple):
 
 
 class Verdicts:
-    """Of one group. All ranks call each method, and come to the same result.
+    """Judges the differences between the replicas of one group. All ranks call each method, and come to the same result.
 
     findings: those of the former group until `restored`
     """

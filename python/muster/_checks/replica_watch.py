@@ -35,7 +35,7 @@ WIDE_RANKS_MIN = 65  # From here on, ranks that each hold another shard do not s
 
 
 class ReplicaWatch:
-    """Of one entry into the training function. All ranks call each method, unless it says otherwise.
+    """Compares replicas during one entry into the training function. All ranks call each method, unless it says otherwise.
 
     took_ns: what the full comparison of the newest step has cost
     """

@@ -49,7 +49,7 @@ class _Sums(NamedTuple):
 
 
 class Skipping:
-    """Of one entry into the training function.
+    """Decides which steps are skipped during one entry into the training function.
 
     budget: the number of bad batches that the run may skip
     acts: a spike has a remedy

@@ -70,7 +70,7 @@ class Samples:
         return share(os.environ.get(VARIABLE), self.run.rank, self.run.world_size)
 
     def __len__(self) -> int:
-        """Of an epoch; some loaders ask. The iterator goes on behind it."""
+        """Return the number of steps in an epoch, which some loaders ask for. The iterator continues beyond it."""
         return self.steps
 
     def share(self, step: int) -> list[int]:
@@ -92,7 +92,7 @@ class Samples:
         return self._used(step) // self.steps
 
     def fullness(self, step: int) -> float:
-        """Of the step's batch: below 1 at the end of an epoch."""
+        """Return how full the step's batch is: below 1 at the end of an epoch."""
         first = self._used(step) % self.steps * self.batch
         return min(self.batch, self.count - first) / min(self.batch, self.count)
 

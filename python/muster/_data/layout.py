@@ -16,10 +16,10 @@ OF_A_MODEL = {"tp", "tensor", "model", "sp", "sequence", "cp", "context", "pp", 
 
 
 class Share(NamedTuple):
-    """Of the samples of a step.
+    """A rank's share of the samples of a step.
 
-    number, copies: of the copies of the model, this is the one that the rank belongs to
-    first: of the ranks of its copy, which all use the same samples
+    number, copies: which copy of the model the rank belongs to, and how many copies there are
+    first: whether it is the first of the ranks of its copy, which all use the same samples
     """
 
     number: int
@@ -28,7 +28,7 @@ class Share(NamedTuple):
 
 
 class Batch(NamedTuple):
-    """Of a step, where all copies of the model share it evenly.
+    """The batch of a step, where all copies of the model share it evenly.
 
     size: samples of all copies together, whatever their number
     micro: samples that a copy computes at once

@@ -29,7 +29,7 @@ SECONDS = 2.0
 
 
 class Seen(NamedTuple):
-    """Of a step, in the mean, in seconds."""
+    """The mean times of a step, in seconds."""
 
     whole: float
     waited: float  # for data
@@ -73,7 +73,7 @@ def drawn() -> list[Any]:
 
 
 class Feeding:
-    """Of one process, through all its groups."""
+    """Runs the data loader workers of one process, through all its groups."""
 
     def __init__(self, plain: Callable[[Any], Iterator[Any]], judge: Judge) -> None:
         """plain: makes an iterator of a loader, as PyTorch does"""

@@ -33,20 +33,21 @@ class TooLargeError(RuntimeError):
 
 
 class MicroBatch:
-    """Of one entry into the training function. All ranks of a group use the same size in the same step.
+    """Chooses the micro-batch size during one entry into the training function. All ranks of a group use the same size
+    in the same step.
 
     crowded: the smallest size that did not fit into memory; infinite: all did
     """
 
     def __init__(self, run: RunView, agent: Any, former: MicroBatch | None) -> None:
-        """former: of this process, before it entered the training function again"""
+        """former: the instance of this process's previous entry into the training function"""
         self._run = run
         self._agent = agent
         self._text = os.environ[BATCH_VARIABLE]
         self._copies = share(os.environ.get(VARIABLE), run.rank, run.world_size).copies
         self._markers = KillMarkers(agent.folder)
         self.crowded: float = former.crowded if former else math.inf
-        self._why: str | None = former._why if former else None  # it is, as long as nobody has told
+        self._why: str | None = former._why if former else None  # why memory ran out, until the user has been told
         self._settled: tuple[int, int] = former._settled if former else (0, 0)  # the fastest size, and for how many copies
         self._size = 0  # in use; 0: none that fits
         self._marked = 0
@@ -161,7 +162,7 @@ class MicroBatch:
         self._run.tuned(text)
 
     def _greatest(self, *values: float) -> list[float]:
-        """Of all ranks, each by itself."""
+        """Returns the maximum of each value over all ranks."""
         if self._run.world_size == 1:
             return list(values)
         there = torch.device("cuda" if dist.get_backend() == "nccl" else "cpu")

@@ -31,8 +31,8 @@ if TYPE_CHECKING:  # Python 3.8 cannot evaluate it
 class Trials:
     """Pure. Ranks that count the same steps and are told the same times always agree.
 
-    size: of the micro-batch that the next step is to use
-    told: what has been found out since somebody asked, in words; None: nothing
+    size: the size of the micro-batch that the next step is to use
+    told: a message with the newest finding, until the caller clears it; None: there is none
     """
 
     def __init__(self, sizes: list[int], accumulations: dict[int, int]) -> None:

@@ -115,7 +115,7 @@ def _check(saved: dict[str, Any], wanted: dict[str, Any]) -> None:
 
 
 def _units(model: torch.nn.Module) -> list[Any]:
-    """Of FSDP1. Asking for the roots sets up those that have not run yet."""
+    """Returns the model's FSDP1 units. Asking for the roots sets up those that have not run yet."""
     from torch.distributed.fsdp import FullyShardedDataParallel
 
     FullyShardedDataParallel.fsdp_modules(model, root_only=True)

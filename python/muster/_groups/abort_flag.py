@@ -12,7 +12,7 @@ from .._tensors.registration import Registration
 
 
 class AbortFlag:
-    """Of one generation. Its file exists only once a GPU has needed it."""
+    """The abort flag of one generation. Its file exists only once a GPU has needed it."""
 
     def __init__(self, path: str) -> None:
         self._path = path

@@ -12,7 +12,7 @@ from . import completion
 
 
 class Outcome(enum.Enum):
-    """Of a ballot."""
+    """The result of a ballot."""
 
     PASSED = enum.auto()  # all that came through NCCL before it is valid, and no rank has vetoed
     VETOED = enum.auto()  # no rank updates on it

@@ -60,7 +60,7 @@ def sources(holdings: Sequence[Holding]) -> list[int]:
 
 
 class CompileCaches:
-    """Of one process. A cache that is lost on the way only costs time.
+    """The compile caches of one process. A cache that is lost on the way only costs time.
 
     folder: shared by the processes of this host
     say: shows a line to the user

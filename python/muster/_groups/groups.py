@@ -74,7 +74,7 @@ class ProcessGroup:
         return self._joins > 0
 
     def was_left(self) -> bool:
-        """Whether nobody is in it any more."""
+        """Whether this process has left the group."""
         return self._left.is_set()
 
     def fails(self) -> bool:
@@ -101,7 +101,7 @@ class ProcessGroup:
         """Whoever waits for a peer in one of its groups gets an error now; any thread."""
         self.life.end("the group has ended")
         self._sockets.cut()
-        if self._was_cut:  # and somebody is still in it
+        if self._was_cut:  # and a thread is still in the group
             self._sockets.answer(self.form["worldSize"])
         self._was_cut = True
         self._aborts.start(nccl2.interrupt)

@@ -50,7 +50,7 @@ class Told(NamedTuple):
 
 
 class Numbering:
-    """Of the parts that the ranks of one group hold."""
+    """Numbers the parts of the state that the ranks of one group hold."""
 
     def __init__(self) -> None:
         self._numbers: list[int] = []  # empty while parts of one kind differ: they could become equal unnoticed
@@ -168,7 +168,8 @@ def fits(wanted: Found, held: Found) -> bool:
 
 
 def _orders(wanted: Found, held: Found, holders: dict[str, list[int]], wants: list[str]) -> list[Asks]:
-    """By rank, where some want parts that nobody holds as such; OSError, on all of them."""
+    """Returns what each rank asks of the others, when some want parts that no rank holds in that form.
+    Raises OSError on all ranks if a part cannot be assembled."""
     here = dist.get_rank()
     first = bool(held) and holders[_kind(held)][0] == here
     places = gather(_places(held) if first else None)

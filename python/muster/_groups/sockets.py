@@ -23,7 +23,7 @@ MAPPED = "::ffff:"  # IPv4 within IPv6
 
 
 class Endpoint(NamedTuple):
-    """Of TCP."""
+    """A TCP address."""
 
     host: str
     port: int
@@ -83,8 +83,8 @@ def peer(own: socket.socket) -> Endpoint | None:
 
 
 def _sockets() -> Iterator[tuple[int, socket.socket]]:
-    """Of TCP, in this process: the number, and a second handle, which is closed when the next is asked
-    for."""
+    """Yields this process's TCP sockets: the file descriptor, and a duplicate that is closed when the next
+    socket is requested."""
     for name in os.listdir("/proc/self/fd"):
         try:
             if not stat.S_ISSOCK(os.stat(int(name)).st_mode):
@@ -139,4 +139,4 @@ def _connect(address: Endpoint, numbers: int) -> None:
             with socket.create_connection(address, CONNECT_SECONDS) as connection:
                 connection.sendall(SEQUENCE_NUMBER.pack(number))
         except OSError:
-            return  # nobody waits there any more
+            return  # no thread waits on that socket any more

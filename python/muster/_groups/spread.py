@@ -111,7 +111,7 @@ def gather_alike(told: Any) -> list[Any]:
 
 
 def fingerprint(value: Any) -> bytes:
-    """Of plain values."""
+    """Returns a digest of a plain value, computed from its `repr`."""
     return hashlib.blake2b(repr(value).encode(), digest_size=16).digest()
 
 

@@ -14,7 +14,7 @@ LAUNCHER = os.path.join(PACKAGE, "_launch", "program.py")
 
 
 def frames() -> Iterator[FrameType]:
-    """Of this thread, innermost first."""
+    """Yields the frames of this thread, innermost first."""
     frame: FrameType | None = sys._getframe(1)
     while frame:
         if not frame.f_code.co_filename.startswith(RELAYS):
@@ -23,7 +23,7 @@ def frames() -> Iterator[FrameType]:
 
 
 def script_line() -> str:
-    """Of the running call. For a script that is installed itself, the innermost line outside PyTorch."""
+    """Names the script's line that made the running call. For an installed script, the innermost line outside PyTorch."""
     outside = [frame for frame in frames() if not frame.f_code.co_filename.startswith(PACKAGE)]
     own = (frame for frame in outside if not is_installed(frame.f_code.co_filename))
     others = (frame for frame in outside if str(frame.f_globals.get("__name__")).partition(".")[0] not in ("torch", "contextlib"))

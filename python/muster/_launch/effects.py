@@ -92,7 +92,7 @@ class Effects:
                 self._say(f"a new process has made the folder {folder}, so the run's output may be in two places")
 
     def footprint(self) -> Footprint:
-        """Of this process, so far."""
+        """Returns the footprint of this process so far."""
         return self._folders.footprint()._replace(absent=tuple(self.own_output.absent))
 
     def may_have_caused_failure(self) -> bool:

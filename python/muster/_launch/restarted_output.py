@@ -84,7 +84,7 @@ def _fetched() -> bytes | None:
 
 
 def include(footprint: Footprint) -> None:
-    """Of the prelude up to now, if `Effects` has followed that."""
+    """Adds to this process's footprint, such as that of the prelude so far, if `Effects` has tracked it."""
     global _own
     _own = Footprint.merged([_own, footprint])
 

@@ -85,7 +85,7 @@ class RollCall:
         return None if verdict == PASSED else verdict
 
     def barrier(self, name: str, seconds: float = math.inf) -> None:
-        """Of all members."""
+        """Waits until all members have reached this barrier."""
         self._meet(name, self._form["worldSize"], seconds=seconds)
 
     def _meet(self, name: str, count: int, amount: int = PRESENT, seconds: float = math.inf) -> int:

@@ -86,7 +86,7 @@ class Session:
         self._ended(None)
 
     def connect_store(self) -> StoreConnection:
-        """Of the newest group; any thread."""
+        """Connects to the store of the newest group. Any thread may call it."""
         return StoreConnection(*store_client.locate(self._worker.form))
 
     def _add_resume_arguments(self) -> None:

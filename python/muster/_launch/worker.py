@@ -142,13 +142,13 @@ class ScriptWorker(Worker):
 
     @property
     def form(self) -> dict[str, Any]:
-        """Of the newest group."""
+        """The description of the newest group: its generation, this worker's rank, the world size and so on."""
         form: dict[str, Any] = self._group.form
         return form
 
     @property
     def store_endpoint(self) -> tuple[str, int]:
-        """Of the newest group."""
+        """The host and port of the newest group's store."""
         endpoint: tuple[str, int] = self._group.store_endpoint
         return endpoint
 

@@ -20,7 +20,7 @@ LOSS_TOLERANCE = 1e-3
 
 
 class Journal:
-    """Of one attempt; any thread.
+    """The journal of one attempt. Any thread may use it.
 
     earlier: the rows of other attempts that this one may repeat
     is_new_process: this process has not logged to the run before, so the last rows may be missing there
@@ -92,7 +92,7 @@ class Journal:
 
 
 class Journals:
-    """Of one library, by the folder or id of the run."""
+    """The journals of one library, by the folder or id of the run."""
 
     def __init__(self, library: str) -> None:
         self._library = library

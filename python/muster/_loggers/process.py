@@ -47,7 +47,7 @@ def may_lack_files() -> bool:
 
 
 def file(*subject: str) -> Path:
-    """Of this rank. It is beside the checkpoints, so that it outlives the host."""
+    """Returns the path of this rank's file for the subject. It is beside the checkpoints, so that it outlives the host."""
     return _folder() / f"{os.environ['RANK']}-{digest(_program, *subject)[:16]}"
 
 

@@ -106,7 +106,7 @@ def choose(earlier: Sequence[Known], asked: Request) -> Choice:
 
 
 class Runs:
-    """Of one library, in a process that has a rank."""
+    """The logger runs of one library, in a process that has a rank."""
 
     def __init__(self, library: str) -> None:
         self._library = library

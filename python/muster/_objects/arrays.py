@@ -62,7 +62,7 @@ def sampling_stride(elements: int) -> int:
 
 
 def fingerprint(array: Any) -> int:
-    """Of all elements of a small array, and of samples of a large one. It depends neither on the device nor on the layout."""
+    """Returns a checksum of all elements of a small array, or of samples of a large one. It is independent of device and layout."""
     count = array.numel() if torch.is_tensor(array) else array.size
     stride = sampling_stride(count)
     if not torch.is_tensor(array):
@@ -76,7 +76,7 @@ def fingerprint(array: Any) -> int:
 
 
 def _small_content(array: Any) -> bytes | None:
-    """Of a small tensor on the CPU, with as few calls as possible."""
+    """Returns the bytes of a small tensor on the CPU, with as few calls as possible."""
     if type(array) is not torch.Tensor or array.numel() > WHOLE_ELEMENTS_MAX or not _is_quick(array) or not array.data_ptr():
         return None
     return ctypes.string_at(array.data_ptr(), size_of(array))
@@ -151,7 +151,7 @@ class Array(Node):
 
 
 class Buffer(Array):
-    """Of a layer that `run.restore` has. `Rollback` undoes what an interrupted step has done to it.
+    """A buffer of a layer that `run.restore` has. `Rollback` undoes what an interrupted step has done to it.
 
     is_persistent: a new rank gets that of another one, unless its record has it
     """
@@ -162,7 +162,7 @@ class Buffer(Array):
         self.versioned = None
 
     def digest(self) -> tuple[int, int | None] | None:
-        """Of the baseline, if it is persistent."""
+        """Returns the checksums of the baseline, if the buffer is persistent."""
         return (self._print, self._sum) if self._is_persistent and is_array(self._array) and not self._has_moved else None
 
     def pin(self) -> None:

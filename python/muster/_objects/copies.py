@@ -63,7 +63,7 @@ class _Chunk(NamedTuple):
 
 
 class Copier:
-    """Of one baseline, through all steps."""
+    """Copies the slots that differ from one baseline, through all steps."""
 
     def __init__(self, paths: Mapping[int, str]) -> None:
         self.paths = paths
@@ -232,7 +232,7 @@ class _Writer(Writer):
         return self._array(value) if arrays.is_array(value) else None
 
     def _parts(self, function: Any) -> tuple[Any, ...]:
-        """Of a lambda or a local function, which pickle cannot find by its name."""
+        """Returns the picklable parts of a lambda or a local function, which pickle cannot find by its name."""
         code = importlib.util.MAGIC_NUMBER + marshal.dumps(function.__code__, 2)
         cells = tuple(cell if id(cell) in self._copier.paths else (cell.cell_contents,) for cell in function.__closure__ or ())
         return code, function.__globals__["__name__"], function.__defaults__, function.__kwdefaults__, cells
@@ -248,7 +248,7 @@ class _Writer(Writer):
         return "array", len(self.arrays) - 1, type(array) is torch.nn.Parameter
 
     def _chunks(self, entries: list[Any]) -> tuple[Any, ...]:
-        """Of a list that grows in each step, only the new entries are pickled."""
+        """Pickles a list in chunks, so that only the new entries are pickled if it grows in each step."""
         copier, found = self._copier, []
         if len(entries) > LARGE_OBJECTS_MAX:
             raise pickle.PicklingError("it is too long")

@@ -16,7 +16,7 @@ SEEDING = frozenset({"seed", "manual_seed", "set_state", "setstate", "bit_genera
 
 
 class Outer(NamedTuple):
-    """Of a function and of those in its module that it names.
+    """The outer variables and the code of a function, and of the functions in its module that it names.
 
     values: with their names, which may repeat"""
 

@@ -59,7 +59,7 @@ class Node:
 
 
 class Attributes(Node):
-    """Of an object, a class or a module.
+    """The attributes of an object, a class or a module.
 
     read: returns them; a dict is also watched and written directly
     write: sets one, or deletes it for `Gone`

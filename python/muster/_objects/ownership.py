@@ -64,7 +64,7 @@ _script_packages: set[str] = set()  # installed ones that have the training loop
 
 
 class Owner(enum.Enum):
-    """Of the objects of a class."""
+    """The owner of the objects of a class."""
 
     NONE = enum.auto()  # they cannot change
     PROCESS = enum.auto()  # they are never entered, copied or replaced

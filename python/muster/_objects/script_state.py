@@ -34,7 +34,7 @@ F = TypeVar("F", bound="Callable[..., Any]")
 
 
 class Record(NamedTuple):
-    """Of one rank. It is stored as a tuple, so fields are only added.
+    """The recorded script state of one rank. It is stored as a tuple, so fields are only added.
 
     place: the rank and the world size
     is_open: taken before the step's update
@@ -75,8 +75,8 @@ def _guarded(method: F) -> F:
 
 
 class ScriptState:
-    """Of one training, through all groups of a process. In each group an adapter calls `attach`, `run.restore`, and then `revert`
-    and `load`. It calls `watch` before these two, at the same point of the script in each process."""
+    """The script's state in one training, through all groups of a process. In each group an adapter calls `attach`, `run.restore`,
+    and then `revert` and `load`. It calls `watch` before these two, at the same point of the script in each process."""
 
     def __init__(self) -> None:
         self.has_failed = False

@@ -41,7 +41,7 @@ class _Seen(NamedTuple):
 
 
 class UnregisteredState:
-    """Of one entry into the training function. It looks after the first, second, fourth step and so on.
+    """Finds unregistered state during one entry into the training function. It checks after steps 1, 2, 4 and so on.
 
     registered: returns the objects that a recovery restores
     opaque: objects that lead to all others
@@ -87,7 +87,7 @@ class UnregisteredState:
 
 
 def _locals(train: Any) -> dict[str, Any]:
-    """Of the training function and the script's functions between it and the commit."""
+    """Returns the local variables of the training function, and of the script's functions between it and the commit."""
     function, frame, frames = function_of(train), sys._getframe(1), []
     while function and frame.f_back:
         frames.append(frame)

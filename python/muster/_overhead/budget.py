@@ -25,7 +25,7 @@ F = TypeVar("F", bound="Callable[..., Any]")
 
 
 class Budget:
-    """Of one process. Each moment is charged to one account.
+    """The overhead budget of one process. Each moment is charged to one account.
 
     spent_ns: by account
     step_ns: the median of the recent steps, so that a pause or an evaluation pays for no checks

@@ -53,5 +53,5 @@ class Steps:
         self.accumulates = False
 
     def has_used_gradients(self, optimizer: Any) -> bool:
-        """Of several optimizers, one may update less often than the others."""
+        """Whether this optimizer has updated since the last backward pass. Some update less often than others."""
         return id(optimizer) in self._since_backward

@@ -49,7 +49,7 @@ class Draws:
         return {name: state_of(generator) for name, generator in self._own.items()}
 
     def changed(self, before: dict[str, Any]) -> dict[str, Any]:
-        """Of these states, those whose generators have drawn since."""
+        """Returns the states in `before` whose generators have drawn since."""
         return {name: before[name] for name, state in self.take().items() if state != before.get(name, state)}
 
     def load(self, states: dict[str, Any]) -> None:

@@ -28,7 +28,7 @@ class Fetch(NamedTuple):
 
 
 class Fetches:
-    """Of this process.
+    """Tracks the batches that this process fetches.
 
     is_followed: a `DataPosition` reports the batches, since it also reads some that no step gets
     is_verified: the samples are known to be those of the first time

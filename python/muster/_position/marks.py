@@ -88,7 +88,7 @@ def marks_of(batch: Any) -> Marks:
 
 
 def mark_of_indices(indices: Any) -> int:
-    """Of what a sampler yields for one batch. The hash of integers is the same in all processes."""
+    """Returns a digest of what a sampler yields for one batch. The hash of integers is the same in all processes."""
     if type(indices) is list and indices and type(indices[0]) is int:
         return hash(tuple(indices)) & 0xFFFFFFFF
     return _mark(indices, 1)

@@ -229,7 +229,7 @@ class _Epoch:
         return self._iterate(lambda: self._seek(place, batches, former, say), batches, synchronizes=False)
 
     def _converted(self, place: Place, saved: dict[str, Any], say: Callable[[str], None]) -> Place:
-        """Of another rank's position, or one in other batches, only the order of the epoch is of use."""
+        """Converts a position saved by another rank or with other batches, of which only the order of the epoch is of use."""
         (rank, world_size), shape = saved["layout"], self._shape
         dealt = shape.dispatches or type(getattr(shape.base, "dataset", None)).__name__ == "IterableDatasetShard"
         if self._reader.is_stream and not dealt and world_size != self._run.world_size:

@@ -13,7 +13,8 @@ POLL_SECONDS_MIN, POLL_SECONDS_MAX = 0.001, 0.25
 
 
 class ReadingWait:
-    """Of one rank in one generation. It counts in the store and calls no collective, since some ranks may lack the loader.
+    """One rank's wait for the ranks that read, in one generation. It counts in the store and calls no collective, since some
+    ranks may lack the loader.
 
     connect: returns None if the script serves the store
     shows_progress: tells hang detection that this rank is at work, and raises if the group has ended

@@ -81,7 +81,7 @@ def _place(step: int) -> int:
 
 
 class RedoneSteps:
-    """Of one training in one generation.
+    """Compares the redone steps of one training in one generation.
 
     folder: that the processes of this host share
     compares: False where steps are meant to get other batches than the first time

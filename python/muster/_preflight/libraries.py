@@ -17,7 +17,7 @@ REPORTED = frozenset(("accelerate", "datasets", "deepspeed", "lightning", "peft"
 
 
 def versions(framework: str | None, packages: Iterable[str]) -> list[str]:
-    """Of those that are installed: a script may import a library only under a condition."""
+    """Returns the versions of the libraries that are installed: a script may import a library only under a condition."""
     found = []
     for name in sorted(REPORTED & {*packages, *(("transformers", "accelerate") if framework == usage.TRAINER else ())}):
         with contextlib.suppress(importlib.metadata.PackageNotFoundError):

@@ -27,5 +27,5 @@ NAMES = (
 # Attributes that an object has only for a while, so that no probe finds them.
 TRANSIENT = ("multiprocessing.process:BaseProcess._inheriting", "importlib.machinery:ModuleSpec._initializing")
 
-# Of the C++ runtime.
+# Symbols of the C++ runtime.
 NATIVE = ("_ZSt13set_terminatePFvvE",)

@@ -45,7 +45,7 @@ CALLED = {
     "_prepare_for_training": ("max_steps", "train_dataloader", "resume_from_checkpoint"),
 }
 
-# Of the hooks that show the progress of a script that is restarted as a whole, and stop it at a checkpoint.
+# Used by the hooks that show the progress of a script that is restarted as a whole, and stop it at a checkpoint.
 RESTARTS = (f"{TRAINER}._save_checkpoint", f"{TRAINER}._get_output_dir(trial)")
 
 # To resume such a script from memory.

@@ -24,7 +24,7 @@ REPLACED = "a new process takes the place of one without a rank"
 
 
 class Fallback:
-    """Of this process; any thread.
+    """The fallback of this process to a lower recovery level. Any thread may use it.
 
     page: once the process has one
     can_restart_as_whole, is_as_whole: the script can run, or runs, without recovery in place

@@ -96,7 +96,7 @@ def _membership(generation: int) -> Membership:
 
 
 def connect_store() -> muster_store.StoreConnection | None:
-    """Of this generation; None if the script serves it."""
+    """Connects to the store of this generation. Returns None if the script serves it."""
     return script.session.connect_store() if script.session else muster_store.of_unmanaged_rank()
 
 

@@ -96,7 +96,7 @@ def starting_folder() -> str:
 
 
 def use(agent: Any) -> None:
-    """Of a managed worker."""
+    """Sets the agent connection of a managed worker."""
     global _managed
     _managed = agent
 

@@ -1,4 +1,4 @@
-"""Ends a stopped run at a point that all ranks agree on, with no message between ranks while nobody stops it.
+"""Ends a stopped run at a point that all ranks agree on, with no message between ranks until a stop is requested.
 
 Ranks count the points at which they could end, mostly the ends of steps. When the agent sends `halt`, a thread of each
 rank votes for the first point that its rank has not passed, and the highest vote wins. A rank waits at a point only for

@@ -26,7 +26,7 @@ def is_time(since: int, until: int, on_gpu: bool) -> bool:
 
 
 def buffer_bytes(sizes: Iterable[int]) -> int:
-    """Of a snapshot with tensors of these sizes."""
+    """Returns the buffer size for a snapshot with tensors of these sizes."""
     return sum(size + size // BYTES_PER_CHECKSUM_BYTE + TABLE_BYTES_PER_TENSOR for size in sizes)
 
 

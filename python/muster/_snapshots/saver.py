@@ -102,7 +102,7 @@ class Saver:
             started = time.monotonic_ns()
             self._first, self._unprepared = (run.generation, run.step), None
             if run.sharded:
-                self._await_agent(run)  # a step that one rank leaves out is nobody's
+                self._await_agent(run)  # a sharded snapshot is useless if one rank skips it
             if self._client.is_free():
                 self._waited_ns += (replicas.took_ns if replicas else 0) + time.monotonic_ns() - started
                 self._save(run, concurrently=True)

@@ -38,7 +38,7 @@ class Written(NamedTuple):
 
 
 class Snapshots:
-    """Of one rank in one generation. Its methods raise OSError."""
+    """The snapshots of one rank in one generation. Its methods raise OSError."""
 
     def __init__(self, client: Client, generation: int, rank: int, world_size: int) -> None:
         self._client, self._generation, self._rank, self._world_size = client, generation, rank, world_size

@@ -51,9 +51,10 @@ class Stripe(NamedTuple):
 
 
 class Stripes:
-    """Of one rank in one group. All ranks make it together, and then each calls either `assign` or `receive` for each snapshot.
+    """One rank's part in the striped snapshots of one group. All ranks make it together, and then each calls either `assign` or
+    `receive` for each snapshot.
 
-    barrier: of all ranks
+    barrier: waits for all ranks
     """
 
     def __init__(self, folder: str, form: dict[str, Any], barrier: Callable[[], None]) -> None:

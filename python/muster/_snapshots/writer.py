@@ -14,7 +14,8 @@ from .stripes import Stripes
 
 
 class Writer:
-    """Of one process. All ranks call `share` and `write_stripe` after a commit, and the ranks that save call `write` in between.
+    """Writes the snapshots of one process. All ranks call `share` and `write_stripe` after a commit, and the ranks that save
+    call `write` in between.
 
     copied: the state may change
     """

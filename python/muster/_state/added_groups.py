@@ -18,7 +18,7 @@ _constructed: weakref.WeakKeyDictionary[Any, int] = weakref.WeakKeyDictionary() 
 
 
 class AddedGroups:
-    """Of the objects of one `run.restore`."""
+    """The parameter groups added to the optimizers among the objects of one `run.restore`."""
 
     def __init__(self, objects: Mapping[str, Any]) -> None:
         self._optimizers = {name: each for name, each in objects.items() if isinstance(each, torch.optim.Optimizer)}

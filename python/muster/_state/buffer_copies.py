@@ -75,5 +75,5 @@ class BufferGroups:
         self._groups += alike.values()
 
     def copies(self) -> BufferCopies:
-        """Of the buffers as the last `update` has found them."""
+        """Returns copies of the buffers as the last `update` has found them."""
         return BufferCopies(self._groups, [group.joined() for group in self._groups])

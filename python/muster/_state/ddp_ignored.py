@@ -11,7 +11,7 @@ NAMES_MAX = 3
 
 
 def names(model: Any) -> set[str]:
-    """Of parameters and buffers."""
+    """Returns the names of the parameters and buffers that DDP is told to ignore."""
     return set(vars(model).get("_ddp_params_and_buffers_to_ignore", getattr(type(model), "_ddp_params_and_buffers_to_ignore", ())))
 
 

@@ -29,7 +29,7 @@ class Condition(NamedTuple):
 
 
 class FusedUpdate:
-    """Of one optimizer.
+    """The skippable fused update of one optimizer.
 
     step: its method. A skipped update may be repeated, so no code of the script may run within it
     """

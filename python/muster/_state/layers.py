@@ -35,7 +35,8 @@ class LayerCache:
         return bytes(self._modes)
 
     def buffers(self) -> list[dict[str, Any]]:
-        """Of each layer that has some. If the script replaces such a dict as a whole, that shows after `modes`."""
+        """Returns the buffer dict of each layer that has buffers. If the script replaces such a dict as a whole,
+        that shows after `modes`."""
         if not self._versioned:
             return list(filter(None, map(attrgetter("_buffers"), self.layers)))
         if not self._buffers or self._empty.take_changed():

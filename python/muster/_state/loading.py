@@ -32,7 +32,7 @@ _OPTIMIZER_HOOKS = (
 
 
 def give(own: Any, state: Any) -> None:
-    """As `load`, of a state that nobody else holds."""
+    """As `load`, for a state that no other object refers to."""
     load(own, _Given(state) if isinstance(own, Optimizer) else state)
 
 
@@ -130,7 +130,7 @@ def _is_plain(module: Module) -> bool:
 
 
 def _gathers(hook: Any) -> bool:
-    """Of `fully_shard`: brings parameters back to their parts, which is done when `state_dict` returns."""
+    """Whether the hook belongs to `fully_shard`. It reshards the parameters, which is already done when `state_dict` returns."""
     return getattr(hook, "__module__", "").startswith("torch.distributed.fsdp._fully_shard")
 
 

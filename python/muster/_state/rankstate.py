@@ -55,7 +55,7 @@ class _Offer(NamedTuple):
 
 
 class RankState:
-    """Of one entry into the training function.
+    """This rank's own state during one entry into the training function.
 
     disk: the folder for large values if memory is short"""
 

@@ -44,11 +44,11 @@ class RecordFiles:
         self._write(self._path(record, f"done{record.step % COMMITS_KEPT}"), record)
 
     def write_mirrored(self, record: Record) -> None:
-        """Of a rank on another host."""
+        """Writes the record of a rank on another host."""
         self._write(self._path(record, f"mirrored{record.step % COMMITS_KEPT}"), record)
 
     def write_handed(self, record: Record) -> None:
-        """Of a rank whose node is drained."""
+        """Writes the record of a rank whose node is drained."""
         self._write(self._path(record, "handed"), record)
 
     def replace(self, record: Record) -> None:

@@ -146,7 +146,7 @@ def _dumps(
 
 @functools.lru_cache(maxsize=256)
 def pickle_around(dtype: torch.dtype, shape: torch.Size, is_cuda: bool) -> tuple[bytes, int, bytes]:
-    """Of a tensor that is not empty: its pickle up to the elements, their size, and the rest. Joining these is faster than `dumps`."""
+    """Returns the pickle of a non-empty tensor up to its elements, their size, and the rest. Joining these is faster than `dumps`."""
     like = torch.empty(shape, dtype=dtype, device="cpu")
     size, kind = size_of(like), (*described(like)[:2], is_cuda)
     zeros, ones = (dumps(Call(_tensor, byte * size, *kind)) for byte in (b"\0", b"\1"))
@@ -167,7 +167,7 @@ def encode(record: Record) -> bytes:
 
 
 def _pieces(record: Record) -> list[Value]:
-    """Of the pickled tuple. It is assembled by hand, because a pickler needs each value in one piece of memory."""
+    """Returns the pieces of the pickled record. It is assembled by hand, because a pickler needs each value in one piece of memory."""
 
     def opcodes(*items: Any) -> bytes:
         return b"".join(pickle.dumps(item, protocol=3)[2:-1] for item in items)  # protocol 3 has no frames

@@ -65,7 +65,7 @@ class Defaults:
 
 
 def bytes_of(state: torch.Tensor) -> bytes:
-    """Of the state of one of PyTorch's generators."""
+    """Returns the bytes of the state of one of PyTorch's generators."""
     return ctypes.string_at(state.data_ptr(), state.numel())
 
 

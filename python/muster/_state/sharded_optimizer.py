@@ -31,8 +31,8 @@ BY_ELEMENT = (
 
 @contextlib.contextmanager
 def as_whole(optimizer: torch.optim.Optimizer) -> Iterator[None]:
-    """Within, the optimizer has this rank's parts in the place of its tensors. Nothing happens where somebody
-    could tell."""
+    """Within, the optimizer has this rank's parts in the place of its tensors. Does nothing where that could
+    change the result or be seen by a hook."""
     params = list(itertools.chain.from_iterable(group["params"] for group in optimizer.param_groups))
     if not _can(optimizer, params):
         yield

@@ -17,7 +17,7 @@ from .rng import ORIGIN, Defaults
 
 
 class Report(NamedTuple):
-    """Of one rank: digests by generator.
+    """One rank's digests of its generators' states, by generator.
 
     first_rank, first: before the first step of the history that this rank continues; -1 and empty if its record does not tell
     now: as the script has left them before the first step of this group

@@ -179,8 +179,8 @@ class State:
         self._updates.unseen.forget()
 
     def held(self, committed: int) -> int:
-        """The step these objects are of after training was cut short. -1, none: updates had begun,
-        and nobody knows whether all that belongs to the step was done; or a change cannot be undone."""
+        """Returns the step that these objects hold after training was cut short. -1 for none: updates had begun,
+        and it is unknown whether all that belongs to the step was done; or a change cannot be undone."""
         has_updated = self._updates.begun or self._updates.unseen.has_happened()
         self._updates.close()
         scalers.abandon_step(self._others.values())
@@ -209,7 +209,7 @@ class State:
         return self._rollback.steady() + [value for value in values if torch.is_tensor(value)]
 
     def layers(self) -> list[torch.nn.Module]:
-        """Of all models, those within others too."""
+        """Returns the layers of all models, nested ones included."""
         return [layer for module in self._modules for layer in module.modules()]
 
     def lighten(self) -> None:
@@ -230,8 +230,8 @@ class State:
         return empty
 
     def take(self, former: State) -> None:
-        """Of the same process, before it entered the training function again. Both share tensors afterwards, so
-        `former` is whole until the first step."""
+        """Takes over the state that this process had before it entered the training function again. Both share tensors
+        afterwards, so `former` is whole until the first step."""
         self._groups.follow(former._groups.layout())
         for name, own in self.objects.items():
             if name not in former.objects:
@@ -310,7 +310,7 @@ class State:
         return [key for name, own in shards.items() for key, _ in leaves(own.state_dict(), name)]
 
     def absent(self, found: dict[str, Any]) -> set[str]:
-        """Of a state in parts that could not be read as this one: names of the tensors that it lacks and can do
+        """Returns the names of the tensors that a saved sharded state, which could not be read as this one, lacks and can do
         without, such as those of a new object. Raises StateError if it does not fit.
 
         found: has what `whole` names"""

@@ -23,7 +23,7 @@ class LateCode(NamedTuple):
 
 
 class Report(NamedTuple):
-    """Of one rank.
+    """What one rank reports about the unfinished step.
 
     noted: the ranks and generations of the step's uncommitted records that ranks of its host have written
     """

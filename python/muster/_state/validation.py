@@ -60,7 +60,7 @@ def warn(line: str) -> None:
 
 
 def class_of(own: Any) -> str | None:
-    """Of optimizers and schedulers, which load the state of any other class without complaint."""
+    """Returns the class name of an optimizer or scheduler, since these load the state of any other class without complaint."""
     own = getattr(own, "muster_wrapped", own)
     classes = type(own).__mro__
     stock = [each for each in classes if each.__module__.startswith("torch.optim")]

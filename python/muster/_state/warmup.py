@@ -16,7 +16,7 @@ AXES = ("muster.rehearsal", "muster.rehearsal.shard")
 
 
 def update() -> None:
-    """Of a model in one place; most of a second from PyTorch 2.0 on."""
+    """Runs a first update of an unsharded model, which takes most of a second from PyTorch 2.0 on."""
     weight = torch.nn.Parameter(torch.zeros(1))
     optimizer = torch.optim.SGD([weight], lr=0.0)
     weight.sum().backward()

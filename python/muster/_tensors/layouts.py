@@ -37,7 +37,7 @@ def resolved(tensor: torch.Tensor) -> torch.Tensor:
 
 
 def permuted_strides(tensor: torch.Tensor) -> tuple[int, ...] | None:
-    """Of a tensor whose dimensions lie in memory in another order, as with `channels_last`. Kernels round by that order."""
+    """Returns the strides of a tensor whose dimensions are permuted in memory, as with `channels_last`. Kernels round by that order."""
     if type(tensor) not in (torch.Tensor, torch.nn.Parameter) or tensor.is_contiguous():
         return None
     order = sorted(range(tensor.dim()), key=tensor.stride, reverse=True)
@@ -69,7 +69,7 @@ def _expanded_dimensions(tensor: torch.Tensor) -> list[int]:
 
 
 def decompose(tensor: torch.Tensor) -> Decomposition | None:
-    """Of one that is not dense: a picklable function that builds it, and the tensors that this takes. They are in the same memory.
+    """Splits a non-dense tensor into a picklable function that builds it and that function's tensors, which share its memory.
     None if it has no such tensors."""
     layout, shape = str(tensor.layout)[len("torch.") :], () if tensor.is_nested else tuple(tensor.shape)
     if layout == "sparse_coo":

@@ -123,7 +123,7 @@ class TensorFile:
     def _room(self, size: int) -> mmap.mmap:
         if self._map is None or len(self._map) != size or not os.path.exists(self._path):
             self._map = self._registration = None
-            remove(self._path)  # somebody may still look at the former
+            remove(self._path)  # a reader may still have the former file mapped
             try:
                 self._map = _made(self._path, size, in_memory=self._disk is not None)
             except OSError as problem:

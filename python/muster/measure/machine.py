@@ -76,13 +76,13 @@ class Clock:
 
 
 def side(operations: float) -> int:
-    """Of the matrices for a core that makes so many a second: a PyTorch without a tuned BLAS, as Debian's may be,
-    is a hundred times slower than others, and would be measured for minutes."""
+    """Returns the side of the matrices for a core that makes so many operations a second. A PyTorch without a
+    tuned BLAS, as Debian's may be, is a hundred times slower than others, and would be measured for minutes."""
     return next((size for size in CORE_SIDES if 2 * size**3 <= PRODUCT_SECONDS * operations), CORE_SIDES[-1])
 
 
 def common_side(clock: Clock, device: torch.device) -> int:
-    """That of the slowest rank."""
+    """Returns the side of the matrices for the slowest rank."""
     if device.type == "cuda":
         return GPU_SIDE
     size = torch.tensor([side(products(clock, device, CORE_SIDES[-2]))])

@@ -78,7 +78,7 @@ class Calls:
 
 
 class Watch:
-    """Of the optimizer that makes the first step; others belong to the same steps."""
+    """Times the steps of the optimizer that updates first. Other optimizers belong to the same steps."""
 
     def __init__(self, file: str, seconds: float) -> None:
         self._file = file

@@ -54,7 +54,8 @@ class AdamL(Stepwise):
             return
 
         divisor = (square / (1 - beta2**number)).sqrt_().add_(group["eps"])
-        # Of Adam's own step, before penalties. Those are on `divisor * target / rate`, so each is scaled to it here.
+        # The result of Adam's own step, before penalties.
+        # Those are on `divisor * target / rate`, so each is scaled to it here.
         target = parameter - rate / (1 - beta1**number) * mean / divisor
         if group["l1"]:
             bound = rate * group["l1"] * (divisor.rsqrt() if group["adjust_l1"] else divisor.reciprocal())

@@ -63,7 +63,7 @@ class WSAM(torch.optim.Optimizer):
         self.param_groups, self.state = self._base.param_groups, self._base.state
 
     def state_dict(self) -> dict[str, Any]:
-        """Of the inner optimizer; there is none besides."""
+        """Returns the state of the inner optimizer. WSAM has none of its own."""
         return self._base.state_dict()
 
     def load_state_dict(self, state_dict: dict[str, Any]) -> None:
@@ -149,7 +149,7 @@ def _gradient(parameter: torch.Tensor) -> torch.Tensor:
 
 
 def _norm(tensors: list[torch.Tensor]) -> float:
-    """Of all of them together, also where each rank has a part of each."""
+    """Returns the L2 norm of all tensors together, also if they are sharded across ranks."""
     total = 0.0
     for tensor in tensors:
         square = tensor.square().sum()

@@ -111,7 +111,7 @@ def _expression(part: str) -> str:
 
 
 def _file_of(name: str, rank: int) -> str:
-    """Of the set with that name. Its ranks may have leading zeros."""
+    """Returns this rank's file in the set with that name. The ranks in file names may have leading zeros."""
     paths = [name.replace(RANK, str(rank).zfill(width)) for width in range(1, 10)]
     return next(filter(os.path.exists, paths), paths[0])
 

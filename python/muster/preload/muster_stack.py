@@ -5,7 +5,7 @@ from __future__ import annotations
 import _signal  # `signal` itself takes a moment to import, which scripts that do without it need not spend
 import faulthandler
 
-SIGNAL = 40  # a real-time one, which nobody else is known to use; the agent looks first whether it is heard
+SIGNAL = 40  # a real-time signal with no other known use; the agent first checks that it is handled
 STDERR = 2  # a file of the agent; one more would be seen by scripts that look at what is open
 
 

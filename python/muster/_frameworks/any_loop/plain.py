@@ -130,7 +130,7 @@ class PlainLoops(Loops):
             positions.carry_on(self._found.loaders[path], states[path])
 
     def _beginning(self) -> Any:
-        """Of the outermost loop's items. A script that resumes by itself may show it only here."""
+        """Returns the start of the outermost loop's range. A script that resumes by itself may show that only here."""
         return self._items.start if isinstance(self._items, range) else None
 
     def _has_resumed_itself(self, record: dict[str, Any]) -> bool:

@@ -16,7 +16,7 @@ from ..._state import rng
 
 
 class Attributes:
-    """Of one callback. Those that still have the value that they had at construction are not recorded.
+    """The attributes of one callback. Those that still have the value that they had at construction are not recorded.
 
     label: names the callback in records and messages
     ignored: the attributes that Lightning manages

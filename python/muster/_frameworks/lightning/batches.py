@@ -16,7 +16,7 @@ from .package import Package
 
 
 class Batches:
-    """Of one call of `fit`, through all its groups.
+    """Supplies the batches of one call of `fit`, through all its groups.
 
     passes: how often the loader was begun. Lightning may do so twice in an epoch
     repeats_last: a hook wants the step's last batch in the tail, so the position stays before it until then

@@ -11,7 +11,7 @@ from ..._state.running_statistics import Statistics
 
 
 class Buffers(Statistics):
-    """Of this rank, with the model as the strategy has wrapped it. DDP gives the buffers of rank 0 to the others before each
+    """This rank's buffers, in the model as the strategy has wrapped it. DDP gives the buffers of rank 0 to the others before each
     batch, which then change them. FSDP, and DDP without `broadcast_buffers`, leave each rank its own."""
 
     def __init__(self, trainer: Any) -> None:

@@ -12,7 +12,7 @@ from ..._state.validation import StateError
 
 
 class Counters:
-    """Of one Trainer. What Lightning's checkpoints leave out is stored beside them, under names of Muster's own."""
+    """The loop counters of one Trainer. What Lightning's checkpoints leave out is stored beside them, under names of Muster's own."""
 
     def __init__(self, trainer: Any) -> None:
         self._trainer = trainer

@@ -46,7 +46,7 @@ def versions(module: torch.nn.Module) -> list[tuple[int, int]]:
 
 
 class Hooks:
-    """Of one call of `fit`, through all its groups."""
+    """Runs the preparation hooks of one call of `fit`, through all its groups."""
 
     def __init__(self, package: Package, trainer: Any) -> None:
         self._package, self._trainer = package, trainer

@@ -28,7 +28,7 @@ Pack = Callable[[Any, Any], Any]  # as `Packer.pack`
 
 
 class Metrics:
-    """Of this rank. The results of a validation need no record, because one that is cut short begins again."""
+    """The metrics of this rank. The results of a validation need no record, because one that is cut short begins again."""
 
     def __init__(self, package: Package, trainer: Any, packer: Packer) -> None:
         from torchmetrics import Metric  # it comes with Lightning

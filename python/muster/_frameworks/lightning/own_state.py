@@ -21,9 +21,9 @@ MANAGED = {"forward", "log", "log_dict", "file_exists", "_link_checkpoint", "_la
 
 
 class OwnState:
-    """Of one call of `fit`, through all its groups. It is made before the sanity check, which a new rank leaves out.
+    """This rank's own state in one call of `fit`, through all its groups. It is made before the sanity check, which a new rank skips.
 
-    outputs: of the step's last `training_step`, from then until the end of the tail
+    outputs: the result of the step's last `training_step`, from then until the end of the tail
     """
 
     def __init__(self, package: Package, trainer: Any) -> None:

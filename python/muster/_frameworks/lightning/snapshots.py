@@ -41,7 +41,7 @@ def _step_of(checkpoint: Any) -> float:
 
 
 class LightningSnapshots:
-    """Of one call of `fit`, from its `setup` hook on.
+    """Takes and restores the snapshots of one call of `fit`, from its `setup` hook on.
 
     asked: the script's `ckpt_path`"""
 

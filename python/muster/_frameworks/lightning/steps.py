@@ -25,7 +25,7 @@ UNCOMMITTED_UPDATES_MAX = 64
 
 
 class Steps:
-    """Of one group.
+    """Tracks the steps of Lightning's loop in one group.
 
     finished: the loop has ended
     repeats_epoch_start: a recovery in this epoch calls `on_train_epoch_start` again

@@ -31,7 +31,7 @@ class Framework:
 
     @property
     def loss(self) -> Any:
-        """Of the step so far; None before its first backward pass."""
+        """The loss of the step so far; None before its first backward pass."""
         return self.losses.value()
 
     def divides_loss(self) -> bool:

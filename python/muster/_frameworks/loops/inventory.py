@@ -20,7 +20,7 @@ from .repeating import Repeater
 
 
 class Inventory(Whole):
-    """Of a loop when it is entered. Settings and datasets are `left` too.
+    """The objects of a loop when it is entered. Settings and datasets are `left` too.
 
     attributes: the names that the script assigns
     stateful: what `run.restore` takes, by name

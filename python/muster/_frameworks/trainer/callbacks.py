@@ -16,7 +16,7 @@ OPENING = ("WandbCallback", "MLflowCallback")
 
 
 class Callbacks:
-    """Of one process, through all its groups.
+    """Delivers Trainer's events to the callbacks of one process, through all its groups.
 
     collective: pairs of event and callback that have run a collective, so that all ranks must take part when one repeats them
     """

@@ -35,7 +35,7 @@ def _save_gathers(trainer: Any) -> bool:
 
 
 class TrainerSnapshots(LoopHooks):
-    """Of one call of `train()`."""
+    """Takes and restores the snapshots of one call of `train()`."""
 
     def __init__(self, trainer: Any, level: Restarted, snapshots: Snapshots, patches: Patches) -> None:
         super().__init__(trainer, patches)

@@ -37,7 +37,7 @@ class RankSums:
         return loss
 
     def floating_point_ops(self, _: Any) -> float:
-        """Of the last micro-batch, without walking the model's parameters again."""
+        """Returns the operation count of the last micro-batch, without walking the model's parameters again."""
         return self._counted
 
     def backward(self, plain: Callable[..., Any], loss: torch.Tensor, **named: Any) -> Any:

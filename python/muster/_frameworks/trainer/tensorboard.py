@@ -12,8 +12,8 @@ from .callbacks import Callbacks
 
 
 class TensorBoard:
-    """Of one process, through all its groups. Lines that a tail logs are written when it ends, so a tail that is repeated
-    has usually written nothing.
+    """The TensorBoard log of one process, through all its groups. Lines that a tail logs are written when it ends, so a tail
+    that is repeated has usually written nothing.
 
     folder: of the event files
     """

@@ -523,7 +523,7 @@ public final class Agent implements Core<AgentEvent> {
     }
   }
 
-  /** Of managed workers, or of ranks that tell their steps. */
+  /** Returns the group of managed workers, or else that of ranks that report their steps. */
   private Optional<LocalGroup> group() {
     return current.any().or(commands::group);
   }
@@ -656,7 +656,7 @@ public final class Agent implements Core<AgentEvent> {
     }
     fx.cancel(Timer.LEAVE.name());
     if (graceNs == ToAgent.Shutdown.AS_LONG_AS_THEY_LIVE) {
-      hangs.end(fx); // nobody knows how long the rest of a script may take
+      hangs.end(fx); // the rest of a script may take any length of time
       crew.dismissAll(graceNs(), reason, fx);
     } else {
       crew.stopAll(graceNs, reason, fx);

@@ -43,7 +43,7 @@ final class Devices {
   /**
    * Notes a process that is about to start.
    *
-   * @param localRank of an unmanaged command, which takes its GPU by that number
+   * @param localRank the local rank of an unmanaged command, which takes its GPU by that number
    * @return the UUIDs of the GPUs that it may see; empty if it is not restricted
    */
   Optional<List<String>> launched(WorkerId worker, OptionalInt localRank) {
@@ -65,7 +65,7 @@ final class Devices {
   /**
    * Gives each member a device, as long as there is one.
    *
-   * @param members of this node, of the group that begins
+   * @param members this node's workers in the group that begins
    */
   void assign(List<WorkerId> members) {
     held.keySet().retainAll(members);

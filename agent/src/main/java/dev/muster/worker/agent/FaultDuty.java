@@ -14,7 +14,7 @@ final class FaultDuty {
     this.crew = crew;
   }
 
-  /** Of a group that begins, or ranks of a plain command. */
+  /** Arms the injected faults for a group that begins, or for the ranks of a plain command. */
   void arm(LocalGroup group, Effects<AgentEvent> fx) {
     faults = faults.withFaults(link.terms().job().faults());
     fx.perform(new AgentAction.ArmFaults(faults.arm(group)));

@@ -144,7 +144,7 @@ final class FinalStepHalt {
   }
 
   /**
-   * Of a group that has ended: has its members save what they hold, once.
+   * Has the members of a group that has ended save the state that they hold, once.
    *
    * @param count looks which snapshots this node has; {@link #counted} follows
    */

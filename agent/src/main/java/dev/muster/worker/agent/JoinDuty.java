@@ -32,7 +32,7 @@ final class JoinDuty {
   private final AwaitedFetch fetch = new AwaitedFetch();
   private final List<LocalGroup> retired = new ArrayList<>();
 
-  /** Of a script that is restarted as a whole: its first step, and 0 before. -1 for all others. */
+  /** The first step of a script that is restarted as a whole, 0 before that step; otherwise -1. */
   private long scriptStep = -1;
 
   private boolean awaitsGpus; // before the members of the current group are told of it
@@ -208,7 +208,7 @@ final class JoinDuty {
     }
   }
 
-  /** Nobody's failure: the group ends, and its members go on from something else. */
+  /** Ends the group without blaming a worker. Its members resume from another state. */
   void restoreFailed(WorkerId worker, FromWorker.RestoreFailed failed, Effects<AgentEvent> fx) {
     if (current.activeMember(worker, failed.generation())) {
       unrestored(node, "worker " + worker + " cannot restore: " + failed.problem(), fx);
@@ -249,7 +249,7 @@ final class JoinDuty {
         repeatMilestones(fx);
       }
       if (milestone == Milestone.JOINED) {
-        removeRetired(fx); // nobody can be on the way into an older one any more
+        removeRetired(fx); // no worker can still be joining an older group
       }
     }
   }

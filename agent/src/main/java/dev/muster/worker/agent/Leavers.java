@@ -93,7 +93,7 @@ final class Leavers {
     return asked > step;
   }
 
-  /** Whether nobody is in the group any more. */
+  /** Whether all workers have left the group. */
   boolean allLeft(Effects<AgentEvent> fx) {
     boolean all = late().isEmpty();
     if (all) {

@@ -72,7 +72,7 @@ final class RevokeDuty {
   void supersede(Generation next, Effects<AgentEvent> fx) {
     end("superseded by generation " + next, fx);
     answerDue = false;
-    if (current.is(Status.REVOKING)) { // how far it came, nobody will hear any more
+    if (current.is(Status.REVOKING)) { // the step that it reached will never be reported
       current.get().members().forEach(m -> crew.update(m.worker(), w -> w.holding(-1)));
     }
   }
@@ -95,7 +95,7 @@ final class RevokeDuty {
   /**
    * Ends the group.
    *
-   * @param order of the master; also ends older generations
+   * @param order the master's order, which also ends older generations
    */
   void revoke(ToAgent.Revoke order, Effects<AgentEvent> fx) {
     Generation generation = order.generation();

@@ -59,12 +59,12 @@ public final class AgentMain {
    * Which run, which node, how to find the master.
    *
    * @param run as the master calls it
-   * @param folder of the run on this host, of any name; its {@code master.json}, if there is one,
+   * @param folder the run's folder on this host, of any name; its {@code master.json}, if any,
    *     is read before every attempt to connect
    * @param join where the master is when there is no {@code master.json}; null or port 0 for none
    * @param slots worker processes at once, spares included
-   * @param credentials of a host that joined by a token; null: what lies beside the secret, if
-   *     anything
+   * @param credentials the credentials of a host that joined by a token; null: those beside the
+   *     secret, if any
    * @param domains what this host fails together with, outermost first
    * @param host empty, or this agent shares memory only with agents that name the same
    * @param reachedAt where other hosts reach this one's workers and snapshots; of any port

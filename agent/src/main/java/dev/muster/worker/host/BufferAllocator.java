@@ -81,7 +81,7 @@ final class BufferAllocator {
   /**
    * Returns the buffer for a snapshot that has been described; empty while all are being read.
    *
-   * @param bytes of one buffer
+   * @param bytes the size of one buffer
    */
   Optional<SharedBuffers.Region> reserve(
       WorkerId worker,

@@ -346,7 +346,8 @@ final class Checkpoints implements AutoCloseable {
           stored.stored().forEach(s -> states.add(s.generation() + " " + s.step() + " " + STORAGE));
           if (!stored.problem().isEmpty()) {
             LOG.warn("not all checkpoints can be read: {}", stored.problem());
-            // Of no generation, so tried last: a script must not take them for a first start.
+            // Damaged checkpoints get generation 0, so they are tried last. They are listed so that
+            // a script does not take this for a first start.
             Shards.damaged(stores.of(storage())).forEach(s -> states.add("0 " + s + " " + STORAGE));
           }
           told.accept(states.stream().distinct().toList());

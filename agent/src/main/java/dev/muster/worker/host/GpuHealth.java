@@ -45,7 +45,7 @@ public final class GpuHealth implements AutoCloseable {
    * The result of a check.
    *
    * @param gpus those that the environment leaves visible, in CUDA's order
-   * @param figures of all GPUs
+   * @param figures the metrics of all GPUs
    * @param xidSources from which Xids can be read here
    * @param xidProblem the cause and a remedy, if there is no such source
    */

@@ -101,7 +101,7 @@ final class Gpus {
    * Takes a report. Xids that are in the first one are shown but fail no GPU: the kernel's log
    * outlives the reset that repairs it.
    *
-   * @param answer of {@code nvidia-smi}, whatever its exit code
+   * @param answer the output of {@code nvidia-smi}, whatever its exit code
    * @param kernelLog empty if it may not be read
    */
   void read(String answer, String kernelLog) {

@@ -50,7 +50,7 @@ final class HostHealthReporter {
   /**
    * Reports nothing before {@link #start}.
    *
-   * @param pids of the workers that run
+   * @param pids supplies the process ids of the running workers
    * @param agent receives the status of the GPUs
    * @param user receives what the environment has switched off
    */
@@ -144,7 +144,7 @@ final class HostHealthReporter {
     }
   }
 
-  /** Of a line such as {@code VmRSS: 1234 kB}; 0: there is none. */
+  /** Returns the bytes in a line such as {@code VmRSS: 1234 kB}, or 0 if there is no such line. */
   private static long bytes(Path file, String name) throws IOException {
     for (var line : Files.readAllLines(file)) {
       if (line.startsWith(name)) {

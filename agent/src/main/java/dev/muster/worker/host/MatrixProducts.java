@@ -19,10 +19,10 @@ final class MatrixProducts {
   private final long[] expected; // what the product makes of the probe
 
   /**
-   * What came of it.
+   * The result of a run.
    *
-   * @param ns of one, at best: whatever else runs on the host
-   * @param right whether all were
+   * @param ns the time of the fastest product, which other load on the host affects least
+   * @param right whether all products were correct
    */
   record Outcome(long ns, boolean right) {}
 

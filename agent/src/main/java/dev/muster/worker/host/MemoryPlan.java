@@ -9,7 +9,7 @@ import java.util.Optional;
  * How many copies of its state a node keeps in shared memory; pure. The spare is given up first,
  * and the plan is then made again with the memory that this has freed.
  *
- * @param stateBytes of one copy, over the ranks that have no buffers yet
+ * @param stateBytes the size of one copy, summed over the ranks that have no buffers yet
  * @param wanted copies
  * @param memoryBytes that the host and the cgroup can spare while the ranks are at their peak
  * @param sharedBytes free in the file system of shared memory, beyond the {@link LoaderRoom}

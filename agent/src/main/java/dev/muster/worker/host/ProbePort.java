@@ -10,8 +10,8 @@ import java.nio.channels.SocketChannel;
 import java.util.function.Consumer;
 
 /**
- * Tells a host that is gone from one that is busy. At this port nobody ever listens, and as long as
- * it is taken nobody else can: the kernel refuses a connection within its round trip, also while
+ * Tells a host that is gone from one that is busy. This port is bound but never listened on, so no
+ * other process can listen there. The kernel refuses a connection within its round trip, also while
  * every process is stopped, and no answer comes from a host without power or cable.
  */
 final class ProbePort implements AutoCloseable {

@@ -43,7 +43,7 @@ final class SaveRoom implements AutoCloseable {
   /**
    * One rank's part of a checkpoint.
    *
-   * @param stateBytes of all shards; 0: unknown
+   * @param stateBytes the size of all shards together; 0: unknown
    */
   record Shard(long step, String file, long bytes, int shards, long stateBytes) {}
 

@@ -135,8 +135,8 @@ final class Shards {
   }
 
   /**
-   * Writes a snapshot's share and commits the step once all of its group have done so: nobody has
-   * to know who comes last.
+   * Writes a snapshot's share and commits the step once all of its group have done so: no rank has
+   * to know which one comes last.
    *
    * @param committed called if this share was the last
    * @return the problem, empty when there is none

@@ -335,7 +335,7 @@ final class StateDesk implements AutoCloseable {
     return Math.min(checkpoints.script().loaders().forSnapshots(shared), memory.forSnapshots(true));
   }
 
-  /** The next group must not wait for minutes of reading that nobody needs any more. */
+  /** The next group must not wait for minutes of reading for a group that has ended. */
   private void requireWanted(FromWorker.Recall m) {
     if (m.prefixes() == null && m.generation() < recallingGeneration) {
       throw new CancellationException("the group has ended: generation=" + m.generation());
@@ -365,7 +365,7 @@ final class StateDesk implements AutoCloseable {
     return m.whole() == null ? all(source) : parts(worker, m.whole(), source, arena);
   }
 
-  /** Of each tensor the whole. */
+  /** Returns a request for the whole of each tensor in the source. */
   private static Collection<Wanted> all(StateSource source) {
     var wanted = new LinkedHashMap<String, Wanted>();
     for (var piece : source.pieces()) {
@@ -414,7 +414,7 @@ final class StateDesk implements AutoCloseable {
     Files.deleteIfExists(file);
   }
 
-  /** Its snapshots stay; somebody else may remove or read them from now on. */
+  /** Releases an ended worker's snapshots. They stay, and may now be read or removed by others. */
   void ended(WorkerId worker) {
     execute(() -> {
       allocator.ended(worker);

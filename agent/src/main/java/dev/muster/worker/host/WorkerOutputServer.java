@@ -33,10 +33,10 @@ final class WorkerOutputServer implements AgentLinkHandler {
   private final AgentLinkHandler agent;
 
   /**
-   * Before an agent.
+   * Creates a server in front of the agent's link handler.
    *
-   * @param logs folder with one of each worker
-   * @param pids of processes that run, 0: none does
+   * @param logs the folder that holds each worker's log folder
+   * @param pids gives a worker's process id, or 0 if it is not running
    * @param master where answers go
    */
   WorkerOutputServer(

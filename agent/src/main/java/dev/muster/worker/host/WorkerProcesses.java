@@ -224,7 +224,7 @@ final class WorkerProcesses implements AutoCloseable {
     server.rebind();
   }
 
-  /** Of the workers that run. */
+  /** Returns the log folders of the running workers. */
   List<Path> logFolders() {
     return running.keySet().stream().map(settings.folder()::logs).toList();
   }
@@ -431,13 +431,13 @@ final class WorkerProcesses implements AutoCloseable {
     return page.withProcess(pid == 0 ? 0 : ProcessStat.starvedNs(pid), stopped);
   }
 
-  /** Of a process that runs; 0: none does. */
+  /** Returns the worker's process id, or 0 if it is not running. */
   long pid(WorkerId id) {
     var worker = running.get(id);
     return worker == null ? 0 : worker.pid;
   }
 
-  /** Those that run, and their processes. */
+  /** Returns the process id of each running worker. */
   Map<WorkerId, Long> pids() {
     var pids = new TreeMap<WorkerId, Long>();
     running.keySet().forEach(id -> pids.put(id, pid(id)));
@@ -451,7 +451,7 @@ final class WorkerProcesses implements AutoCloseable {
     return List.copyOf(pids.values());
   }
 
-  /** Of a worker, or of a process that one has started. */
+  /** Returns the rank of the worker that is this process, or that has started it. */
   OptionalInt rankOfProcess(int pid) {
     long group = ProcessStat.of(pid).map(ProcessStat::group).orElse(0L);
     return running.entrySet().stream()

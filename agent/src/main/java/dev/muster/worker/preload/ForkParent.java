@@ -346,7 +346,7 @@ final class ForkParent implements AutoCloseable {
     }
   }
 
-  /** Of its process. */
+  /** Receives the events of the fork parent's process. */
   private final class Watch implements WorkerLauncher.Listener {
     @Override
     public void started(long started) {

@@ -56,7 +56,7 @@ final class Frames implements AutoCloseable {
     try {
       channel.close();
     } catch (IOException e) {
-      // nobody reads it any more
+      // harmless: the channel is no longer read
     }
   }
 }

@@ -12,7 +12,7 @@ import java.util.stream.Stream;
  * What a rank imports by itself, as a standby has measured it. Pure.
  *
  * @param gate a clause on what the script does next, where the standby waits
- * @param seconds of CPU time, by package
+ * @param seconds the CPU time of the imports, by package
  */
 record ImportCosts(String gate, Map<String, Double> seconds) {
   /** Less is not worth a process for each rank. */

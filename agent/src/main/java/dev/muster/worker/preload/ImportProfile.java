@@ -13,7 +13,7 @@ import java.util.regex.Pattern;
 /**
  * What former starts of a command have told; kept in a file. Pure.
  *
- * @param format of the file
+ * @param format the version of the file format
  * @param modules that the script looked for, in that order
  * @param changes see {@link ImportNotes#changes}
  * @param unsafe modules that each rank has to import by itself, with the reasons

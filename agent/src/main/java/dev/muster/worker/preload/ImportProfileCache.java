@@ -16,7 +16,7 @@ import org.slf4j.LoggerFactory;
 
 /**
  * Where {@link ImportProfile} outlives a run: a folder of small files, one per command. A file that
- * is damaged, somebody else's or of another format counts as none, and a folder that cannot be
+ * is damaged, owned by another user or of another format is ignored, and a folder that cannot be
  * written only means that the next run learns anew.
  */
 final class ImportProfileCache {

@@ -36,8 +36,8 @@ import org.slf4j.LoggerFactory;
  *
  * <p>The first start of a script is the usual one, and one of its ranks writes down what it
  * imports. Whatever goes wrong with a parent, its ranks are started the usual way, within a limited
- * time and once: a forked rank begins only when it is told to, by a word that is given to one that
- * nobody else was started for.
+ * time and once: a forked rank begins only when it is told to, and it is told only if no other
+ * process was started in its place.
  */
 public final class PreloadingLauncher implements WorkerLauncher {
   private static final Logger LOG = LoggerFactory.getLogger(PreloadingLauncher.class);
@@ -98,7 +98,7 @@ public final class PreloadingLauncher implements WorkerLauncher {
    * @param processes closed with this
    * @param environment where the user's cache is found
    * @param notes what the user may want to know, a line each
-   * @param memory of the node, for standbys
+   * @param memory the node's memory for standbys
    */
   public PreloadingLauncher(
       ProcessLauncher processes,
@@ -284,7 +284,7 @@ public final class PreloadingLauncher implements WorkerLauncher {
     return learner;
   }
 
-  /** Again and again while somebody learns. */
+  /** Polls the rank that records its imports, for as long as the profile learns from it. */
   private void look(ImportRecordingRank learner) {
     if (closing || !known.learnsFrom(learner)) {
       return;
@@ -333,7 +333,7 @@ public final class PreloadingLauncher implements WorkerLauncher {
   /**
    * A new parent in the place of any other.
    *
-   * @param calm nobody waits for it
+   * @param calm whether no rank waits for the new parent
    */
   private void make(boolean calm) {
     dismiss();
@@ -568,7 +568,7 @@ public final class PreloadingLauncher implements WorkerLauncher {
     }
   }
 
-  /** Whoever waits for a parent is started without it: somebody wants to end it. */
+  /** Starts the ranks that wait for a parent without it, so that they can be stopped. */
   @Override
   public void hurry() {
     post(() -> {
@@ -647,7 +647,7 @@ public final class PreloadingLauncher implements WorkerLauncher {
     }
   }
 
-  /** Of the rank that writes down its imports. */
+  /** Receives the events of the rank that records its imports. */
   private final class Learning implements Listener {
     private final Listener listener;
     private final ImportRecordingRank of;

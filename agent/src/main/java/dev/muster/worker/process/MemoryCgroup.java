@@ -33,7 +33,7 @@ public final class MemoryCgroup {
   /**
    * Finds the cgroup.
    *
-   * @param root of the file system that has {@code proc} and {@code sys}
+   * @param root the root of the file system that has {@code proc} and {@code sys}
    */
   public MemoryCgroup(Path root) {
     this.root = root;

@@ -28,7 +28,7 @@ final class ProcessFamily {
   private final long leader;
   private final String mark;
   private final Set<Long> asked = new HashSet<>();
-  private int signal; // by which it was asked to end; 0: nobody has
+  private int signal; // the signal by which it was asked to end; 0: not asked yet
 
   ProcessFamily(long leader, String mark) {
     this.leader = leader;
@@ -51,9 +51,9 @@ final class ProcessFamily {
   }
 
   /**
-   * For after the end of the process, again and again: asks whose turn it is.
+   * Polled after the process has ended: signals the remaining processes whose turn it is.
    *
-   * @return whether nobody is left
+   * @return whether all processes of the family have ended
    */
   synchronized boolean gone() {
     var living = living();

@@ -41,10 +41,10 @@ public final class ProcessLauncher implements WorkerLauncher {
   private static final long LOOK_NS = TimeUnit.MILLISECONDS.toNanos(20);
   private static final long LOOK_NS_MAX = TimeUnit.MILLISECONDS.toNanos(250);
 
-  /** Until whoever left the group of a killed process is looked for: others recover meanwhile. */
+  /** The delay of the search for a killed process's daemons: other ranks recover meanwhile. */
   private static final long DAEMONS_NS = TimeUnit.MILLISECONDS.toNanos(300);
 
-  /** Of those who had their time, and are asked. */
+  /** The time from SIGTERM to the kill, for leftover processes that outlast the grace period. */
   private static final long LAST_CALL_NS = TimeUnit.SECONDS.toNanos(1);
 
   private static final class Started {
@@ -284,7 +284,7 @@ public final class ProcessLauncher implements WorkerLauncher {
   public void ask(long pid, int signal) {
     Started started = running.get(pid);
     if (started == null) {
-      return; // its number may belong to somebody else by now
+      return; // the pid may belong to another process by now
     }
     started.asked = true;
     if (ownGroups()) {

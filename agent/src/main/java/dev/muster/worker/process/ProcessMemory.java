@@ -34,7 +34,7 @@ public record ProcessMemory(long sharedBytes, long ownBytes, long proportionalBy
     }
   }
 
-  /** Empty when there is no such process, or it is somebody else's. */
+  /** Empty when there is no such process, or it belongs to another user. */
   public static Optional<ProcessMemory> of(long pid) {
     try {
       long shared = 0;

@@ -32,7 +32,7 @@ public final class Stacks {
   private Stacks() {}
 
   /**
-   * Of a worker, or of those that it has started where it is itself a script of the shell.
+   * Returns the stacks of a worker, or of its descendants if the worker is a shell script.
    *
    * @throws IOException with why nothing is known
    */

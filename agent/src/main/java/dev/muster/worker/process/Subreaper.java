@@ -41,7 +41,7 @@ public final class Subreaper {
     process.onExit().thenAccept(ended -> release(ended.pid()));
   }
 
-  /** Somebody waits for its end. */
+  /** Keeps this process from being reaped here, because other code waits for its exit. */
   static void claim(long pid) {
     CLAIMED.add(pid);
   }

@@ -37,7 +37,7 @@ public final class UserEnvironment {
     try {
       users = unpack(packed);
     } catch (IOException | IllegalArgumentException damaged) {
-      return; // somebody else's variable of that name
+      return; // another program has set a variable of that name
     }
     environment.keySet().retainAll(users.keySet());
     users.forEach((name, value) -> {

@@ -7,7 +7,7 @@ import java.lang.management.ManagementFactory;
  * What clients may ask of one store. Those for single keys and values are PyTorch's own; all bytes
  * together are bounded because the store lives in the agent's heap.
  *
- * @param valueBytes of one value, also after an append
+ * @param valueBytes the maximum size of one value, also after an append
  * @param keys in the store, and in one query
  * @param bytes kept, being received and being sent, overheads included
  * @param connections at once, each a file descriptor and about 1 KiB; a rank has two or three for

@@ -27,12 +27,12 @@ class ProbePortTest {
     }
   }
 
-  /** As does any port where stopped processes listen: so a door is one where nobody does. */
+  /** A port where a stopped process listens drops them too, so a probe port has no listener. */
   @Test
   void givenAPortThatDropsConnections_whenSomebodyKnocks_thenNoAnswerIsTold() throws IOException {
     var waiting = new ArrayList<SocketChannel>();
     try (var full = ServerSocketChannel.open().bind(new InetSocketAddress(HERE, 0), 1)) {
-      for (int i = 0; i < 4; i++) { // nobody accepts them
+      for (int i = 0; i < 4; i++) { // the server never accepts these connections
         waiting.add(SocketChannel.open());
         waiting.getLast().configureBlocking(false);
         waiting.getLast().connect(full.getLocalAddress());
