@@ -149,7 +149,8 @@ class GpuHostTest {
   }
 
   private void assertReducesOnNcclAndSurvivesKills(List<String> trainer) throws IOException {
-    muster.environment("JAVA_TOOL_OPTIONS", "-Dmuster.log.level=INFO");
+    var logging = "-Dlogback.configurationFile=logback.xml -Dmuster.log.level=INFO";
+    muster.environment("JAVA_TOOL_OPTIONS", logging);
     var undisturbed = train(trainer).awaitResult();
     var killed = train(trainer, "--fail", "rank=1@step=20", "--fail", "rank=0@step=40");
     assertThat(killed.awaitResult().recoveries()).hasSize(2);

@@ -19,7 +19,8 @@ import org.junit.jupiter.api.extension.RegisterExtension;
 class SlowGpuTest {
   @RegisterExtension final MusterRuns muster = new MusterRuns();
 
-  private void join(MusterProcess master, String node, String slow) {
+  private void join(MusterProcess master, String node, String gpus, String slow) {
+    muster.environment("CUDA_VISIBLE_DEVICES", gpus);
     muster.environment("GPU_EMULATOR_SLOW", slow);
     var run = master.folder();
     var port = master.await("its port", () -> RunFiles.read(run.master(), MasterFile.class)).port();
@@ -34,15 +35,15 @@ class SlowGpuTest {
   void givenSlowGpu_whenItsNodeJoins_thenItIsNamed_andASpareNodeTakesOver() throws IOException {
     var emulator = EmulatedGpus.environment();
     emulator.forEach(muster::environment);
-    muster.environment("GPU_EMULATOR_DEVICES", "2");
+    muster.environment("GPU_EMULATOR_DEVICES", "6");
     var python = emulator.getOrDefault("PYTHON_EXEC", System.getenv("PYTHON_EXEC"));
     var folder = new RunFolder(muster.directory().resolve(ProcessTable.unique("timed")));
     var line =
         "master --run-dir %s --workers 2 --spares 0 --elastic -Dmuster.job.start-timeout=10m %s %s"
             .formatted(folder.root(), python, Torch.script("timed_gpus.py"));
     var master = muster.command(folder, line.split(" "));
-    join(master, "a", "");
-    join(master, "b", "1:20");
+    join(master, "a", "2,3", "");
+    join(master, "b", "0,1", "1:20");
 
     master.awaitEvent("gpu.slow");
     assertThat(master.events())
@@ -51,7 +52,7 @@ class SlowGpuTest {
 
     Files.createFile(muster.directory().resolve("go"));
     master.awaitStep(3);
-    join(master, "c", "");
+    join(master, "c", "4,5", "");
     master.awaitProgress(
         "ranks on a and c",
         now ->
