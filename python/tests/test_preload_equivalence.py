@@ -123,6 +123,18 @@ def test_given_setup_before_an_import_when_forked_then_the_output_is_that_of_a_s
         assert (marker.read_text(), "lib" in job.reasons) == (str(preloaded), not preloaded), job.reasons
 
 
+def test_given_a_library_that_puts_its_folder_on_the_path_when_forked_then_earlier_imports_are_preloaded(job: Job) -> None:
+    """OpenCV does that while it loads its extension, and its folder has a package `typing`."""
+    files = {
+        "lib.py": "import colorsys, os\nloader = os.readlink('/proc/self')",
+        "vision/__init__.py": "import sys\nsys.path.insert(0, __path__[0])\nimport native\ndel sys.path[0]",
+        "vision/native.py": "",
+        "vision/colorsys.py": "",
+    }
+    job.prepare("import lib, vision, os\nprint(lib.loader != os.readlink('/proc/self'))", files)
+    assert job.agent.rank(RANK="1")[1] == "True\n", job.reasons
+
+
 DRAWS = {
     "random.Random()": "draws random numbers",
     "random.random()": "uses a global random generator",

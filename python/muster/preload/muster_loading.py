@@ -45,7 +45,7 @@ class Loading:
         self._inserted = [line.partition(" ")[2] for line in changes if line.startswith("path ")]
         self._writes = [line.split(" ")[1:] for line in changes if line.startswith("variable ") and line.count(" ") == 3]
         self.nested = [line.split(" ")[1:] for line in changes if line.startswith("nested ") and line.count(" ") == 2]
-        self._ours = modules_in(own).union(*map(modules_in, self._inserted))
+        self._ours = modules_in(own).union(*map(self._shadowing, self._inserted))
         self._homes = tuple(home.rstrip(os.sep) + os.sep for home in (own, os.getcwd()))
         self._excluded = set(excluded)
         self._noisy = {name[1:] for name in self._excluded if name.startswith("~")}
@@ -84,6 +84,11 @@ class Loading:
         else:
             return
         raise ModuleNotFoundError(f"No module named {name!r}", name=name)
+
+    def _shadowing(self, folder: str) -> set[str]:
+        """OpenCV puts its own folder first while it loads. Its package `typing` is not meant to replace the standard one."""
+        is_library = self._is_installed(folder) and os.path.exists(os.path.join(folder, "__init__.py"))
+        return modules_in(folder) - modules_in(os.path.dirname(os.__file__)) if is_library else modules_in(folder)
 
     def _edited(self, name: str) -> bool:
         """Whether people may change it between two starts: it lies where they work."""
