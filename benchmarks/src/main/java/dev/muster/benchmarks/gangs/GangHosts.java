@@ -12,6 +12,7 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
@@ -27,6 +28,7 @@ public record GangHosts(Path folder, int rounds, int programs, Consumer<String> 
   private static final String LOSER = "c";
   private static final Duration LIMIT = Duration.ofMinutes(8);
   private static final int DEVICES = ClientsOnHosts.DEVICES / HOSTS.size();
+  private static final String RAY_TOKEN = UUID.randomUUID().toString();
 
   /** Returns whether all checks have held. Without programs, nothing is timed. */
   public boolean runMuster() throws IOException {
@@ -98,6 +100,8 @@ public record GangHosts(Path folder, int rounds, int programs, Consumer<String> 
         startRay(hosts, ray, host, "--address=" + head, "--num-cpus=" + DEVICES);
       }
       Launch.program(python, "ray_actors.py", head, ClientsOnHosts.DEVICES, rounds, programs)
+          .env("RAY_AUTH_MODE", "token")
+          .env("RAY_AUTH_TOKEN", RAY_TOKEN)
           .on(hosts, CONTROLLER, folder)
           .run(LIMIT)
           .lines()
@@ -112,6 +116,8 @@ public record GangHosts(Path folder, int rounds, int programs, Consumer<String> 
     Launch.program(ray, "start", "--disable-usage-stats", "--object-store-memory=200000000")
         .with("--node-ip-address=" + TestHosts.address(host))
         .with(List.of(flags))
+        .env("RAY_AUTH_MODE", "token")
+        .env("RAY_AUTH_TOKEN", RAY_TOKEN)
         .env("RAY_TMPDIR", "/dev/shm")
         .env("RAY_task_events_report_interval_ms", 0)
         .on(hosts, host, folder)

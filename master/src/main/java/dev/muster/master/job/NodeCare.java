@@ -21,6 +21,7 @@ record NodeCare(GpuChecks gpus, FaultyNodes faults, NodeReplacement replacement)
       }
       case JobEvent.FromAgent(var _, var message) -> heard(message, fx);
       case JobEvent.HealthCheck _, JobEvent.KnockDue _, JobEvent.AdmissionDue _ -> {}
+      case JobEvent.Answered _ -> {} // only the answer that follows these can change the group
       default -> changed(fx);
     }
   }
