@@ -33,10 +33,13 @@ markdown_extensions:
 
 nav:
   - Overview: README.md
+  - All pages: docs/README.md
   - Start:
       - docs/getting-started.md
+      - docs/how-recovery-works.md
       - docs/guides/install.md
       - docs/support.md
+      - docs/performance.md
       - docs/guides/starting.md
       - docs/guides/preflight.md
       - docs/troubleshooting.md
@@ -45,44 +48,60 @@ nav:
       - docs/guides/lightning.md
       - docs/guides/accelerate.md
       - docs/guides/deepspeed.md
-      - docs/guides/torchtitan.md
       - docs/guides/megatron-lm.md
+      - docs/guides/torchtitan.md
       - docs/guides/own-loop.md
-      - docs/guides/megatron.md
-      - docs/guides/elastic-training.md
+  - Your script:
       - docs/guides/torchrun.md
       - docs/guides/launchers.md
+      - docs/guides/elastic-training.md
+      - docs/guides/sharded-training.md
+      - docs/guides/data.md
       - docs/guides/loggers.md
-      - docs/guides/adapters.md
+      - docs/guides/background-saves.md
+      - docs/guides/optimizers.md
       - docs/guides/writing-an-adapter.md
   - Clusters:
       - docs/guides/gpus.md
       - docs/guides/multi-node.md
       - docs/guides/slurm.md
       - docs/guides/kubernetes.md
-      - docs/guides/replacing-nodes.md
       - docs/guides/storage.md
+      - docs/guides/replacing-nodes.md
+      - docs/guides/placement.md
       - docs/guides/high-availability.md
       - docs/guides/security.md
-  - Operate:
+  - Operate a run:
       - docs/guides/monitoring.md
-      - docs/guides/fault-tolerance.md
+      - docs/guides/slow-runs.md
       - docs/guides/checkpoints.md
-      - docs/guides/data.md
+      - docs/guides/fault-tolerance.md
+      - docs/guides/draining.md
+      - docs/guides/reload.md
       - docs/guides/silent-failures.md
       - docs/guides/overhead.md
-  - Plan and simulate:
-      - docs/guides/planner.md
-      - docs/guides/drills.md
-  - Train in Java:
+      - docs/guides/autopilot.md
+  - Java trainers, gangs, planner and drills:
       - docs/guides/java-trainers.md
       - docs/guides/parallelism.md
       - docs/guides/gangs.md
+      - docs/guides/planner.md
+      - docs/guides/drills.md
   - Reference:
+      - docs/reference/limits.md
       - docs/reference/commands.md
       - docs/reference/configuration.md
       - docs/reference/exit-codes.md
       - docs/reference/python-api.md
+      - docs/reference/torchrun.md
+      - docs/reference/preload.md
+      - docs/reference/adapters.md
+      - docs/reference/elastic.md
+      - docs/reference/failures.md
+      - docs/reference/saved-state.md
+      - docs/reference/checks.md
+      - docs/reference/gpus.md
+      - docs/reference/network.md
       - docs/reference/run-folder.md
       - docs/reference/metrics.md
       - docs/reference/jmx.md

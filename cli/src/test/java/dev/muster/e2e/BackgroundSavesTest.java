@@ -17,7 +17,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
 
-/** {@code --background-saves}, with the commands of docs/guides/megatron.md as they stand. */
+/** {@code --background-saves}, with the commands of docs/guides/background-saves.md as they stand. */
 @Timeout(Await.TEST_SECONDS)
 @Tag("engines")
 class BackgroundSavesTest {
@@ -159,7 +159,7 @@ class BackgroundSavesTest {
   }
 
   private static String lineOf(String program) throws IOException {
-    return Files.readAllLines(HOME.resolve("docs/guides/megatron.md")).stream()
+    return Files.readAllLines(HOME.resolve("docs/guides/background-saves.md")).stream()
         .filter(line -> line.startsWith("muster run ") && line.contains(program))
         .findFirst()
         .orElseThrow();

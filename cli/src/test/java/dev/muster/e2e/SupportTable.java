@@ -33,10 +33,16 @@ public final class SupportTable {
 
   private SupportTable() {}
 
+  /** Returns the names of the recovery levels, as the manual explains them. */
+  public static List<String> levels() {
+    var page = Manual.read("docs/how-recovery-works.md");
+    return rows(page, "The four levels").stream().map(List::getFirst).toList();
+  }
+
   /** Returns the cells of each row of the table below this heading. */
-  public static List<List<String>> rows(String heading) {
+  private static List<List<String>> rows(String page, String heading) {
     var rows =
-        PAGE.split("## " + heading)[1]
+        page.split("## " + heading)[1]
             .split("\n## ")[0]
             .lines()
             .filter(line -> line.startsWith("| "))
@@ -50,7 +56,7 @@ public final class SupportTable {
   /** Returns all claims, and fails on a cell that is neither a claim nor a word for none. */
   public static List<Claim> claims() {
     var claims = new ArrayList<Claim>();
-    for (var row : rows("Support table")) {
+    for (var row : rows(PAGE, "Support table")) {
       assertThat(row).hasSize(2 + Column.values().length);
       var setup = (row.get(0) + ", " + row.get(1)).replaceAll("]\\([^)]*\\)|[\\[`]", "");
       for (var column : Column.values()) {

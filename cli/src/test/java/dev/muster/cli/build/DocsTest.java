@@ -49,10 +49,12 @@ class DocsTest {
   }
 
   @Test
-  void givenTheManual_thenTheReadmeListsEachPage() {
-    var manual = PAGES.stream().filter(page -> page.startsWith(HOME.resolve("docs"))).toList();
-    assertThat(read(HOME.resolve("README.md")))
-        .contains(manual.stream().map(page -> "(" + HOME.relativize(page) + ")").toList());
+  void givenTheManual_thenTheReadmeLeadsToAnIndexOfAllPages() {
+    var docs = HOME.resolve("docs");
+    var index = docs.resolve("README.md");
+    var manual = PAGES.stream().filter(page -> page.startsWith(docs) && !page.equals(index));
+    assertThat(read(HOME.resolve("README.md"))).contains("(docs/README.md)");
+    assertThat(read(index)).contains(manual.map(page -> "(" + docs.relativize(page) + ")").toList());
   }
 
   @Test

@@ -28,7 +28,7 @@ class SupportTableTest {
 
   @Test
   void givenEachResult_thenItNamesItsTestOrClaimsNothing() {
-    var levels = SupportTable.rows("Recovery levels").stream().map(List::getFirst).toList();
+    var levels = SupportTable.levels();
     for (var claim : SupportTable.claims()) {
       if (claim.column() != Column.VERSION) {
         boolean isLevel = claim.column() == Column.CPU || claim.column() == Column.GPU;
