@@ -28,7 +28,8 @@ import picocli.CommandLine.Spec;
       "",
       "Examples:",
       "  muster slurm --name llama --nodes 4 --gpus-per-node 8 --time 4:00:00 train.py | sbatch",
-      "  muster slurm --name llama --nodes 16 --replace-nodes 2 --sbatch qos=high --elastic train.py"
+      "  muster slurm --name llama --nodes 16 --replace-nodes 2 --sbatch qos=high --elastic"
+          + " train.py"
     })
 final class SlurmCommand implements Callable<Integer> {
   private static final long SAVE_SECONDS = 120;

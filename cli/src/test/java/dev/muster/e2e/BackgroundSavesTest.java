@@ -17,7 +17,9 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
 
-/** {@code --background-saves}, with the commands of docs/guides/background-saves.md as they stand. */
+/**
+ * {@code --background-saves}, with the commands of docs/guides/background-saves.md as they stand.
+ */
 @Timeout(Await.TEST_SECONDS)
 @Tag("engines")
 class BackgroundSavesTest {

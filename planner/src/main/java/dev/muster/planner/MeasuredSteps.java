@@ -9,9 +9,7 @@ import java.util.Map;
 import java.util.stream.Collectors;
 import java.util.stream.IntStream;
 
-/**
- * Steps timed on one kind of cluster, used to calibrate the planner and to measure its error.
- */
+/** Steps timed on one kind of cluster, used to calibrate the planner and to measure its error. */
 public record MeasuredSteps(List<Step> steps, ClusterSpec cluster, ProgramTraits software) {
   private static final double FACTOR_MIN =
       0.05; // where a step took less than all but its layers should

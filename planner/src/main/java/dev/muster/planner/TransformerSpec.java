@@ -10,8 +10,8 @@ import java.util.Optional;
  * what is said of one layer is the mean over all.
  *
  * @param hidden width of the stream between layers
- * @param headWidth the width of one attention head; heads × headWidth may differ from
- *     {@code hidden}
+ * @param headWidth the width of one attention head; heads × headWidth may differ from {@code
+ *     hidden}
  * @param keyHeads heads of keys and values, fewer than {@code heads} with grouped queries
  * @param feedForward width within the feed-forward block, of one expert
  * @param gated whether that block has a third matrix (SwiGLU and its kin)

@@ -59,8 +59,8 @@ public final class AgentMain {
    * Which run, which node, how to find the master.
    *
    * @param run as the master calls it
-   * @param folder the run's folder on this host, of any name; its {@code master.json}, if any,
-   *     is read before every attempt to connect
+   * @param folder the run's folder on this host, of any name; its {@code master.json}, if any, is
+   *     read before every attempt to connect
    * @param join where the master is when there is no {@code master.json}; null or port 0 for none
    * @param slots worker processes at once, spares included
    * @param credentials the credentials of a host that joined by a token; null: those beside the

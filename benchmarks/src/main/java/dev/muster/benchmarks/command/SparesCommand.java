@@ -20,7 +20,8 @@ import picocli.CommandLine.Option;
     name = "spares",
     description =
         "Simulate the drill llama3-54d with spare nodes in the allocation, with nodes from a"
-            + " scheduler's queue, and with neither, and compare the useful time per paid GPU hour.",
+            + " scheduler's queue, and with neither, and compare the useful time per paid GPU"
+            + " hour.",
     footer = {
       "",
       "Examples:",

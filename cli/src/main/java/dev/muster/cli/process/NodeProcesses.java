@@ -47,8 +47,8 @@ final class NodeProcesses {
   /**
    * Starts the processes in a prepared folder.
    *
-   * @param restarts restarts allowed for the master, and for the agent, within
-   *     {@link RestartLimit#WINDOW_NS}
+   * @param restarts restarts allowed for the master, and for the agent, within {@link
+   *     RestartLimit#WINDOW_NS}
    * @param onExit runs on any thread when one of them has ended
    */
   NodeProcesses(

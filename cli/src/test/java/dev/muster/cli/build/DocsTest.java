@@ -54,7 +54,8 @@ class DocsTest {
     var index = docs.resolve("README.md");
     var manual = PAGES.stream().filter(page -> page.startsWith(docs) && !page.equals(index));
     assertThat(read(HOME.resolve("README.md"))).contains("(docs/README.md)");
-    assertThat(read(index)).contains(manual.map(page -> "(" + docs.relativize(page) + ")").toList());
+    assertThat(read(index))
+        .contains(manual.map(page -> "(" + docs.relativize(page) + ")").toList());
   }
 
   @Test

@@ -55,7 +55,8 @@ final class JmxNotifier extends NotificationBroadcasterSupport implements AutoCl
           new String[] {FAILURE, RECOVERY, ANOMALY, CHECKPOINT, SCHEDULER},
           Notification.class.getName(),
           "A worker or node was lost, training recovered, an anomaly was found, a checkpoint was"
-              + " saved, or a node was requested or released; the user data are the fields of the event, as text");
+              + " saved, or a node was requested or released; the user data are the fields of the"
+              + " event, as text");
 
   /** To those who have subscribed, if it is of a kind that is told. */
   void tell(ObjectName source, EventsMXBean.EventRow event) {

@@ -23,10 +23,13 @@ class ReplaceNodesTest {
         .isBetween(300L, 1200L);
   }
 
-  /** The simulator computes the answers of a large fleet, and the master hears most of them late. */
+  /**
+   * The simulator computes the answers of a large fleet, and the master hears most of them late.
+   */
   @Test
   void givenLargeFleetWithoutSpares_whenHostsDie_thenRequestsKeepItTraining() throws IOException {
-    try (var file = Catalogue.class.getResourceAsStream("/dev/muster/simulator/drills/llama3-54d.conf")) {
+    try (var file =
+        Catalogue.class.getResourceAsStream("/dev/muster/simulator/drills/llama3-54d.conf")) {
       var changes =
           """
 

@@ -3,9 +3,9 @@ package dev.muster.worker.os;
 import java.util.OptionalLong;
 
 /**
- * Distinguishes a second signal from an impatient user from a duplicate of the first:
- * {@code timeout}, Slurm and Kubernetes signal a process and its group, or a whole job. Any thread
- * may call it.
+ * Distinguishes a second signal from an impatient user from a duplicate of the first: {@code
+ * timeout}, Slurm and Kubernetes signal a process and its group, or a whole job. Any thread may
+ * call it.
  */
 public final class SignalBurst {
   /** A busy machine takes its time to signal all processes of a job. */
