@@ -39,8 +39,13 @@ class SlowGpuTest {
     var python = emulator.getOrDefault("PYTHON_EXEC", System.getenv("PYTHON_EXEC"));
     var folder = new RunFolder(muster.directory().resolve(ProcessTable.unique("timed")));
     var line =
-        "master --run-dir %s --workers 2 --spares 0 --elastic -Dmuster.job.start-timeout=10m %s %s"
-            .formatted(folder.root(), python, Torch.script("timed_gpus.py"));
+        "master --run-dir %s --workers 2 --spares 0 --checkpoints %s --elastic %s %s %s"
+            .formatted(
+                folder.root(),
+                muster.directory().resolve("saved"),
+                "-Dmuster.job.start-timeout=10m",
+                python,
+                Torch.script("timed_gpus.py"));
     var master = muster.command(folder, line.split(" "));
     join(master, "a", "2,3", "");
     join(master, "b", "0,1", "1:20");

@@ -33,7 +33,7 @@ class ReplaceNodesTest {
       var changes =
           """
 
-          horizon = 2d, fleet { slots = 8, spares = 0 }, job { spares = 0, min-workers = 16384 }
+          horizon = 2d, fleet.slots = 8, job { spares = 0, min-workers = 16384 }
           policy.a { replace-nodes = 16, queue.wait = 10m }
           """;
       var drill = DrillReader.parse(new String(file.readAllBytes(), UTF_8) + changes);
