@@ -83,7 +83,8 @@ final class AutoFlag {
   private static String sizes(JobFile job, String flags) {
     return changes(job)
         ? "auto: workers and spares are adjusted to the measured step times"
-        : "auto: the number of workers is fixed because it may affect the result; set %s to let it change"
+        : ("auto: the number of workers is fixed because it may affect the result; set %s to let"
+                + " it change")
             .formatted(flags);
   }
 

@@ -56,7 +56,7 @@ final class WorkerProcess {
       ToWorker.Welcome welcome,
       String token,
       long oomKillsAtLaunch) {
-    var job = launch.job();
+    final var job = launch.job();
     this.id = launch.worker();
     this.spec = spec;
     this.welcome = welcome;

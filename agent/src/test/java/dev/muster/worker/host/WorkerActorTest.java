@@ -185,7 +185,7 @@ class WorkerActorTest {
 
   @Test
   void givenExceptionAtAMessage_thenTheProcessIsKilledAndItsEndIsReported() throws Exception {
-    long pid = start("sleep", "1000");
+    final long pid = start("sleep", "1000");
     throwsIn.add("heard");
     try (var client = connected()) {
       client.say(new FromWorker.Joined(4));

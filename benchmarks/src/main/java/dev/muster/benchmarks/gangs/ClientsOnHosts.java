@@ -202,7 +202,7 @@ public final class ClientsOnHosts {
     changes.incrementAndGet();
     System.out.println(ASK + "power off");
     long offNs = System.nanoTime();
-    var step = CompletableFuture.runAsync(() -> counted(this::step));
+    final var step = CompletableFuture.runAsync(() -> counted(this::step));
     while (unlessLost(() -> other.run(chain(DEVICES), ClientsOnHosts::occupy)) != null) {
       offNs = System.nanoTime();
     }

@@ -122,7 +122,7 @@ abstract class ReplacementScenario {
         second.stream().filter(machine -> !first.contains(machine)).findFirst().orElseThrow();
     int placed = numbers.size();
     await("copies of the new group", () -> steps().size() > 2 * placed + 200);
-    int reached = steps().getLast().number;
+    final int reached = steps().getLast().number;
     int linesBefore = steps().size();
     powerOff(lost);
     awaitTraining(2, slow, lost);

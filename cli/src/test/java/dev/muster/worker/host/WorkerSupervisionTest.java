@@ -69,7 +69,7 @@ class WorkerSupervisionTest {
         }
       });
       var master = EmbeddedMaster.start(kit.system(), run, JobSpecReader.read(List.of(), settings));
-      var agent =
+      final var agent =
           AgentHost.start(
               kit.system(),
               new AgentSettings(NODE, 1, "localhost", 3, TimeUnit.MINUTES.toNanos(5)),

@@ -49,7 +49,8 @@ import org.apache.pekko.actor.typed.ActorSystem;
  * process of an agent, with the class path of this JVM, which must exist on every host.
  *
  * {@snippet :
- * var controller = Controller.listen(Path.of("runs/gangs"), new InetSocketAddress("10.0.0.1", 7400));
+ * var address = new InetSocketAddress("10.0.0.1", 7400);
+ * var controller = Controller.listen(Path.of("runs/gangs"), address);
  * System.out.println(controller.joinCommand()); // run this on each host
  * try (var islands = new Islands(Map.of("a", new Islands.Size(4, 8)), controller)) {
  *   // four hosts with eight devices each have joined

@@ -154,7 +154,8 @@ public final class TaintRemoval {
         settle("the run fails, since " + unsaved);
         return Optional.of(
             ("the replicas differ at step %d, no majority tells which is right, and %s; keep"
-                    + " snapshots on (muster.checkpoint.memory-every) so that training can roll back")
+                    + " snapshots on (muster.checkpoint.memory-every) so that training can"
+                    + " roll back")
                 .formatted(first.step(), unsaved));
       }
       default -> throw new IllegalStateException("unknown fallback");
