@@ -26,6 +26,11 @@ def _is_dense(trainer: Any) -> bool:
     """Trainer counts six FLOPs for each parameter that it sees, which is right only if each of them trains on each token."""
     model = trainer.model
     config = getattr(model, "config", None)
-    is_sparse = config is None or getattr(config, "is_encoder_decoder", False) or any("expert" in name for name in vars(config))
+    is_sparse = config is None or getattr(config, "is_encoder_decoder", False) or _has_experts(config)
     sees_shards = trainer.is_deepspeed_enabled or any(hasattr(each, "_fsdp_wrapped_module") for each in (model, *model.modules()))
     return not (is_sparse or sees_shards or hasattr(config, "vision_config")) and all(each.requires_grad for each in model.parameters())
+
+
+def _has_experts(config: Any) -> bool:
+    """Since transformers 5, each configuration has a private attribute for the implementation of experts."""
+    return any("expert" in name and not name.startswith("_") and value for name, value in vars(config).items())

@@ -3,9 +3,8 @@
 import time
 from pathlib import Path
 
-import torch
-
 import muster
+import torch
 
 
 def train(run):

@@ -8,11 +8,10 @@ import sys
 import time
 from pathlib import Path
 
+import muster
 import torch
 from torch.distributed.device_mesh import init_device_mesh
 from torch.distributed.fsdp import fully_shard
-
-import muster
 
 HERE, IS_SHARDED = Path(__file__).parent, len(sys.argv) > 1
 MACHINE = os.environ.get("SLURMD_NODENAME") or os.environ["MUSTER_KUBERNETES_NODE"]
