@@ -37,11 +37,11 @@ class StacksTest {
         import muster_stack
 
         def waits_for_a_line():
+            print("ready", flush=True)
             sys.stdin.readline()
 
         muster_stack.begin()
         muster_stack.begin()
-        print("ready", flush=True)
         waits_for_a_line()
         """
             .formatted("'" + PRELOAD + "'"));
