@@ -16,7 +16,7 @@ FILES = {
     "accelerate/accelerator.py": "loaded = True",
     "accelerate/commands/launch.py": "import subprocess, sys\ndef main(): subprocess.run([sys.executable, '-c', 'import accelerate.accelerator'])",
     "muster/__init__.py": "",
-    "muster/_frameworks/hooks.py": "import os\ndef imported(kind, module, *setting): print(kind, module.loaded, *setting, 1 / int(os.getenv('BY', 1)))",
+    "muster/_frameworks/hooks.py": "import os\ndef imported(kind, module, *more): print(kind, module.loaded, *more[:2], 1 / int(os.getenv('BY', 1)))",
 }
 ACTED = "accelerate True 25.0 /run 1.0\n"
 RANK = {"MUSTER_HOOKS": "25.0:/run", "TORCHELASTIC_ERROR_FILE": "/run/logs/n0-0/error.json"}

@@ -137,7 +137,7 @@ def _is_iterated_at_once(code: CodeType, offset: int) -> bool:
     return _next_operation(code, offset) == "GET_ITER"
 
 
-@functools.cache
+@functools.lru_cache(maxsize=None)
 def _next_operation(code: CodeType, offset: int) -> str:
     return next(each for each in dis.get_instructions(code) if each.offset > offset).opname
 

@@ -27,7 +27,8 @@ def _is_dense(trainer: Any) -> bool:
     model = trainer.model
     config = getattr(model, "config", None)
     is_sparse = config is None or getattr(config, "is_encoder_decoder", False) or _has_experts(config)
-    sees_shards = trainer.is_deepspeed_enabled or any(hasattr(each, "_fsdp_wrapped_module") for each in (model, *model.modules()))
+    fsdp = getattr(trainer.accelerator.state, "fsdp_plugin", None)
+    sees_shards = trainer.is_deepspeed_enabled or (fsdp is not None and fsdp.fsdp_version != 2)
     return not (is_sparse or sees_shards or hasattr(config, "vision_config")) and all(each.requires_grad for each in model.parameters())
 
 

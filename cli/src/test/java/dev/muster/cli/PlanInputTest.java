@@ -188,7 +188,8 @@ class PlanInputTest {
       value = {
         "gpt2 --gpus 8xMI300X --mesh dp|dense LLMs on MI300X +not measured +not measured",
         "llama3-8b --gpus 8xH100 --mesh dp --fsdp|dense LLMs with FSDP +[0-9]+ / [0-9]+ %",
-        "mixtral-8x7b --gpus 64xH100 --mesh dp,ep=8 --precision fp8|experts in FP8 +not measured",
+        "mixtral-8x7b --gpus 64xH100 --mesh dp,ep=8 --precision fp8|experts in FP8 +[0-9]+ ",
+        "mixtral-8x7b --gpus 64xA100 --mesh dp,ep=8|experts on A100 +not measured",
         "llama3-8b --gpus 1xA100|error: not measured with states in host memory",
         "llama3-8b --gpus 1xA100 --qlora|error: not measured for this kind of fine-tune",
       })
