@@ -3,6 +3,7 @@ package dev.muster.worker.process;
 import dev.muster.protocol.Exit;
 import dev.muster.worker.os.Posix;
 import dev.muster.worker.os.ProcessStat;
+import dev.muster.worker.os.UserEnvironment;
 import java.io.File;
 import java.io.IOException;
 import java.nio.file.Files;

@@ -4,7 +4,7 @@ import dev.muster.cli.Tokens;
 import dev.muster.cli.UserError;
 import dev.muster.cli.console.Screen;
 import dev.muster.protocol.job.NonUtf8Arguments;
-import dev.muster.worker.process.UserEnvironment;
+import dev.muster.worker.os.UserEnvironment;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.ArrayList;

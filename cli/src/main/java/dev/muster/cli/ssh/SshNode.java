@@ -15,7 +15,7 @@ import dev.muster.protocol.run.RunJson;
 import dev.muster.protocol.tls.Admissions;
 import dev.muster.worker.link.OwnAddress;
 import dev.muster.worker.os.Signals;
-import dev.muster.worker.process.UserEnvironment;
+import dev.muster.worker.os.UserEnvironment;
 import java.io.BufferedReader;
 import java.io.File;
 import java.io.IOException;

@@ -78,6 +78,7 @@ class ArchitectureTest {
         .extracting(type -> type.getName())
         .containsExactlyInAnyOrder(
             "dev.muster.master.MasterMain$Options",
+            "dev.muster.protocol.run.Progress",
             "dev.muster.protocol.run.Result",
             "dev.muster.worker.NamedTensor",
             "dev.muster.worker.Step");

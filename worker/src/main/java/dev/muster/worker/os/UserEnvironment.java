@@ -1,4 +1,4 @@
-package dev.muster.worker.process;
+package dev.muster.worker.os;
 
 import java.io.ByteArrayInputStream;
 import java.io.IOException;
@@ -15,7 +15,7 @@ import java.util.zip.GZIPInputStream;
  */
 public final class UserEnvironment {
   /** {@code /proc/PID/environ}, with gzip where the machine has it, Base64. */
-  static final String VARIABLE = "MUSTER_ENVIRONMENT";
+  public static final String VARIABLE = "MUSTER_ENVIRONMENT";
 
   /** The Python that an installed command belongs to; between it and this program alone. */
   private static final String INTERPRETER = "MUSTER_INTERPRETER";
