@@ -13,9 +13,10 @@ import java.util.Map;
 import java.util.Optional;
 
 /**
- * Ranks of a plain command that tell their steps ({@code muster.step} in Python): these are shown,
- * and whoever hangs is found, once all of this host have told one. Ranks that do not say anything
- * are left alone. The snapshots of all ranks are the {@link CheckpointDuty}'s from their launch on.
+ * Follows the ranks of an unmanaged command that report their steps ({@code muster.step} in
+ * Python). Once all ranks of this host have reported one, their steps are shown and hangs are
+ * detected. Ranks that report none are left alone. {@link CheckpointDuty} handles the snapshots of
+ * all ranks from their launch on.
  */
 final class CommandDuty {
   private final NodeId node;
@@ -123,7 +124,7 @@ final class CommandDuty {
         false);
   }
 
-  /** One that ends leaves the others waiting: that is no hang. */
+  /** Handles a rank's exit. Its peers then wait for it, which must not count as a hang. */
   void ended(LocalWorker worker, Effects<AgentEvent> fx) {
     if (group != null && group.member(worker.id()).isPresent()) {
       group = null;

@@ -11,8 +11,8 @@ import java.util.stream.IntStream;
 
 /**
  * Which GPU of this node each member of its group has: no two the same, and a worker keeps its own
- * from group to group, since what it has computed with lies there. A spare has none, so that it may
- * take over that of whoever is lost.
+ * from group to group, since its tensors are there. A spare has none, so that it can take over the
+ * GPU of a lost rank.
  *
  * <p>A device is a position among the job's GPUs. While all GPUs are sound, there may be more
  * devices than GPUs: ranks share them in turn, or use none. Once a GPU has failed, a newcomer gets

@@ -116,7 +116,7 @@ final class JoinDuty {
     return link.terms().job().worker().sharedBytesPerRank();
   }
 
-  /** Who has not been told of the group cannot hang in it. */
+  /** Tells the members of their group; until then they cannot count as hung in it. */
   private void passOn(Effects<AgentEvent> fx) {
     var group = current.get();
     forms.begin(group);

@@ -71,7 +71,7 @@ final class Leavers {
     awaited = List.of();
   }
 
-  /** Another group begins; who was left out of it is ended by the master. */
+  /** Stops waiting when another group begins; the master ends the members left out of it. */
   void forget(Effects<AgentEvent> fx) {
     awaited = List.of();
     fx.cancel(AgentEvent.Timer.LEFT.name());

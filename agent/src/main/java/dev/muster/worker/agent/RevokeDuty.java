@@ -363,8 +363,8 @@ final class RevokeDuty {
   }
 
   /**
-   * Answers the master's order at once; a revoke begun here only after the end of whoever was lost
-   * has been told.
+   * Answers the master's revoke at once. A revoke that this agent began is answered only after the
+   * exit of each lost member has been reported.
    */
   void answerIfKnown(Effects<AgentEvent> fx) {
     considerLeft(fx);

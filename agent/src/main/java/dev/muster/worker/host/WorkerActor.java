@@ -47,7 +47,7 @@ final class WorkerActor {
 
   record HangUp(String reason) implements Command {}
 
-  /** Nothing more is waited for: the agent ends, or the last words are overdue. */
+  /** Stops the actor: the agent ends, or the worker's last messages are overdue. */
   record Close() implements Command {}
 
   /** A connection is offered, or can be read or written. */

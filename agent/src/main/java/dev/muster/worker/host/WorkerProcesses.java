@@ -172,7 +172,7 @@ final class WorkerProcesses implements AutoCloseable {
     return new PreloadingLauncher(processes, places, System.getenv(), this::note, memory);
   }
 
-  /** For whoever looks at the run, and at this agent. */
+  /** Writes a line for the user to the log, the console and this node's notes. */
   void note(String line) {
     LOG.info("{}", line);
     settings.console().accept(line);
@@ -550,7 +550,7 @@ final class WorkerProcesses implements AutoCloseable {
       } finally {
         states.ended(id);
         priority.ended(id);
-        running.remove(id); // last: whoever closes takes the folder along, and looks here before
+        running.remove(id); // last: until then close sees the worker, and removes its page
       }
     }
 

@@ -38,7 +38,7 @@ final class ImportRecordingRank {
     writers++;
   }
 
-  /** One of the processes is gone. */
+  /** Notes that a process that wrote into the file has ended. */
   void leave() {
     writers--;
   }

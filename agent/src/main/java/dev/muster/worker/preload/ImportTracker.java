@@ -30,9 +30,9 @@ final class ImportTracker {
   private int learners;
 
   /**
-   * Nothing, before the first command.
+   * Creates a tracker that knows no imports until the first command.
    *
-   * @param files beginning of the names of files in which ranks write
+   * @param files prefix of the names of the files in which ranks record their imports
    */
   ImportTracker(ImportProfileCache cache, Path files) {
     this.cache = cache;
@@ -218,7 +218,7 @@ final class ImportTracker {
     cache.write(key, learnt);
   }
 
-  /** Nothing is learnt any more. */
+  /** Stops recording imports, and keeps those recorded so far. */
   void close() {
     if (learner != null) {
       learner.end();

@@ -90,7 +90,7 @@ public final class PreloadingLauncher implements WorkerLauncher {
   private int attempts;
   private boolean closing;
   private boolean starting; // ranks are on their way to a first step, and need the cores
-  private boolean training; // whoever is started is a spare
+  private boolean training; // a process that starts now is a spare
 
   /**
    * Forks nothing yet.
@@ -419,7 +419,7 @@ public final class PreloadingLauncher implements WorkerLauncher {
     }
   }
 
-  /** Each of them is imported by the ranks themselves; whoever waits does not wait again. */
+  /** Leaves these modules for each rank to import. Waiting ranks start now, without a fork. */
   private void unsafe(Map<String, String> reasons) {
     known.unsafe(reasons);
     explain(Map.of());
@@ -460,7 +460,7 @@ public final class PreloadingLauncher implements WorkerLauncher {
     all.forEach(this::usual);
   }
 
-  /** For whoever looks at the run. */
+  /** Records the fork parent in the run folder, for {@code muster status}. */
   private void show() {
     long started = System.currentTimeMillis() - (long) (parent.seconds() * 1000);
     try {
@@ -668,7 +668,7 @@ public final class PreloadingLauncher implements WorkerLauncher {
       listener.startFailed(reason);
     }
 
-    /** First, so that whoever is started in its place finds what it has learnt. */
+    /** Leaves the recording first, so that the rank's replacement finds its imports. */
     @Override
     public void ended(Exit exit, long noticedNs) {
       post(of::leave);

@@ -24,7 +24,7 @@ record PythonCommand(
   private static final String LAUNCHER = "muster._launch";
   private static final String WITH_VALUE = "WX";
 
-  /** Whoever gives these wants no module that the environment names, or to see the imports. */
+  /** Python's options that ignore PYTHONPATH or sitecustomize, and so rule out preloading. */
   private static final String ISOLATING = "EIS";
 
   private static final String NO_SCRIPT = "chV?i";

@@ -16,10 +16,10 @@ public final class AdoptedProcess implements Child {
   private final CompletableFuture<Integer> exit = new CompletableFuture<>();
 
   /**
-   * Takes it over: its end is not awaited by anybody else.
+   * Adopts a process: only this object waits for its exit.
    *
    * @param mark its {@link LaunchMark}
-   * @param word tells it to begin
+   * @param word tells the process to begin
    * @throws IllegalStateException there is no such process
    */
   public AdoptedProcess(long pid, String mark, Runnable word) {

@@ -12,12 +12,12 @@ import java.util.stream.Collectors;
 
 /**
  * A process that was started here, and all that it has started since: the processes of its group,
- * and whoever has left the group, as daemons do, but bears its {@link LaunchMark}.
+ * and those that have left the group, as daemons do, but bear its {@link LaunchMark}.
  *
- * <p>Asked to end, the process hears of it first and alone: loaders that end beside a rank break
- * the checkpoint that it saves. Once it has ended, what is left is asked, each time those whose
- * parents are gone: a wrapper may end before the program that it runs. Shells hand no signal on, so
- * what they run is asked with them.
+ * <p>The signal to end goes to that process first and alone: data loaders that end with a rank
+ * break the checkpoint that it saves. Once it has ended, the remaining processes are signalled,
+ * each time those whose parents are gone: a wrapper may end before the program that it runs. Shells
+ * forward no signal, so the programs that they run are signalled with them.
  *
  * <p>Any thread.
  */
@@ -35,7 +35,7 @@ final class ProcessFamily {
     this.mark = mark;
   }
 
-  /** Asks the process to end; after its end, whoever is left. */
+  /** Signals the process to end or, if it has ended, the processes that it left behind. */
   synchronized void ask(int by) {
     signal = by;
     asked.clear();
@@ -84,7 +84,7 @@ final class ProcessFamily {
         .orElse(false);
   }
 
-  /** Background jobs of scripts ignore SIGINT, for example, without anybody's intention. */
+  /** Whether the process ignores the signal, as a script's background jobs do with SIGINT. */
   private static boolean ignores(long pid, int signal) {
     try (var lines = Files.lines(Path.of("/proc", Long.toString(pid), "status"))) {
       return lines

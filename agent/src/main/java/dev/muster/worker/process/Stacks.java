@@ -20,7 +20,7 @@ import java.util.concurrent.TimeUnit;
  * nothing had happened.
  */
 public final class Stacks {
-  /** As {@code muster_stack.py} has it; who does not hear it would die of it. */
+  /** The same number as in {@code muster_stack.py}; it kills a process that has no handler. */
   static final int SIGNAL = 40;
 
   private static final int BYTES_MAX = 1 << 18;

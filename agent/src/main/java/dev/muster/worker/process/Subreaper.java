@@ -9,10 +9,9 @@ import java.util.concurrent.TimeUnit;
 import java.util.stream.Collectors;
 
 /**
- * Processes whose parents have ended below this one. The kernel gives them to this process once it
- * has asked for them, as ranks that are forked need; then it also has to take notice of the ends of
- * all others, which would stay in the table of processes otherwise. Whoever starts a process here
- * claims it: its end is Java's to take notice of.
+ * Reaps orphaned descendants of this process. As a subreaper, which forked ranks need, it inherits
+ * all orphans and has to reap them, or they would stay zombies. Code that starts a process here
+ * claims it, which leaves the wait for its exit to Java.
  */
 public final class Subreaper {
   private static final long LOOK_MS = TimeUnit.SECONDS.toMillis(2);
