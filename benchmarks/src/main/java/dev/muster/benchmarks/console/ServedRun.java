@@ -57,7 +57,7 @@ public final class ServedRun {
   private static void endWithInput() {
     try {
       while (System.in.read() >= 0) {
-        // whoever started this lives
+        // the parent process is alive
       }
     } catch (IOException gone) {
       // likewise

@@ -164,7 +164,7 @@ final class Masters implements AutoCloseable {
     endAll(STOP);
   }
 
-  /** The last lines of every log, for whoever has to find out why. */
+  /** Returns the last lines of every log, to diagnose a failure. */
   List<String> lastWords(int each) throws IOException {
     var lines = new ArrayList<String>();
     for (var log : logs(scratch)) {

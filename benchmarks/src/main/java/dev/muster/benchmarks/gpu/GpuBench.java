@@ -139,7 +139,7 @@ public final class GpuBench {
     return nccl.size() > 1 && nccl.get(0).asInt() * 100 + nccl.get(1).asInt() >= NCCL_SHARES_GPUS;
   }
 
-  /** Those with which so many ranks can meet here. */
+  /** Returns the backends that work for the plan's number of ranks on this machine. */
   private List<String> backends() {
     boolean own = machine.get("gpus").asInt() >= plan.ranks();
     return gpu() && (own || shares()) ? List.of("gloo", "nccl") : List.of("gloo");
