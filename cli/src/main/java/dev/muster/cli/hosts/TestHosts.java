@@ -248,12 +248,12 @@ public final class TestHosts implements AutoCloseable {
     return SUBNET + (name.charAt(0) - 'a' + 1);
   }
 
-  /** The same by IPv6. */
+  /** Returns the IPv6 address by which all hosts reach this one. */
   public static String address6(String name) {
     return "fd00:6d75::" + (name.charAt(0) - 'a' + 1);
   }
 
-  /** Where a path on a disk of a host is for everybody else. */
+  /** Returns where a path on a host's disk is found from outside that host. */
   public Path disk(String name, Path path) {
     var disk = path;
     while (disk.getParent() != null && !Files.exists(root(name, disk))) {
@@ -325,7 +325,7 @@ public final class TestHosts implements AutoCloseable {
     delete(folder.resolve(name));
   }
 
-  /** Starts one that has lost its power anew; its disks are empty. For whoever started them all. */
+  /** Reboots a host that lost power, with empty disks. Call from the process that started all. */
   public void powerOn(String name) throws IOException {
     plug(name);
     var all = new TreeSet<>(names());
@@ -333,7 +333,7 @@ public final class TestHosts implements AutoCloseable {
     boot(name, List.copyOf(all));
   }
 
-  /** A file as the host sees it, also in its memory, for whoever is outside. */
+  /** Returns the path, from outside, to a file as the host sees it, also one in its memory. */
   public Path seen(String name, Path path) throws IOException {
     long pid = first(name).orElseThrow(() -> new IOException("no such host: name=" + name)).pid();
     return Path.of("/proc", "" + pid, "root").resolve(Path.of("/").relativize(path));

@@ -16,7 +16,7 @@ import java.util.Set;
  * @param capabilities to add, with or without {@code CAP_}
  */
 record PodSecurity(String user, List<String> capabilities) {
-  /** Those of capabilities(7). Kubernetes does not check their names. */
+  /** The names in capabilities(7). Kubernetes does not check them. */
   private static final Set<String> KNOWN =
       Set.of(
           """

@@ -13,7 +13,7 @@ import java.util.Map;
 import java.util.TreeMap;
 import java.util.concurrent.TimeUnit;
 
-/** What the agents of a run have to say to whoever looks at it. Single-threaded. */
+/** Reads the notes that a run's agents write for the user. Single-threaded. */
 final class AgentNotes {
   private static final int PIECE_BYTES = 16 * 1024;
   private static final long LOOK_NS = TimeUnit.SECONDS.toNanos(2);

@@ -23,7 +23,7 @@ public final class ForkParents {
    */
   public record Row(String node, long pid, long sharedBytes, long ownBytes) {}
 
-  /** Those that live, by node. */
+  /** Returns the run's live fork parents, sorted by node. */
   public static List<Row> of(RunFolder folder) throws IOException {
     var rows = new ArrayList<Row>();
     if (!Files.isDirectory(folder.agents())) {

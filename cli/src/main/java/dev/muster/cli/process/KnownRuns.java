@@ -17,7 +17,7 @@ import java.util.List;
 public record KnownRuns(Path links) {
   private static final int KEPT = 100;
 
-  /** Those of this working directory, where programs keep what a user can do without. */
+  /** Returns the runs of this working directory, which are listed in the user's state folder. */
   static KnownRuns here() {
     var directory = Path.of("").toAbsolutePath().toString();
     return new KnownRuns(
@@ -44,7 +44,7 @@ public record KnownRuns(Path links) {
     }
   }
 
-  /** Those that are still there, the newest first. */
+  /** Returns the run folders that still exist, the newest first. */
   List<Path> folders() {
     return entries().stream().filter(Files::isDirectory).map(KnownRuns::real).distinct().toList();
   }

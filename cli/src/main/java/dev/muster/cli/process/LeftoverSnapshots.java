@@ -25,7 +25,7 @@ import java.util.function.Predicate;
  * finds no room, stays where it is.
  */
 final class LeftoverSnapshots {
-  /** Takes a second or two; whoever kills a run does not want to wait for more. */
+  /** The most that is moved: it takes a second or two, and a user who kills a run is waiting. */
   private static final long SOON_BYTES = 2L << 30;
 
   private LeftoverSnapshots() {}

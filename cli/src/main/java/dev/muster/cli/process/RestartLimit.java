@@ -15,7 +15,7 @@ final class RestartLimit {
   private final Deque<Long> restartsNs = new ArrayDeque<>(); // of the last minutes
 
   /**
-   * Nothing was started anew yet.
+   * Creates a limit with no restarts counted.
    *
    * @param most restarts within {@link #WINDOW_NS}; 0: none at all
    */
