@@ -9,8 +9,8 @@ import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
 
 /**
- * Each member reduces its slice of all inputs, in the order of their places, and gives the result
- * to whoever wants it; piece by piece, so that little memory is needed. One thread.
+ * Each member reduces its slice of all inputs, in the order of their places, and sends the result
+ * to the members that need it; piece by piece, so that little memory is needed. One thread.
  */
 final class LargeReduction {
   private static final long PIECE_BYTES = 256 << 10;

@@ -98,7 +98,7 @@ public final class SubCommunicator extends ForwardingCommunicator {
     return CompletedWork.DONE;
   }
 
-  /** Whoever fails in the middle would leave the others waiting. */
+  /** Aborts the group if the collective fails on this rank, or its peers would keep waiting. */
   private void guarded(Runnable collective) {
     try {
       collective.run();
@@ -213,7 +213,7 @@ public final class SubCommunicator extends ForwardingCommunicator {
     return new SubCommunicator(this, places);
   }
 
-  /** Nothing is its own: it ends with the group. */
+  /** Does nothing: a subgroup owns no resources, and ends with its group. */
   @Override
   public void close() {}
 }
