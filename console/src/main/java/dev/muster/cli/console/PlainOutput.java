@@ -63,7 +63,7 @@ final class PlainOutput {
     }
   }
 
-  /** Nothing more comes from it: what waits is its last line. */
+  /** Ends a stream: its buffered bytes are printed as its last line. */
   void end(StreamLineBuffer voice, byte[] prefix) {
     flush(voice, prefix, voice.length());
     if (voice == open) {

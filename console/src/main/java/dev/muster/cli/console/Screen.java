@@ -96,7 +96,7 @@ public final class Screen {
     out.flush();
   }
 
-  /** Nothing more comes from it: a last line without an end is shown as well. */
+  /** Ends a stream: a last line without a newline is shown as well. */
   public synchronized void end(StreamLineBuffer voice, String prefix) {
     if (terminal()) {
       terminal.end(voice, prefix);

@@ -18,7 +18,7 @@ public final class StreamLineBuffer {
   /** Since when something waits. */
   long sinceNs;
 
-  /** Nothing of its line has been shown. */
+  /** Whether no byte of the stream's current line has been shown yet. */
   boolean atStart = true;
 
   /** It went back to the start of its line, to write over it. */

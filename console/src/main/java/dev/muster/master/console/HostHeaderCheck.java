@@ -2,7 +2,7 @@ package dev.muster.master.console;
 
 import java.util.regex.Pattern;
 
-/** Whom the console answers: who has asked for this machine by its own name. Pure. */
+/** Limits the console to requests that address this machine by a loopback name. Pure. */
 final class HostHeaderCheck {
   private static final Pattern HERE =
       Pattern.compile("(?:127\\.0\\.0\\.1|localhost|\\[::1])(?::\\d{1,5})?");

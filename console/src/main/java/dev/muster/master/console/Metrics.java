@@ -8,7 +8,7 @@ final class Metrics {
 
   private Metrics() {}
 
-  /** Nothing before there is a job. */
+  /** Returns all metrics as text; empty before there is a job. */
   static String text(RunView view) {
     return view.job() == null
         ? ""

@@ -36,7 +36,7 @@ final class StepBars {
     return stepMs.values().stream().mapToDouble(ms -> ms).sum();
   }
 
-  /** Nothing for one that does not say. */
+  /** Returns the bar of a rank's step time; empty if the rank reports none. */
   String svg(int rank) {
     var stepMs = ranks.get(rank);
     if (stepMs == null || longestMs <= 0) {

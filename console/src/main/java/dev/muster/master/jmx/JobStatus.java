@@ -80,7 +80,7 @@ public record JobStatus(
         orElse(job::getUtilization, null));
   }
 
-  /** The same without a bean. */
+  /** Returns the status of a job's snapshot, without a registered bean. */
   public static JobStatus of(JobSnapshot snapshot) {
     return of(new PublishedJob(snapshot, null));
   }

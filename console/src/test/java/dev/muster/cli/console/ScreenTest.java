@@ -85,7 +85,7 @@ class ScreenTest {
     assertThat(shown()).endsWith("30%\n1 hello\n\r0 40%\n");
   }
 
-  /** However the bytes are cut, and whoever speaks between, nothing is lost or put twice. */
+  /** However the ranks' output is split and interleaved, no byte is lost or shown twice. */
   @Test
   void givenRandomPieces_whenShown_thenEachRankSaidWhatItSaid() {
     for (int seed = 0; seed < 300; seed++) {

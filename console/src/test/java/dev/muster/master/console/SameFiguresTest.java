@@ -31,9 +31,9 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /**
- * What a real run has told in which a rank was killed, one threw an exception, one hung, an agent
- * was killed, one was frozen, and the master was killed: whoever asks for its figures gets the
- * same.
+ * Replays the events of a real run in which a rank was killed, one threw an exception, one hung, an
+ * agent was killed, one was frozen, and the master was killed: every view of it must show the same
+ * figures.
  */
 class SameFiguresTest {
   private static final Pattern CLASS =
