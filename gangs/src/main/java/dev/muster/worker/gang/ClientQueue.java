@@ -6,8 +6,9 @@ import java.util.Deque;
 import java.util.List;
 
 /**
- * What one client gets of an island: its gangs first in, first out, and its use of the devices by
- * stride scheduling (Waldspurger and Weihl, 1995): whoever has used least for its share is next.
+ * One client's share of an island: its gangs first in, first out, and its use of the devices by
+ * stride scheduling (Waldspurger and Weihl, 1995): the client that has used least for its share is
+ * next.
  */
 final class ClientQueue implements Comparable<ClientQueue> {
   private static final long FIRST_GUESS_NS = 1_000_000;

@@ -143,7 +143,7 @@ public final class HostConnection implements AutoCloseable {
         writeAll(bytes.flip());
       }
     } catch (IOException | InterruptedException e) {
-      // whoever reads sees the end, too
+      // the reading thread sees the connection end, too
     } finally {
       end();
     }
