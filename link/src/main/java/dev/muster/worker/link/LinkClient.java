@@ -38,7 +38,7 @@ public final class LinkClient implements Transport {
    */
   public static final int PATIENCE = 4;
 
-  /** The same until both ends are proved: either may have to load and compile much for it. */
+  /** Replaces {@link #PATIENCE} in the handshake, for which either end may load much code. */
   public static final int HANDSHAKE_PATIENCE = 12;
 
   private static final TimerThread SILENCE_CHECKS = new TimerThread("link-silence");

@@ -18,7 +18,7 @@ public record LinkIdentity(RunId run, Secret secret, SSLContext tls, Handshake.D
     this(run, secret, null, null);
   }
 
-  /** The same with another one. */
+  /** Returns this identity with another handshake desk. */
   public LinkIdentity withDesk(Handshake.Desk other) {
     return new LinkIdentity(run, secret, tls, other);
   }

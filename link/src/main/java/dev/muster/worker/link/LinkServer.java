@@ -51,9 +51,9 @@ public final class LinkServer implements NodeLinks {
   }
 
   /**
-   * The same, for one of several masters.
+   * Binds the server for one of several masters.
    *
-   * @param masters gets what the others say; null: there are none
+   * @param masters receives the other masters' messages; null: there are none
    */
   public static CompletionStage<LinkServer> bind(
       ActorSystem<?> system,
@@ -66,7 +66,7 @@ public final class LinkServer implements NodeLinks {
   }
 
   /**
-   * The same, for a master whose port also takes the connections of Pekko's Artery.
+   * Binds the server for a master whose port also takes the connections of Pekko's Artery.
    *
    * @param artery returns where Artery listens on loopback, if it does
    */

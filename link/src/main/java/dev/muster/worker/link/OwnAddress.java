@@ -124,7 +124,7 @@ public final class OwnAddress {
     return text(address.getHostAddress(), port);
   }
 
-  /** The same of a name or an address. */
+  /** Returns HOST:PORT for a host name or an address; an IPv6 address gets brackets. */
   public static String text(String host, int port) {
     return (host.contains(":") ? "[" + host + "]" : host) + ":" + port;
   }
@@ -141,7 +141,7 @@ public final class OwnAddress {
         }
       }
     } catch (SocketException none) {
-      // said by whoever needs one
+      // reported by the caller that needs an address
     }
     return cards;
   }

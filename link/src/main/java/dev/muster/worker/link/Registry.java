@@ -80,8 +80,8 @@ final class Registry {
   }
 
   /**
-   * Takes a new connection in. When too many have not registered, the newest goes of the address
-   * that has the most of them: whoever holds connections open keeps out himself, not others.
+   * Accepts a new connection. When too many have not registered, closes the newest one of the
+   * address that has the most: a peer that holds connections open locks out only itself.
    */
   synchronized void admit(Link link, InetAddress from) {
     unregistered.put(link, from);

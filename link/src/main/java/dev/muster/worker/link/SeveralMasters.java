@@ -19,7 +19,7 @@ public final class SeveralMasters implements MasterAddress {
   private String tried = "";
   private boolean reached;
 
-  /** Who could not be reached or fell silent, and how often more this agent will not go there. */
+  /** By master that was unreachable or fell silent, how many more redirects to it are ignored. */
   private final Map<String, Integer> gone = new HashMap<>();
 
   private String named = ""; // by the last one that was asked

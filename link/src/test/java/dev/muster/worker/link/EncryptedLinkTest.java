@@ -44,9 +44,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
-/**
- * Hosts join by a token; whoever else comes is shut out, and those that are in hear nothing of it.
- */
+/** Hosts join by a token; any other peer is rejected without disturbing the members. */
 @Timeout(120)
 @Tag("slow")
 class EncryptedLinkTest {
