@@ -8,7 +8,7 @@ import java.util.concurrent.TimeUnit;
 
 /**
  * Decides which cluster a master joins, when it starts over, and which members are removed. Only
- * the Raft leader founds a cluster or removes a member, and whoever is not in the leader's cluster
+ * the Raft leader founds a cluster or removes a member, and a master outside the leader's cluster
  * starts over, so two clusters never last. Without a leader nothing changes. Pure.
  */
 final class MembershipRules {

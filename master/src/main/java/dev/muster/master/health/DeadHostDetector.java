@@ -140,7 +140,7 @@ public final class DeadHostDetector {
   }
 
   /**
-   * Who is to be asked now.
+   * Decides which nodes are to probe which hosts now.
    *
    * @param nodes that have a link, in the order of their names
    */
@@ -184,10 +184,10 @@ public final class DeadHostDetector {
   }
 
   /**
-   * A new master waits for the nodes of a group: who is to be asked about those that are missing.
-   * The others have trained with them, so they know the way.
+   * Chooses the nodes that probe a group's missing nodes while a new master waits for them. The
+   * other nodes have trained with them, so they are known to have a route.
    *
-   * @param missing the group's nodes that have not been heard from since this master started
+   * @param missing the group's nodes that have not been seen since this master started
    * @param here the group's nodes that are linked to this master
    */
   public List<Question> ask(List<Seen> missing, List<Seen> here, long nowNs) {

@@ -15,13 +15,13 @@ import java.util.TreeSet;
 import java.util.stream.Stream;
 
 /**
- * Which nodes are fit to train, from short trials in pairs. Each node computes matrix products that
- * can be verified, by its own clock, and then adds numbers up with the other one over the network.
- * So a slow processor is seen whoever its partner is; of a failure between two, more trials with
- * other partners tell whose it is. All nodes are tried at the same time; without trouble one round
- * does.
+ * Decides which nodes are fit to train, from short health checks in pairs. Each node times matmuls
+ * whose results can be verified, and then sums numbers with its partner over the network. So a slow
+ * processor is found with any partner; after a failure between two nodes, checks with other
+ * partners show which one is at fault. All nodes are checked at once; one round suffices if all
+ * pass.
  *
- * <p>Pure: whoever makes the trials says what came of them.
+ * <p>Pure: the caller runs the checks and reports their results.
  */
 public final class NodeHealthChecks {
   /** As long as something is open, and no longer. */
@@ -56,10 +56,10 @@ public final class NodeHealthChecks {
   public record Work(long ns, boolean right) {}
 
   /**
-   * What came of a trial.
+   * The result of one pair's health check.
    *
-   * @param works by node; who said nothing is missing, and so is a helper
-   * @param exchangeNs 0: they did not reach each other, or the sum was wrong
+   * @param works by node; lacks helpers, and nodes that did not answer
+   * @param exchangeNs 0: the nodes did not reach each other, or the sum was wrong
    */
   public record Trial(Pair pair, Map<NodeId, Work> works, long exchangeNs) {}
 
@@ -126,7 +126,7 @@ public final class NodeHealthChecks {
     this.knownWorkNs = knownWorkNs;
   }
 
-  /** Who is tried next, all at once; empty: {@link #findings} are final. */
+  /** Returns the pairs to check next, all at once; empty: {@link #findings} are final. */
   public List<Pair> next() {
     if (rounds == ROUNDS) {
       return List.of();

@@ -462,8 +462,9 @@ final class JobEventRouter {
   }
 
   /**
-   * One after the other: each decides what it would have decided alone. Only whoever gathered them
-   * heard the nodes at the time, so as signs of life their beats count.
+   * Replays journaled answers one by one, so each decides what it would have decided alone. They
+   * are no signs of life: only the master that journaled them received them, and the journaled
+   * heartbeats count instead.
    */
   private void answered(List<ToMaster.Answer> answers, Effects<JobEvent> fx) {
     for (var answer : answers) {

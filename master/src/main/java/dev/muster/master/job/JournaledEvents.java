@@ -16,7 +16,7 @@ final class JournaledEvents {
       case JobEvent.FromAgent(var _, var message) -> includes(message);
       // Too frequent. What they lead to is an event of its own.
       case JobEvent.HealthCheck _, JobEvent.KnockDue _, JobEvent.AdmissionDue _ -> false;
-      // Those of NodeCare. The scheduler remembers its requests, and a notice is an event of its
+      // NodeCare's events. The scheduler remembers its requests, and a notice is an event of its
       // own.
       case JobEvent.SchedulerReady _,
           JobEvent.SchedulerDue _,

@@ -151,7 +151,7 @@ final class NodeLiveness {
     closing.workerGone(fx);
   }
 
-  /** Who has been silent for too long is told as an event of its own. */
+  /** Checks the heartbeats; a node that has been silent for too long gets an event of its own. */
   void checkHealth(long dueNs, Effects<JobEvent> fx) {
     if (fx.nowNs() - dueNs > job.config().beatNs()) {
       stalls.add(dueNs, fx.nowNs());

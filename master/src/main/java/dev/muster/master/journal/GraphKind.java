@@ -151,7 +151,7 @@ enum GraphKind {
     }
   }
 
-  /** One that cannot change. */
+  /** Returns an unmodifiable collection of this kind with the given content. */
   Object fixed(List<Object> content) {
     return switch (this) {
       case FIXED_LIST -> Collections.unmodifiableList(content);

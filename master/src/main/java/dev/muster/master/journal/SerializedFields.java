@@ -16,7 +16,7 @@ import java.util.stream.Collectors;
 record SerializedFields(Class<?> type, List<Field> fields) {
   static final String OURS = "dev.muster.";
 
-  /** Those that were asked for, each looked at once. */
+  /** A cache of the fields by class, so that each class is inspected once. */
   static final class Known {
     private final Map<Class<?>, SerializedFields> all = new HashMap<>();
 

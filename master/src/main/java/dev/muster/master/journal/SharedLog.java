@@ -6,8 +6,8 @@ import java.util.List;
 import java.util.concurrent.CompletionStage;
 
 /**
- * The journal of a run with several masters: an entry counts once most of them have it on disk, and
- * whoever leads has all that count. One member's end of it.
+ * One member's end of the replicated journal of a run with several masters. An entry is committed
+ * once a majority has it on disk, and the leader has all committed entries.
  */
 public interface SharedLog {
   /** What surrounds a member, so that it can live in virtual time. */
@@ -37,7 +37,7 @@ public interface SharedLog {
      */
     void follows(String leader);
 
-    /** What all members know beside the journal is this now, whoever leads. */
+    /** Receives the new value that is replicated with the journal, on leader and followers. */
     default void noted(byte[] note) {}
 
     /** This member can take no part; the sentence says why and what helps. */
@@ -105,7 +105,7 @@ public interface SharedLog {
         throws IOException;
   }
 
-  /** Those that count, as far as this member knows, whoever leads; as in {@link Term#entries}. */
+  /** Returns the committed entries that this member knows of, as in {@link Term#entries}. */
   CompletionStage<List<byte[]>> entries();
 
   /** Whether all members have met, now or before this one's last start. Any thread. */

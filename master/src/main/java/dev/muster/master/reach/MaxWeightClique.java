@@ -3,9 +3,9 @@ package dev.muster.master.reach;
 import java.util.BitSet;
 
 /**
- * The heaviest set of things of which no two are apart: exact where a search of some milliseconds
- * can be complete. One that is cut short has found at least the set that is left when whoever is
- * apart from most others goes, one after the other.
+ * Finds the heaviest set of items of which no two conflict: exact where a search of some
+ * milliseconds can be complete. A search that is cut short does at least as well as repeatedly
+ * removing the item with the most conflicts.
  */
 public final class MaxWeightClique {
   private static final long WORK = 4_000_000; // words looked at after the first set: some ms
@@ -38,7 +38,7 @@ public final class MaxWeightClique {
     return search.full(left);
   }
 
-  /** With whoever is apart from none of the best: a search that is cut short may leave some out. */
+  /** Adds each item that conflicts with none of the best set: a cut-off search may miss some. */
   private BitSet full(BitSet able) {
     for (int each = able.nextSetBit(0); each >= 0; each = able.nextSetBit(each + 1)) {
       if (!apart[each].intersects(best)) {

@@ -4,8 +4,8 @@ import java.util.Optional;
 import java.util.concurrent.TimeUnit;
 
 /**
- * When a master that hears of no leader any more stops waiting for one. The run may have ended
- * while it was cut off, and whoever could have told it is gone. Pure.
+ * Decides when a master without a leader stops waiting for one. The run may have ended while it was
+ * cut off, with no master left to notify it. Pure.
  */
 final class IsolationTimeout {
   /**

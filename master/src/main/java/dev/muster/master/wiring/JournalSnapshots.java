@@ -15,7 +15,7 @@ import java.util.Map;
 public final class JournalSnapshots {
   private JournalSnapshots() {}
 
-  /** What follows from the configuration is that of whoever reads: users change it. */
+  /** The objects that come from the reading master's configuration, since users may change it. */
   private static Map<Class<?>, Object> configured(JobConfig config) {
     return Map.of(
         JobConfig.class, config,
@@ -42,7 +42,7 @@ public final class JournalSnapshots {
     return into(new Job(config), balance, config);
   }
 
-  /** The same, where a core has more than its configuration. */
+  /** Restores a snapshot into a fresh core that the caller has built. */
   public static Job into(Job fresh, JournalSnapshot balance, JobConfig config) throws IOException {
     ObjectGraph.read(balance.state(), fresh, configured(config.with(carried(balance).size())));
     return fresh;

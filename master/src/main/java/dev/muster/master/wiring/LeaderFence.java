@@ -9,9 +9,9 @@ import java.util.ArrayDeque;
 import java.util.Queue;
 
 /**
- * Nothing leaves a master that another one may have followed: no order, and no lease. Orders wait
- * until the other masters have confirmed this one again, as after a moment in which it stood still;
- * if another one leads by then, they are never sent. Any thread.
+ * Keeps a leader that may have been replaced from sending commands and leases. Commands wait until
+ * a quorum has confirmed this leader again, for example after a stall; if another master leads by
+ * then, they are never sent. Any thread.
  */
 public final class LeaderFence implements Transport {
   private record Order(PeerId to, Message message) {}

@@ -13,7 +13,7 @@ public final class LeaderInbox {
     /** In order. */
     void tell(JobEvent event);
 
-    /** Nothing is decided there any more. */
+    /** Stops the job's core, which then makes no more decisions. */
     void end();
   }
 
@@ -52,7 +52,7 @@ public final class LeaderInbox {
     inbox.tell(event);
   }
 
-  /** Nothing is decided here any more. */
+  /** Closes the inbox and stops the job's core, if there is one. */
   void end() {
     inbox.close();
     if (place != null) {

@@ -73,7 +73,7 @@ public final class LeaderTracker implements SharedLog.Listener, LinkHandler {
     server = by;
   }
 
-  /** Whoever keeps what the masters know beside their journal. Call before the log is opened. */
+  /** Sets the receiver of the value replicated with the journal. Call before the log is opened. */
   void notes(Consumer<byte[]> to) {
     notes = to;
   }
@@ -253,7 +253,7 @@ public final class LeaderTracker implements SharedLog.Listener, LinkHandler {
     }
   }
 
-  /** Nothing is decided here any more. */
+  /** Stops the job's core, if this master leads. */
   public void end() {
     var now = leading();
     if (now != null) {

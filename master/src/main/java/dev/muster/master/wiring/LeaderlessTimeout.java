@@ -32,7 +32,7 @@ public final class LeaderlessTimeout {
   }
 
   /**
-   * The same for a master that knows whom it reaches.
+   * Like {@link #isTooLong(long, boolean)}, for a master that knows which masters it reaches.
    *
    * @param cutOff it reaches no majority, although the others may run and have a leader
    */

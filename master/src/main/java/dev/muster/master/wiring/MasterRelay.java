@@ -277,7 +277,7 @@ final class MasterRelay implements Operator, RunReport.Outlet {
     return replaceTokens(List.of(), reason);
   }
 
-  /** Whoever leads writes them into the log; every master has them from there. */
+  /** Has the leader write the new tokens into the log, from which every master reads them. */
   private CompletionStage<Answer> replaceTokens(List<Token> next, String reason) {
     var to = who.leader();
     if (to.isEmpty()) {

@@ -14,7 +14,7 @@ public interface RunningMaster {
   void stop(String reason);
 
   /**
-   * The same, and plain commands are asked to end by this signal.
+   * Asks for the end of the job, and sends this signal to unmanaged commands.
    *
    * @param signal its number
    */

@@ -48,9 +48,9 @@ import java.util.function.Consumer;
 import org.apache.pekko.actor.typed.ActorSystem;
 
 /**
- * One of several masters: the journal is a log that they keep together, and whoever leads there has
- * the job's core ({@link LeaderTracker}). The others pass on what operators want, and have its
- * reports in their run folders ({@link MasterRelay}). All are members of a {@link MasterCluster}.
+ * One of several masters: the journal is their replicated log, and its leader runs the job's core
+ * ({@link LeaderTracker}). The followers forward operators' requests, and keep the leader's reports
+ * in their run folders ({@link MasterRelay}). All are members of a {@link MasterCluster}.
  */
 public final class SharedMaster implements RunningMaster {
   /** An agent that waits here takes a second of silence for a loss. */
@@ -286,7 +286,7 @@ public final class SharedMaster implements RunningMaster {
     }
   }
 
-  /** Again and again, whether there is anybody left to wait for; agents hear who leads. */
+  /** Checks periodically whether to keep waiting for a leader, and tells agents which it is. */
   private void look(
       IsolationTimeout solitude, LeaderlessTimeout leaderless, StandbyWarmUp understudy) {
     if (result.isDone()) {

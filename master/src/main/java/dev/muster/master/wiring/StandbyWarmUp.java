@@ -53,7 +53,7 @@ final class StandbyWarmUp {
       entries.forEach(entry -> reading.read(codec.decode(entry)));
       reading.job();
       LOG.debug("warmed up for failover: entries={}", entries.size());
-    } catch (RuntimeException broken) { // whoever leads has read them before
+    } catch (RuntimeException broken) { // the leader has read them before
       LOG.warn("cannot read the entries of the Raft log: entries={}", entries.size(), broken);
     }
   }

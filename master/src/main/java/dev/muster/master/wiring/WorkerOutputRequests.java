@@ -26,9 +26,10 @@ final class WorkerOutputRequests implements LinkHandler {
   }
 
   /**
-   * A piece of it; who asks sets a limit, since an agent that is gone does not answer.
+   * Requests a piece of a worker's output. The caller must set a timeout, since an agent that is
+   * gone does not answer.
    *
-   * @param agents tells one of them
+   * @param agents sends a command to a node's agent
    */
   CompletableFuture<byte[]> ask(
       WorkerId worker, boolean errors, long from, BiConsumer<NodeId, ToAgent> agents) {

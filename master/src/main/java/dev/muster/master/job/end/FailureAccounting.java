@@ -36,10 +36,10 @@ public final class FailureAccounting {
   private Generation blamed = Generation.NONE; // of the newest failure
 
   /**
-   * Nothing has failed yet.
+   * Creates the accounting of one job, with a full restart budget.
    *
-   * @param exposure told of infrastructure failures and hangs
-   * @param evidence put behind the first cause
+   * @param exposure notified of infrastructure failures and hangs
+   * @param evidence appended to the first cause
    * @param restarts may end a job whose budget is not used up
    */
   public FailureAccounting(JobView job, Exposure exposure, Evidence evidence, Restarts restarts) {

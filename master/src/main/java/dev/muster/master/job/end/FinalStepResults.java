@@ -98,7 +98,7 @@ public final class FinalStepResults {
     }
   }
 
-  /** Whoever was through goes on in another group. */
+  /** Marks finished workers as unfinished, since they continue in another group. */
   void undo() {
     if (fleet.count().finished() > 0) {
       fleet.workers(Worker::finished).forEach(w -> fleet.finished(w, false));

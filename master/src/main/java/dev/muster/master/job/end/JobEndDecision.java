@@ -160,7 +160,7 @@ public final class JobEndDecision {
     return finishing() || finish.evaluated() || state.ending() && closing.succeeds();
   }
 
-  /** The former master died while the job ended, or before anybody heard how: end it again. */
+  /** Ends the job again: the former master died while ending it, or before reporting the end. */
   public void resume(Effects<JobEvent> fx) {
     if (state.phase() == Phase.SAVING) {
       salvage.resume(fx);
@@ -366,7 +366,7 @@ public final class JobEndDecision {
     return true;
   }
 
-  /** Nothing more is to be saved. */
+  /** Continues after the last save: gathers the next group if nodes leave, or else ends the job. */
   public void saved(Effects<JobEvent> fx) {
     var then = leavers;
     leavers = null;

@@ -52,10 +52,10 @@ public final class JobShutdown {
   private boolean signalled;
 
   /**
-   * Nothing is decided yet.
+   * Creates the shutdown of one job, which has no outcome yet.
    *
-   * @param blame knows why the job failed, if it has
-   * @param finish knows what the model has come to
+   * @param blame gives the cause, if the job has failed
+   * @param finish gives the final loss and the digest of the parameters
    */
   public JobShutdown(
       JobState state,
@@ -172,12 +172,12 @@ public final class JobShutdown {
     return text.toString();
   }
 
-  /** A lost result is no success; whoever makes room can have it. */
+  /** Turns a success whose result was not saved into a requeue, for when storage has room. */
   private void lost(String what) {
     outcome = outcome.but(what, ExitCode.REQUEUE);
   }
 
-  /** The former master died meanwhile, or before anybody heard how the job ended. */
+  /** Continues the shutdown of a master that died during it, or before reporting the end. */
   void resume(Effects<JobEvent> fx) {
     if (state.phase() == Phase.OVER) {
       over(fx);

@@ -12,8 +12,8 @@ import dev.muster.protocol.job.StopBudget;
  */
 record StopDeadline(long askedNs, long withinNs) {
   /**
-   * Whoever signals a whole job reaches the command, the master and the agents, each of which asks
-   * for the same end.
+   * Stop requests within this time count as one: a signal to a whole job reaches the command, the
+   * master and the agents, and each of them asks for the stop.
    */
   private static final long TOGETHER_NS = 2_000_000_000L;
 

@@ -20,7 +20,7 @@ public final class AgentCommands {
     send(fleet.node(node), order, fx);
   }
 
-  /** The same, for whoever has the node at hand. */
+  /** Sends a command to a node that the caller has already looked up. */
   public void send(Node node, ToAgent order, Effects<?> fx) {
     fx.send(node.peer, order);
     if (repeatable(order) && fx.buggified(Buggify.ORDER_TWICE, node.hash)) {

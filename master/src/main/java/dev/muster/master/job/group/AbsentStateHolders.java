@@ -33,7 +33,10 @@ public final class AbsentStateHolders {
         && fleet.newestOfSuspects() > Math.max(0, fleet.newestStep());
   }
 
-  /** One that was given up, whose workers may still live: it may come back until its lease ends. */
+  /**
+   * Returns a node that was declared dead, but whose workers may still hold a later step: it may
+   * come back until its lease ends.
+   */
   Optional<NodeId> awaited(long nowNs) {
     return lost.beyond(
         Math.max(0, fleet.newestStep()), node -> heartbeats.leaseLeftNs(node, nowNs) > 0);

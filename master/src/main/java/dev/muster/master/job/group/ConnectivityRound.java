@@ -22,11 +22,11 @@ final class ConnectivityRound {
   private static final long ANSWER_NS = 6_000_000_000L;
 
   /**
-   * One of them.
+   * One connectivity check.
    *
-   * @param asked by node, to whom it was to connect
+   * @param asked by node, the peers to which it was to connect
    * @param answers by node that has answered, the peers that it did not reach
-   * @param untilNs then it ends with what is known
+   * @param untilNs the deadline, at which the check ends with the answers so far
    */
   record Trial(
       Map<NodeId, Set<NodeId>> asked,
@@ -90,7 +90,7 @@ final class ConnectivityRound {
     }
   }
 
-  /** Those that have ended since this was asked last. */
+  /** Removes and returns the checks that have completed or timed out. */
   List<Trial> ended(long nowNs) {
     var ended = new ArrayList<Trial>();
     open.values()

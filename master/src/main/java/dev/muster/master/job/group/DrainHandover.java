@@ -129,7 +129,7 @@ public final class DrainHandover {
     }
   }
 
-  /** Whether there is no time or no reason to wait for anybody. */
+  /** Whether there is no time or no reason to wait for other workers. */
   private boolean hurries(Effects<JobEvent> fx) {
     return drain.haltDue(fx) || drain.settled(fx) && nobodyStays();
   }

@@ -72,19 +72,19 @@ public final class GroupRevocation {
     tellNodes(cause.text(), fx);
   }
 
-  /** Nothing failed: more workers are to take part. */
+  /** Revokes the group without a failure, so that more workers can join. */
   void grow(String cause, Effects<JobEvent> fx) {
     recoveries.grow(GroupEndCause.of(cause), state.group().generation(), fx.nowNs());
     tellNodes(cause, fx);
   }
 
-  /** Nothing failed: an operator wants another group, or none for a while. */
+  /** Revokes the group without a failure: an operator wants another group, or a pause. */
   void wish(String cause, Effects<JobEvent> fx) {
     recoveries.wish(GroupEndCause.of(cause), state.group().generation(), fx.nowNs());
     tellNodes(cause, fx);
   }
 
-  /** Nothing failed: nodes leave. */
+  /** Revokes the group without a failure, so that draining nodes can leave. */
   void drain(String cause, Effects<JobEvent> fx) {
     recoveries.drain(GroupEndCause.of(cause), state.group().generation(), fx.nowNs());
     tellNodes(cause, fx);
@@ -229,7 +229,7 @@ public final class GroupRevocation {
     return state.ended(revoked.generation()) && (late || awaited);
   }
 
-  /** The next group trains: who has not answered until now is late for good. */
+  /** Kills the workers whose nodes have not acknowledged the revoke, once the next group trains. */
   void settle(Effects<JobEvent> fx) {
     holders.forgetFenced(fx.nowNs());
     leftOut.kill(fx);

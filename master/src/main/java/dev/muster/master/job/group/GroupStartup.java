@@ -227,7 +227,7 @@ public final class GroupStartup {
         .findFirst();
   }
 
-  /** Who is behind, in words. */
+  /** Names the nodes that have not completed a step yet. */
   String missing() {
     return "nodes without a step: " + RollCall.text(roll(Milestone.STEPPED).missing());
   }

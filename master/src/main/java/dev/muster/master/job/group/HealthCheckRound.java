@@ -15,7 +15,7 @@ import java.util.Map;
 import java.util.Set;
 import java.util.stream.Stream;
 
-/** One round of node trials: who was asked to try itself with whom, until all have told. */
+/** One round of node health checks: the pairs that were asked, until all have answered. */
 final class HealthCheckRound {
   /** An agent takes up to 1 s for the products, and waits 3 s for its partner. */
   static final long ANSWER_NS = 5_000_000_000L;
@@ -36,9 +36,9 @@ final class HealthCheckRound {
   }
 
   /**
-   * Nothing is under way.
+   * Begins a round of health checks. Call only while none is under way.
    *
-   * @param tried the others of the pairs are their partners only
+   * @param tried the nodes to check; the other nodes of the pairs are only their partners
    */
   void begin(List<Pair> next, Set<NodeId> tried, Effects<?> fx) {
     number++;

@@ -180,7 +180,7 @@ public final class HealthCheckScheduler {
     arm(fx);
   }
 
-  /** A gathering waits for nodes: whoever was left out may do by now. */
+  /** Begins the checks that are due while a group waits for nodes: an excluded one may pass now. */
   void waits(Effects<JobEvent> fx) {
     boolean before = job.firstGroup() && unfit.isEmpty(); // all will be tried
     if (!off() && !before && fleet.count().starting() == 0) {
@@ -328,7 +328,7 @@ public final class HealthCheckScheduler {
     }
   }
 
-  /** Each is well with others: who of them goes on is decided as for any two that are apart. */
+  /** Reports a pair that fails only together as two nodes that cannot reach each other. */
   private void apart(Pair pair) {
     var failure = round.failure(pair);
     var other = failure.node().equals(pair.one()) ? pair.other() : pair.one();

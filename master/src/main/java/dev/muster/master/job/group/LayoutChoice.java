@@ -43,7 +43,7 @@ public final class LayoutChoice {
     return smaller.with(ranks);
   }
 
-  /** The same for people; empty: the job's own. */
+  /** Describes the layout for this number of ranks to users; empty: the job's own. */
   String words(int ranks) {
     return smaller.words(ranks);
   }

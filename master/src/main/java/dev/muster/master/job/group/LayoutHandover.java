@@ -77,7 +77,7 @@ public final class LayoutHandover {
     return answered("another layout", fx);
   }
 
-  /** The same, and says to users what it is for. */
+  /** Like {@link #answered(Effects)}, and shows the purpose of the save in the job's status. */
   boolean answered(String purpose, Effects<JobEvent> fx) {
     if (!job.isNewest(begun)) {
       begin(fx);

@@ -210,7 +210,7 @@ final class MemberSelection {
             .toList());
   }
 
-  /** Those of a node that has all the ranks it may have stay spares. */
+  /** Returns the spares that can get a rank without exceeding their node's limit of ranks. */
   private List<Worker> withinLimits(List<Worker> spares) {
     if (shares.mostRanks() == Integer.MAX_VALUE) {
       return spares;

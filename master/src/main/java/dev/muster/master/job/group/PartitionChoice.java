@@ -19,8 +19,9 @@ import java.util.TreeMap;
 import java.util.function.Predicate;
 
 /**
- * Who goes on when some machines do not reach each other: the set that can run most ranks, and of
- * equal ones that with most members of the last group. While a group trains its machines stay.
+ * Chooses the machines that continue when some do not reach each other: the set that can run most
+ * ranks, and of equal sets the one with most members of the last group. While a group trains, its
+ * machines stay.
  */
 final class PartitionChoice {
   /** Above the members that any machine has. */
@@ -47,7 +48,7 @@ final class PartitionChoice {
     this.pairs = pairs;
   }
 
-  /** Who is left out. */
+  /** Returns the nodes that are left out. */
   Collection<Node> apart() {
     return apart.values();
   }
@@ -79,7 +80,7 @@ final class PartitionChoice {
         .toList();
   }
 
-  /** Those with a node that is apart from another one, in order of their first nodes. */
+  /** Returns the machines with a node that cannot reach another, in order of their first nodes. */
   private LinkedHashMap<String, Machine> machines() {
     var machines = new LinkedHashMap<String, Machine>();
     for (var id : pairs.nodes()) {

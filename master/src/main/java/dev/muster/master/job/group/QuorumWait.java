@@ -24,7 +24,7 @@ import dev.muster.protocol.run.JobDetail.Doing;
 import java.util.Optional;
 import java.util.stream.Stream;
 
-/** Waits until the next group can form: for workers, and for whoever knows of later steps. */
+/** Waits until the next group can form: for workers, and for nodes that may hold later steps. */
 public final class QuorumWait {
   private static final String RECHECK = "recheck";
   private static final int FEW_NODES = 64;

@@ -425,7 +425,10 @@ public final class TrainingGroup implements GroupLife {
     return state.grouped() && state.nodesReturn();
   }
 
-  /** Who gets no answer asks again. Requests are not journaled, what they lead to is. */
+  /**
+   * Schedules the end of a group whose data leases only a former master knew. The rank gets no
+   * answer, and asks again. Requests are not journaled, but the event that ends the group is.
+   */
   private void askAnew(Effects<JobEvent> fx) {
     fx.timer("ranges", 0, new JobEvent.RangesUnknown(state.group().generation()));
   }

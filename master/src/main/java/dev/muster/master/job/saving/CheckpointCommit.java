@@ -47,8 +47,8 @@ public final class CheckpointCommit implements Rounds.Port {
   /**
    * Creates the checkpoint committer for one job.
    *
-   * @param ledger told what is on storage
-   * @param status read for whoever asks in vain
+   * @param ledger records the checkpoints on storage
+   * @param status quoted when a request for a checkpoint is refused
    */
   public CheckpointCommit(
       JobView job,

@@ -13,9 +13,9 @@ import java.util.TreeMap;
 import java.util.function.Consumer;
 
 /**
- * Lets the members of a group that trains come to stand after the same step, so that its end cuts
- * no step in two: whoever is ended in the midst of one may hold another step than its peers, and
- * parts of different steps are no state.
+ * Halts the members of a training group after the same step, so that the group's end interrupts no
+ * step: a rank that is ended in mid-step may hold another step than its peers, and shards of
+ * different steps do not form a state.
  *
  * <p>Each member reports the newest step that it has begun, and begins no other. No member can
  * commit a step that one of them has not begun. So they halt once each has applied the least of

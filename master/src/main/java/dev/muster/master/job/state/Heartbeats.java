@@ -62,7 +62,7 @@ public final class Heartbeats {
     replaying = now;
   }
 
-  /** Who is suspect, silent or fenced. */
+  /** Returns the record of which nodes are suspect, silent or fenced. */
   public NodeHealth health() {
     return health;
   }

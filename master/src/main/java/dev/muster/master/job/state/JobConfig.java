@@ -109,7 +109,7 @@ public record JobConfig(
         maxKillsWithoutProgress);
   }
 
-  /** The same, with trials or without. */
+  /** Returns this configuration with node health checks on or off. */
   public JobConfig tryingNodes(boolean tries) {
     return new JobConfig(
         run,
@@ -127,7 +127,7 @@ public record JobConfig(
         maxKillsWithoutProgress);
   }
 
-  /** The same, whose workers may or may not train while others are missing. */
+  /** Returns this configuration with training on or off while workers are missing. */
   public JobConfig trainingMeanwhile(boolean trains) {
     return new JobConfig(
         run,

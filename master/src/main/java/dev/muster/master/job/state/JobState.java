@@ -82,7 +82,7 @@ public final class JobState implements JobSize, JobHistory {
     resized(size);
   }
 
-  /** The same, which people know already. */
+  /** Applies a new size without announcing it to users. */
   public void resized(JobEvent.Resized size) {
     config = config.with(size);
     sizeOfNodes = null;
@@ -182,8 +182,8 @@ public final class JobState implements JobSize, JobHistory {
   }
 
   /**
-   * Workers of the group in rank order: who wants to know later which rank a worker had reads it
-   * from the event that tells of the group.
+   * Returns the group's workers in rank order. The event that announces the group lists them, so
+   * its readers can tell later which rank a worker had.
    */
   public List<String> memberNames() {
     return memberNames;

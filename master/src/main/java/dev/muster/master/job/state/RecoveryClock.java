@@ -44,7 +44,7 @@ public final class RecoveryClock {
     this.decidedNs = nowNs;
   }
 
-  /** Nothing failed. */
+  /** Starts the clock for a group that is revoked to grow, without a failure. */
   public static RecoveryClock ofGrowth(GroupEndCause cause, Generation revoked, long nowNs) {
     return new RecoveryClock(cause, revoked, true, nowNs);
   }
