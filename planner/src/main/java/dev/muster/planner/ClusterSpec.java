@@ -25,7 +25,7 @@ public record ClusterSpec(
     double busRate,
     boolean processor) {
 
-  /** The same with this many GPUs in a node. */
+  /** Returns this cluster with this many GPUs in a node. */
   public ClusterSpec with(int perNode) {
     return new ClusterSpec(
         gpu,

@@ -87,7 +87,7 @@ public record Efficiency(
         Optional.empty());
   }
 
-  /** The same with what was learnt of layers. */
+  /** Returns this efficiency with measured factors for the layers. */
   public Efficiency with(LayerFactors learnt) {
     return with(learnt, generation);
   }

@@ -1,13 +1,13 @@
 package dev.muster.planner;
 
 /**
- * What failures to expect of a cluster, and what they cost a layout. Whoever loses a GPU goes back
- * to its newest snapshot, which lies in the memory of the hosts.
+ * What failures to expect of a cluster, and what they cost a layout. A job that loses a GPU rolls
+ * back to its newest snapshot in host memory.
  *
  * @param apartSeconds between two failures of the job
- * @param backSeconds from a failure until steps are made again
+ * @param backSeconds from a failure until training resumes
  * @param savedSeconds between two snapshots
- * @param trains share of the time in which steps are made that count
+ * @param trains share of the time spent on steps that are not rolled back
  * @param spares nodes that bring more steps than they would in another job
  */
 public record FailureForecast(

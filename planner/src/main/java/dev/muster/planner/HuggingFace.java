@@ -100,7 +100,7 @@ public final class HuggingFace {
     return tree;
   }
 
-  /** Returns what a plan leaves out of a file, whoever counts its model. */
+  /** Returns what a plan leaves out of a config file, however its model is counted. */
   static List<String> omissions(JsonNode json) {
     var notes = new ArrayList<String>();
     var text = json.path("text_config").isObject() ? json.get("text_config") : json;

@@ -10,7 +10,7 @@ import java.util.Map;
  * @param others the factor of sizes that were not measured
  */
 public record LayerFactors(Map<Sizes, Double> measured, double others) {
-  /** Nothing was measured. */
+  /** No measurements: every layer takes as long as predicted. */
   public static final LayerFactors NONE = new LayerFactors(Map.of(), 1);
 
   /** What one rank computes at once. */

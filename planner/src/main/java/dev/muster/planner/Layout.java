@@ -87,7 +87,7 @@ public record Layout(
         kept);
   }
 
-  /** The same, but copies share so much, and so many of them the experts of a layer. */
+  /** Returns this layout with another ZeRO stage and expert-parallel size. */
   public Layout with(int shared, int sharers) {
     return new Layout(
         tensor,
@@ -103,7 +103,7 @@ public record Layout(
         kept);
   }
 
-  /** The same, but so much lies in the memory of the hosts. */
+  /** Returns this layout with another choice of what is offloaded to host memory. */
   public Layout with(Kept there) {
     return new Layout(
         tensor,

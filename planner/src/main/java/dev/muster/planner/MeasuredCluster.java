@@ -84,7 +84,7 @@ public record MeasuredCluster(
    * @param ranks that end each step together
    */
   public Efficiency efficiency(int ranks) {
-    double unhidden = card.processor() ? 1 : 0; // whoever starts kernels cannot compute meanwhile
+    double unhidden = card.processor() ? 1 : 0; // a CPU cannot compute while it starts kernels
     var own =
         new Efficiency(
             1,

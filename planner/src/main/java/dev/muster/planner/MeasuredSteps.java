@@ -14,7 +14,7 @@ public record MeasuredSteps(List<Step> steps, ClusterSpec cluster, ProgramTraits
   private static final double FACTOR_MIN =
       0.05; // where a step took less than all but its layers should
 
-  /** One of them. */
+  /** The measured time of one step of a model in a layout. */
   public record Step(TransformerSpec model, Layout layout, int batch, double seconds) {}
 
   /** Every second one, from this index on. */

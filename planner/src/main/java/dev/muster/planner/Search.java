@@ -68,12 +68,12 @@ public record Search(
         best);
   }
 
-  /** The same on another number of GPUs. */
+  /** Returns this search for another number of GPUs. */
   public Search on(int others) {
     return new Search(model, cluster, others, batch, software, of, kept);
   }
 
-  /** The same with so much in the memory of the hosts. */
+  /** Returns this search with another choice of what is offloaded to host memory. */
   public Search with(Kept there) {
     return new Search(model, cluster, gpus, batch, software, of, there);
   }

@@ -50,7 +50,7 @@ record StageTimes(
     return waited + each * (all - some);
   }
 
-  /** The same with so many micro-batches. */
+  /** Simulates this many micro-batches, and returns how long the busiest stage is idle. */
   double played(int microBatches) {
     int parts = pipeline.parts();
     double[] forward = new double[parts];

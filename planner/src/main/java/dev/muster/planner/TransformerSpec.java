@@ -125,7 +125,7 @@ public record TransformerSpec(
         0);
   }
 
-  /** The same trained on sequences of this length. */
+  /** Returns this model with another sequence length. */
   public TransformerSpec over(int length) {
     return new TransformerSpec(
         name,

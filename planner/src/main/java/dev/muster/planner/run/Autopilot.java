@@ -44,7 +44,7 @@ public final class Autopilot {
    * @param fewest workers
    * @param most workers
    * @param fits whether a number of workers can share the batch and the model
-   * @param nodes whether nodes may be left out: whoever does so can take them back
+   * @param nodes whether slow nodes may be left out, and taken back later
    */
   public record Limits(int fewest, int most, IntPredicate fits, boolean nodes) {
     /** The most that can train of so many; 0: none. */
@@ -167,7 +167,7 @@ public final class Autopilot {
     return Optional.of(new AutopilotChange.Resize(now.wanted(), 1, say(reason, now.recoveries())));
   }
 
-  /** Everybody waits for the slowest nodes: without them the others may be faster. */
+  /** Proposes to leave out the slowest nodes, for which all ranks wait, if that is faster. */
   private Optional<AutopilotChange> slowNodes(Seen now, double stepsPerHour) {
     var nodes = now.pace().nodes();
     int most = limits.nodes() ? Math.min(SLOW_MAX, nodes.size() - 1) : 0;

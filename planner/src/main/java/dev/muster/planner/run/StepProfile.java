@@ -108,7 +108,7 @@ public record StepProfile(List<Rank> ranks, double exchangeSeconds, int places) 
     return new StepProfile(others, exchangeSeconds, places).sharing(ranks.size(), places);
   }
 
-  /** The same with so many GPUs or cores. */
+  /** Returns this profile with another number of GPUs or cores. */
   public StepProfile with(int others) {
     return new StepProfile(ranks, exchangeSeconds, others);
   }
