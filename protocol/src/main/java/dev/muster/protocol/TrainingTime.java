@@ -5,7 +5,7 @@ import java.util.Comparator;
 
 /** How long a rank has trained, and how much of that Muster has taken. */
 public record TrainingTime(long elapsedNs, OverheadTime overhead) {
-  /** Nothing was measured. */
+  /** The value for a rank that has measured no time. */
   public static final TrainingTime NONE = new TrainingTime(0, OverheadTime.NONE);
 
   /** Returns this time followed by another. */

@@ -24,7 +24,7 @@ public record JobDetail(Doing doing, String text) {
       return in(observation.topic(), observation.fields());
     }
 
-    /** The same of a line that was read. */
+    /** Whether a logged event says that the master has just begun this activity. */
     public boolean in(Event event) {
       return in(event.topic(), event.fields());
     }

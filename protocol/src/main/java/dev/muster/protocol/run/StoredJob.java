@@ -12,9 +12,9 @@ import java.util.Map;
 import java.util.Set;
 
 /**
- * The job in a run folder, also in one that an earlier version wrote. Version 0.1 named the shipped
- * trainer by the JDK and the installation of its time, which may be gone; an empty command means
- * the trainer of whoever starts it.
+ * The job in a run folder, also in one that an earlier version wrote. Version 0.1 named the
+ * built-in trainer by paths of its JDK and installation, which may be gone; an empty command means
+ * the built-in trainer of the installation that starts the job.
  */
 public final class StoredJob {
   /** The variable that tells an elastic script with how many workers its run was started. */

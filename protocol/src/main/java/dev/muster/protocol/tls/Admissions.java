@@ -50,9 +50,9 @@ public final class Admissions implements Handshake.Desk {
   }
 
   /**
-   * The same, made if it is not there.
+   * Returns the run's admissions, and creates them if there are none.
    *
-   * @param founding makes the authority of a new run; null: chance does
+   * @param founding the token from which a new run's authority is derived; null: a random secret
    * @throws IOException the run has another authority, the token cannot found one, or the folder
    *     cannot be written
    */
@@ -111,7 +111,7 @@ public final class Admissions implements Handshake.Desk {
     return token;
   }
 
-  /** One that is not in force yet. */
+  /** Returns a new token, which is not in force yet. */
   public Token another() {
     return Token.of(authority);
   }

@@ -24,8 +24,9 @@ import java.util.Arrays;
 import java.util.List;
 
 /**
- * Makes the certificates of one run (X.509, Ed25519). Its key follows from a secret of 32 bytes, so
- * whoever has that secret is this authority, on any host and after every start. Thread-safe.
+ * The certificate authority of one run (X.509, Ed25519). Its key is derived from a secret of 32
+ * bytes, so any process with that secret is this authority, on any host and after every restart.
+ * Thread-safe.
  */
 public final class Authority {
   /** What a certificate says that its holder is. */

@@ -2,7 +2,7 @@ package dev.muster.protocol.tls;
 
 import java.security.KeyPair;
 
-/** Who asks for a certificate: makes a key, of which the private half never leaves this process. */
+/** An applicant for a certificate: makes a key pair whose private key stays in this process. */
 public final class CertificateApplicant {
   private final KeyPair keys = Authority.freshKeys();
 

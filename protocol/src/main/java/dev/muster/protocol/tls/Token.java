@@ -28,8 +28,8 @@ public record Token(byte[] authority, byte[] secret) {
   }
 
   /**
-   * One that comes before its run: its secret makes the authority, so whoever has this token can be
-   * the master.
+   * Creates a token for a run that does not exist yet. The certificate authority is derived from
+   * its secret, so any holder of this token can be the master.
    */
   public static Token founding() {
     var secret = random();

@@ -98,9 +98,9 @@ public final class Topology {
   }
 
   /**
-   * Who is there.
+   * Returns the rank at the given coordinates.
    *
-   * @param coordinates along each axis that has more than one part
+   * @param coordinates along each axis of a size above 1
    */
   public int rankAt(Map<String, Integer> coordinates) {
     coordinates.keySet().forEach(this::position);
@@ -142,7 +142,7 @@ public final class Topology {
     return groups(List.of(along));
   }
 
-  /** The same. */
+  /** Like {@link #groups(String...)}, with the axes in a collection. */
   public List<RankGroup> groups(Collection<String> along) {
     boolean[] swept = swept(along);
     var names = names(swept);
