@@ -54,7 +54,7 @@ class LeaveTest(unittest.TestCase):
             dist.all_reduce(torch.ones(4), async_op=True)
             del parallel
             gc.callbacks.append(lambda _, about: about["generation"] == 2 and os.write(tells, b"%d" % os.getpid()))
-            signal.alarm(PATIENCE_SECONDS)  # ends the process whoever holds the interpreter
+            signal.alarm(PATIENCE_SECONDS)  # ends the process even if a thread holds the GIL
             group = ProcessGroup({"generation": 1, "worldSize": 2}, "gloo")
             with mock.patch.object(group, "cut"):
                 group.leave()

@@ -1,5 +1,5 @@
-"""Who signals a whole job, as Slurm does, reaches each rank of it, which has to live on until what it holds is
-saved. The agent decides: it knows whether the job ends or one rank was asked to."""
+"""A signal to a whole job, as Slurm sends it, reaches each rank, which has to live on until its state is saved.
+The agent decides: it knows whether the job ends or only one rank was signalled."""
 
 from __future__ import annotations
 

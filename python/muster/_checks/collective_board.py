@@ -18,7 +18,7 @@ class Board(StoreConnection):
         self.set(f"collectives/{rank}", value)
 
     def reports(self, world_size: int) -> dict[int, Report]:
-        """Those that have been posted, by rank."""
+        """The reports that have been posted, by rank."""
         values = {rank: self.get(f"collectives/{rank}") for rank in range(world_size)}
         return {rank: _decoded(value) for rank, value in values.items() if value}
 

@@ -52,7 +52,7 @@ class Findings:
         self.overwritten = False
 
     def noted_difference(self) -> tuple[str, dict[str, str]] | None:
-        """One that has not been reported yet."""
+        """A difference between replicas that has not been reported yet, if any."""
         return self.notes.difference(self.peers, self.sound_step) if self.notes and not self.taint else None
 
 

@@ -95,7 +95,7 @@ class Feeding:
 
 
 class Feed:
-    """The batches of one loader in the order of their steps, whoever loads them."""
+    """The batches of one loader in the order of their steps, with any number of loader processes."""
 
     def __init__(self, feeding: Feeding, loader: DataLoader[Any], run: Any) -> None:
         self._feeding = feeding

@@ -50,8 +50,8 @@ def kills(groups: Path = GROUPS, own: Path = OWN_GROUPS, machine: Path = MACHINE
 
 
 class KillMarkers:
-    """What the processes of a host compute at once, each in a file of its own, for as long as they are in a group.
-    Whoever is killed leaves its own behind."""
+    """One file for each process of a host that is in a group, with the number of samples that it computes at once.
+    A process that is killed leaves its file behind."""
 
     def __init__(self, folder: str) -> None:
         self._folder = Path(folder)

@@ -103,7 +103,7 @@ def is_resized(folder: Path) -> bool:
 
 
 def rests(folder: Path) -> Iterator[Any]:
-    """Those of all former ranks, which can be read only if their number was another."""
+    """What each former rank saved in addition to its pieces. Readable only after the world size has changed."""
     return (_read(each)["rest"] for each in _files(folder))
 
 

@@ -185,7 +185,7 @@ def issued() -> int | None:
 
 
 def called() -> int | None:
-    """The same without the replays."""
+    """The number of collectives so far, without the replays of CUDA graphs; None if this PyTorch does not tell."""
     try:
         return sum(backend._get_sequence_number_for_group() for backend in nccl.backends())
     except (AttributeError, RuntimeError):

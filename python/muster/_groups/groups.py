@@ -86,19 +86,19 @@ class ProcessGroup:
         return False
 
     def keep_cut(self, is_stuck: Callable[[], bool] = lambda: False) -> None:
-        """Until it is left: a connection, or a group, may be made only now. Returns then, or once
-        whoever is in it will never leave; any thread.
+        """Cuts the group repeatedly, since a connection or a subgroup may still be in the making. Returns once the step
+        thread has left the group, or never will; any thread.
 
-        is_stuck: asked again and again; whether that is so"""
+        is_stuck: polled; whether the step thread will never leave"""
         seconds = 0.0
         while not self._left.wait(seconds) and not is_stuck():
-            with self._cutting:  # whoever has left may be making the next group
+            with self._cutting:  # a step thread that has left may be making the next group
                 if not self._unwound.is_set():
                     self.cut()
             seconds = LOOK_SECONDS
 
     def cut(self) -> None:
-        """Whoever waits for a peer in one of its groups gets an error now; any thread."""
+        """Makes every wait for a peer in one of its groups fail now; any thread."""
         self.life.end("the group has ended")
         self._sockets.cut()
         if self._was_cut:  # and a thread is still in the group
@@ -127,8 +127,8 @@ class ProcessGroup:
         forget_groups()
         self._store = None
         gc.collect()  # wrappers such as DDP hold the group in cycles
-        # Whoever lets go of a group last waits for its threads, and these may wait for the interpreter. Python
-        # lets them have it; a part of PyTorch, such as the reducer of DDP, would not.
+        # Dropping the last reference to a group joins its threads, which may wait for the GIL. Python releases the GIL
+        # for that; a part of PyTorch, such as the reducer of DDP, would not.
         while groups:
             groups.pop()
         self._left.set()

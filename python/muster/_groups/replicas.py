@@ -1,6 +1,6 @@
-"""Who holds the same part of a state as another rank, and what a new member gets from those who live.
+"""Which ranks hold the same shard of a state, and what a new member gets from the survivors.
 
-Ranks hold the same part when their tensors have the same names, shapes and places in the whole, and
+Ranks hold the same shard when their tensors have the same names, shapes and places in the whole, and
 begin alike: stages of a pipeline may have the same names for other layers.
 """
 

@@ -1,5 +1,5 @@
-"""The sockets at which PyTorch's process groups wait, whoever made the groups. Those of the script (loggers,
-databases, servers) are none of them, and stay as they are when a group ends."""
+"""The sockets at which PyTorch's process groups wait, whether Muster or the script made the groups. The script's other
+sockets (loggers, databases, servers) stay as they are when a group ends."""
 
 from __future__ import annotations
 
@@ -30,9 +30,9 @@ class Endpoint(NamedTuple):
 
 
 class Sockets:
-    """Those of one generation.
+    """The sockets of one generation.
 
-    store: where its ranks meet; each group has connections of its own to it
+    store: the address of its ranks' store; each group has connections of its own to it
     """
 
     def __init__(self) -> None:
@@ -40,11 +40,11 @@ class Sockets:
         self._answered: set[int] = set()  # listening sockets, by inode
 
     def cut(self) -> None:
-        """Whoever waits at one for a peer gets an error now; any thread."""
+        """Makes every wait for a peer at one of these sockets fail now; any thread."""
         for number, own in _sockets():
             with contextlib.suppress(OSError):  # closed meanwhile
-                # No more than that: who opened it closes it. And gloo forgets who sends at this moment, if that
-                # fails; so it goes on, until gloo has read that this is the end.
+                # Only a shutdown: the socket's owner closes it. And only for reading: gloo forgets a sender whose send fails
+                # at this moment, so sends continue until gloo has read the end of the stream.
                 if _is_gloos(number, own):
                     own.shutdown(socket.SHUT_RD)
                 elif self.store is not None and peer(own) == self.store:

@@ -23,16 +23,15 @@ DECIDING, VOTING = 0, 1  # the bytes of the file that are locked for these
 
 
 class Agreement:
-    """Before its first update of a step a rank waits until all have their gradients. Whoever loses a
-    peer while it waits may have the others behind it or not; so the first rank of a host to go on, or
-    to give up, decides for all of it. Gradients that one has seen all of are good.
+    """Before its first update of a step a rank waits until all have their gradients. A rank that loses a peer while it
+    waits cannot know whether the others have passed; so the first rank of a host to continue, or to give up, decides for
+    the whole host. Once one rank has passed, the gradients of all are complete.
 
     local_ranks: the world size, if all ranks are on this host
+    asked: the newest step that other ranks may have updated because this rank asked for it
 
-    asked: newest step that others may have updated since this rank asked for it; no later one
-
-    Ranks of other hosts may have decided otherwise; then a later group finds no step of which all parts
-    live, and begins with a snapshot.
+    Ranks of other hosts may have decided otherwise; then a later group finds no step of which all shards
+    survive, and resumes from a snapshot.
     """
 
     def __init__(self, agent: Agent, generation: int, local_ranks: int = 0) -> None:
@@ -99,13 +98,13 @@ class Agreement:
         return False
 
     def _decided(self, step: int, updates: bool) -> bool:
-        """Whether this step is updated; who asks first decides. A lock of this kind ends with its process,
-        also when loaders that it has forked live on."""
+        """Whether this step is updated; the first rank to ask decides. A `lockf` lock ends with its process,
+        also when data loaders that it has forked live on."""
         fcntl.lockf(self._file, fcntl.LOCK_EX, 1, DECIDING)
         try:
             told = os.pread(self._file, DECISION.size, 0)
             newest, decision = DECISION.unpack(told) if told else (0, False)
-            if newest >= step:  # who is at a later one has updated in this one
+            if newest >= step:  # a rank at a later step has updated in this one
                 return bool(decision) or newest > step
             os.pwrite(self._file, DECISION.pack(step, updates), 0)
             return updates

@@ -65,7 +65,7 @@ class RunFiles:
                 _redirect(stand_in, path)
 
     def new_folders(self) -> list[str]:
-        """Those that this process has made for its output."""
+        """The outermost folders that this process has made for its output."""
         outer = [path for path in self.made if not is_within(os.path.dirname(path), self.made)]
         return sorted(path for path in outer if os.path.isdir(path) and not is_scratch(path) and not is_temporary(path))
 

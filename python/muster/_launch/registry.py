@@ -26,11 +26,11 @@ _seen: set[str] = set()  # the modules whose adapter this process has made
 
 
 class Adapters:
-    """Those of one process.
+    """The adapters of one process.
 
-    installed: whether any adapter is
-    objection: why the first one that was not installed does not know its framework
-    packages: of the adapters so far, and of their frameworks
+    installed: whether any adapter is installed
+    objection: why the first adapter that was not installed does not support its framework
+    packages: the top-level packages of the adapters so far, and of their frameworks
     """
 
     def __init__(self) -> None:

@@ -113,7 +113,7 @@ def _metric(
 
 
 def _parameter(plain: Callable[..., Any], client: Any, run_id: str, key: str, value: Any, *more: Any, **named: Any) -> Any:
-    """One that is logged again with its first value returns what the script expects, also if that is to be awaited."""
+    """Logs a repeated parameter with its first value, but returns what the script expects, also if that is to be awaited."""
     if _has_parameter(run_id, key, value) and str(value) != _parameters[run_id][key]:
         result = plain(client, run_id, key, _parameters[run_id][key], *more, **named)
         return value if isinstance(result, str) else result

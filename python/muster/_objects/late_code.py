@@ -85,7 +85,7 @@ def _calls_after_branch(code: types.CodeType) -> bool:
 
 
 def _after_branch(instructions: Iterable[dis.Instruction]) -> Iterator[dis.Instruction]:
-    """Those that follow the first conditional jump. The one by which `with` swallows an exception does not count."""
+    """The instructions after the first conditional jump. The jump by which `with` swallows an exception does not count."""
     has_branched, former = False, ""
     for each in instructions:
         if has_branched:

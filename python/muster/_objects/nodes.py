@@ -230,7 +230,7 @@ class RandomState(Node):
 
 
 class OpaqueIterator(Node):
-    """One that cannot be copied, such as a generator. Muster can only tell that it has moved."""
+    """An iterator that cannot be copied, such as a generator. Muster can only tell that it has moved."""
 
     def __init__(self, iterator: Any) -> None:
         self._iterator, self._has_moved = iterator, False

@@ -74,7 +74,7 @@ class Walker:
         return path
 
     def _add_value(self, path: str, value: Any, context: Any) -> None:
-        """One that cannot change, such as a number."""
+        """Visits an immutable value, such as a number."""
 
     def _add_tuple(self, path: str, value: Any, context: Any) -> None:
         self._add_entries(path, tuple.__getitem__(value, slice(self.tuple_entries_max)), context)

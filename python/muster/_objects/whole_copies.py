@@ -81,7 +81,7 @@ class WholeCopier:
         return list(scopes), more
 
     def load_fields(self) -> None:
-        """Those of the copy that was loaded last."""
+        """Sets the fields to their values in the copy that was loaded last."""
         for key in self._fields.keys() & self._whole.fields.keys():
             setattr(*self._whole.fields[key], self._fields[key])
 

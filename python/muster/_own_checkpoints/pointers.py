@@ -26,7 +26,7 @@ def is_pointer(path: Path) -> bool:
 
 
 def read(folder: Path) -> Pointers:
-    """Those beside the checkpoint."""
+    """The pointers, such as `latest`, in the checkpoint's parent folder."""
     found = {}
     for path in checkpoint_of(folder).parent.glob("*latest*"):
         with contextlib.suppress(OSError):  # another node is restoring it, or it is another user's

@@ -50,6 +50,6 @@ def lacking() -> str | None:
 
 
 def obstacle() -> str | None:
-    """The same, unless this host has no GPU: PyPI's PyTorch has NCCL everywhere."""
+    """What `lacking` returns, or None if this host has no GPU: PyPI's PyTorch has NCCL everywhere."""
     reason = lacking()
     return reason if reason and torch.cuda.device_count() else None

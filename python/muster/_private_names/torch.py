@@ -178,7 +178,7 @@ BACKGROUND_SAVES = Feature(
     newer=(*TORN_CHECKPOINTS.newer, "torch.distributed.checkpoint.filesystem:_StorageInfo"),
 )
 
-# Those that a managed worker reports at its start. The others are reported by the code that would use them.
+# The features that a managed worker reports at its start. The others are reported by the code that would use them.
 OF_WORKERS = (
     RECOVERY,
     GRADIENT_CHECK,

@@ -68,7 +68,7 @@ class Buffers:
         return buffer, is_new
 
     def map(self, path: str, offset: int, size: int) -> tuple[Buffer, bool]:
-        """The same, before anything is written into it."""
+        """The buffer at this offset of the file, and whether it is newly mapped. Unlike `open`, it sets no layout."""
         with open(path, "r+b") as file:
             status = os.fstat(file.fileno())
             if self._file != (status.st_dev, status.st_ino):

@@ -55,7 +55,7 @@ Value = Union[bytes, LargeValue]
 
 
 class LargeValues:
-    """Those of this process. The arguments are those of `ChunkFiles`.
+    """The large values of this process. The arguments are those of `ChunkFiles`.
 
     newest: by the name of the object, the version with which the next one is compared"""
 

@@ -43,7 +43,8 @@ def abandon_step(objects: Iterable[Any]) -> None:
 
 
 class ScaleAttributes:
-    """Those of an optimizer between two updates. If it kept a scaler's, it would divide by the scale twice in the next group."""
+    """An optimizer's `grad_scale` and `found_inf` as they are between two updates. If it kept a scaler's, it would divide by
+    the scale twice in the next group."""
 
     def __init__(self, optimizer: Any) -> None:
         self._optimizer = optimizer

@@ -282,8 +282,8 @@ class State:
             found[name] = Part(whole, whole.shape, [0] * whole.dim())
 
     def compare(self) -> dict[str, Any]:
-        """Called by all ranks of a state in parts, once optimizers have theirs. Whoever is cut short in it
-        keeps what was told before. Returns what `tensors` does from now on."""
+        """Finds the whole tensors that other ranks lack. Called by all ranks of a sharded state, once optimizers have their state.
+        A rank that is interrupted keeps the previous result. Returns what `tensors` returns from now on."""
         before, self._lonely = self._lonely, set()
         try:
             found = self.tensors()

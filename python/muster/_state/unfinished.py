@@ -33,7 +33,7 @@ class Report(NamedTuple):
 
 
 def ranks(now: dict[int, Record]) -> set[int]:
-    """Those that are not known to have committed the step of these records."""
+    """The ranks that are not known to have committed the step of these records."""
     world_size = next(iter(now.values())).world_size
     return {rank for rank in range(world_size) if rank not in now or not now[rank].committed}
 

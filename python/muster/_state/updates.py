@@ -198,8 +198,8 @@ def _copy(optimizer: Any, value: Any) -> Any:
 
 
 def settle(optimizer: Any) -> None:
-    """Makes the state that an optimizer has only after its first update: whoever reads parts of it has
-    to know which. Nothing is changed: the gradients are 0, and so is the rate."""
+    """Creates the state that an optimizer has only after its first update: a rank that loads shards of it has to know
+    its tensors. No parameter changes: the gradients are 0, and so is the learning rate."""
     optimizer = optimizer.optim if is_zero(optimizer) else optimizer
     if optimizer.state:
         return

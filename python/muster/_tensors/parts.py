@@ -1,5 +1,5 @@
-"""Tensors that are spread over ranks: each holds a part, a box of the whole. FSDP and tensor parallelism
-have them as DTensors; whoever shards by hand says so with `Part`."""
+"""Tensors that are sharded over ranks: each holds a box of the whole. FSDP and tensor parallelism have them as DTensors;
+a script that shards by hand declares its shards with `Part`."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ try:
 except ImportError:  # before PyTorch 2.5
 
     class DTensor:  # type: ignore[no-redef]
-        """Nothing is one."""
+        """A placeholder without instances, for `isinstance`."""
 
 
 class Part:

@@ -54,8 +54,8 @@ PIECE_BYTES = 32 << 20  # that are taken at once, since the other ranks of the h
 
 
 def plain(tensor: torch.Tensor) -> torch.Tensor:
-    """The same, or what safetensors has a name for: of other complex numbers a dimension more, with the
-    real and the imaginary part; else its bytes. Whoever reads it knows the type."""
+    """The tensor in a dtype that safetensors supports. Other complex tensors get one more dimension, for the real and the
+    imaginary part; any other becomes bytes. The reader has to know the original dtype."""
     if tensor.dtype in TYPES:
         return resolved(tensor)
     return torch.view_as_real(resolved(tensor)) if tensor.is_complex() else as_bytes(tensor)

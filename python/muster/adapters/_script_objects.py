@@ -80,7 +80,7 @@ def _is_wiring(key: Any, value: Any) -> bool:
 
 
 def other_models(model: torch.nn.Module, owners: Sequence[Any], constant: Sequence[Any]) -> list[torch.nn.Module]:
-    """Those that the owners hold beside the trained one."""
+    """The models that the owners hold in addition to the trained one."""
     known, found = {id(each) for each in model.parameters()}, []
     for value in (value for owner in owners for value in getattr(owner, "__dict__", {}).values()):
         own = {id(each) for each in value.parameters()} if isinstance(value, torch.nn.Module) else set()

@@ -63,7 +63,7 @@ class Clock:
         return typical(times)
 
     def together(self, work: Callable[[], object], calls: int) -> float:
-        """The same for exchanges: all ranks make the same number of them."""
+        """Seconds that one call of a collective takes. The number of calls is fixed, since all ranks must make the same."""
         work()
         taken = []
         for _ in range(calls):

@@ -1,4 +1,4 @@
-"""What a transformer is made of, read off its modules, whoever wrote it."""
+"""The shape of a transformer, read off its modules, in any implementation."""
 
 from __future__ import annotations
 

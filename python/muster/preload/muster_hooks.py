@@ -79,7 +79,7 @@ def begin(setting: str, folder: str, when_rank: WhenRank = at_once) -> bool:
 
 
 def registered_adapters() -> dict[str, str]:
-    """Those of other packages, in the form of ADAPTERS."""
+    """The adapters that other packages register as entry points, in the form of ADAPTERS."""
     import importlib.metadata
 
     found: Any = importlib.metadata.entry_points()

@@ -168,7 +168,7 @@ class PlainLoops(Loops):
 
 
 def _frames(frame: FrameType | None, last: FrameType | None) -> Iterator[FrameType]:
-    """Those of the script, from this one up to the last."""
+    """The script's frames, from `frame` up to `last`."""
     while frame:
         if ownership.is_scripts(frame.f_globals.get("__name__")):
             yield frame

@@ -35,7 +35,7 @@ def assign(frame: FrameType, values: dict[str, Any]) -> None:
 
 
 def live(frame: FrameType) -> dict[str, Any]:
-    """Those that may be read before they are assigned again. A step's outputs are usually not among them."""
+    """The variables that may be read before they are assigned again. A step's outputs are usually not among them."""
     names = _live_at(frame.f_code, frame.f_lasti)
     return {name: value for name, value in read(frame).items() if name in names}
 

@@ -23,7 +23,7 @@ class Buffers(Statistics):
         super().__init__([each for each in norms if counts and each.track_running_stats and not isinstance(each, torch.nn.SyncBatchNorm)])
 
     def tensors(self) -> list[torch.Tensor]:
-        """Those of a lazy layer count once it has run."""
+        """The buffers' tensors, without those of a lazy layer that has not run yet."""
         return [tensor for tensor in super().tensors() if type(tensor) is torch.Tensor]
 
     def leave_to(self, recorded: Statistics) -> None:

@@ -63,7 +63,7 @@ class Fit:
         )
 
     def _datasets(self) -> list[Any]:
-        """Those that exist before Lightning asks for its loaders."""
+        """The datasets that exist before Lightning asks for its loaders."""
         source = self._trainer.fit_loop._data_source
         if source.is_module():
             return [value for value in vars(source.instance).values() if isinstance(value, Dataset) or hasattr(value, "column_names")]

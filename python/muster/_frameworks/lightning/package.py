@@ -13,7 +13,7 @@ FABRICS = {"lightning.pytorch": "lightning.fabric", "pytorch_lightning": "lightn
 
 
 class Package:
-    """One of the two packages."""
+    """Either `lightning.pytorch` or `pytorch_lightning`."""
 
     def __init__(self, root: ModuleType) -> None:
         self.root: Any = root

@@ -29,7 +29,7 @@ CHECKPOINT = "last.ckpt"
 
 
 def _step_of(checkpoint: Any) -> float:
-    """One that cannot be read from here counts as newer than any snapshot."""
+    """The checkpoint's step. A checkpoint that cannot be read from here counts as newer than any snapshot."""
     if not checkpoint:
         return 0
     path = Path(checkpoint)

@@ -151,7 +151,7 @@ class OnAccelerate(Framework):
         return saved
 
     def _checkpoints(self) -> list[str]:
-        """Those with automatic names."""
+        """The checkpoints that Accelerate has named automatically."""
         folder = os.path.join(self.owner.project_dir or "", "checkpoints")
         return os.listdir(folder) if self.owner.project_configuration.automatic_checkpoint_naming and os.path.isdir(folder) else []
 

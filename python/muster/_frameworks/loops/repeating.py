@@ -56,7 +56,7 @@ class Repeater:
         return self._current
 
     def loaders(self) -> list[Any]:
-        """Those that the function names without taking them as arguments."""
+        """The loaders that the function uses as globals or from its closure."""
         named = inspect.getclosurevars(self.function)
         return [each for each in (*named.nonlocals.values(), *named.globals.values()) if is_loader(each)]
 
@@ -83,7 +83,7 @@ def adopted(value: Any) -> Any:
 
 
 def adopt(values: dict[str, Any]) -> dict[str, Any]:
-    """Those of a scope's variables that are to be replaced. A generator with two names stays, since they share its position."""
+    """The replacements for a scope's generators, by name. A generator with two names stays, since they share its position."""
     generators = [each for each in values.values() if isinstance(each, types.GeneratorType)]
     replaced = {name: adopted(each) for name, each in values.items() if sum(each is other for other in generators) == 1}
     return {name: each for name, each in replaced.items() if each is not values[name]}

@@ -29,7 +29,7 @@ class Scope:
         self._cells = {} if only_globals else dict(zip(access.__code__.co_freevars, access.__closure__ or ()))
 
     def read(self) -> dict[str, Any]:
-        """Those that are bound."""
+        """The values of the variables that are bound, by name."""
         values = {name: self._globals[name] for name in self._names if name in self._globals and name not in self._cells}
         for name, cell in self._cells.items():
             with contextlib.suppress(ValueError):

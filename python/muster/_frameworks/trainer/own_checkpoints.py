@@ -77,7 +77,7 @@ def choose(args: Any, training: TrainingNotes, asked: Any) -> tuple[Any, str]:
 
 
 def step_of(checkpoint: Any) -> float:
-    """One that cannot be read counts as newer than any snapshot, so that Trainer reports it."""
+    """The checkpoint's step. An unreadable checkpoint counts as newer than any snapshot, so that Trainer reports it."""
     try:
         return int(json.loads(Path(checkpoint, STATE).read_bytes())["global_step"]) if checkpoint else 0
     except FileNotFoundError:  # it has only weights, or `save_total_limit` has deleted it

@@ -94,7 +94,7 @@ class Unsharded:
         self._place = rank, world_size
 
     def put_back(self) -> None:
-        """The shards stay with whoever else holds them."""
+        """Returns the layers to their classes and attributes from before FSDP2. Other references to the shards stay valid."""
         from torch.distributed import _composable_state  # probed only if Trainer uses FSDP2
 
         for layer, kind, attributes in self._layers:
