@@ -3,12 +3,12 @@ package dev.muster.raft;
 import java.util.concurrent.TimeUnit;
 
 /**
- * Who goes first of members that want to lead at the same moment: the one with the lowest address.
- * If all did, each would vote for itself, and there would be no leader before the next attempt. One
+ * Breaks the tie among members that want to lead at the same moment: the lowest address goes first.
+ * Otherwise each would vote for itself, and there would be no leader before the next election. One
  * thread.
  */
 final class ElectionTieBreak {
-  /** Longer than an election among hosts of one network; then whoever can may lead. */
+  /** Longer than an election among hosts of one network; after it any member may lead. */
   private static final long LET_NS = TimeUnit.MILLISECONDS.toNanos(250);
 
   private final Master own;

@@ -45,7 +45,7 @@ final class JournalStateMachine implements StateMachine {
     this.noted = noted;
   }
 
-  /** Changes nothing; whoever gets its answer led after he had asked. */
+  /** Returns a no-op query; an answer proves that the caller was still leader after it asked. */
   static byte[] nothing() {
     return new byte[] {NOTHING};
   }

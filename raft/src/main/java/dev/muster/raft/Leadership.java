@@ -95,8 +95,8 @@ final class Leadership implements SharedLog.Term {
   }
 
   /**
-   * Whoever answers has heard this leader after it was asked, and takes no other before its silence
-   * is over.
+   * Confirms leadership with a quorum. A follower that answers has received a message from this
+   * leader after the query began, and accepts no other leader before its heartbeat timeout.
    */
   private void confirm() {
     if (over) {

@@ -51,9 +51,10 @@ final class RaftLog implements SharedLog {
   private static final byte RAFT = 1;
 
   /**
-   * What members say before they have a log, and who lost his until he has it again.
+   * The greeting that members send before they have a log, or after losing it until they have it
+   * again.
    *
-   * @param founders empty: he knows of no log yet
+   * @param founders empty: the sender knows of no log yet
    */
   private record Hello(Master from, String terms, List<RaftEndpoint> founders) {
     byte[] bytes() {
@@ -267,7 +268,10 @@ final class RaftLog implements SharedLog {
     return founded;
   }
 
-  /** One step of it; the next comes with his next greeting. */
+  /**
+   * Takes one step in replacing a master that lost its disk: removes the old member, or adds the
+   * new one. The next step follows the newcomer's next greeting.
+   */
   private void replace(Master newcomer) {
     var now = node.getCommittedMembers();
     if (now.getMembers().contains(newcomer)) {
@@ -347,8 +351,9 @@ final class RaftLog implements SharedLog {
   }
 
   /**
-   * Whoever answers a leader takes no other before its silence is over, himself neither. MicroRaft
-   * asks for votes all the same when a message of another term made it forget who leads.
+   * Whether this member has answered a leader within the heartbeat timeout, and so supports no
+   * other candidate, not even itself. MicroRaft asks for votes all the same when a message of
+   * another term made it forget the leader.
    */
   private boolean hasPromised() {
     return promisedNs() > 0;
@@ -409,8 +414,9 @@ final class RaftLog implements SharedLog {
   }
 
   /**
-   * Members find a leader silent one after the other. A question that comes before this one does is
-   * answered once it could: whoever is refused asks again only after most of a second.
+   * Followers time out on a silent leader one after the other. A pre-vote request that arrives
+   * before this member's timeout is handled after it: a refused candidate asks again only after
+   * most of a second.
    */
   private void handle(RaftMessage raft) {
     boolean late = raft instanceof PreVoteResponse && precedence.lets(host.nowNs());
@@ -443,9 +449,9 @@ final class RaftLog implements SharedLog {
   }
 
   /**
-   * Who only asks whether he would get votes is refused by a member that knows a later term, and
-   * MicroRaft does not learn of that term by it: it would ask in the former one for ever. A request
-   * for a vote tells it; no member grants one to a log that is less than empty.
+   * Learns a later term from a refused pre-vote. MicroRaft does not, and would ask in the old term
+   * for ever. A made-up vote request tells it the term; no member grants that vote, since its last
+   * log index is -1.
    */
   private void learnTerm(PreVoteResponse refused) {
     var known = node.getTerm();

@@ -17,7 +17,7 @@ public interface Records extends AutoCloseable {
   /** If it is there. */
   void remove(String name) throws IOException;
 
-  /** Those whose names begin so, in order. */
+  /** Returns the records whose names begin with the prefix, in order. */
   Map<String, byte[]> below(String prefix) throws IOException;
 
   /** Returns once the disk has all changes. */

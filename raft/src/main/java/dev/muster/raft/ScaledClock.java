@@ -99,10 +99,10 @@ final class ScaledClock extends Clock implements RaftNodeExecutor {
   }
 
   /**
-   * How often a leader speaks, and how much goes at once.
+   * Returns MicroRaft's configuration: heartbeats, timeouts and batch sizes.
    *
-   * @param place among the members: who asks for votes in vain asks again after a time of its own,
-   *     or two would ask at once again and again
+   * @param place this member's index, which gives it an election timeout of its own; otherwise two
+   *     candidates could split the vote again and again
    */
   RaftConfig config(int commitsPerSnapshot, int place) {
     return RaftConfig.newBuilder()
