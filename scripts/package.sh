@@ -149,7 +149,7 @@ trap '[ -z "$packer" ] || kill "$packer" 2>/dev/null || :; rm -rf "$work"' EXIT
 trap 'exit 130' INT
 trap 'exit 143' TERM HUP
 
-# Whoever unpacks it as root does not get files of the one who built it.
+# Owned by root, so that unpacking as root does not give the files to the user ID of the builder.
 packed() {
   tar --owner=0 --group=0 --numeric-owner --sort=name -C "$work" -cf - "$name"
 }
