@@ -69,7 +69,7 @@ final class GroupMembers {
     }
   }
 
-  /** Those known one by one, as far as they are {@code such}, node by node. */
+  /** Visits the individually modelled members that match {@code such}, node by node. */
   void each(Predicate<SimulatedWorker> such, BiConsumer<SimulatedNode, SimulatedWorker> action) {
     for (int node = 0; node < nodes.size(); node++) {
       for (var member : members.get(node)) {

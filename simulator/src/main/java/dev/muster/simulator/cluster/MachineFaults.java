@@ -39,7 +39,7 @@ public final class MachineFaults {
     return was;
   }
 
-  /** A scheduler keeps a repaired node for whoever asks next. */
+  /** Gives a repaired node to the scheduler for its next request; without one, it rejoins. */
   private void repaired(SimulatedNode node, Runnable rejoin) {
     cluster.scheduler().ifPresentOrElse(scheduler -> scheduler.repaired(node), rejoin);
   }

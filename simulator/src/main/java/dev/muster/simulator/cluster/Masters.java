@@ -10,10 +10,10 @@ import java.util.Map;
 import java.util.function.Consumer;
 
 /**
- * Who decides in a cluster, and how its agents reach them: one master with a journal of its own, or
- * several with a common one. What the world does to them are the methods named after faults; each
- * is false when there was nothing to strike. Where there are several, {@code which} says whom: 0 is
- * the one that leads, 1 the next.
+ * The masters of a simulated cluster, and how its agents reach them: one master with a journal of
+ * its own, or several with a replicated one. The methods named after faults inject them; each
+ * returns false if there was no target. With several masters, {@code which} selects one: 0 is the
+ * leader, 1 the next.
  */
 public interface Masters {
   /** One, with a journal of its own. */
@@ -97,17 +97,17 @@ public interface Masters {
     return false;
   }
 
-  /** Nothing passes between it and all others. */
+  /** Partitions a master from all other masters and all nodes. */
   default boolean cut(int which, World.Direction direction, long forNs) {
     return false;
   }
 
-  /** Nothing passes between it and the next one; or only to that. */
+  /** Partitions a master from the next one, in both directions or only toward it. */
   default boolean cutPair(int which, boolean oneWay, long forNs) {
     return false;
   }
 
-  /** Nothing passes between it and this node. */
+  /** Partitions a master from this node. */
   default boolean cutFrom(SimulatedNode node, int which, long forNs) {
     return false;
   }

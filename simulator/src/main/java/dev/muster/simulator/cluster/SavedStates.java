@@ -41,7 +41,7 @@ public final class SavedStates {
         .orElse(-1L);
   }
 
-  /** The same in the memory of all hosts, whose agents may have ended. */
+  /** Returns the newest complete snapshot's step on all hosts, also where the agent has ended. */
   public long newestLeft() {
     return cluster
         .groups()

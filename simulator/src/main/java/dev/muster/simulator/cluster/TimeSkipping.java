@@ -65,7 +65,7 @@ public interface TimeSkipping {
     /** A look at its members may find one that hangs, until {@code untilNs} at least. */
     void watch(long untilNs);
 
-    /** The same, as long as it has members in this group. */
+    /** Like {@link #watch}, for as long as the node has members in this group. */
     void watchIn(SimulatedGroup group);
 
     /** Its group makes steps of this duration from now on. */

@@ -48,7 +48,7 @@ public final class WorkerFaults {
         .orElse(false);
   }
 
-  /** The same, of those on one node. */
+  /** SIGKILL of one member of the newest group on this node; false when none is alive. */
   public boolean crashMember(int node, long draw) {
     return cluster
         .groups()

@@ -53,7 +53,7 @@ public final class GangDrills {
           ? Optional.of(GangDrillReader.read(own))
           : Optional.empty();
     } catch (ConfigException e) {
-      return Optional.empty(); // whoever reads it next says why
+      return Optional.empty(); // the next reader of the file reports the error
     }
   }
 

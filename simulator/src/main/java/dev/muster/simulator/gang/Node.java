@@ -71,7 +71,7 @@ final class Node<E extends GangMessage> {
     }
   }
 
-  /** Nothing comes from it any more. */
+  /** Marks the node as dead, so that it sends no more messages. */
   void die() {
     dead = true;
   }

@@ -151,7 +151,7 @@ final class AgentLink {
     }
   }
 
-  /** Who hears nothing for long takes the link for dead. */
+  /** Closes the link once the agent has received nothing on it for too long. */
   private void watch(Connection of) {
     long doubtNs = heardNs + DOUBT_NS - world.nowNs();
     world.after(

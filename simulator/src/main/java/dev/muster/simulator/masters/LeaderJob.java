@@ -146,7 +146,7 @@ final class LeaderJob {
     }
   }
 
-  /** Nothing is decided here any more. */
+  /** Stops the job's core on this leader. */
   void end() {
     if (host != null) {
       world.remove(id);

@@ -20,9 +20,9 @@ import java.util.function.Consumer;
 import java.util.stream.IntStream;
 
 /**
- * Masters with a common log: whoever leads there has the job's core, the others send agents on.
- * Real are the log, the job, who is followed and how agents look for the leader; the network
- * between them, their disks and clocks are modelled.
+ * Masters with a replicated log: the leader runs the job's core, and followers redirect agents. The
+ * log, the job, the choice of a leader and the agents' search for it are the real code; the network
+ * between the masters, their disks and clocks are simulated.
  */
 public final class SharedMasters implements Masters {
   private static final long RETRANSMIT_NS = 200_000_000;
