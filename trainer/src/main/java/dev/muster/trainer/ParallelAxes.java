@@ -98,7 +98,7 @@ record ParallelAxes(Mesh mesh, boolean named) {
     return ShardIndex.along(layout(worldSize), real(worldSize) ? rank : 0, of(SAMPLES.negate()));
   }
 
-  /** Those that compute with what a rank has. */
+  /** Returns a rank's place among the replicas of its parameters, and of its experts. */
   ReplicaIndex copies(int rank, int worldSize) {
     var layout = layout(worldSize);
     int own = real(worldSize) ? rank : 0;

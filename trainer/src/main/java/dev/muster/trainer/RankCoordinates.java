@@ -47,7 +47,7 @@ public record RankCoordinates(
     return stage() == stages() - 1;
   }
 
-  /** The same place with other bytes of each window. */
+  /** Returns these coordinates with another slice of each sequence. */
   RankCoordinates in(ShardIndex other) {
     return new RankCoordinates(matrix, layers, other, experts, chunks, sequenceParallel);
   }

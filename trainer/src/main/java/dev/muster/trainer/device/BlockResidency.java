@@ -5,12 +5,11 @@ import java.util.HashMap;
 import java.util.List;
 
 /**
- * Which blocks' parameters lie on a device that has places for some of them only. Pure.
+ * Which blocks' parameters are on a device that has room for only some of them. Pure.
  *
- * <p>The order in which blocks are used is known, and repeats. So whoever has to make room is the
- * one that is needed again last, and no other choice would bring blocks less often (Belady 1966;
- * Colossal-AI's Gemini chooses likewise). That holds as all places are of one size: blocks are,
- * too.
+ * <p>The order in which blocks are used is known, and repeats. So the block that is needed again
+ * last is evicted, and no other choice would load blocks less often (Belady 1966; Colossal-AI's
+ * Gemini chooses likewise). That holds because all blocks, and so all places, are of one size.
  */
 public final class BlockResidency {
   /** Instead of a place: there is none. */

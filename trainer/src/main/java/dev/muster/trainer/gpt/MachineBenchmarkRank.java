@@ -51,7 +51,7 @@ public final class MachineBenchmarkRank {
 
   private static final int WINDOWS = 32;
 
-  /** One that has nearly nothing to compute. */
+  /** A model that has nearly nothing to compute. */
   private static final GptConfig TINY = new GptConfig(1, 2, 16, 2, "cpu");
 
   /** As two ranks have it that share the batch of the shipped GPT. */

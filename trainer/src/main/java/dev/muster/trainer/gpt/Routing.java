@@ -18,7 +18,7 @@ public record Routing(int capacity, List<Route> kept) {
   public enum Overflow {
     /** There is room for all. */
     NONE,
-    /** Those whose score for it is lowest. */
+    /** An expert drops the tokens with the lowest scores for it. */
     BY_SCORE,
     /** The last ones. */
     BY_POSITION

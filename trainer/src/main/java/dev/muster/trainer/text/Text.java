@@ -11,7 +11,7 @@ public interface Text {
   /** Fills {@code into} with the bytes from {@code from} on; all of them must be there. */
   void read(long from, byte[] into);
 
-  /** One that lies in memory. */
+  /** Returns a text that is held in memory. */
   static Text of(byte[] bytes) {
     return new Text() {
       @Override

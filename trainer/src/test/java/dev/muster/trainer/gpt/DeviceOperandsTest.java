@@ -171,7 +171,7 @@ class DeviceOperandsTest {
             new RankCoordinates(
                 ShardIndex.ALL, ShardIndex.ALL, ShardIndex.ALL, ShardIndex.ALL, 1, false));
     var moved = pass("biases=yes", "tp", 1, ComputeDevice.CPU).getFirst();
-    // Forward 0 1 2, back 2 1 0, and once more: whoever is used twice in a row need not come again.
+    // Forward 0 1 2, back 2 1 0, and once more: a block used twice in a row is loaded once.
     assertThat(moved.there()).isEqualTo(room.ends() + (5 + 4) * room.block());
     assertThat(moved.back()).isEqualTo(room.ends() + (3 + 3) * room.block());
   }
