@@ -8,10 +8,10 @@ import sun.misc.SignalHandler;
 
 /**
  * Signals that would end this process. SIGTERM, SIGINT and SIGHUP ask for a graceful end; a later
- * one, not one that came with it, ends the process at once with 128 + signal, as everybody expects
+ * one, unless it came with the first, ends the process at once with 128 + signal, as users expect
  * of a second Ctrl-C. Others, by which schedulers announce an end to all processes of a job, are
- * left to the command that started it. SIGQUIT is the JVM's own: it writes its threads, and goes
- * on.
+ * left to the command that started it. SIGQUIT is the JVM's own: it dumps its threads and
+ * continues.
  */
 public final class Signals {
   private static final int SIGNAL_EXIT = 128;
@@ -50,7 +50,7 @@ public final class Signals {
     handle(ANNOUNCE_IT, signal -> heard.accept(signal.getNumber()));
   }
 
-  /** Whoever started this process says by other means when it is to end. */
+  /** Ignores these signals, for a process whose parent ends it by other means. */
   public static void ignore() {
     handle(ASK_FOR_THE_END, SignalHandler.SIG_IGN);
     handle(ANNOUNCE_IT, SignalHandler.SIG_IGN);

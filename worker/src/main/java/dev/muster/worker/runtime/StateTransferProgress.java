@@ -15,7 +15,7 @@ final class StateTransferProgress {
 
   private volatile Move now; // null: none is under way
 
-  /** One of them, until it is closed. */
+  /** One transfer of state, which is under way until it is closed. */
   final class Move implements AutoCloseable {
     private long movedNs; // when its bytes last grew
     private long bytes = MovedBytes.total();

@@ -70,7 +70,7 @@ public final class SpaceReclaimer {
     return write(write);
   }
 
-  /** The same for what is small. */
+  /** Writes something small: makes room only when the storage says that it is full. */
   public <T> T write(Write<T> write) throws IOException {
     while (true) {
       try {
