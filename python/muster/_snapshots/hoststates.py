@@ -18,6 +18,12 @@ from .._tensors.parts import Part, local
 from .._tensors.skeleton import REST, join, leaves, unpack
 from .client import STORAGE, Client, Point, best_first
 from .saver import read_parts
+from .shared_storage import all_see
+
+UNSHARED = (
+    "muster.checkpoint.save: the nodes cannot all write to the same folder {}, so these saves stay in host memory and no later run can"
+    " resume from them. Pass --checkpoints with a folder that all nodes share, or with s3://BUCKET/PREFIX"
+)
 
 
 class HostStates:
@@ -38,6 +44,8 @@ class HostStates:
             self._client.announce(script.generation, 0, None, "", durable=False)
         self._awaited = []
         self._told = None  # the problem that is known; None: the newest state was saved
+        self._is_storage_checked = False
+        self._warns_of_storage = False  # at the next durable save
         atexit.register(self._finish)
 
     def save(self, step, state, durable):
@@ -58,6 +66,9 @@ class HostStates:
         self._awaited.append(self._client.complete(self._client.file, **point, blockedNs=0, stepNs=0))
         if durable:
             self._awaited.append(self._client.persist(generation, step))
+            if self._warns_of_storage:
+                self._warns_of_storage = False
+                print(UNSHARED.format(self._script.welcome["checkpoints"]), file=sys.stderr, flush=True)
 
     def _wait(self):
         while self._awaited:
@@ -84,6 +95,7 @@ class HostStates:
         if self._size > 1 and not dist.is_initialized():
             raise RuntimeError("call init_process_group before checkpoint.load: the ranks have to agree on a checkpoint")
         self._wait()
+        self._check_storage()
         states = newest_first(gather((self._host, [tuple(point) for point in self._client.listed(self._script.generation)])))
         for state, holders in states:
             if into and in_parts(into):
@@ -102,6 +114,13 @@ class HostStates:
                 " `muster checkpoints verify` names the damaged files; to start over, move the checkpoints away"
             )
         return None
+
+    def _check_storage(self):
+        """It is a part of `load`, because `save` makes no collective call: one rank of each host may save alone."""
+        storage = self._script.welcome.get("checkpoints")
+        if storage and self._hosts > 1 and not self._is_storage_checked:
+            self._is_storage_checked = True
+            self._warns_of_storage = not all_see(storage, self._rank) and self._rank == 0
 
     def _bring_to_storage(self, state, sharded):
         """There was no room for it there before, and the script may have no step left to save after."""

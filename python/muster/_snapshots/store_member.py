@@ -6,7 +6,6 @@ import abc
 import contextlib
 import os
 import re
-import secrets
 import sys
 from collections.abc import Callable, Sequence
 from pathlib import Path
@@ -16,6 +15,7 @@ from .._agent.agent import FENCED
 from .._groups.spread import gather
 from .._state.notes import Notes
 from .client import Client, Point, best_first
+from .shared_storage import all_see
 from .store_snapshots import Snapshots
 
 FIRST_STEPS = 8  # as in the Java class SaveInterval
@@ -148,25 +148,9 @@ class Plain(Member):
 
     def stores_last(self) -> bool:
         """Shards in separate folders would never become a checkpoint, and never be deleted."""
-        storage = self.welcome["checkpoints"]
         if not int(self._agent.checks["persist-ns"]):
             return False
-        is_shared = "://" in storage or len(set(gather(self.node))) == 1 or _all_see(Path(storage), self.rank)
+        is_shared = len(set(gather(self.node))) == 1 or all_see(self.welcome["checkpoints"], self.rank)
         if not is_shared and self.rank == 0:
             self.say(UNSHARED)
         return is_shared
-
-
-def _all_see(folder: Path, rank: int) -> bool:
-    """Whether all ranks find a file that rank 0 writes there."""
-    name = f".shared-{secrets.token_hex(8)}" if rank == 0 else None
-    if name:
-        with contextlib.suppress(OSError):
-            folder.mkdir(parents=True, exist_ok=True)
-            (folder / name).touch()
-    mark = folder / next(filter(None, gather(name)))
-    is_seen = all(gather(os.path.exists(mark)))
-    if name:
-        with contextlib.suppress(OSError):
-            mark.unlink()
-    return is_seen

@@ -131,6 +131,8 @@ final class AgentCommand implements Callable<Integer> {
       description = "File in which muster run has stored this node's own command line.")
   private Path line;
 
+  private boolean isStartedByRun;
+
   /** From the words of {@link ServiceCommands#agent}; empty for any other words. */
   static Optional<Callable<Integer>> ofRun(String[] words) {
     var values =
@@ -145,6 +147,7 @@ final class AgentCommand implements Callable<Integer> {
     agent.slots = Integer.parseInt(values.get(3));
     agent.node = values.get(4);
     agent.quiet = true;
+    agent.isStartedByRun = true;
     return ServiceArguments.address(values.get(1))
         .map(at -> {
           agent.join = List.of(at);
@@ -187,7 +190,8 @@ final class AgentCommand implements Callable<Integer> {
         host(),
         address(joining.local()),
         !quiet,
-        line());
+        line(),
+        isStartedByRun);
   }
 
   /** Outside a named run, {@code muster run} numbers the nodes, and Slurm must not reorder them. */
@@ -214,7 +218,8 @@ final class AgentCommand implements Callable<Integer> {
         host(),
         address(follow ? null : towardsMaster()),
         !quiet,
-        line());
+        line(),
+        isStartedByRun);
   }
 
   private InetAddress towardsMaster() throws IOException {

@@ -44,7 +44,8 @@ final class RunningServices {
       String host,
       InetSocketAddress reachedAt,
       boolean showsOutput,
-      NodeLine line) {
+      NodeLine line,
+      boolean isStartedByRun) {
     return AgentMain.run(
         new AgentMain.Options(
             run,
@@ -60,7 +61,8 @@ final class RunningServices {
             shipped(),
             masters(join),
             showsOutput,
-            line));
+            line,
+            isStartedByRun));
   }
 
   /** Returns {@link AgentMain.Options#masters} for what {@code --join} says. */

@@ -21,6 +21,8 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /**
  * A master and an agent that a person starts, the agent in a folder of its own as on another host.
@@ -96,6 +98,53 @@ class HandStartedTest {
             "another run: expected=" + folder.run() + " actual=another-run");
     assertThat(elsewhere.resolve("samples")).isNotEmptyDirectory();
     assertThat(new RunFolder(elsewhere).shared()).doesNotExist();
+  }
+
+  @ParameterizedTest
+  @ValueSource(booleans = {false, true})
+  void givenAgentsWithTheSecretAndTwoFolders_whenTheRunEnds_thenEachHasWholeCheckpoint(
+      boolean firstIsInMastersFolder) {
+    var run = folder("apart");
+    var master = master(run, 20, "--spares", "0", "--no-node-trials");
+    var folders = List.of(firstIsInMastersFolder ? run : elsewhere(run, "a"), elsewhere(run, "b"));
+    join(master, folders.getFirst(), "a");
+    join(master, folders.getLast(), "b");
+
+    assertThat(master.awaitExit()).as(master.output()).isZero();
+    assertThat(master.output()).contains("the nodes share no checkpoint folder");
+    assertThat(folders)
+        .allSatisfy(own -> assertThat(own.checkpoints().resolve("step-20/manifest.json")).exists());
+  }
+
+  @ParameterizedTest
+  @ValueSource(booleans = {false, true})
+  void givenScriptThatCallsSave_whenItsNodesShareNoFolder_thenItIsWarnedOnce(boolean isShared) {
+    var run = folder("saves");
+    var line =
+        "master --run-dir %s --workers 2 --no-node-trials %s %s"
+            .formatted(run.root(), Torch.python(), Torch.script("saves.py"));
+    var master = muster.command(run, line.split(" "));
+    var first = join(master, run, "a");
+    var second = join(master, isShared ? run : elsewhere(run, "b"), "b");
+
+    assertThat(master.awaitExit()).as(master.output()).isZero();
+    assertThat(List.of(first.awaitExit(), second.awaitExit())).containsOnly(0);
+    assertThat((first.output() + second.output()).lines())
+        .filteredOn(each -> each.contains("these saves stay in host memory"))
+        .hasSize(isShared ? 0 : 1);
+  }
+
+  private RunFolder elsewhere(RunFolder run, String node) {
+    return new RunFolder(muster.directory().resolve(node).resolve(run.run().name()));
+  }
+
+  private MusterProcess join(MusterProcess master, RunFolder own, String node) {
+    var run = master.folder();
+    int port = master.await("its port", () -> RunFiles.read(run.master(), MasterFile.class)).port();
+    var line =
+        "agent --join 127.0.0.1:%d --secret %s --run-dir %s --slots 1 --node %s --host %s"
+            .formatted(port, run.secret(), own.root(), node, node);
+    return muster.command(own, line.split(" "));
   }
 
   /** A master of a group, though of one. */

@@ -36,7 +36,7 @@ class SavedFilesTest {
   private static final String ENDLESS = "1000000";
 
   @RegisterExtension final MusterRuns muster = new MusterRuns();
-  private String tokenAddress; // null: nodes join with the secret, and their storage is not checked
+  private String tokenAddress; // null: nodes join with the secret
 
   private List<String> line(String flags, String... arguments) {
     muster.environment("PYTHON_EXEC", Libraries.python("pytorch"));

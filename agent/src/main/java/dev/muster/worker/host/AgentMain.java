@@ -73,6 +73,7 @@ public final class AgentMain {
    *     whose folder says where they are
    * @param showsOutput whether what workers print is shown here, too; it is in their logs anyway
    * @param line what this node's own command line says
+   * @param isStartedByRun whether {@code muster run} has started it, with the run's own folder
    */
   public record Options(
       RunId run,
@@ -88,7 +89,8 @@ public final class AgentMain {
       InstalledDefaults shipped,
       List<String> masters,
       boolean showsOutput,
-      NodeLine line) {}
+      NodeLine line,
+      boolean isStartedByRun) {}
 
   private AgentMain() {}
 
@@ -115,7 +117,8 @@ public final class AgentMain {
                 InstalledDefaults.NOTHING,
                 List.of(),
                 true,
-                NodeLine.NONE)));
+                NodeLine.NONE,
+                false)));
   }
 
   /**
@@ -170,7 +173,7 @@ public final class AgentMain {
         runtime
             .checkpoints()
             .useTransport(order, choice -> link.get().send(PeerId.MASTER, choice)));
-    if (credentials != null) {
+    if (credentials != null || !options.isStartedByRun()) { // otherwise all nodes have one folder
       runtime.onOrder(probe::ask);
     }
     runtime.onOrder(probe::answer);
