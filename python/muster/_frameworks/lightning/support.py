@@ -87,8 +87,6 @@ def _against_snapshots(package: Package, trainer: Any) -> str | None:
         return f"the Trainer has {trainer.world_size} ranks, and the run has {_world_size()}"
     if getattr(strategy, "load_full_weights", False):
         return "Muster takes no snapshots of Lightning with load_full_weights"
-    if os.environ.get("MUSTER_BACKGROUND_SAVES") == "true" and is_sharded(package, trainer):
-        return "--background-saves keeps Lightning's own saves in memory instead"
     reason = zero.obstacle(getattr(strategy, "config", None) or {})
     reason = reason or (shards.obstacle() if isinstance(strategy, stock.FSDPStrategy) else None)
     return reason or private.missing_in(package.name, private.SNAPSHOTS)

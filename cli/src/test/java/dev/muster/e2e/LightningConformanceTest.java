@@ -59,6 +59,17 @@ class LightningConformanceTest {
     assertResumes(runs, stoppedAfterKills(runs));
   }
 
+  @Test
+  void givenFsdp2AndBackgroundSaves_whenKilled_thenItStillResumesFromSnapshot() {
+    var runs = new FrameworkRuns(muster, SCRIPT, "fsdp").restartedAsWhole().withoutSpares();
+
+    var run =
+        runs.flags("--background-saves", "-Dmuster.checkpoint.memory-every=3").elastic("*@step=14");
+
+    runs.assertSameAsTorchrun(run);
+    assertThat(run.output()).contains("resumed from the snapshot of step");
+  }
+
   /** PyTorch stays the same, so that the results are equal bit for bit. */
   @Test
   void givenPytorchLightning_whenUpgradedDuringTheStop_thenItEndsAsUnderTorchrun()
