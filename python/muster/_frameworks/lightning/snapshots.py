@@ -123,6 +123,7 @@ class LightningSnapshots:
     def _resume(self, record: dict[str, Any]) -> None:
         loop = self._trainer.fit_loop.epoch_loop
         loop.restarting = False  # it would look for a validation to make up for
+        self._trainer.fit_loop._restarting = False  # it would skip `ReduceLROnPlateau` in this epoch, whose metrics the record has
         if self._is_deepspeed:
             self._trainer.strategy.deepspeed_engine.micro_steps = record["micro_steps"]
         self._ignored().load_state_dict(record.get("ignored", {}))

@@ -14,11 +14,14 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /**
  * On each release of Lightning, and across an upgrade, a script ends with torchrun's weights and
@@ -59,15 +62,26 @@ class LightningConformanceTest {
     assertResumes(runs, stoppedAfterKills(runs));
   }
 
-  @Test
-  void givenFsdp2AndBackgroundSaves_whenKilled_thenItStillResumesFromSnapshot() {
-    var runs = new FrameworkRuns(muster, SCRIPT, "fsdp").restartedAsWhole().withoutSpares();
+  /** One snapshot is within an epoch in which the validation loss plateaus, and one after it. */
+  @ParameterizedTest
+  @ValueSource(strings = {"ddp", "fsdp"})
+  void givenBackgroundSaves_whenAllRanksResumeFromMemory_thenTheWeightsAreThoseUnderTorchrun(
+      String strategy) {
+    var runs = new FrameworkRuns(muster, SCRIPT, strategy).restartedAsWhole().withoutSpares();
+    runs.flags("--background-saves", "-Dmuster.checkpoint.memory-every=3");
 
-    var run =
-        runs.flags("--background-saves", "-Dmuster.checkpoint.memory-every=3").elastic("*@step=14");
+    var run = runs.elastic("*@step=14", "*@step=20");
 
-    runs.assertSameAsTorchrun(run);
-    assertThat(run.output()).contains("resumed from the snapshot of step");
+    runs.assertSucceeded(run, 4);
+    assertThat(run.output()).contains("the snapshot of step 12", "the snapshot of step 18");
+    assertThat(weightsAndLosses(runs.results()))
+        .hasSize(2)
+        .isEqualTo(weightsAndLosses(runs.underTorchrun()));
+  }
+
+  /** The rest of a result names the logger's folder, which is a new one after each restart. */
+  private static List<String> weightsAndLosses(Map<String, String> results) {
+    return results.values().stream().map(result -> result.split(",")[0]).toList();
   }
 
   /** PyTorch stays the same, so that the results are equal bit for bit. */
