@@ -48,7 +48,10 @@ class GuideExamplesTest {
   @Test
   void givenTheGuideToOverhead_whenItsExampleIsTyped_thenTheCostIsMeasuredAgainstItsBudget()
       throws Exception {
-    assertThat(type("overhead", ELASTIC)).contains(SUCCEEDED, "run llama has ended");
+    // Agents report the cost every 10 s, and a fast machine would finish the script before that.
+    var longer = "import time\n" + ELASTIC.replace("run.report(", "time.sleep(0.06); run.report(");
+
+    assertThat(type("overhead", longer)).contains(SUCCEEDED, "run llama has ended");
 
     var result = RunFiles.read(folder.resolve("runs/llama/result.json"), Result.class);
     var overhead = result.orElseThrow().overhead();
