@@ -12,7 +12,7 @@ import java.util.concurrent.TimeUnit;
 /** What an operator can do to a run over its page. */
 final class OperatorActions {
   private static final int ANSWER_SECONDS = 10;
-  private static final String REASON = "requested on the dashboard";
+  private static final String REASON = "requested by an operator";
 
   private final Console.Published published;
   private final Operator operator;
@@ -93,15 +93,14 @@ final class OperatorActions {
     var settings = order.settings() == null ? Map.<String, String>of() : order.settings();
     return Operator.malformedReload(order.arguments(), settings)
         .map(problem -> new Answer(false, problem))
-        .orElseGet(
-            () -> asked(operator.reload(order.arguments(), settings, "requested by an operator")));
+        .orElseGet(() -> asked(operator.reload(order.arguments(), settings, REASON)));
   }
 
   private Answer drain(String node) {
     if (published.newest().view().nodes().stream().noneMatch(row -> row.node().equals(node))) {
       return new Answer(false, "no such node: " + node);
     }
-    operator.drain(new NodeId(node), "requested by an operator");
+    operator.drain(new NodeId(node), REASON);
     return new Answer(true, "Node " + node + " leaves once its state is saved.");
   }
 }
