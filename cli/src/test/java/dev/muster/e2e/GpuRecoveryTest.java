@@ -75,7 +75,7 @@ class GpuRecoveryTest {
     gpus.assertDeaths(run, 2, "slow-backward", "hang-in-backward", "stuck-kernel");
     assertThat(run.output())
         .containsPattern("(?s)rank 1 [^\n]*hangs in step 11.*rank 1 [^\n]*hangs in step 25")
-        .containsOnlyOnce("all ranks have waited");
+        .containsOnlyOnce(": all ranks have waited"); // the summary repeats it as a cause
     assertThat(run.events("worker.hung")).hasSize(2);
   }
 
