@@ -49,9 +49,11 @@ def llama() -> Any:
     del config.model.layers[1:]
     attention = config.model.layers[0].attention
     attention.inner_attention = CausalAttention.Config(sharding_config=attention.inner_attention.sharding_config)
-    config.model.local_compile_regions = []
-    config.training.disable_cuda_graphs = True
-    config.training.mixed_precision_param = "float32"
+    if hasattr(config.training, "disable_cuda_graphs"):  # torchtitan 0.4
+        config.training.disable_cuda_graphs, config.model.local_compile_regions = True, []
+        config.training.mixed_precision_param = "float32"
+    else:
+        config.training.disable_accelerator_graphs, config.model.local_compile.regions = True, []
     config.training.num_tokens_per_microbatch_per_dp_rank = 32
     config.training.steps = 12
     config.debug.seed = 1

@@ -46,6 +46,17 @@ class TorchtitanTest {
     runs.assertKillsAndStopAreExact(LargeTrainerRuns.EVERY_SECOND, 11, 5);
   }
 
+  @Test
+  void givenTheGuidesExample_whenRankIsKilled_thenTheRunPrintsWhatThePageShows() {
+    EmulatedGpus.environment().forEach(muster::environment);
+    muster.environment("PYTHON_EXEC", Libraries.python(NEWEST));
+    muster.environment("PYTHONPATH", Torch.script("background").toString());
+    muster.environment("HF_HUB_OFFLINE", "1");
+    muster.environment("TORCHDYNAMO_DISABLE", "1"); // the emulator runs no Triton
+
+    new GuideExample("torchtitan").assertPrintsWhatThePageShows(muster);
+  }
+
   /** Only the checkpointer's saves make snapshots here. */
   @Test
   void givenCheckpointerOfZeroDotFour_whenKilledAndStopped_thenItsCheckpointsAreThoseOfTorchrun()
