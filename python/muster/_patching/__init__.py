@@ -50,7 +50,7 @@ class Patches(contextlib.ExitStack):
                 return around(plain, *arguments, **named)
             return plain(*arguments, **named)
 
-        self.install(owner, name, functools.update_wrapper(functools.partial(call) if _never_binds(owner, name, plain) else call, plain))
+        self.install(owner, name, functools.update_wrapper(_NeverBound(call) if _never_binds(owner, name, plain) else call, plain))
 
     def around(self, owner: Any, name: str) -> Callable[[Callable[..., Any]], None]:
         """`wrap` as a decorator."""
@@ -63,6 +63,13 @@ class Patches(contextlib.ExitStack):
 
 
 LASTING = Patches()  # of modules and classes, for as long as the process lives
+
+
+class _NeverBound(functools.partial):  # type: ignore[type-arg]
+    """Stands in for a built-in function. From Python 3.14 on, a plain `partial` becomes a method as a function does."""
+
+    def __get__(self, instance: Any, owner: Any = None) -> Any:
+        return self
 
 
 def _never_binds(owner: Any, name: str, plain: Any) -> bool:
