@@ -21,8 +21,8 @@ from .saver import read_parts
 from .shared_storage import all_see
 
 UNSHARED = (
-    "muster.checkpoint.save: the nodes cannot all write to the same folder {}, so these saves stay in host memory and no later run can"
-    " resume from them. Pass --checkpoints with a folder that all nodes share, or with s3://BUCKET/PREFIX"
+    "muster.checkpoint.save: the nodes cannot all write to the same folder {}, so these saves stay in host memory and never become"
+    " checkpoints. Pass --checkpoints with a folder that all nodes share, or with s3://BUCKET/PREFIX"
 )
 
 
@@ -116,7 +116,7 @@ class HostStates:
         return None
 
     def _check_storage(self):
-        """It is a part of `load`, because `save` makes no collective call: one rank of each host may save alone."""
+        """`load` calls this collective, because a script may call `save` on only one rank of each host."""
         storage = self._script.welcome.get("checkpoints")
         if storage and self._hosts > 1 and not self._is_storage_checked:
             self._is_storage_checked = True
