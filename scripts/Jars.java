@@ -15,8 +15,8 @@ import java.util.zip.ZipOutputStream;
 
 /**
  * Writes jars for an archive: {@code java Jars.java FOLDER JAR...}. Their files are not compressed,
- * since that one packs all of them better than each jar its own. All lie in one folder, and the
- * manifest of the command's jar says so.
+ * since that one packs all of them better than each jar its own. The manifest of the command's jar
+ * points to libraries beside it, and to Muster's modules in the installation's Maven repository.
  */
 final class Jars {
   private static final String MANIFEST = "META-INF/MANIFEST.MF";
@@ -25,6 +25,11 @@ final class Jars {
   private static final Pattern CUDA = Pattern.compile(".*/cuda-[^/]*linux[^/]*\\.jar");
 
   private static final Pattern UNUSED = Pattern.compile(".*/libjni(?!cudart|nccl|javacpp).*\\.so");
+
+  /** The worker's jar stays with the libraries, because it finds muster-storage beside itself. */
+  private static final Pattern MODULE = Pattern.compile("lib/(muster-(?!worker)\\w+)-(\\S+)\\.jar");
+
+  private static final String IN_REPOSITORY = "../maven/dev/muster/$1/$2/$1-$2.jar";
 
   private Jars() {}
 
@@ -46,7 +51,7 @@ final class Jars {
           continue;
         }
         byte[] content = in.getInputStream(entry).readAllBytes();
-        store(out, entry, entry.getName().equals(MANIFEST) ? besideEachOther(content) : content);
+        store(out, entry, entry.getName().equals(MANIFEST) ? asInstalled(content) : content);
       }
     }
   }
@@ -63,13 +68,14 @@ final class Jars {
     out.closeEntry();
   }
 
-  private static byte[] besideEachOther(byte[] manifest) throws IOException {
+  private static byte[] asInstalled(byte[] manifest) throws IOException {
     var read = new Manifest(new ByteArrayInputStream(manifest));
     var classPath = read.getMainAttributes().getValue(Attributes.Name.CLASS_PATH);
     if (classPath == null) {
       return manifest;
     }
-    read.getMainAttributes().put(Attributes.Name.CLASS_PATH, classPath.replace("lib/", ""));
+    var installed = MODULE.matcher(classPath).replaceAll(IN_REPOSITORY).replace("lib/", "");
+    read.getMainAttributes().put(Attributes.Name.CLASS_PATH, installed);
     var written = new ByteArrayOutputStream();
     read.write(written);
     return written.toByteArray();

@@ -1,9 +1,9 @@
 # Sourced by launch.sh and package.sh: which class archive (archive.sh) the JVMs of a run use.
 # A JVM takes an archive only if the sizes and dates of all jars are those that it was made with.
 
-# Gives the jars in the folder $1 the date that they have in every installation.
+# Gives the jars in the folder $1, and Muster's modules in the Maven repository, the date that they have in every installation.
 date_jars() {
-  touch -c -d @1700000000 "$1"/*.jar
+  touch -c -d @1700000000 "$1"/*.jar "$1"/../maven/dev/muster/*/*/*.jar
 }
 
 # What an archive depends on, for the jars in the folder $1.

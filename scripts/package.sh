@@ -113,6 +113,10 @@ install_into() {
   "$JDK/bin/java" "$home/scripts/Jars.java" "$to/lib/muster-storage" "$target"/lib/muster-storage/*.jar
   [ ! -f "$target/muster.classes" ] || cp "$target/muster.classes" "$to/lib/"
   repository "$to/lib" "$to/maven" ln
+  # A wheel has no links, so these jars are only in the repository, where Jars.java points the class path.
+  for jar in "$to"/lib/muster-*-"$version".jar; do
+    case ${jar##*/} in muster-worker-*) ;; *) rm "$jar" ;; esac
+  done
   cp "$home/scripts/installed.sh" "$to/bin/muster"
   chmod 755 "$to/bin/muster"
   cp "$home/scripts/launch.sh" "$home/scripts/classes.sh" "$home/scripts/archive.sh" "$home/scripts/service.options" "$home/scripts/agent.directives" "$home/scripts/prepare.conf" "$to/scripts/"

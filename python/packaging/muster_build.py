@@ -24,6 +24,8 @@ HOME = "muster/_home"  # of the installation within the wheel
 EXECUTABLE = 0o100755
 PLAIN = 0o100644
 INDEX_LIMIT_BYTES = 100 * 2**20
+# Left out to stay below that limit. Muster's JVMs have their own class archive; only that of a user's Java trainer starts slower.
+JDK_CLASS_ARCHIVE = f"{HOME}/runtime/lib/server/classes.jsa"
 
 METADATA = """Metadata-Version: 2.1
 Name: muster
@@ -90,9 +92,9 @@ class Wheel:
 
     def add_folder(self, name: str, folder: Path) -> None:
         for file in sorted(folder.rglob("*")):
-            if file.is_file():
-                mode = EXECUTABLE if os.access(file, os.X_OK) else PLAIN
-                self.add(f"{name}{file.relative_to(folder).as_posix()}", file.read_bytes(), mode)
+            entry = f"{name}{file.relative_to(folder).as_posix()}"
+            if file.is_file() and entry != JDK_CLASS_ARCHIVE:
+                self.add(entry, file.read_bytes(), EXECUTABLE if os.access(file, os.X_OK) else PLAIN)
 
     def add_command(self, home: str) -> None:
         self.add(f"{self._data}/scripts/muster", COMMAND.format(home=home).encode(), EXECUTABLE)

@@ -132,6 +132,15 @@ class InstalledTest {
   }
 
   @Test
+  void givenTheWheel_whenPipHasChangedTheDates_thenTheJvmAcceptsItsClassArchive() throws Exception {
+    var folder = Installation.packed().folder();
+    var version = List.of(environment(folder) + "/muster", "--version");
+    var required = Map.of("JDK_JAVA_OPTIONS", "-Xshare:on -Xlog:class+load");
+    assertThat(Installation.output(folder, required, version))
+        .contains("dev.muster.cli.MusterCommand source: shared objects file");
+  }
+
+  @Test
   void givenTheWheel_whenItsScriptSavesToTheObjectStore_thenItTrainsThroughKills()
       throws Exception {
     var folder = Installation.packed().folder();
