@@ -119,7 +119,8 @@ public enum Launcher {
           Launch.torchrun(python)
               .with("--rdzv-backend=c10d", "--rdzv-endpoint=127.0.0.1:0")
               .with("--local-addr=127.0.0.1", "--max-restarts=" + kills)
-              .env(Launch.UNSHARED_STORE);
+              .env(Launch.UNSHARED_STORE)
+              .env(Launch.UNTRIMMED_HEAP);
       case RESTARTING -> Launch.muster("run", run, unlimited);
       case ELASTIC -> Launch.muster("run", run, "--elastic");
     };

@@ -21,6 +21,10 @@ public final class Launch {
   public static final Map<String, String> UNSHARED_STORE =
       Map.of("TORCH_DISABLE_SHARE_RDZV_TCP_STORE", "1");
 
+  /** Gives a peer the heap settings that Muster applies on CPUs, where they save page faults. */
+  public static final Map<String, String> UNTRIMMED_HEAP =
+      Map.of("MALLOC_TRIM_THRESHOLD_", "" + (1L << 40), "MALLOC_MMAP_THRESHOLD_", "" + (32 << 20));
+
   private final ProcessBuilder builder;
 
   private Launch(List<String> command) {

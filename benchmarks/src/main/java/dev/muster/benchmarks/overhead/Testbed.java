@@ -48,10 +48,6 @@ public final class Testbed {
           "with_accelerate.py",
           "with_deepspeed.py");
 
-  /** What Muster sets by mallopt. It saves page faults, which would hide Muster's own cost. */
-  private static final Map<String, String> UNTRIMMED_HEAP =
-      Map.of("MALLOC_TRIM_THRESHOLD_", "" + (1L << 40), "MALLOC_MMAP_THRESHOLD_", "" + (32 << 20));
-
   private static final double QUIET_CORES = 0.25;
 
   private final Set<Workload.Model> prepared = new HashSet<>();
@@ -59,7 +55,7 @@ public final class Testbed {
   private final String muster;
   private final Path folder;
   private final Path scripts;
-  private Map<String, String> othersHeap = UNTRIMMED_HEAP;
+  private Map<String, String> othersHeap = Launch.UNTRIMMED_HEAP;
   private int jobs;
 
   /** Writes the scripts into the folder, which also gets the files of all jobs. */

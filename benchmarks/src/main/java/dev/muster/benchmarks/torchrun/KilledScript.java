@@ -58,7 +58,7 @@ public final class KilledScript implements AutoCloseable {
       String python, Path folder, int ranks, List<String> extra, ModelSize size)
       throws IOException {
     var script = List.of(SIZED, "torchrun", "" + size.layers());
-    var command = torchrun(python, folder, ranks, extra);
+    var command = torchrun(python, folder, ranks, extra).env(Launch.UNTRIMMED_HEAP);
     return start(script, command, folder, ranks, () -> true);
   }
 
