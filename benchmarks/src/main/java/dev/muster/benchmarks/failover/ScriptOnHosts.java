@@ -42,6 +42,7 @@ public final class ScriptOnHosts implements AutoCloseable {
         return Launch.muster("run", "--rdzv-endpoint", MEETING);
       }
       return Launch.torchrun(python)
+          .env(Launch.UNSHARED_STORE)
           .with("--rdzv_backend", "c10d", "--rdzv_endpoint", MEETING)
           .with("--rdzv_id", "bench", "--max_restarts", "1000")
           .with("--monitor_interval", "0.1") // the default since PyTorch 2.3
