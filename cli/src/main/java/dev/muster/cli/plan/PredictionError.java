@@ -25,7 +25,7 @@ public final class PredictionError {
   static final String OF_RUN = "Prediction error: not measured for changes to a run.";
 
   private static final int FINE_TUNES = 8;
-  private static final double FINE_TUNE_PERCENT_MAX = 1.6;
+  private static final double FINE_TUNE_PERCENT_MAX = 1.4;
 
   private PredictionError() {}
 
