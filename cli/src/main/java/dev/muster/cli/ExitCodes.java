@@ -1,6 +1,11 @@
 package dev.muster.cli;
 
-/** Exit codes of every command; 93 (do not requeue) comes from {@code result.json} alone. */
+import dev.muster.master.job.end.ExitCode;
+
+/**
+ * Exit codes of every command; 93 (do not requeue) and 94 (in doubt) come from {@code result.json}
+ * alone.
+ */
 public final class ExitCodes {
   public static final int SUCCESS = 0;
   public static final int FAILED = 1;
@@ -12,6 +17,11 @@ public final class ExitCodes {
   public static final int REQUEUE = 75;
 
   private ExitCodes() {}
+
+  /** Returns whether a run with this code has trained all its steps, in doubt or not. */
+  public static boolean isComplete(int code) {
+    return code == SUCCESS || code == ExitCode.IN_DOUBT;
+  }
 
   public static int signal(int number) {
     return 128 + number;

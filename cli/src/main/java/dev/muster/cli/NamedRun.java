@@ -79,9 +79,10 @@ record NamedRun(
       var outcome = record.map(RunRecord::outcome).filter(ended -> ended.succeeded());
       if (outcome.isPresent()) {
         screen.line("the run %s has already succeeded; nothing was started".formatted(name));
-        NodeConsole.summary(outcome.get(), 0, home, job.spec().worker().managed())
+        int exitCode = outcome.get().exitCode();
+        NodeConsole.summary(outcome.get(), exitCode, home, job.spec().worker().managed())
             .forEach(screen::line);
-        return ExitCodes.SUCCESS;
+        return exitCode;
       }
       supervisor = arrive(pointer, store, data);
     } catch (IOException e) {

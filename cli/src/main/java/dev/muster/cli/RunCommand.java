@@ -73,7 +73,7 @@ import picocli.CommandLine.Spec;
       "",
       "Ctrl-C stops the run at the next step; a second Ctrl-C kills it.",
       "Exit codes: 0 success, 1 training failed, 2 usage or configuration error, 75 requeue the"
-          + " job, 93 do not requeue, 128+n ended by signal n."
+          + " job, 93 do not requeue, 94 completed but in doubt, 128+n ended by signal n."
     })
 final class RunCommand implements Callable<Integer> {
   private static final String HIDDEN_TOKEN = "--token TOKEN";
@@ -229,8 +229,10 @@ final class RunCommand implements Callable<Integer> {
     }
     var result = RunFiles.read(folder.result(), Result.class);
     if (result.isPresent() && result.get().state() == RunState.SUCCEEDED) {
-      screen.line("the run %s has already succeeded; nothing was started".formatted(folder.run()));
-      return ExitCodes.SUCCESS;
+      screen.line(
+          "the run %s has already succeeded; nothing was started".formatted(folder.run())
+              + Result.doubtRemark(result.get().inDoubt()));
+      return result.get().exitCode();
     }
     resume = folder.root().toString();
     return resume();

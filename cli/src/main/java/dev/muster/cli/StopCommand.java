@@ -50,7 +50,7 @@ final class StopCommand implements Callable<Integer> {
     if (found.result().isPresent() || master.isEmpty() && console.isEmpty()) {
       say("nothing to stop: run=" + id(found) + " has no running master");
       if (found instanceof RendezvousRun
-          && found.result().filter(r -> r.exitCode() == 0).isEmpty()) {
+          && found.result().filter(r -> ExitCodes.isComplete(r.exitCode())).isEmpty()) {
         say("a scheduler may start it again; prevent that with scancel or kubectl delete job");
       }
       return ExitCodes.SUCCESS;

@@ -59,7 +59,7 @@ class CheckedDataTest {
       Level level, String fault) {
     var runs = script(fault, level);
 
-    var result = runs.assertSucceeded(runs.elastic(KILL), 1);
+    var result = runs.assertInDoubt(runs.elastic(KILL), 1);
 
     assertThat(result.inDoubt())
         .singleElement()

@@ -188,8 +188,17 @@ final class FrameworkRuns {
 
   /** Waits for a successful end, in which each kill has happened. */
   Result assertSucceeded(MusterProcess run, int kills) {
+    return assertEnded(run, 0, kills);
+  }
+
+  /** Waits for the end of a run that has trained all its steps, but whose result is in doubt. */
+  Result assertInDoubt(MusterProcess run, int kills) {
+    return assertEnded(run, 94, kills);
+  }
+
+  private Result assertEnded(MusterProcess run, int exitCode, int kills) {
     var result = run.awaitResult();
-    assertThat(result.exitCode()).as(run.output()).isZero();
+    assertThat(result.exitCode()).as(run.output()).isEqualTo(exitCode);
     assertThat(lines("steps.log")).filteredOn(line -> line.endsWith(" killed")).hasSize(kills);
     return result;
   }

@@ -65,7 +65,7 @@ class RareChangesTest {
 
     var run = runs.flags("-Dmuster.checkpoint.memory-every=0").elastic("0@exporting");
 
-    assertThat(runs.assertSucceeded(run, 1).inDoubt())
+    assertThat(runs.assertInDoubt(run, 1).inDoubt())
         .singleElement()
         .asString()
         .contains("rank 0 failed in step 10 and may not have finished", code);

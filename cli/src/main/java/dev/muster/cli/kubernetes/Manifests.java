@@ -20,8 +20,11 @@ record Manifests(PodTemplate pod, String namespace, Map<String, String> labels, 
   /** Requeue and SIGTERM: a new pod joins or resumes the run. */
   private static final List<Integer> REPLACE = List.of(75, 143);
 
-  /** The run has failed, its line is wrong, a retry would not help, or a user has stopped it. */
-  private static final List<Integer> FAIL = List.of(1, 2, 93, 130);
+  /**
+   * The run has failed, its line is wrong, a retry would not help, its result is in doubt, or a
+   * user has stopped it.
+   */
+  private static final List<Integer> FAIL = List.of(1, 2, 93, 94, 130);
 
   /** Applies to all other ends of a pod, such as running out of memory. */
   private static final int RETRIES_PER_POD = 6;

@@ -239,7 +239,9 @@ public final class NodeSupervisor {
     }
     int exitCode = told.orElseThrow().exitCode();
     return new Ending(
-        signal == 0 || exitCode == 0 ? exitCode : leftCode(), null, List.of(told.get().sentence()));
+        signal == 0 || ExitCodes.isComplete(exitCode) ? exitCode : leftCode(),
+        null,
+        List.of(told.get().sentence()));
   }
 
   private Ending ended(Outcome recorded) throws IOException {

@@ -68,7 +68,10 @@ final class RunEnding {
     if (host == 0 && !named) {
       planned = Step.HANG_UP;
       plannedNs = actNs;
-    } else if (code != 0 && running < fewest && planned == Step.WAIT && !stopped) {
+    } else if (!ExitCodes.isComplete(code)
+        && running < fewest
+        && planned == Step.WAIT
+        && !stopped) {
       planned = Step.STOP;
       plannedNs = actNs;
       cause = code > 128 ? ExitCodes.REQUEUE : code;

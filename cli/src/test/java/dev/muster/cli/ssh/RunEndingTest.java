@@ -22,6 +22,15 @@ class RunEndingTest {
   }
 
   @Test
+  void givenResultInDoubt_whenOneHostEndsLate_thenItIsNotStoppedAndTheCodeIsTheRuns() {
+    var ending = new RunEnding(2, 2, true);
+    ending.exited(1, 94, 0);
+    assertThat(ending.due(GRACE_NS)).isEqualTo(Step.WAIT);
+    ending.exited(0, 94, GRACE_NS);
+    assertThat(ending.exitCode()).isEqualTo(94);
+  }
+
+  @Test
   void givenHostThatRefusesItsLine_whenTheOthersWaitForIt_thenTheyStopWithItsCode() {
     var ending = new RunEnding(2, 2, false);
     ending.exited(1, 2, 0);

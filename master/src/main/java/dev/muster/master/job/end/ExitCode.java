@@ -12,6 +12,9 @@ public final class ExitCode {
   /** The same failure again and again: requeueing cannot help. */
   public static final int DO_NOT_REQUEUE = 93;
 
+  /** All steps are trained, but the trained state may be wrong. Requeueing cannot help. */
+  public static final int IN_DOUBT = 94;
+
   /** Asked to stop: 128 + SIGINT. */
   public static final int CANCELLED = 130;
 

@@ -202,7 +202,7 @@ public final class JobShutdown {
   /** The launcher that heard a signal exits with that signal's code, so all nodes do. */
   private int exitCodeOfNodes() {
     boolean bySignal = signalled && outcome.state() == RunState.CANCELLED;
-    return bySignal ? SIGNAL_EXIT + signal : outcome.exitCode();
+    return bySignal ? SIGNAL_EXIT + signal : outcome.exitCode(anomalies.doubts());
   }
 
   private long graceNs(Effects<JobEvent> fx) {
@@ -308,7 +308,7 @@ public final class JobShutdown {
     report.addAll(faults.report(state.spec().faults(), state.committedStep()));
     return new Result(
         outcome.state(),
-        outcome.exitCode(),
+        outcome.exitCode(anomalies.doubts()),
         reason().contains(gpus) ? reason() : reason() + gpus,
         state.committedStep(),
         state.highest().number(),

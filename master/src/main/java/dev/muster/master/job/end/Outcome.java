@@ -1,6 +1,7 @@
 package dev.muster.master.job.end;
 
 import dev.muster.protocol.run.RunState;
+import java.util.List;
 
 /**
  * How a job ends.
@@ -23,6 +24,11 @@ record Outcome(RunState state, int exitCode, String reason) {
 
   boolean success() {
     return state == RunState.SUCCEEDED;
+  }
+
+  /** Returns the job's exit code, which is 0 only for a success without any doubt. */
+  int exitCode(List<String> doubts) {
+    return success() && !doubts.isEmpty() ? ExitCode.IN_DOUBT : exitCode;
   }
 
   Outcome with(String more) {

@@ -289,7 +289,7 @@ class AnomalyTest {
     assertThat(job.latestForm().checks()).containsExactly(Map.entry("replicas", "0"));
     assertThat(job.killed()).isEmpty();
     var result = finishes();
-    assertThat(result.exitCode()).isZero();
+    assertThat(result.exitCode()).isEqualTo(94);
     assertThat(result.inDoubt()).singleElement().asString().contains("the script itself");
     assertThat(job.sent(ToAgent.RecordDoubts.class).getLast().doubts()).isEqualTo(result.inDoubt());
   }
@@ -450,7 +450,9 @@ class AnomalyTest {
     finds(Anomaly.STATE_LOST, 50, 50);
     var result = finishes();
     assertThat(result.generations()).isEqualTo(1);
-    assertThat(result.exitCode()).isZero();
+    assertThat(result.exitCode()).isEqualTo(94);
+    assertThat(result.state()).isEqualTo(RunState.SUCCEEDED);
+    assertThat(job.shutdowns().getLast().end().exitCode()).isEqualTo(94);
     assertThat(result.inDoubt()).hasSize(1);
   }
 
@@ -478,7 +480,7 @@ class AnomalyTest {
   void givenParametersThatDiffer_whenTheRunEnds_thenItsResultIsInDoubt() {
     trains(false, 50);
     var result = finishes("00", "01", "00");
-    assertThat(result.exitCode()).isZero();
+    assertThat(result.exitCode()).isEqualTo(94);
     assertThat(result.reason()).contains("the result is in doubt: the ranks' parameters differ");
     assertThat(job.shutdowns().getFirst().reason()).isEqualTo(result.reason());
   }
@@ -488,6 +490,8 @@ class AnomalyTest {
     trains(true, 50);
     var doubts = List.of("the replicas differed");
     job.says(A, new ToMaster.CheckpointsListed(A, List.of(), "", List.of(), List.of(), doubts));
-    assertThat(finishes().inDoubt()).isEqualTo(doubts);
+    var result = finishes();
+    assertThat(result.inDoubt()).isEqualTo(doubts);
+    assertThat(result.exitCode()).isEqualTo(94);
   }
 }
