@@ -202,6 +202,9 @@ public final class AgentRuntime implements AutoCloseable {
     workers.start(actors);
     sink =
         event -> {
+          if (event instanceof AgentEvent.Said said) {
+            checkpoints.histories().observe(said.message());
+          }
           checkpoints.script().observe(event);
           events.accept(event);
           if (isWorkerFailure(event)) {
@@ -264,6 +267,7 @@ public final class AgentRuntime implements AutoCloseable {
         || action instanceof AgentAction.RemoveGroup) {
       repair.sharedMemory();
     }
+    checkpoints.histories().observe((AgentAction) action);
     checkpoints.script().observe((AgentAction) action);
     switch ((AgentAction) action) {
       case AgentAction.LaunchProcess a -> workers.launch(a);

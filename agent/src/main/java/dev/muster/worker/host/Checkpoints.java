@@ -105,6 +105,7 @@ final class Checkpoints implements AutoCloseable {
     this.run = folder.run().name();
     this.places = new SnapshotPlaces(shared, disk, LOG::info);
     this.held = new HeldSnapshots(places);
+    stores.sayTo(script::say);
   }
 
   /**
@@ -175,6 +176,10 @@ final class Checkpoints implements AutoCloseable {
 
   ScriptFirst script() {
     return script;
+  }
+
+  Histories histories() {
+    return stores.histories();
   }
 
   HeldSnapshots held() {
@@ -330,8 +335,8 @@ final class Checkpoints implements AutoCloseable {
 
   private Shards.Admission admission(long stateBytes) {
     return (at, bytes) -> {
-      var file = CheckpointStorage.shardFile(at.rank(), at.generation());
-      script.before(new SaveRoom.Shard(at.step(), file, bytes, at.worldSize(), stateBytes));
+      var history = histories().of(at.generation(), at.step());
+      script.before(new SaveRoom.Shard(at.step(), history, bytes, at.worldSize(), stateBytes));
     };
   }
 
@@ -420,7 +425,7 @@ final class Checkpoints implements AutoCloseable {
   /** Posts a {@link AgentEvent.Salvaged}. */
   void salvage(AgentAction.Salvage a, Consumer<AgentEvent> sink) {
     of(a.job());
-    // The last state of a stop or a failure never costs the newest checkpoint.
+    // The last state of a stop or a failure may use the script's reserve.
     Shards.Admission room = script.hasFinished() ? admission(0) : (_, _) -> {};
     execute(() ->
         sink.accept(

@@ -2,10 +2,12 @@ package dev.muster.worker.host;
 
 import dev.muster.worker.checkpoint.storage.Catalog;
 import dev.muster.worker.checkpoint.storage.CheckpointStorage;
+import dev.muster.worker.checkpoint.storage.History;
 import dev.muster.worker.checkpoint.storage.Reserve;
-import dev.muster.worker.checkpoint.storage.Verification;
+import dev.muster.worker.checkpoint.storage.Retention;
 import java.io.IOException;
 import java.util.List;
+import java.util.Optional;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
 import java.util.concurrent.RejectedExecutionException;
@@ -32,8 +34,18 @@ final class SaveRoom implements AutoCloseable {
   private static final long LOOK_MS_MIN = 250;
   private static final long LOOK_MS_MAX = 30_000;
 
-  /** Where the checkpoints are, and what may happen to them at this moment. */
-  record Terms(Source storage, String place, Reserve.Newest newest, long keepEvery) {}
+  /**
+   * Where the checkpoints are, and what may happen to them at this moment.
+   *
+   * @param skips see {@link Reserve}
+   * @param trained empty while any checkpoint may still be the only one that loads
+   */
+  record Terms(
+      Source storage,
+      String place,
+      boolean skips,
+      Retention retention,
+      Optional<History> trained) {}
 
   /** Opens the storage, unless another run has taken it over. */
   interface Source {
@@ -45,7 +57,7 @@ final class SaveRoom implements AutoCloseable {
    *
    * @param stateBytes the size of all shards together; 0: unknown
    */
-  record Shard(long step, String file, long bytes, int shards, long stateBytes) {}
+  record Shard(long step, History history, long bytes, int shards, long stateBytes) {}
 
   private final Supplier<Terms> terms;
   private final Consumer<String> say;
@@ -53,8 +65,6 @@ final class SaveRoom implements AutoCloseable {
       Executors.newSingleThreadScheduledExecutor(
           Thread.ofPlatform().daemon().name("agent-room").factory());
   private final AtomicBoolean saidDeleted = new AtomicBoolean();
-  private final AtomicBoolean saidReplaced = new AtomicBoolean();
-  private final AtomicBoolean saidNone = new AtomicBoolean();
   private volatile long stateBytes; // an estimate that saves listings; 0: none yet
   private volatile boolean exhausted;
   private Future<?> next; // its thread only
@@ -78,12 +88,13 @@ final class SaveRoom implements AutoCloseable {
     if (usable == Long.MAX_VALUE || usable - stateBytes >= reserveBytes(stateBytes)) {
       return;
     }
-    var entries = new Catalog(storage).list();
-    long newest = newestValid(storage);
+    var catalog = new Catalog(storage);
+    var entries = catalog.list(shard.history());
+    long newest = catalog.newestValid(entries);
     long written = sizeOf(entries, shard.step());
     long state = Math.max(shard.stateBytes(), sizeOf(entries, newest));
     long rest = Math.max(shard.bytes(), state - written);
-    var reserve = new Reserve(reserveBytes(Math.max(state, rest)), now.newest(), now.keepEvery());
+    var reserve = new Reserve(reserveBytes(Math.max(state, rest)), now.skips(), now.retention());
     var decision = reserve.decide(entries, newest, shard.step(), storage.usableBytes() - rest);
     if (!decision.writes()) {
       throw new IOException(
@@ -92,20 +103,7 @@ final class SaveRoom implements AutoCloseable {
               + " free); snapshots still survive a failed rank. Free some space, or pass"
               + " --checkpoints with another location");
     }
-    boolean replaces = decision.deleted().contains(newest);
-    if (replaces) { // Other agents take a folder without any step for deleted.
-      storage.put(shard.step(), shard.file()).close();
-    }
-    delete(storage, decision.deleted());
-    if (replaces) {
-      sayOnce(
-          saidReplaced,
-          now,
-          "deletes its last checkpoint before it writes the next, so a host that is lost meanwhile"
-              + " leaves none");
-    } else if (!decision.deleted().isEmpty()) {
-      sayOnce(saidDeleted, now, "keeps fewer checkpoints");
-    }
+    makeRoom(catalog, shard.history(), decision, now);
   }
 
   /** The checkpoints or the terms have changed. */
@@ -147,23 +145,19 @@ final class SaveRoom implements AutoCloseable {
 
   /** Returns false if nothing is left to give. */
   private boolean giveBack(CheckpointStorage storage, Terms now) throws IOException {
-    var entries = new Catalog(storage).list();
-    long newest = newestValid(storage);
-    if (newest == Reserve.NO_STEP) {
+    if (now.trained().isEmpty()) {
+      return false;
+    }
+    var catalog = new Catalog(storage);
+    var entries = catalog.list(now.trained().get());
+    long newest = catalog.newestValid(entries);
+    if (newest == Retention.NONE_VALID) {
       return false;
     }
     stateBytes = sizeOf(entries, newest);
-    var reserve = new Reserve(reserveBytes(stateBytes), now.newest(), now.keepEvery());
-    var deleted = reserve.decide(entries, newest, Reserve.NO_STEP, storage.usableBytes()).deleted();
-    delete(storage, deleted);
-    if (deleted.contains(newest)) {
-      sayOnce(
-          saidNone,
-          now,
-          "has deleted its last checkpoint, so after the loss of a host only the script's remain");
-    } else if (!deleted.isEmpty()) {
-      sayOnce(saidDeleted, now, "keeps fewer checkpoints");
-    }
+    var reserve = new Reserve(reserveBytes(stateBytes), now.skips(), now.retention());
+    var decision = reserve.decide(entries, newest, Reserve.NO_STEP, storage.usableBytes());
+    makeRoom(catalog, now.trained().get(), decision, now);
     return storage.usableBytes() >= reserve.bytes();
   }
 
@@ -171,28 +165,22 @@ final class SaveRoom implements AutoCloseable {
     return exhausted ? ALL_BYTES : state + SLACK_BYTES;
   }
 
-  private static long newestValid(CheckpointStorage storage) throws IOException {
-    var choice = new Catalog(storage).newestValid(Long.MAX_VALUE, Verification.Depth.SIZES);
-    return choice.step().orElse(Reserve.NO_STEP);
-  }
-
   private static long sizeOf(List<Catalog.Entry> entries, long step) {
     return entries.stream().filter(e -> e.step() == step).mapToLong(e -> e.sizeBytes()).sum();
   }
 
-  private static void delete(CheckpointStorage storage, List<Long> steps) throws IOException {
-    for (long step : steps) {
-      LOG.info("a checkpoint is deleted to leave room for the script: step={}", step);
-      storage.delete(step);
+  private void makeRoom(Catalog catalog, History history, Reserve.Decision decision, Terms now)
+      throws IOException {
+    for (long step : decision.unfinished()) {
+      catalog.removeUnfinished(step);
     }
-  }
-
-  private void sayOnce(AtomicBoolean said, Terms now, String outcome) {
-    if (!said.getAndSet(true)) {
+    long missing = decision.missingBytes();
+    boolean deletes = missing > 0 && !catalog.prune(now.retention(), history, missing).isEmpty();
+    if (deletes && !saidDeleted.getAndSet(true)) {
       say.accept(
-          "the disk of %s is short of room for the script's own saves: Muster %s. Free some space,"
-                  .formatted(now.place(), outcome)
-              + " or pass --checkpoints with another location");
+          "the disk of %s is short of room for the script's own saves: Muster keeps fewer"
+                  .formatted(now.place())
+              + " checkpoints. Free some space, or pass --checkpoints with another location");
     }
   }
 

@@ -6,7 +6,6 @@ import dev.muster.protocol.local.ToWorker;
 import dev.muster.worker.agent.AgentAction;
 import dev.muster.worker.agent.AgentEvent;
 import dev.muster.worker.checkpoint.storage.Catalog;
-import dev.muster.worker.checkpoint.storage.Reserve;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.function.Consumer;
@@ -15,8 +14,7 @@ import org.slf4j.LoggerFactory;
 
 /**
  * Gives a script precedence over Muster's files, on disk and in shared memory. It follows the
- * agent's actions and events, because the newest checkpoint must stay while ranks may be about to
- * load it, and when it is all that a stop leaves. Any thread.
+ * agent's actions and events, because the checkpoint of a stop is never skipped. Any thread.
  */
 final class ScriptFirst implements AutoCloseable {
   private static final Logger LOG = LoggerFactory.getLogger(ScriptFirst.class);
@@ -29,7 +27,8 @@ final class ScriptFirst implements AutoCloseable {
   private final LoaderRoom loaders = new LoaderRoom();
   private volatile Consumer<String> lines = LOG::info;
   private volatile boolean training;
-  private volatile boolean finished; // the result takes the place of the newest checkpoint
+  private volatile boolean finished;
+  private volatile long savedGeneration; // the newest of which a rank has saved
   private volatile boolean asked; // the script saves through muster.checkpoint
   private volatile Shortage explained; // since training last began
 
@@ -42,7 +41,7 @@ final class ScriptFirst implements AutoCloseable {
     lines = user;
   }
 
-  private void say(String line) {
+  void say(String line) {
     lines.accept(line);
   }
 
@@ -60,21 +59,20 @@ final class ScriptFirst implements AutoCloseable {
 
   private SaveRoom.Terms terms() {
     var job = checkpoints.job();
-    boolean mayYield = (training || finished) && !asked;
-    var newest = newest(job.worker().managed(), checkpoints.isDefaultStorage(), mayYield);
     return new SaveRoom.Terms(
-        checkpoints::openedToWrite, checkpoints.storage(), newest, job.checkpoint().keepEvery());
+        checkpoints::openedToWrite,
+        checkpoints.storage(),
+        skips(job.worker().managed(), checkpoints.isDefaultStorage(), training && !asked),
+        Shards.retention(job.checkpoint()),
+        checkpoints.histories().trained());
   }
 
   /**
-   * A master counts on the checkpoints of managed workers, and a user on those in a location that
-   * they have named.
+   * Whether a checkpoint is skipped rather than written into the script's reserve. A master counts
+   * on the checkpoints of managed workers, and a user on those in a location that they have named.
    */
-  static Reserve.Newest newest(boolean managed, boolean isDefaultStorage, boolean mayYield) {
-    if (!mayYield || managed && !isDefaultStorage) {
-      return Reserve.Newest.KEPT;
-    }
-    return managed || !isDefaultStorage ? Reserve.Newest.REPLACED : Reserve.Newest.OPTIONAL;
+  static boolean skips(boolean managed, boolean isDefaultStorage, boolean isPeriodic) {
+    return isPeriodic && !managed && isDefaultStorage;
   }
 
   boolean hasFinished() {
@@ -124,6 +122,7 @@ final class ScriptFirst implements AutoCloseable {
         plainRankEnds();
         Shortage.in(String.valueOf(failed.error())).ifPresent(this::failedOf);
       }
+      case AgentEvent.Said(var _, FromWorker.Saved saved) -> saved(saved);
       case AgentEvent.Said(var _, FromWorker.Finished _) -> finished = true;
       case AgentEvent.WorkerEnded _ -> plainRankEnds();
       case AgentEvent.StopRequested _ -> training = false;
@@ -136,6 +135,14 @@ final class ScriptFirst implements AutoCloseable {
     finished = false;
     explained = null;
     written();
+  }
+
+  /** A group's first save shows which checkpoints are of its history, and so may make room. */
+  private void saved(FromWorker.Saved saved) {
+    if (saved.generation() > savedGeneration) {
+      savedGeneration = saved.generation();
+      written();
+    }
   }
 
   private void plainRankEnds() {

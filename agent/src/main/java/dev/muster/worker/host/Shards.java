@@ -15,18 +15,20 @@ import dev.muster.worker.checkpoint.snapshot.SnapshotPlaces;
 import dev.muster.worker.checkpoint.snapshot.SnapshotPoint;
 import dev.muster.worker.checkpoint.snapshot.SnapshotReader;
 import dev.muster.worker.checkpoint.storage.Catalog;
-import dev.muster.worker.checkpoint.storage.CheckpointStorage;
 import dev.muster.worker.checkpoint.storage.CheckpointWriter;
+import dev.muster.worker.checkpoint.storage.History;
 import dev.muster.worker.checkpoint.storage.Manifest;
 import dev.muster.worker.checkpoint.storage.Retention;
+import dev.muster.worker.checkpoint.storage.SetAside;
 import dev.muster.worker.checkpoint.storage.SpaceReclaimer;
-import dev.muster.worker.checkpoint.storage.Verification;
 import dev.muster.worker.transfer.Transfer;
 import dev.muster.worker.transfer.TransferPool;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
+import java.util.Set;
+import java.util.TreeSet;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -75,7 +77,7 @@ final class Shards {
         commit(storage, run, a.step(), a.generation(), 1, job);
       }
     } catch (IOException | RuntimeException e) {
-      problem = why(e);
+      problem = isThere(storage, run, a.step(), a.generation()) ? "" : why(e);
     }
     return new AgentEvent.ShardWritten(
         a.worker(), a.generation(), a.step(), Medium.STORAGE, problem, passed);
@@ -114,7 +116,7 @@ final class Shards {
       Admission admission)
       throws IOException {
     var writer = new CheckpointWriter(storage.get(), run);
-    var room = room(storage, snapshot.step(), settings);
+    var room = room(storage, snapshot.point().generation(), snapshot.step(), settings);
     long bytes = Persist.sizeBytes(snapshot, shard);
     long reserveBytes = 2 * bytes * snapshot.point().worldSize() + SLACK_BYTES;
     try (var _ = storage.claims().claim(bytes, () -> storage.get().usableBytes() - reserveBytes)) {
@@ -132,6 +134,16 @@ final class Shards {
   private static boolean isCommitted(Stores.Opened storage, String run, long step, long generation)
       throws IOException {
     return new CheckpointWriter(storage.get(), run).isCommitted(step, generation);
+  }
+
+  /** Whether a write has failed only because its step is a checkpoint already. */
+  private static boolean isThere(Stores.Opened storage, String run, long step, long generation) {
+    try {
+      storage.requireOwn();
+      return isCommitted(storage, run, step, generation);
+    } catch (IOException | RuntimeException unknown) {
+      return false;
+    }
   }
 
   /**
@@ -237,10 +249,16 @@ final class Shards {
   }
 
   /** Every write and every commit begins here. */
-  private static SpaceReclaimer room(Stores.Opened storage, long step, JobSpec.Checkpoint settings)
+  private static SpaceReclaimer room(
+      Stores.Opened storage, long generation, long step, JobSpec.Checkpoint settings)
       throws IOException {
     storage.requireOwn();
-    return new SpaceReclaimer(storage.get(), step, settings.keepEvery());
+    return new SpaceReclaimer(
+        storage.get(), step, retention(settings), storage.historyOf(generation, step));
+  }
+
+  static Retention retention(JobSpec.Checkpoint settings) {
+    return new Retention(settings.keepLast(), settings.keepEvery());
   }
 
   private static IOException gone(SnapshotPoint point) {
@@ -263,20 +281,31 @@ final class Shards {
       Stores.Opened storage, String run, long step, long generation, int shards, JobSpec job)
       throws IOException {
     var writer = new CheckpointWriter(storage.get(), run);
-    room(storage, step, job.checkpoint())
-        .write(() -> writer.commitParts(job.name(), step, generation, shards));
-    dropGivenUp(storage.get(), step, generation);
-    prune(new Catalog(storage.get()), job.checkpoint());
+    var room = room(storage, generation, step, job.checkpoint());
+    var before = SetAside.among(step, storage.get().files(step));
+    room.write(() -> writer.commitParts(job.name(), step, generation, shards));
+    var history = storage.historyOf(generation, step);
+    try {
+      var catalog = new Catalog(storage.get());
+      var steps = new TreeSet<>(catalog.setAsideOutside(history));
+      if (SetAside.among(step, storage.get().files(step)).size() > before.size()) {
+        steps.add(step);
+      }
+      if (!steps.isEmpty()) {
+        storage.say(setAsideLine(steps, catalog.listSetAside(), storage.place()));
+      }
+    } catch (IOException e) { // retention does not see them, and the next commit tries again
+      LOG.warn("cannot set the checkpoints of another history aside: reason={}", why(e));
+    }
+    prune(new Catalog(storage.get()), history, job.checkpoint());
   }
 
-  /** A group that went back has another history: what earlier ones saved behind it is none. */
-  private static void dropGivenUp(CheckpointStorage storage, long step, long generation)
-      throws IOException {
-    for (var manifest : new Catalog(storage).outlines(LISTED_MAX, step).readable()) {
-      if (manifest.generation() < generation) {
-        storage.delete(manifest.step());
-      }
-    }
+  private static String setAsideLine(Set<Long> steps, List<SetAside> all, String place) {
+    return ("training has not continued from the earlier checkpoints of steps %s, so they are set"
+            + " aside. What is set aside takes %s, and stays until you run: muster checkpoints"
+            + " prune %s")
+        .formatted(
+            steps, MemoryPlan.size(all.stream().mapToLong(SetAside::sizeBytes).sum()), place);
   }
 
   /** What a run has on storage; of many, the newest. Damage shows when one is read. */
@@ -313,15 +342,9 @@ final class Shards {
   }
 
   /** Ones that cannot be removed cost space, not the checkpoint. */
-  private static void prune(Catalog catalog, JobSpec.Checkpoint settings) {
+  private static void prune(Catalog catalog, History history, JobSpec.Checkpoint settings) {
     try {
-      var retention = new Retention(settings.keepLast(), settings.keepEvery());
-      List<Long> gone =
-          catalog.prune(retention, Verification.Depth.SIZES).stream()
-              .filter(decision -> !decision.keep())
-              .map(Retention.Decision::step)
-              .toList();
-      LOG.info("checkpoints removed: steps={}", gone);
+      catalog.prune(retention(settings), history, 0);
     } catch (IOException e) {
       LOG.warn("cannot remove old checkpoints: reason={}", why(e));
     }

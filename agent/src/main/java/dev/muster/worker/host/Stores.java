@@ -1,16 +1,20 @@
 package dev.muster.worker.host;
 
 import dev.muster.worker.checkpoint.storage.CheckpointStorage;
+import dev.muster.worker.checkpoint.storage.History;
 import dev.muster.worker.checkpoint.storage.SmallFiles;
 import dev.muster.worker.checkpoint.storage.Storages;
 import java.io.IOException;
 import java.util.Optional;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ConcurrentMap;
+import java.util.function.Consumer;
 
 /** Keeps the storages of this process open: one of an object store holds a client. Any thread. */
 final class Stores {
   private final ConcurrentMap<String, Opened> open = new ConcurrentHashMap<>();
+  private final Histories histories = new Histories();
+  private volatile Consumer<String> user = _ -> {};
   private volatile String runId; // null unless the run is named
 
   /** Opened at its first use, where the failure belongs. */
@@ -32,6 +36,16 @@ final class Stores {
     /** Returns the space that the shards of this process are about to fill. */
     SpaceClaims claims() {
       return claims;
+    }
+
+    /** See {@link Histories#of}. */
+    History historyOf(long generation, long step) {
+      return histories.of(generation, step);
+    }
+
+    /** Prints a line about this place on the run's console. */
+    void say(String line) {
+      user.accept(line);
     }
 
     /** Returns the lock under which the writer of a shard may delete or commit a checkpoint. */
@@ -64,6 +78,14 @@ final class Stores {
         throw new IOException("another run has begun in the checkpoint location; place=" + place);
       }
     }
+  }
+
+  Histories histories() {
+    return histories;
+  }
+
+  void sayTo(Consumer<String> lines) {
+    user = lines;
   }
 
   void belongTo(String namedRunId) {

@@ -2,22 +2,21 @@ package dev.muster.worker.host;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import dev.muster.worker.checkpoint.storage.Reserve;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
 class ScriptFirstTest {
   @ParameterizedTest
   @CsvSource({
-    "false, true, true, OPTIONAL",
-    "false, false, true, REPLACED",
-    "true, true, true, REPLACED",
-    "true, false, true, KEPT",
-    "false, true, false, KEPT",
+    "false, true, true, true",
+    "false, false, true, false",
+    "true, true, true, false",
+    "true, false, true, false",
+    "false, true, false, false",
   })
-  void givenWhoCountsOnTheNewestCheckpoint_thenItYieldsOnlyAsFarAsThatAllows(
-      boolean managed, boolean isDefaultStorage, boolean mayYield, Reserve.Newest newest) {
-    assertThat(ScriptFirst.newest(managed, isDefaultStorage, mayYield)).isEqualTo(newest);
+  void givenWhoCountsOnACheckpoint_thenItIsSkippedOnlyIfThatAllows(
+      boolean managed, boolean isDefaultStorage, boolean isPeriodic, boolean skips) {
+    assertThat(ScriptFirst.skips(managed, isDefaultStorage, isPeriodic)).isEqualTo(skips);
   }
 
   @ParameterizedTest

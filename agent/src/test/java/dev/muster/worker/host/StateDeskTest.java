@@ -300,12 +300,13 @@ class StateDeskTest {
     checkpoints.script().sayTo(lines::add);
     var begins = new FromWorker.SavesFiles(2, 5, null, "", true, true);
     checkpoints.script().observe(new AgentEvent.Said(ONE, begins));
-    assertThat(lines.take()).contains("has deleted its last checkpoint");
     keep(ONE, 6, 0, 1);
     desk.takes(ONE, new FromWorker.Persist(1, 6, true, false, 56L));
     assertThat(answer(ToWorker.Persisted.class).problem()).contains("the script's own saves");
+    assertThat(states()).as("the newest never makes room").contains("1 5 storage");
     desk.takes(ONE, new FromWorker.Persist(1, 6, true, true, 56L));
     assertThat(answer(ToWorker.Persisted.class).problem()).isEmpty();
+    assertThat(lines.take()).contains("keeps fewer checkpoints");
     assertThat(states()).containsExactly("1 5 memory", "1 6 memory", "1 6 storage");
   }
 

@@ -1,5 +1,8 @@
 package dev.muster.cli.process;
 
+import static java.nio.file.StandardOpenOption.APPEND;
+import static java.nio.file.StandardOpenOption.CREATE;
+
 import dev.muster.cli.ExitCodes;
 import dev.muster.protocol.job.JobSpec;
 import dev.muster.protocol.run.Result;
@@ -7,13 +10,14 @@ import dev.muster.protocol.run.RunFiles;
 import dev.muster.protocol.run.RunFolder;
 import dev.muster.protocol.run.RunState;
 import dev.muster.worker.checkpoint.storage.Catalog;
+import dev.muster.worker.checkpoint.storage.History;
 import dev.muster.worker.checkpoint.storage.Retention;
 import dev.muster.worker.checkpoint.storage.Storages;
-import dev.muster.worker.checkpoint.storage.Verification;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Instant;
 
 /**
  * Checks that the checkpoint which a result names still exists. Scripts may work for a long time
@@ -39,7 +43,8 @@ final class FinalCheckpoint {
     var result = verify(written);
     if (result.state() == RunState.SUCCEEDED && folder.isDefaultForCheckpoints(settings.folder())) {
       deleteLoggerNotes();
-      if (settings.keepLast() == DEFAULT_KEEP_LAST) {
+      // A result in doubt may have to be rewound.
+      if (settings.keepLast() == DEFAULT_KEEP_LAST && result.inDoubt().isEmpty()) {
         deleteOthers(result.checkpointStep());
       }
     }
@@ -60,9 +65,14 @@ final class FinalCheckpoint {
     try {
       var storage = Storages.open(place);
       storage.removeUncommitted(Long.MAX_VALUE);
-      if (storage.steps().stream().allMatch(step -> promised <= 0 || step <= promised)) {
-        new Catalog(storage)
-            .prune(new Retention(1, settings.keepEvery()), Verification.Depth.SIZES);
+      var catalog = new Catalog(storage);
+      if (catalog.list().stream().allMatch(entry -> promised <= 0 || entry.step() <= promised)) {
+        for (var each : catalog.prune(new Retention(1, settings.keepEvery()), History.WHOLE, 0)) {
+          var line =
+              "%s retention deletes a checkpoint: step=%d reason=the run has succeeded%n"
+                  .formatted(Instant.now(), each.step());
+          Files.writeString(folder.masterLog(), line, CREATE, APPEND);
+        }
       }
     } catch (IOException undeletable) {
       // That costs space, not the result.

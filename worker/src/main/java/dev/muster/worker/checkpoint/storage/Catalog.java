@@ -2,10 +2,13 @@ package dev.muster.worker.checkpoint.storage;
 
 import dev.muster.worker.checkpoint.storage.Verification.Depth;
 import java.io.IOException;
+import java.nio.file.NoSuchFileException;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.OptionalLong;
 import java.util.function.UnaryOperator;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /** The checkpoints of a storage: which there are, which are whole, which may go. One thread. */
 public final class Catalog {
@@ -31,19 +34,78 @@ public final class Catalog {
     }
   }
 
+  private static final Logger LOG = LoggerFactory.getLogger(Catalog.class);
+
   private final CheckpointStorage storage;
 
   public Catalog(CheckpointStorage storage) {
     this.storage = storage;
   }
 
-  /** Sorted by step. */
+  /** Sorted by step; without what was set aside. */
   public List<Entry> list() throws IOException {
     var entries = new ArrayList<Entry>();
     for (long step : storage.steps()) {
-      entries.add(entry(step, storage.files(step)));
+      var all = storage.files(step);
+      var held = SetAside.holds(all);
+      var files = all.stream().filter(file -> !held.test(file.file())).toList();
+      if (all.isEmpty() || !files.isEmpty()) {
+        entries.add(entry(step, files));
+      }
     }
     return entries;
+  }
+
+  /** The same, without the checkpoints of other histories. */
+  public List<Entry> list(History history) throws IOException {
+    var entries = new ArrayList<Entry>();
+    for (var entry : list()) {
+      if (!isOutside(history, entry)) {
+        entries.add(entry);
+      }
+    }
+    return entries;
+  }
+
+  private boolean isOutside(History history, Entry entry) throws IOException {
+    long step = entry.step();
+    if (!entry.complete() || history.includes(step, 0)) {
+      return false;
+    }
+    // The names of the shards mostly spare reading a manifest, which may have tens of megabytes.
+    var savers =
+        storage.files(step).stream()
+            .flatMapToLong(file -> StorageNames.generationOf(file.file()).stream());
+    if (history.includes(step, savers.min().orElse(0))) {
+      return false;
+    }
+    try {
+      return !history.includes(step, CheckpointReader.manifest(storage, step).generation());
+    } catch (DamagedCheckpointException | NoSuchFileException unknown) {
+      return true;
+    }
+  }
+
+  /** Returns the checkpoints that were set aside, sorted by step. */
+  public List<SetAside> listSetAside() throws IOException {
+    var all = new ArrayList<SetAside>();
+    for (long step : storage.steps()) {
+      all.addAll(SetAside.among(step, storage.files(step)));
+    }
+    return all;
+  }
+
+  /** Sets the checkpoints of all other histories aside, and returns their steps. */
+  public List<Long> setAsideOutside(History history) throws IOException {
+    var steps = new ArrayList<Long>();
+    for (var entry : list()) {
+      if (isOutside(history, entry)) {
+        storage.setAside(entry.step());
+        LOG.info("a checkpoint of another history is set aside: step={}", entry.step());
+        steps.add(entry.step());
+      }
+    }
+    return steps;
   }
 
   private static Entry entry(long step, List<CheckpointStorage.Stored> files) {
@@ -134,29 +196,43 @@ public final class Catalog {
     return new Choice(OptionalLong.empty(), skipped);
   }
 
-  /**
-   * Deletes what the retention does not keep. Without any valid checkpoint nothing is deleted: what
-   * cannot be read now may be readable later.
-   *
-   * @param depth of the search for the newest valid one, which is never deleted
-   * @return what was decided for each complete checkpoint; all of it has happened
-   * @throws IOException some may have been deleted, none that was to stay
-   */
-  public List<Retention.Decision> prune(Retention retention, Depth depth) throws IOException {
-    var steps = complete();
-    var newest = newestValid(Long.MAX_VALUE, depth).step();
-    if (newest.isEmpty()) {
-      return steps.stream()
-          .map(step -> new Retention.Decision(step, true, "there is no valid checkpoint"))
-          .toList();
-    }
-    var decisions = retention.decide(steps, newest.getAsLong());
-    for (var decision : decisions) {
-      if (!decision.keep()) {
-        storage.delete(decision.step());
+  /** Returns the newest of these steps that is valid by its sizes, or {@code NONE_VALID}. */
+  public long newestValid(List<Entry> history) throws IOException {
+    for (var entry : history.reversed()) {
+      if (entry.complete() && verify(entry.step(), Depth.SIZES).valid()) {
+        return entry.step();
       }
     }
-    return decisions;
+    return Retention.NONE_VALID;
+  }
+
+  /**
+   * Deletes what the retention does not keep of one history. No other code deletes a checkpoint.
+   *
+   * @param missingBytes see {@link Retention#decide}
+   * @return the decisions that have deleted one
+   * @throws IOException some may have been deleted, none that was to stay
+   */
+  public List<Retention.Decision> prune(Retention retention, History history, long missingBytes)
+      throws IOException {
+    var entries = list(history);
+    var deleted =
+        retention.decide(entries, newestValid(entries), missingBytes).stream()
+            .filter(decision -> !decision.keep())
+            .toList();
+    for (var each : deleted) {
+      LOG.info("retention deletes a checkpoint: step={} reason={}", each.step(), each.reason());
+      storage.delete(each.step());
+    }
+    return deleted;
+  }
+
+  /** Removes what a step has, unless it has become a checkpoint since it was listed. */
+  public void removeUnfinished(long step) throws IOException {
+    if (!entry(step, storage.files(step)).complete()) {
+      LOG.info("the files of an unfinished checkpoint are removed to make room: step={}", step);
+      storage.delete(step);
+    }
   }
 
   private List<Long> complete() throws IOException {

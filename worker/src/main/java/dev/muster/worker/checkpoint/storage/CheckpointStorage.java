@@ -46,7 +46,7 @@ public interface CheckpointStorage {
   /**
    * Makes a step a checkpoint, at one instant. Shards that the manifest does not name are removed
    * before, parts after that. In place of a checkpoint that an earlier generation made, or whose
-   * manifest cannot be read: it is whole until that instant, and its shards are removed after it.
+   * manifest cannot be read: it is whole until that instant, and is {@link SetAside} after it.
    *
    * @param files the shards that the manifest names, of one generation; each was finished
    * @throws IOException indefinite: the checkpoint may be there, and is whole then
@@ -84,8 +84,28 @@ public interface CheckpointStorage {
    */
   StoredFile open(long step, String file) throws IOException;
 
-  /** Removes a step, the manifest first; files that are not ours stay. */
+  /** Removes a step, the manifest first; files that are not ours, or were set aside, stay. */
   void delete(long step) throws IOException;
+
+  /** Makes the checkpoint of a step a {@link SetAside}; may be called again after a failure. */
+  default void setAside(long step) throws IOException {
+    throw cannotSetAside();
+  }
+
+  /** Makes it the checkpoint of its step again, which must have no other. */
+  default void bringBack(SetAside checkpoint) throws IOException {
+    throw cannotSetAside();
+  }
+
+  /** Removes it for good, which only a user may ask for. */
+  default void deleteSetAside(SetAside checkpoint) throws IOException {
+    throw cannotSetAside();
+  }
+
+  private IOException cannotSetAside() {
+    return new IOException(
+        getClass().getName() + " cannot set checkpoints aside; a subclass of StepStorage can");
+  }
 
   /**
    * Removes steps below {@code beforeStep} that were never committed. Call it when no writer of

@@ -65,7 +65,7 @@ public final class CheckpointWriter {
   public Manifest.Shard writeShard(
       long step, long generation, int rank, List<NamedTensor> tensors, Lender lender)
       throws IOException {
-    var file = CheckpointStorage.shardFile(rank, generation);
+    var file = SetAside.freeShardFile(rank, generation, storage.files(step));
     var byName = byName(tensors);
     var metadata = Map.of("step", "" + step, "generation", "" + generation, "rank", "" + rank);
     var header =

@@ -57,7 +57,8 @@ final class ManifestCheck {
         manifest.worldSize(),
         shard.rank());
     require(
-        shard.file().equals(CheckpointStorage.shardFile(shard.rank(), manifest.generation())),
+        StorageNames.unnumbered(shard.file())
+            .equals(CheckpointStorage.shardFile(shard.rank(), manifest.generation())),
         "file name of another shard: expected=%s actual=%s",
         CheckpointStorage.shardFile(shard.rank(), manifest.generation()),
         shard.file());

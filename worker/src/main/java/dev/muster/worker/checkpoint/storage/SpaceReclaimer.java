@@ -1,23 +1,20 @@
 package dev.muster.worker.checkpoint.storage;
 
 import java.io.IOException;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Locale;
-import java.util.Optional;
+import java.util.Set;
 import java.util.stream.Stream;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
 
 /**
- * Room for a checkpoint: a storage that is full gives up what unfinished checkpoints left, then its
- * oldest checkpoints, one after the other, and never the newest valid one: until the new one is
- * whole there is nothing else. One writer, one use.
+ * Room for a checkpoint: a storage that is full gives up what unfinished checkpoints left, then
+ * what the {@link Retention} can spare, one after the other. One writer, one use.
  *
  * <p>A disk is not filled to its last byte: the journal of the run may lie there, without which no
  * master lives.
  */
 public final class SpaceReclaimer {
-  private static final Logger LOG = LoggerFactory.getLogger(SpaceReclaimer.class);
   private static final long SPARED_BYTES = 8L << 20;
 
   /** What the systems call no space, no inode (both ENOSPC) and a used-up quota (EDQUOT). */
@@ -31,18 +28,22 @@ public final class SpaceReclaimer {
 
   private final CheckpointStorage storage;
   private final long step;
-  private final long keepEvery;
+  private final Retention retention;
+  private final History history;
+  private final Set<Long> removed = new HashSet<>(); // foreign files may keep their folders
 
   /**
    * For one step.
    *
    * @param step that is being written
-   * @param keepEvery checkpoints whose step is a multiple of it stay; 0: none
+   * @param history of that step
    */
-  public SpaceReclaimer(CheckpointStorage storage, long step, long keepEvery) {
+  public SpaceReclaimer(
+      CheckpointStorage storage, long step, Retention retention, History history) {
     this.storage = storage;
     this.step = step;
-    this.keepEvery = keepEvery;
+    this.retention = retention;
+    this.history = history;
   }
 
   /**
@@ -65,7 +66,10 @@ public final class SpaceReclaimer {
               + " usableBytes="
               + storage.usableBytes()
               + "; only the newest checkpoint is left, which stays until another is whole: make"
-              + " room there");
+              + " room there"
+              + (new Catalog(storage).listSetAside().isEmpty()
+                  ? ""
+                  : ", as with muster checkpoints prune, which deletes those that were set aside"));
     }
     return write(write);
   }
@@ -89,37 +93,15 @@ public final class SpaceReclaimer {
         .anyMatch(message -> FULL.stream().anyMatch(message::contains));
   }
 
-  /** Removes one step; false when none may go. */
+  /** Removes something; false when nothing may go. */
   private boolean free() throws IOException {
     var catalog = new Catalog(storage);
-    var newest = catalog.newestValid(Long.MAX_VALUE, Verification.Depth.SIZES).step();
-    var next = next(catalog.list(), newest.orElse(-1), step, keepEvery);
-    if (next.isPresent()) {
-      LOG.warn(
-          "the storage of checkpoints is full, one is removed: step={} complete={} for step={}",
-          next.get().step(),
-          next.get().complete(),
-          step);
-      storage.delete(next.get().step());
+    for (var entry : catalog.list()) {
+      if (!entry.complete() && entry.step() != step && removed.add(entry.step())) {
+        catalog.removeUnfinished(entry.step());
+        return true;
+      }
     }
-    return next.isPresent();
-  }
-
-  /**
-   * What goes next; pure.
-   *
-   * @param newestValid -1: none, and then no complete one goes: it may be readable later
-   */
-  static Optional<Catalog.Entry> next(
-      List<Catalog.Entry> entries, long newestValid, long step, long keepEvery) {
-    var others = entries.stream().filter(entry -> entry.step() != step).toList();
-    return others.stream()
-        .filter(entry -> !entry.complete())
-        .findFirst()
-        .or(() ->
-            others.stream()
-                .filter(entry -> newestValid >= 0 && entry.step() < newestValid)
-                .filter(entry -> keepEvery == 0 || entry.step() % keepEvery != 0)
-                .findFirst());
+    return !catalog.prune(retention, history, 1).isEmpty();
   }
 }

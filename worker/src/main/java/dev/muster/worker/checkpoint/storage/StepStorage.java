@@ -1,14 +1,17 @@
 package dev.muster.worker.checkpoint.storage;
 
 import java.io.IOException;
+import java.lang.foreign.MemorySegment;
 import java.nio.ByteBuffer;
 import java.nio.file.NoSuchFileException;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.OptionalLong;
 import java.util.Set;
+import java.util.TreeSet;
 import java.util.function.Predicate;
 import java.util.stream.Collectors;
+import java.util.stream.Stream;
 
 /**
  * The rules of a {@link CheckpointStorage}: what is written, replaced and removed in which order.
@@ -54,17 +57,91 @@ public abstract class StepStorage implements CheckpointStorage {
     requireReplaceable(step, generation.orElse(OptionalLong.empty()));
     requireAll(step, files);
     abandon(step, name -> true);
-    Predicate<String> others = name -> !files.contains(name) && !name.equals(MANIFEST);
-    if (!committed(step)) {
-      remove(step, others.and(name -> !StorageNames.part(name)));
+    if (committed(step)) {
+      copyManifestAside(step, files);
     }
-    try (var out = create(step, MANIFEST)) {
-      for (var bytes = ByteBuffer.wrap(manifest); bytes.hasRemaining(); ) {
+    var held = SetAside.holds(files(step));
+    Predicate<String> others =
+        name -> !files.contains(name) && !name.equals(MANIFEST) && !held.test(name);
+    remove(step, others.and(name -> !StorageNames.part(name)));
+    write(step, MANIFEST, manifest);
+    remove(step, others); // needed until now: a commit that failed is tried again
+  }
+
+  private void write(long step, String file, byte[] content) throws IOException {
+    try (var out = create(step, file)) {
+      for (var bytes = ByteBuffer.wrap(content); bytes.hasRemaining(); ) {
         out.write(bytes);
       }
       out.finish();
     }
-    remove(step, others); // needed until now: a commit that failed is tried again
+  }
+
+  private void copy(long step, String from, String to) throws IOException {
+    try (var file = open(step, from)) {
+      var content = new byte[Math.toIntExact(file.sizeBytes())];
+      file.read(0, MemorySegment.ofArray(content));
+      write(step, to, content);
+    }
+  }
+
+  @Override
+  public void setAside(long step) throws IOException {
+    if (committed(step)) {
+      copyManifestAside(step, Set.of());
+      remove(step, MANIFEST::equals);
+      settle(step);
+    }
+  }
+
+  /**
+   * A damaged manifest does not say which shards are its own, so it keeps all that may be.
+   *
+   * @param successor the shards of the checkpoint that takes its place
+   */
+  private void copyManifestAside(long step, Set<String> successor) throws IOException {
+    Stream<String> shards;
+    try {
+      shards = CheckpointReader.manifest(this, step).files().stream();
+    } catch (DamagedCheckpointException damaged) {
+      var files = files(step);
+      shards = files.stream().map(Stored::file).filter(SetAside.holds(files).negate());
+    }
+    var all = seriesOf(shards);
+    all.removeAll(seriesOf(successor.stream()));
+    for (var series : all) {
+      copy(step, MANIFEST, StorageNames.setAside(series));
+    }
+  }
+
+  private static Set<String> seriesOf(Stream<String> shards) {
+    return shards
+        .flatMap(shard -> StorageNames.seriesOf(shard).stream())
+        .collect(Collectors.toCollection(TreeSet::new));
+  }
+
+  @Override
+  public void bringBack(SetAside checkpoint) throws IOException {
+    long step = checkpoint.step();
+    if (committed(step)) {
+      throw new IOException("checkpoint exists: step=" + step + " place=" + place(step));
+    }
+    var manifest = StorageNames.setAside(checkpoint.series());
+    copy(step, manifest, MANIFEST);
+    remove(step, manifest::equals);
+    settle(step);
+  }
+
+  @Override
+  public void deleteSetAside(SetAside checkpoint) throws IOException {
+    long step = checkpoint.step();
+    // After a crash while it was set aside, its shards are still those of the step's checkpoint.
+    Set<String> used = committed(step) ? CheckpointReader.manifest(this, step).files() : Set.of();
+    var manifest = StorageNames.setAside(checkpoint.series());
+    Predicate<String> own = name -> SetAside.isOf(checkpoint.series(), name);
+    remove(step, own.and(name -> !name.equals(manifest) && !used.contains(name)));
+    remove(step, manifest::equals); // last, so that a list shows what a crash leaves
+    tidy(step);
   }
 
   /** A group that comes later has another history, or has made good what was damaged. */
@@ -78,8 +155,7 @@ public abstract class StepStorage implements CheckpointStorage {
               + held.getAsLong()
               + " place="
               + place(step)
-              + "; only a later generation replaces it, delete it first if it is to be written"
-              + " again");
+              + "; it stays, and only a later generation takes its place");
     }
   }
 
@@ -116,7 +192,7 @@ public abstract class StepStorage implements CheckpointStorage {
     remove(step, MANIFEST::equals);
     settle(step); // before the first shard goes
     abandon(step, name -> true);
-    remove(step, name -> true);
+    remove(step, SetAside.holds(files(step)).negate());
     tidy(step);
   }
 
@@ -124,7 +200,14 @@ public abstract class StepStorage implements CheckpointStorage {
   public List<Long> removeUncommitted(long beforeStep) throws IOException {
     var removed = new ArrayList<Long>();
     for (long step : begun()) {
-      if (step < beforeStep && !committed(step)) {
+      if (step >= beforeStep) {
+        continue;
+      }
+      var files = files(step);
+      var names = files.stream().map(Stored::file).toList();
+      if (!names.isEmpty() && names.stream().allMatch(SetAside.holds(files))) {
+        abandon(step, name -> true);
+      } else if (!names.contains(MANIFEST)) {
         delete(step);
         removed.add(step);
       }

@@ -15,6 +15,7 @@ import java.util.Optional;
 import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.Predicate;
 
 /** Compares one step's files with its manifest. One use, one thread. */
 final class Verifier {
@@ -23,6 +24,8 @@ final class Verifier {
   private final Depth depth;
   private final List<Finding> findings = new ArrayList<>();
   private final Map<String, Long> sizes = new TreeMap<>();
+
+  private Predicate<String> setAside;
 
   private Verifier(CheckpointStorage storage, long step, Depth depth) {
     this.storage = storage;
@@ -52,7 +55,9 @@ final class Verifier {
   }
 
   private void findSizes() throws IOException {
-    storage.files(step).forEach(f -> sizes.put(f.file(), f.sizeBytes()));
+    var files = storage.files(step);
+    files.forEach(f -> sizes.put(f.file(), f.sizeBytes()));
+    setAside = SetAside.holds(files);
   }
 
   private void run() throws IOException {
@@ -164,6 +169,8 @@ final class Verifier {
         .filter(name -> !StorageNames.part(name)) // a crash at the end of the commit leaves some
         .filter(name -> !ofAnotherGroup(name, manifest.generation())) // likewise, or is at work
         .filter(name -> !StorageNames.temporaryOf(name, MANIFEST))
+        .filter(setAside.negate())
+        .filter(name -> StorageNames.temporaryOf(name).flatMap(StorageNames::setAsideOf).isEmpty())
         .forEach(name -> add(Kind.FOREIGN, name, "not in the manifest"));
   }
 

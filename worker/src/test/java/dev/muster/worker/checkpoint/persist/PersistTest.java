@@ -13,6 +13,7 @@ import dev.muster.worker.checkpoint.snapshot.SnapshotWriter;
 import dev.muster.worker.checkpoint.storage.Catalog;
 import dev.muster.worker.checkpoint.storage.CheckpointWriter;
 import dev.muster.worker.checkpoint.storage.DamagedCheckpointException;
+import dev.muster.worker.checkpoint.storage.History;
 import dev.muster.worker.checkpoint.storage.Manifest;
 import dev.muster.worker.checkpoint.storage.PosixStorage;
 import dev.muster.worker.checkpoint.storage.Retention;
@@ -245,7 +246,7 @@ class PersistTest {
     for (long step = 1; step <= 7; step++) {
       snapshots(2, GENERATION, step);
       persistAll(2, GENERATION, step);
-      new Catalog(storage).prune(new Retention(2, 3), Depth.SIZES);
+      new Catalog(storage).prune(new Retention(2, 3), History.WHOLE, 0);
     }
     assertThat(storage.steps()).containsExactly(3L, 6L, 7L);
     assertRestores(ModelState.MODEL, ModelState::standard, 3, 3, "kept");

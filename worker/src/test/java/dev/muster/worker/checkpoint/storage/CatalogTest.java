@@ -147,9 +147,9 @@ class CatalogTest {
 
   @Test
   void givenARetention_whenPruned_thenOnlyTheRestIsDeleted() throws IOException {
-    var decisions = catalog.prune(new Retention(1, 200), Depth.BYTES);
+    var decisions = catalog.prune(new Retention(1, 200), History.WHOLE, 0);
     assertThat(storage.steps()).containsExactly(200L, 300L);
-    assertThat(decisions.stream().map(Retention.Decision::keep)).containsExactly(false, true, true);
+    assertThat(decisions.stream().map(Retention.Decision::step)).containsExactly(100L);
     Checkpoints.assertRestores(storage, 200, 3);
   }
 
@@ -157,8 +157,8 @@ class CatalogTest {
   void givenTheNewestDamaged_whenPruned_thenTheNewestValidStays() throws IOException {
     disk.truncate(file(300, "shard-0.g1.safetensors"), 9);
     disk.truncate(file(200, "shard-0.g1.safetensors"), 9);
-    catalog.prune(new Retention(1, 0), Depth.SIZES);
-    assertThat(storage.steps()).containsExactly(100L, 300L);
+    catalog.prune(new Retention(1, 0), History.WHOLE, 0);
+    assertThat(storage.steps()).containsExactly(100L, 200L, 300L);
     assertThat(catalog.newestValid(Long.MAX_VALUE, Depth.BYTES).step()).hasValue(100);
   }
 
@@ -167,27 +167,27 @@ class CatalogTest {
     for (long step : storage.steps()) {
       disk.truncate(file(step, "shard-0.g1.safetensors"), 9);
     }
-    catalog.prune(new Retention(1, 0), Depth.SIZES);
+    catalog.prune(new Retention(1, 0), History.WHOLE, 0);
     assertThat(storage.steps()).containsExactly(100L, 200L, 300L);
   }
 
   @Test
   void givenEveryRetention_whenDecided_thenTheLastTheMultiplesAndTheNewestValidStay() {
     var steps = LongStream.rangeClosed(1, 12).map(n -> n * 50).boxed().toList();
+    var entries = steps.stream().map(step -> new Catalog.Entry(step, 0, 1, true)).toList();
     for (int keepLast = 1; keepLast <= 13; keepLast++) {
       for (long keepEvery : List.of(0, 100, 150)) {
         for (long valid : steps) {
           int last = keepLast;
-          for (var decision : new Retention(keepLast, keepEvery).decide(steps, valid)) {
+          for (var decision : new Retention(keepLast, keepEvery).decide(entries, valid, 0)) {
             long step = decision.step();
-            boolean expected =
-                step == valid || step > 600 - 50L * last || keepEvery > 0 && step % keepEvery == 0;
+            boolean expected = step > valid - 50L * last || keepEvery > 0 && step % keepEvery == 0;
             assertThat(decision.keep()).as("%s", decision).isEqualTo(expected);
           }
         }
       }
     }
-    assertThat(new Retention(2, 0).decide(List.of(), 0)).isEmpty();
+    assertThat(new Retention(2, 0).decide(List.of(), 0, 0)).isEmpty();
   }
 
   @Test

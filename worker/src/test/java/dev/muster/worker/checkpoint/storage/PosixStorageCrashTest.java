@@ -151,6 +151,11 @@ class PosixStorageCrashTest {
             .isEqualTo("whole");
         Checkpoints.assertRestores(storage, 100, 2);
         Checkpoints.write(storage, 100, 3, 2);
+        var replaced = new Catalog(storage).listSetAside();
+        assertThat(replaced).as(what).hasSize((int) generation);
+        for (var each : replaced) {
+          storage.deleteSetAside(each);
+        }
         assertThat(storage.files(100)).as(what + ": leftovers").hasSize(3);
       }
     }

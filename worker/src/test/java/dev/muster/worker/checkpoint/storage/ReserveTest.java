@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import java.util.List;
 import java.util.stream.Collectors;
+import java.util.stream.Stream;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
@@ -19,23 +20,31 @@ class ReserveTest {
 
   @ParameterizedTest
   @CsvSource({
-    "OPTIONAL, 0, 40, 100, '', true",
-    "OPTIONAL, 0, 40, 0, 10, true",
-    "OPTIONAL, 0, 40, -210, 10 15 20 30, true",
-    "OPTIONAL, 0, 40, -211, '', false",
-    "OPTIONAL, 20, 40, -110, 10 15 30, true",
-    "REPLACED, 0, 40, -310, 10 15 20 30, true",
-    "REPLACED, 0, 40, -311, 10 15 20, true",
-    "KEPT, 0, 40, -210, 10 15 20, true",
-    "OPTIONAL, 0, -1, 99, 10, false",
-    "OPTIONAL, 0, -1, -999, 10 15 20 30, false",
-    "OPTIONAL, 10, -1, -999, 15, false",
-    "REPLACED, 0, -1, -200, 10 15 20, false",
+    "true, 0, 40, 100, '', true",
+    "true, 0, 40, 90, 15, true",
+    "true, 0, 40, 0, 15 10, true",
+    "true, 0, 40, -110, 15 10 20, true",
+    "true, 0, 40, -111, '', false",
+    "true, 20, 40, -10, 15 10, true",
+    "true, 20, 40, -11, '', false",
+    "false, 0, 40, -210, 15 10 20, true",
+    "false, 0, 40, -999, 15 10 20, true",
+    "true, 0, -1, 89, 15 10, false",
+    "true, 0, -1, -999, 15 10 20, false",
+    "true, 10, -1, -999, 15, false",
   })
-  void givenFreeBytes_whenDecided_thenTheOldestGoUntilTheScriptHasRoom(
-      Reserve.Newest newest, long keepEvery, long step, long free, String deleted, boolean writes) {
-    var decision = new Reserve(100, newest, keepEvery).decide(ENTRIES, 30, step, free);
-    assertThat(decision.deleted().stream().map(String::valueOf).collect(Collectors.joining(" ")))
+  void givenFreeBytes_whenDecided_thenTheOldestGoUntilTheScriptHasRoom_neverTheNewest(
+      boolean skips, long keepEvery, long step, long free, String deleted, boolean writes) {
+    var retention = new Retention(3, keepEvery);
+    var decision = new Reserve(100, skips, retention).decide(ENTRIES, 30, step, free);
+    var checkpoints =
+        retention.decide(ENTRIES, 30, decision.missingBytes()).stream()
+            .filter(each -> !each.keep())
+            .map(Retention.Decision::step);
+    assertThat(
+            Stream.concat(decision.unfinished().stream(), checkpoints)
+                .map(String::valueOf)
+                .collect(Collectors.joining(" ")))
         .isEqualTo(deleted);
     assertThat(decision.writes()).isEqualTo(writes);
   }

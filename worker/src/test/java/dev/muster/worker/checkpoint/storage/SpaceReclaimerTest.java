@@ -15,36 +15,46 @@ import org.junit.jupiter.api.io.TempDir;
 class SpaceReclaimerTest {
   @TempDir Path directory;
 
-  private static Catalog.Entry entry(long step, boolean complete) {
-    return new Catalog.Entry(step, 0, 1, complete);
-  }
+  private static final Retention THREE = new Retention(3, 0);
 
-  private static List<Long> removed(List<Catalog.Entry> all, long newestValid, long keepEvery) {
-    var left = new ArrayList<>(all);
-    var removed = new ArrayList<Long>();
-    for (var next = SpaceReclaimer.next(left, newestValid, 50, keepEvery);
-        next.isPresent();
-        next = SpaceReclaimer.next(left, newestValid, 50, keepEvery)) {
-      removed.add(next.get().step());
-      left.remove(next.get());
+  /** Steps 10 to 40 are checkpoints, 25 and 60 are unfinished, and 50 is being written. */
+  private List<Long> removed(long keepEvery, History history, long... damaged) throws IOException {
+    var root = Files.createTempDirectory(directory, "case");
+    var storage = new PosixStorage(root);
+    for (long step = 10; step <= 40; step += 10) {
+      Checkpoints.write(storage, step, 1, 1);
     }
+    for (long step : List.of(25L, 50L, 60L)) {
+      Checkpoints.writeRank(storage, step, 2, 0, 2);
+    }
+    for (long step : damaged) {
+      Files.write(root.resolve("step-" + step + "/shard-0.g1.safetensors"), new byte[1]);
+    }
+    var left = new ArrayList<>(storage.steps());
+    var removed = new ArrayList<Long>();
+    SpaceReclaimer.Write<Void> neverFits =
+        () -> {
+          var now = storage.steps();
+          left.stream().filter(step -> !now.contains(step)).forEach(removed::add);
+          left.retainAll(now);
+          throw new IOException("No space left on device");
+        };
+    var room = new SpaceReclaimer(storage, 50, new Retention(4, keepEvery), history);
+    assertThatThrownBy(() -> room.write(neverFits)).hasMessageContaining("No space");
     return removed;
   }
 
   @Test
-  void givenAFullStorage_whenAsked_thenLeftoversGoFirst_thenTheOldest_neverTheNewestValidOne() {
-    var all =
-        List.of(
-            entry(10, true),
-            entry(20, true),
-            entry(25, false),
-            entry(30, true),
-            entry(40, true), // damaged
-            entry(50, false), // being written
-            entry(60, false));
-    assertThat(removed(all, 30, 0)).containsExactly(25L, 60L, 10L, 20L);
-    assertThat(removed(all, 30, 20)).containsExactly(25L, 60L, 10L);
-    assertThat(removed(all, -1, 0)).as("none is valid").containsExactly(25L, 60L);
+  void givenAFullStorage_whenAsked_thenLeftoversGoFirst_thenTheOldest_neverTheNewestValidOne()
+      throws IOException {
+    assertThat(removed(0, History.WHOLE, 40)).containsExactly(25L, 60L, 10L, 20L);
+    assertThat(removed(20, History.WHOLE, 40)).containsExactly(25L, 60L, 10L);
+    assertThat(removed(0, History.WHOLE, 10, 20, 30, 40))
+        .as("none is valid")
+        .containsExactly(25L, 60L);
+    assertThat(removed(0, new History(2, 20)))
+        .as("only 20 has loaded")
+        .containsExactly(25L, 60L, 10L);
   }
 
   @Test
@@ -55,7 +65,7 @@ class SpaceReclaimerTest {
     }
     Files.createDirectories(directory.resolve("checkpoints/step-35"));
     var tries = new ArrayList<Long>();
-    var room = new SpaceReclaimer(storage, 50, 0);
+    var room = new SpaceReclaimer(storage, 50, THREE, History.WHOLE);
     var left =
         room.write(
             1,
@@ -86,7 +96,7 @@ class SpaceReclaimerTest {
     Checkpoints.write(storage, 10, 1, 1);
     Checkpoints.write(storage, 20, 1, 1);
     assertThatThrownBy(() ->
-            new SpaceReclaimer(storage, 50, 0)
+            new SpaceReclaimer(storage, 50, THREE, History.WHOLE)
                 .write(
                     1,
                     () -> {

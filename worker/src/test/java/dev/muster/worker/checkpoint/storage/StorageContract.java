@@ -11,6 +11,7 @@ import java.lang.foreign.Arena;
 import java.lang.foreign.ValueLayout;
 import java.nio.ByteBuffer;
 import java.nio.file.NoSuchFileException;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Set;
 import org.junit.jupiter.api.BeforeEach;
@@ -107,9 +108,59 @@ public abstract class StorageContract {
       Checkpoints.write(storage, 100, 2, 3);
       assertThat(new Catalog(storage).verify(100, Depth.BYTES).reason()).isEqualTo("whole");
       assertThat(CheckpointReader.manifest(storage, 100).generation()).isEqualTo(2);
-      assertThat(storage.files(100)).as("manifest and three shards").hasSize(4);
+      storage.delete(100);
+      assertThat(storage.files(100)).as("the former manifest and two shards").hasSize(3);
+      storage.deleteSetAside(new Catalog(storage).listSetAside().getFirst());
+      assertThat(storage.steps()).isEmpty();
+    }
+  }
+
+  @Test
+  void givenAGroupThatWentBack_whenItCommitsAndPrunes_thenTheOtherHistoryStaysWhole()
+      throws IOException {
+    var catalog = new Catalog(storage);
+    for (long step : List.of(100L, 200L, 300L)) {
+      Checkpoints.write(storage, step, 1, 2);
+    }
+    var history = new History(2, 100);
+    Checkpoints.write(storage, 250, 2, 1);
+    assertThat(catalog.prune(new Retention(1, 0), history, 0))
+        .extracting(Retention.Decision::step)
+        .containsExactly(100L);
+    assertThat(catalog.setAsideOutside(history)).containsExactly(200L, 300L);
+    Checkpoints.write(storage, 400, 2, 1);
+    catalog.prune(new Retention(1, 0), history, Long.MAX_VALUE);
+
+    assertThat(catalog.list()).extracting(Catalog.Entry::step).containsExactly(400L);
+    assertThat(catalog.listSetAside()).extracting(SetAside::step).containsExactly(200L, 300L);
+    for (var each : catalog.listSetAside()) {
+      storage.bringBack(each);
+      assertThat(catalog.verify(each.step(), Depth.BYTES).reason()).isEqualTo("whole");
+      Checkpoints.assertRestores(storage, each.step(), 3);
+    }
+  }
+
+  @Test
+  void givenACheckpointSetAside_whenItsGenerationWritesTheStepAgain_thenNeitherTouchesTheOther()
+      throws IOException {
+    var catalog = new Catalog(storage);
+    Checkpoints.write(storage, 100, 1, 2);
+    storage.setAside(100);
+    Checkpoints.write(storage, 100, 1, 3);
+    assertThat(catalog.verify(100, Depth.BYTES).reason()).isEqualTo("whole");
+    storage.setAside(100);
+    assertThat(catalog.list()).isEmpty();
+    assertThat(storage.removeUncommitted(Long.MAX_VALUE)).isEmpty();
+
+    var worldSizes = new ArrayList<Integer>();
+    for (var each : catalog.listSetAside()) {
+      storage.bringBack(each);
+      assertThat(catalog.verify(100, Depth.BYTES).reason()).isEqualTo("whole");
+      worldSizes.add(CheckpointReader.manifest(storage, 100).worldSize());
       storage.delete(100);
     }
+    assertThat(worldSizes).containsExactlyInAnyOrder(2, 3);
+    assertThat(storage.steps()).isEmpty();
   }
 
   @Test
