@@ -40,6 +40,7 @@ from ._state.rng import Defaults
 from ._state.validation import NEVER_RESTART, StateError, warn
 from ._tensors import garbage_collection
 from ._tensors.heap import Heap
+from .preload import muster_attempts, muster_hooks
 from .run import GroupEnded, Run
 
 UNIT = "samples"
@@ -187,7 +188,16 @@ class Worker:
     def _next_form(self):
         return self._agent.next_group(lambda order: self._saver.at_end(order, self._run))
 
+    def begin_attempt(self, form):
+        """From now on the files of earlier attempts are kept, until this one turns out to resume."""
+        run_folder = os.environ.get("MUSTER_FALLBACK_HOOKS", "").partition(":")[2]
+        if run_folder:
+            muster_attempts.begin(run_folder, form["generation"], muster_hooks.when_imported)
+
     def _new_run(self, form):
+        if not form["startStep"]:
+            self.begin_attempt(form)
+        muster_attempts.note_training(form["generation"], resumes=form["startStep"] > 0)
         self._report_lost_features(form)
         self._ranks.add(form["rank"])
         if len(self._ranks) > 1:  # each time: the state of the former group is looked at in the next

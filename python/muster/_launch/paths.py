@@ -5,18 +5,9 @@ from __future__ import annotations
 import os
 import tempfile
 
-SCRATCH = (".lock", ".pyc", "/__pycache__/", "/.cache/")  # parts of paths
-CACHES = (
-    *("XDG_CACHE_HOME", "HF_HOME", "HF_HUB_CACHE", "HF_DATASETS_CACHE", "HF_MODULES_CACHE"),
-    *("TORCH_HOME", "TORCHINDUCTOR_CACHE_DIR", "TRITON_CACHE_DIR"),
-)
+from ..preload import muster_attempts
 
-
-def is_scratch(path: str) -> bool:
-    """Whether it is a cache, a lock or a device, which processes share without harm."""
-    caches = tuple(os.path.join(os.path.abspath(os.environ[name]), "") for name in CACHES if os.environ.get(name))
-    is_device = path.startswith(("/dev/", "/proc/", "/sys/")) and not path.startswith("/dev/shm/")
-    return is_device or (path + os.sep).startswith(caches) or any(part in path + os.sep for part in SCRATCH)
+is_scratch = muster_attempts.is_scratch
 
 
 def is_within(path: str, folders: set[str]) -> bool:

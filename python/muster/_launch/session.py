@@ -20,7 +20,7 @@ from .._private_names.torch import RECOVERY
 from .._recovery import levels, own_errors
 from .._recovery.fallback import FALLBACK
 from .._recovery.output_folder import OutputFolder
-from ..preload import muster_resume
+from ..preload import muster_attempts, muster_resume
 from ..preload.muster_hooks import when_imported
 from ..preload.muster_store import StoreConnection
 from ..run import GroupEnded, Run
@@ -93,7 +93,7 @@ class Session:
         if muster_resume.ARGUMENTS in os.environ and self._start.way is Way.TOGETHER:
             form, run_folder = self._worker.form, os.environ[HOOKS_VARIABLE].partition(":")[2]
             wanted = bool(self._start.roll.as_whole) or not form["startStep"]
-            muster_resume.begin(run_folder, form["localRank"] == 0, self.connect_store, wanted)
+            muster_resume.begin(run_folder, form["localRank"] == 0, self.connect_store, muster_attempts.note_resumable, wanted)
 
     def _ended(self, error: BaseException | None) -> None:
         worker = self._worker

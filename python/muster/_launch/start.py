@@ -74,6 +74,8 @@ class Start:
         say = functools.partial(worker.say, anywhere=True)
         is_later = not record and not self.roll.as_whole and (resumes or form["generation"] > 1)
         self._first = record.footprint if record else Footprint.noted() if is_later else NO_FOOTPRINT
+        if self.way is Way.TOGETHER:
+            worker.begin_attempt(form)
         self.effects = Effects(self._host, record, form["generation"], form["worldSize"], resumes, say, self._first)
         if resumes and not self.effects.start.skips:
             self.prelude.patches.wrap(shutil, "rmtree", self._remove_tree)

@@ -67,12 +67,15 @@ class StepCounter:
 
     def _begin(self) -> None:
         restarted = rank.this().restarted
+        is_known = self.first is not None
         reached = self.training.begins(self.first if restarted else None, f"{self._advice}; {how_to_resume()}")
         if self.first is None and reached:  # a count from 0 would look like a run that gets nowhere
             self.first = reached
             rank.say_for_all(f"the script has loaded a state whose step is not known; steps are counted on from {reached}, which it had reached")
         if restarted and not self._is_common:
             self._take_from_first_rank()
+        if is_known:
+            self.training.starts_after(self.first or 0)
 
     @tolerated("agree on the step that the script resumes at")
     def _take_from_first_rank(self) -> None:

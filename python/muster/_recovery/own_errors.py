@@ -17,6 +17,7 @@ RELAYS = (
     f"{PACKAGE}_patching/",
     *(f"{PACKAGE}_launch/{name}.py" for name in ("callers", "files", "children", "spare", "own_output", "folders")),
     *(f"{PACKAGE}_loggers/{name}.py" for name in ("tensorboard", "mlflow", "wandb")),
+    f"{PACKAGE}preload/muster_attempts.py",
 )
 # These compile and import the script's code.
 LOADERS = tuple(f"{PACKAGE}{name}.py" for name in ("_launch/program", "_launch/sources", "preload/muster_hooks"))

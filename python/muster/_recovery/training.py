@@ -13,6 +13,7 @@ from .._agent import script
 from .._position.fetches import fetches
 from .._position.findings import Findings
 from .._position.redone_steps import RedoneSteps
+from ..preload import muster_attempts
 from . import progress, rank
 from .losses import LossReader
 from .rank import tolerated
@@ -57,6 +58,8 @@ class TrainingNotes:
         self._step_file = os.open(self._folder / self._step_name, os.O_RDWR | os.O_CREAT, 0o600)
         if self._repeats:
             self._note(path="", training=self._identity, repeats=True)
+        if step is not None:
+            self.starts_after(step)
         reached = int(os.pread(self._step_file, 20, 0) or 0)
         if step == 0 and reached:
             rank.say_for_all(f"training begins again at step 0 and has lost {reached} steps: {advice}")
@@ -65,6 +68,18 @@ class TrainingNotes:
         elif step and not reached and rank.this().is_requeued:
             rank.say_for_all(f"training resumes after step {step}")
         return reached
+
+    @tolerated("note whether the script resumes")
+    def starts_after(self, step: int) -> None:
+        """A script that loads the same checkpoint at each start begins anew, although not at step 0."""
+        this, first = rank.this(), self.file("first")
+        if not this.first_of_node:
+            return
+        if this.restarted or this.is_requeued:
+            resumes = step > (int(first.read_bytes() or 0) if first.exists() else 0)
+            muster_attempts.note_training(int(os.environ["MUSTER_GENERATION"]), resumes)
+        else:
+            first.write_text(str(step))
 
     def file(self, kind: str) -> Path:
         """For further notes about this training."""

@@ -26,6 +26,7 @@ from .._groups.spread import gather
 from .._overhead.budget import RECENT_STEPS, SNAPSHOTS, budget
 from .._tensors.host_memory import available_bytes, leaves_room_for_loaders
 from .._tensors.tensors import SPARED_BYTES
+from ..preload import muster_attempts
 from . import estimate, preparation
 from .buffers import LARGE_BYTES_MIN
 from .client import SCRATCH, Point
@@ -115,6 +116,7 @@ def _saved(member: Member, loaded: Loaded | None) -> Saved | None:
     if loaded is None:
         return None
     member.whole = loaded.point
+    muster_attempts.note_resumable()
     return Saved(loaded.note["step"], loaded.note["world_size"], loaded.files)
 
 
@@ -302,6 +304,8 @@ class Store:
         self._figures = self._figures._replace(cost_ns=cost_ns)
         if written is None:
             return None
+        if self._durable:
+            muster_attempts.note_resumable()
         self._completing = member.snapshots.complete(self._newest, written, cost_ns, self._figures.step_ns)
         return written.files
 

@@ -6,6 +6,7 @@ A node that was there at the time has a note of them, and any other goes by the 
 
 from __future__ import annotations
 
+import atexit
 import contextlib
 import glob
 import json
@@ -29,10 +30,11 @@ SHARD = re.compile(r"(?i)rank[_=-]?\d+")
 GLOB_PART = re.compile(r"(\{step\}|\{rank\}|\*\*/|\*+|\?|\[.[^]]*\]|/+)")
 
 
-def begin(run_folder: str, is_first_of_node: bool, connect: Callable[[], Any], wanted: bool = True) -> None:
+def begin(run_folder: str, is_first_of_node: bool, connect: Callable[[], Any], found: Callable[[], None], wanted: bool = True) -> None:
     """Ends the process if the ranks cannot agree, since they would otherwise train on from different states.
 
     connect: returns a `StoreConnection`, or None
+    found: called when this process exits, if a restart would find a checkpoint
     wanted: False if Muster restores the script's state itself
     """
     template, pattern = os.environ.pop(ARGUMENTS), os.path.expanduser(os.environ.get(PATTERN, ""))
@@ -46,16 +48,25 @@ def begin(run_folder: str, is_first_of_node: bool, connect: Callable[[], Any], w
         is_first = os.environ["TORCHELASTIC_RESTART_COUNT"] == "0" and not (named and named["resumed"])
         if is_first and is_first_of_node and not os.path.exists(note):
             note_earlier(pattern, note)
+        began_ns = named["beganEpochMillis"] * 1_000_000 if named else 0
+        atexit.register(_look_at_exit, os.getcwd(), pattern, note, began_ns, found)
         # The nodes of a named run may have come in different rounds, and then differ on whether this is its first start.
         if wanted and (named or not is_first):
             store = connect()
             if store or not is_first:
-                began_ns = named["beganEpochMillis"] * 1_000_000 if named else 0
                 choice = _agree(offers(pattern, note, began_ns) if is_first_of_node else None, store)
                 if choice or not is_first:
                     _add(words, choice, pattern)
     except (OSError, ValueError) as problem:
         _fail(f"cannot choose the checkpoint for --resume-args, so this rank ends: {problem!r}", 1)
+
+
+def _look_at_exit(folder: str, pattern: str, note: str, began_ns: int, found: Callable[[], None]) -> None:
+    """folder: the working folder at the start, to which the pattern is relative"""
+    with contextlib.suppress(OSError, ValueError):
+        os.chdir(folder)
+        if any(map(mark_of, _own_stamps(pattern, note, began_ns))):
+            found()
 
 
 def _read(path: str) -> Any:
@@ -135,14 +146,16 @@ def _stamps(pattern: str) -> dict[str, list[int]]:
     return stamps
 
 
+def _own_stamps(pattern: str, note: str, began_ns: int) -> dict[str, list[int]]:
+    earlier = _read(note)
+    return {path: stamp for path, stamp in _stamps(pattern).items() if (stamp[0] >= began_ns if earlier is None else stamp != earlier.get(path))}
+
+
 def offers(pattern: str, note: str, began_ns: int = 0) -> list[list[Any]]:
     """The name and the mark of this run's newest whole checkpoints, the newest first.
 
     began_ns: on a node without the note, older files are another run's"""
-    earlier = _read(note)
-    stamps = {
-        path: stamp for path, stamp in _stamps(pattern).items() if (stamp[0] >= began_ns if earlier is None else stamp != earlier.get(path))
-    }
+    stamps = _own_stamps(pattern, note, began_ns)
     saves: dict[str, list[str]] = {}
     for path in sorted(stamps, key=lambda path: (stamps[path][0], len(path), path), reverse=True):
         saves.setdefault(_name_of(path, pattern), []).append(path)

@@ -34,8 +34,8 @@ def withdraw() -> None:
 def begin_rank(standby: "muster_parent.Standby | None" = None) -> None:
     try:
         when_rank = standby.when_rank if standby else lambda action: action()
-        if hooks and muster_hooks.begin(hooks, FOLDER, when_rank) and resumes:
-            when_rank(add_resume_arguments)
+        if hooks and muster_hooks.begin(hooks, FOLDER, when_rank):
+            when_rank(begin_attempt)
         if standby:
             standby.begin(resumes)
     except BaseException:
@@ -45,9 +45,16 @@ def begin_rank(standby: "muster_parent.Standby | None" = None) -> None:
         raise
 
 
+def begin_attempt() -> None:
+    muster_attempts.begin(hooks.partition(":")[2], int(os.environ.get("MUSTER_GENERATION", "1")), muster_hooks.when_imported)
+    if resumes:
+        add_resume_arguments()
+
+
 def add_resume_arguments() -> None:
     if os.getsid(0) == os.getpid():
-        muster_resume.begin(hooks.partition(":")[2], os.environ["LOCAL_RANK"] == "0", muster_store.of_unmanaged_rank)
+        is_first_of_node = os.environ["LOCAL_RANK"] == "0"
+        muster_resume.begin(hooks.partition(":")[2], is_first_of_node, muster_store.of_unmanaged_rank, muster_attempts.note_resumable)
     elif os.environ["RANK"] == "0":  # a shell may run several, and only one of them takes the arguments
         print(f"muster: --resume-args does not apply to {sys.argv[0]}, a child of the rank; if it trains, start it with exec", file=sys.stderr)
 
@@ -55,6 +62,7 @@ def add_resume_arguments() -> None:
 role, _, place = os.environ.pop("MUSTER_PRELOAD", "").partition(":")
 hooks = os.environ.pop("MUSTER_HOOKS", "") if sys.version_info >= (3, 8) else ""
 if hooks:
+    import muster_attempts
     import muster_hooks
 resumes = bool(hooks) and "MUSTER_RESUME_ARGS" in os.environ
 if resumes:

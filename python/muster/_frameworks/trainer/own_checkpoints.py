@@ -19,6 +19,7 @@ from ..._recovery import progress, rank, run_note
 from ..._recovery.rank import tolerated
 from ..._recovery.training import TrainingNotes
 from ..._state import ddp_ignored
+from ...preload import muster_attempts
 
 STATE = "trainer_state.json"  # written last
 FOLDER = re.compile(r"checkpoint-(\d+)")
@@ -45,6 +46,8 @@ def note(training: TrainingNotes, trainer: Any, trial: Any) -> None:
     """Trainer makes one step too many after it has resumed from its last one."""
     resumable = not (trainer.control.should_training_stop or trainer.args.save_only_model or _has_own_parameters(trainer))
     training.saves(folder_of_step(trainer, trial), trainer.state.global_step, resumable)
+    if resumable and not trainer.args.ignore_data_skip:  # see `choose`
+        muster_attempts.note_resumable()
 
 
 def _has_own_parameters(trainer: Any) -> bool:

@@ -128,7 +128,7 @@ final class JobFlags {
       paramLabel = "N",
       description =
           "Maximum number of restarts after errors in your code. Infrastructure"
-              + " failures are counted separately. Default: 3.")
+              + " failures are counted separately. Default: 3 if the script has something to resume from, otherwise 0.")
   private Integer maxRestarts;
 
   @Option(

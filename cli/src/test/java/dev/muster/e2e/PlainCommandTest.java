@@ -66,7 +66,11 @@ class PlainCommandTest {
   @Test
   void givenARankThatExitsWithThree_whenRestarted_thenTheBudgetCountsAndTheFirstCauseIsNamed() {
     var run =
-        shell(3, "echo attempt $TORCHELASTIC_RESTART_COUNT; test $RANK != 1 || exit 3; sleep 1000");
+        shell(
+            3,
+            "echo attempt $TORCHELASTIC_RESTART_COUNT; test $RANK != 1 || exit 3; sleep 1000",
+            "--max-restarts",
+            "3");
     assertThat(run.awaitExit()).isEqualTo(1);
     var result = run.awaitResult();
     assertThat(result.generations()).as("the first and three restarts").isEqualTo(4);

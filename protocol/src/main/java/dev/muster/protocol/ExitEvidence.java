@@ -11,15 +11,18 @@ import java.util.Locale;
  * @param oomKills that count; -1 if it cannot be read
  * @param memoryLimitBytes the lowest limit of the cgroup and its parents; 0 if none is visible
  * @param cgroup the one that sets the limit, else the worker's own; empty: the count is the host's
+ * @param resumable whether a rank of the host has noted that a restart would resume from saved
+ *     state
  */
 public record ExitEvidence(
     long printedProgress,
     boolean outOfMemory,
     long oomKills,
     long memoryLimitBytes,
-    String cgroup) {
+    String cgroup,
+    boolean resumable) {
   /** The agent saw the exit, and its host tells nothing about it. */
-  public static final ExitEvidence NONE = new ExitEvidence(-1, false, -1, 0, "");
+  public static final ExitEvidence NONE = new ExitEvidence(-1, false, -1, 0, "", false);
 
   /** The memory figures for a message; empty if there are none. */
   public String memory() {

@@ -123,4 +123,9 @@ public final class ElasticCommand {
       return "";
     }
   }
+
+  /** Returns whether the program is Python. */
+  static boolean isInterpreter(String program) {
+    return INTERPRETER.matcher(program).matches();
+  }
 }

@@ -2,6 +2,7 @@ package dev.muster.worker.host;
 
 import dev.muster.protocol.ExitEvidence;
 import dev.muster.worker.process.MemoryCgroup;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.stream.Stream;
@@ -11,11 +12,17 @@ final class ExitInspector {
   /** One OOM kill ends several ranks, and the victim's exit need not be the first that is seen. */
   private static final long SAME_INCIDENT_NS = 5_000_000_000L;
 
+  /** The note of {@code muster_attempts.note_resumable}. */
+  private static final String RESUMABLE = "resumable";
+
   private final MemoryCgroup cgroup;
+  private final Path notes;
   private long oomKills;
   private long roseNs;
 
-  ExitInspector(MemoryCgroup cgroup) {
+  /** The ranks leave their notes in this folder, beside their agent's socket. */
+  ExitInspector(MemoryCgroup cgroup, Path notes) {
+    this.notes = notes;
     this.cgroup = cgroup;
     this.oomKills = cgroup.oomKills();
   }
@@ -46,6 +53,12 @@ final class ExitInspector {
             .max()
             .orElse(-1);
     var limit = cgroup.limit();
-    return new ExitEvidence(printed, outOfMemory, count, limit.bytes(), limit.cgroup());
+    return new ExitEvidence(
+        printed, outOfMemory, count, limit.bytes(), limit.cgroup(), resumable());
+  }
+
+  /** Whether a rank of this host has noted that a restart would resume from saved state. */
+  boolean resumable() {
+    return Files.exists(notes.resolve(RESUMABLE));
   }
 }

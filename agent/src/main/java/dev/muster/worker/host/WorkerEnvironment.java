@@ -82,7 +82,7 @@ final class WorkerEnvironment {
       threads(all);
     }
     if (job.worker().ownGroups()) {
-      put(all, "TORCHELASTIC_MAX_RESTARTS", job.maxRestarts());
+      put(all, "TORCHELASTIC_MAX_RESTARTS", job.restartLimit());
       put(all, StoredJob.FIRST_WORLD_SIZE, job.workers()); // a resized job sets it itself
       all.put("MUSTER_START_SECONDS", Double.toString(job.startTimeoutNs() / 1e9));
     }
@@ -141,7 +141,7 @@ final class WorkerEnvironment {
     put(all, "ROLE_RANK", place.rank());
     put(all, "ROLE_WORLD_SIZE", place.worldSize());
     put(all, "TORCHELASTIC_RESTART_COUNT", place.restarts());
-    put(all, "TORCHELASTIC_MAX_RESTARTS", job.maxRestarts());
+    put(all, "TORCHELASTIC_MAX_RESTARTS", job.restartLimit());
     all.put("TORCHELASTIC_RUN_ID", run.name());
     all.put("TORCHELASTIC_ERROR_FILE", errorFile(logs).toString());
     all.put("TORCHELASTIC_SIGNALS_TO_HANDLE", "SIGTERM,SIGINT,SIGHUP,SIGQUIT");

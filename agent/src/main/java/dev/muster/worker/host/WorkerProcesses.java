@@ -85,7 +85,8 @@ final class WorkerProcesses implements AutoCloseable {
   private final Map<WorkerId, WorkerProcess> running = new ConcurrentHashMap<>();
   private final Set<WorkerProcess> withActors = ConcurrentHashMap.newKeySet();
   private final Map<WorkerId, Integer> ranks = new ConcurrentHashMap<>();
-  private final ExitInspector inspector = new ExitInspector(new MemoryCgroup(Path.of("/")));
+  private final ExitInspector inspector;
+  private final CommandAttempts attempts;
   private final SecureRandom random = new SecureRandom();
   private final StaleBytecode bytecode = new StaleBytecode();
   private volatile BiConsumer<WorkerId, FromWorker.Gang> gangs = (_, _) -> {};
@@ -122,6 +123,8 @@ final class WorkerProcesses implements AutoCloseable {
     this.looks = looks;
     this.sink = sink;
     this.socket = settings.shared().resolve(settings.node() + ".sock");
+    this.attempts = new CommandAttempts(settings.folder().root());
+    this.inspector = new ExitInspector(new MemoryCgroup(Path.of("/")), settings.shared());
     this.consumers =
         new ConsumersDoor(
             settings.node(),
@@ -275,6 +278,12 @@ final class WorkerProcesses implements AutoCloseable {
     if (job.worker().ownGroups()) {
       priority.runsScript();
       bytecode.removeBefore(spec, start);
+    } else if (a.place() != null && !ElasticCommand.isInterpreter(spec.command().getFirst())) {
+      attempts.start(
+          a.place(),
+          inspector.resumable(),
+          line -> sink.accept(new AgentEvent.Said(id, new FromWorker.Tuned(line))),
+          start);
     } else {
       start.run();
     }

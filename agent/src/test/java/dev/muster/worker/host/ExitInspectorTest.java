@@ -23,7 +23,14 @@ class ExitInspectorTest {
   }
 
   private ExitInspector inspector() {
-    return new ExitInspector(new MemoryCgroup(root));
+    return new ExitInspector(new MemoryCgroup(root), root);
+  }
+
+  @Test
+  void givenRankHasNotedSavedState_whenOneFails_thenEvidenceSaysResumable() throws IOException {
+    assertThat(inspector().inspect(0, List.of(), 0).resumable()).isFalse();
+    write("resumable", "");
+    assertThat(inspector().inspect(0, List.of(), 0).resumable()).isTrue();
   }
 
   @Test
@@ -39,7 +46,7 @@ class ExitInspectorTest {
     write("sys/fs/cgroup/job_7/step_0/memory.events", "oom 9\noom_kill 2\noom_group_kill 0");
 
     assertThat(inspector.inspect(atLaunch, List.of(), MINUTE))
-        .isEqualTo(new ExitEvidence(-1, true, 2, 4L << 30, "/job_7"));
+        .isEqualTo(new ExitEvidence(-1, true, 2, 4L << 30, "/job_7", false));
     assertThat(inspector.inspect(atLaunch, List.of(), MINUTE + 1).outOfMemory()).isTrue();
     assertThat(inspector.inspect(atLaunch, List.of(), 2 * MINUTE).outOfMemory()).isFalse();
   }

@@ -27,6 +27,6 @@ public final class OutOfMemory {
     oomKills = cgroup.oomKills();
     var limit = cgroup.limit();
     boolean ranOut = exitValue == KILLED && oomKills > before;
-    return new ExitEvidence(-1, ranOut, oomKills, limit.bytes(), limit.cgroup()).remark();
+    return new ExitEvidence(-1, ranOut, oomKills, limit.bytes(), limit.cgroup(), false).remark();
   }
 }

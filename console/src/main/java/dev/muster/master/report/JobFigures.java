@@ -24,7 +24,7 @@ public final class JobFigures {
   /** Creates the figures of a job that has reported nothing yet. */
   public JobFigures(JobSpec job) {
     this.job = job;
-    this.incidents = new Incidents(job.maxRestarts());
+    this.incidents = new Incidents(job.restartLimit());
   }
 
   /** In their order. */

@@ -2,6 +2,7 @@ package dev.muster.master.budget;
 
 import java.util.List;
 import java.util.Locale;
+import java.util.regex.Pattern;
 
 /**
  * Words by which PyTorch's backends say that another rank is gone. Such a failure is a consequence:
@@ -21,7 +22,15 @@ public final class PeerLoss {
           "watchdog caught collective operation timeout",
           "remote server shutdown or crash");
 
+  private static final Pattern BACKEND =
+      Pattern.compile("^RuntimeError|Dist\\w*Error|(?i:gloo|nccl|c10d)");
+
   private PeerLoss() {}
+
+  /** As {@link #in}, but not for a client of the script, whose server may use the same words. */
+  static boolean ofBackend(String error) {
+    return in(error) && BACKEND.matcher(Failure.headline(error)).find();
+  }
 
   /**
    * @param error what the rank left, empty if nothing

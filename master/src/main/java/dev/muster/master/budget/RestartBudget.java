@@ -46,7 +46,7 @@ public record RestartBudget(
    */
   public record Limits(int userErrors, int infrastructureFailures, int sameFailure) {
     public static Limits of(JobSpec job) {
-      return new Limits(job.maxRestarts(), job.maxInfrastructureFailures(), 3);
+      return new Limits(job.restartLimit(), job.maxInfrastructureFailures(), 3);
     }
   }
 
@@ -232,7 +232,7 @@ public record RestartBudget(
     };
   }
 
-  private static String describe(Failure failure) {
+  static String describe(Failure failure) {
     return "worker="
         + failure.worker()
         + " rank="

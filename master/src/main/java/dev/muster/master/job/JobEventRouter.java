@@ -117,6 +117,7 @@ final class JobEventRouter {
   private final JobShutdown closing;
   private final GroupLife groupLife;
   private final WorkerLifecycle workers;
+  private final FailureAccounting blame;
   private final NodeLiveness nodes;
   private final LeaseRenewal leasing;
   private final PreludeOffers preludes;
@@ -151,7 +152,7 @@ final class JobEventRouter {
     salvage = new Salvage(state, fleet, orders, ledger, storages, persisting::failed, this::saved);
     storageChecks = new StorageChecks(state, fleet, orders, storages);
     restarts = new Restarts(state);
-    var blame = new FailureAccounting(state, exposure, evidence, restarts);
+    blame = new FailureAccounting(state, exposure, evidence, restarts, ledger);
     var finish = new FinalStepResults(state, steps, fleet, status, anomalies);
     closing =
         new JobShutdown(
@@ -522,7 +523,10 @@ final class JobEventRouter {
         preludes.recorded(recorded);
       }
       case ToMaster.WorkerReady ready -> workers.ready(ready, fx);
-      case ToMaster.WorkerExited exited -> workers.exited(exited, fx);
+      case ToMaster.WorkerExited exited -> {
+        blame.exited(exited);
+        workers.exited(exited, fx);
+      }
       case ToMaster.WorkerHung told -> workers.hung(told, fx);
       case ToMaster.Revoked revoked -> {
         ledger.holds(revoked.node(), revoked.snapshots());

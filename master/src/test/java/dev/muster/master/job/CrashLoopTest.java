@@ -18,7 +18,7 @@ import org.junit.jupiter.api.Test;
 class CrashLoopTest {
   private static final NodeId NODE = new NodeId("a");
   private static final Exit KILLED = Exit.signal(9);
-  private static final ExitEvidence OOM = new ExitEvidence(-1, true, 7, 8L << 30, "/job_42");
+  private static final ExitEvidence OOM = new ExitEvidence(-1, true, 7, 8L << 30, "/job_42", false);
   private static final int MANY = 30;
 
   private DrivenJob job;
@@ -58,7 +58,7 @@ class CrashLoopTest {
   }
 
   private static ExitEvidence printed(long counter) {
-    return new ExitEvidence(counter, false, 0, 0, "/");
+    return new ExitEvidence(counter, false, 0, 0, "/", false);
   }
 
   @Test

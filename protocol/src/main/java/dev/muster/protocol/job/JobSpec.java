@@ -16,7 +16,7 @@ import java.util.Map;
  * @param replace whether a lost worker is replaced; otherwise the group shrinks down to {@code
  *     minWorkers}
  * @param maxRestarts user errors (a trainer that throws or exits non-zero) tolerated before the job
- *     fails
+ *     fails, or {@link #AUTO_RESTARTS}
  * @param maxInfrastructureFailures losses that are not the user's fault tolerated before the job is
  *     handed back (exit code 75)
  * @param waitForWorkersNs how long a group below {@code minWorkers} waits before the job is handed
@@ -68,6 +68,14 @@ public record JobSpec(
   /** In the place of a number of steps: the trainer alone knows which is the last. */
   public static final long OPEN_END = Long.MAX_VALUE;
 
+  /**
+   * In the place of {@code maxRestarts}: a script is restarted after its own error only if it has
+   * something to resume from.
+   */
+  public static final int AUTO_RESTARTS = Checkpoint.AUTO;
+
+  private static final int AUTO_RESTARTS_MAX = 3;
+
   public JobSpec {
     faults = List.copyOf(faults);
     checks = checks == null ? TrainingChecks.DEFAULT : checks;
@@ -112,6 +120,11 @@ public record JobSpec(
         Data.STEP,
         worker,
         TrainingChecks.DEFAULT);
+  }
+
+  /** Returns how many user errors are tolerated at most. */
+  public int restartLimit() {
+    return maxRestarts == AUTO_RESTARTS ? AUTO_RESTARTS_MAX : maxRestarts;
   }
 
   /** Whether the trainer alone knows which step is the last. */

@@ -45,7 +45,7 @@ final class JobSpecWriter {
     line(Keys.MIN_WORKERS, job.minWorkers());
     line(Keys.SPARES, job.spares());
     line(Keys.REPLACE, job.replace());
-    line(Keys.MAX_RESTARTS, job.maxRestarts());
+    line(Keys.MAX_RESTARTS, Units.steps(job.maxRestarts()));
     line(Keys.MAX_INFRASTRUCTURE_FAILURES, job.maxInfrastructureFailures());
     line(Keys.WAIT_FOR_WORKERS, Units.duration(job.waitForWorkersNs()));
     line(Keys.LAST_CALL, Units.duration(job.lastCallNs()));

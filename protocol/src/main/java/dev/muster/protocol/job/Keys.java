@@ -25,7 +25,7 @@ final class Keys {
   static final Key<Integer> SPARES = Parsers.count("muster.job.spares", 0, WORKERS_MAX);
   static final Key<Boolean> REPLACE = Parsers.flag("muster.job.replace");
   static final Key<Integer> MAX_RESTARTS =
-      Parsers.count("muster.job.max-restarts", 0, Integer.MAX_VALUE);
+      Parsers.steps("muster.job.max-restarts", Integer.MAX_VALUE);
   static final Key<Integer> MAX_INFRASTRUCTURE_FAILURES =
       Parsers.count("muster.job.max-infrastructure-failures", 0, Integer.MAX_VALUE);
   static final Key<Integer> MAX_KILLS_WITHOUT_PROGRESS =

@@ -34,7 +34,7 @@ class JobSpecReaderTest {
                 4,
                 0,
                 true,
-                3,
+                JobSpec.AUTO_RESTARTS,
                 1000,
                 600_000_000_000L,
                 5_000_000_000L,

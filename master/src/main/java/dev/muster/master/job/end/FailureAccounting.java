@@ -2,8 +2,10 @@ package dev.muster.master.job.end;
 
 import dev.muster.master.budget.Failure;
 import dev.muster.master.budget.FailureKind;
+import dev.muster.master.budget.OwnErrorRule;
 import dev.muster.master.budget.RestartBudget;
 import dev.muster.master.budget.Verdict;
+import dev.muster.master.checkpoint.CheckpointLedger;
 import dev.muster.master.checkpoint.Exposure;
 import dev.muster.master.job.state.Evidence;
 import dev.muster.master.job.state.JobEvent;
@@ -30,10 +32,12 @@ public final class FailureAccounting {
   private final Exposure exposure;
   private final Evidence evidence;
   private final Restarts restarts;
+  private final CheckpointLedger ledger;
   private final Unexplained unexplained = new Unexplained();
   private RestartBudget budget;
   private FirstCause firstCause; // null: nothing failed, or it is of no matter
   private Generation blamed = Generation.NONE; // of the newest failure
+  private boolean ranksCanResume; // as the evidence of some exit has shown
 
   /**
    * Creates the accounting of one job, with a full restart budget.
@@ -41,8 +45,15 @@ public final class FailureAccounting {
    * @param exposure notified of infrastructure failures and hangs
    * @param evidence appended to the first cause
    * @param restarts may end a job whose budget is not used up
+   * @param ledger knows whether Muster has a checkpoint to resume from
    */
-  public FailureAccounting(JobView job, Exposure exposure, Evidence evidence, Restarts restarts) {
+  public FailureAccounting(
+      JobView job,
+      Exposure exposure,
+      Evidence evidence,
+      Restarts restarts,
+      CheckpointLedger ledger) {
+    this.ledger = ledger;
     this.restarts = restarts;
     this.job = job;
     this.exposure = exposure;
@@ -89,7 +100,7 @@ public final class FailureAccounting {
    * @param begins whether nothing of this job can have got anywhere yet
    */
   Verdict charge(Failure failure, String text, boolean begins, Effects<JobEvent> fx) {
-    var verdict = restarts.judge(budget.charge(failure, begins), failure, fx);
+    var verdict = restarts.judge(ownError(budget.charge(failure, begins), failure), failure, fx);
     budget = verdict.budget();
     say(verdict, failure, fx);
     if (!(verdict instanceof Verdict.Secondary)) {
@@ -98,6 +109,20 @@ public final class FailureAccounting {
       unexplained.charged(failure);
     }
     return verdict;
+  }
+
+  /** Learns from any exit, also from one that is not charged, whether the script can resume. */
+  public void exited(ToMaster.WorkerExited exited) {
+    ranksCanResume |= exited.evidence() != null && exited.evidence().resumable();
+  }
+
+  private Verdict ownError(Verdict verdict, Failure failure) {
+    boolean holdsState =
+        job.spec().worker().managed() && !job.restartsAsWhole() && job.committedStep() > 0;
+    boolean saved = job.startStep() > 0 || ledger.newestStored().isPresent();
+    boolean isSpare = failure.rank() < 0 && job.grouped(); // its end restarts no rank
+    return OwnErrorRule.judge(
+        verdict, failure, job.spec(), ranksCanResume || holdsState || saved || isSpare);
   }
 
   private void say(Verdict verdict, Failure failure, Effects<JobEvent> fx) {
@@ -204,7 +229,7 @@ public final class FailureAccounting {
   }
 
   private Verdict recharge(Failure assumed, Failure actual, Effects<JobEvent> fx) {
-    var verdict = budget.recharge(assumed, actual);
+    var verdict = ownError(budget.recharge(assumed, actual), actual);
     budget = verdict.budget();
     say(verdict, actual, fx);
     exposure.mistaken();

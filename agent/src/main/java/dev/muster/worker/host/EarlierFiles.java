@@ -1,0 +1,110 @@
+package dev.muster.worker.host;
+
+import static java.nio.file.LinkOption.NOFOLLOW_LINKS;
+import static java.nio.file.StandardCopyOption.COPY_ATTRIBUTES;
+
+import java.io.IOException;
+import java.nio.file.DirectoryIteratorException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.nio.file.attribute.BasicFileAttributes;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.ArrayDeque;
+import java.util.ArrayList;
+import java.util.Comparator;
+import java.util.List;
+import java.util.Optional;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Keeps the files that an attempt of a command has written in its working folder, before the
+ * command starts again. This is for commands that are not Python, whose calls Muster cannot follow
+ * as {@code muster_attempts.py} does.
+ *
+ * <p>The files stay where they are, because the command may resume from them. Small ones are
+ * copied. Large ones get a hard link, which outlasts their deletion or replacement, but not a write
+ * in place.
+ *
+ * @param working the working folder of the command
+ * @param copiedBytesMax in all; too small: a model that is overwritten in place is lost, too large:
+ *     each restart takes longer and fills the disk
+ */
+record EarlierFiles(Path working, long copiedBytesMax) {
+  private static final Logger LOG = LoggerFactory.getLogger(EarlierFiles.class);
+
+  /** The working folder may hold a dataset of millions of files. */
+  private static final Duration SEARCH_MAX = Duration.ofSeconds(3);
+
+  private record Written(Path file, long bytes) {}
+
+  /** Keeps the files that were written since then in this folder, and returns a line about them. */
+  Optional<String> keep(Instant since, Path kept) {
+    var files = writtenSince(since);
+    files.sort(Comparator.comparingLong(Written::bytes));
+    long bytes = 0;
+    int linked = 0;
+    int failed = 0;
+    for (var written : files) {
+      bytes += written.bytes();
+      var target = kept.resolve(working.relativize(written.file()));
+      try {
+        Files.createDirectories(target.getParent());
+        if (bytes <= copiedBytesMax) {
+          Files.copy(written.file(), target, COPY_ATTRIBUTES);
+        } else {
+          Files.createLink(target, written.file());
+          linked++;
+        }
+      } catch (IOException e) {
+        LOG.warn("cannot keep file={} cause={}", written.file(), e.toString());
+        failed++;
+      }
+    }
+    return files.isEmpty() ? Optional.empty() : Optional.of(line(kept, linked, failed));
+  }
+
+  private static String line(Path kept, int linked, int failed) {
+    return "the files that the earlier attempt wrote in the working folder are kept in "
+        + kept
+        + (linked == 0
+            ? ""
+            : "; %d large ones are hard links, which a write in place changes too"
+                .formatted(linked))
+        + (failed == 0 ? "" : "; %d could not be kept, see the agent's log".formatted(failed));
+  }
+
+  /** Searches breadth first, because outputs are seldom as deep as datasets and libraries. */
+  private List<Written> writtenSince(Instant since) {
+    long deadlineNs = System.nanoTime() + SEARCH_MAX.toNanos();
+    var found = new ArrayList<Written>();
+    var folders = new ArrayDeque<>(List.of(working));
+    while (!folders.isEmpty()) {
+      try (var entries = Files.newDirectoryStream(folders.remove(), EarlierFiles::mayBeOutput)) {
+        for (Path entry : entries) {
+          if (System.nanoTime() - deadlineNs > 0) {
+            LOG.warn("the search for the earlier attempt's files ends early, at {}", entry);
+            return found;
+          }
+          var is = Files.readAttributes(entry, BasicFileAttributes.class, NOFOLLOW_LINKS);
+          if (is.isDirectory() && Files.notExists(entry.resolve("job.conf"))) { // no run folder
+            folders.add(entry);
+          } else if (is.isRegularFile()
+              && is.size() > 0
+              && !is.lastModifiedTime().toInstant().isBefore(since)) {
+            found.add(new Written(entry, is.size()));
+          }
+        }
+      } catch (IOException | DirectoryIteratorException e) {
+        LOG.info("a folder is not searched for the earlier attempt's files: {}", e.toString());
+      }
+    }
+    return found;
+  }
+
+  private static boolean mayBeOutput(Path entry) {
+    var name = entry.getFileName().toString();
+    return !name.startsWith(".") && !name.equals("__pycache__") && !name.equals("site-packages");
+  }
+}
