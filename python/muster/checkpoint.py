@@ -17,6 +17,7 @@ import sys
 import typing
 
 from ._agent import script
+from ._identity import check as identity
 from ._snapshots.files import Files
 from ._snapshots.hoststates import HostStates
 from ._state import validation
@@ -46,6 +47,7 @@ def save(step: int, state: typing.Mapping[str, typing.Any], durable: bool = True
 
         The state is either the same on all ranks, or sharded as DTensors (FSDP) or `muster.Part`.
     """
+    identity.stepped()
     _where().save(step, state, durable)
 
 
@@ -68,6 +70,7 @@ def load(into: typing.Optional[typing.Mapping[str, typing.Any]] = None) -> typin
     except validation.StateError as error:
         validation.warn(f"muster.checkpoint.load: {error}")
         sys.exit(validation.NEVER_RESTART)
+    identity.check(found[0] if found else 0)
     return found and Saved(*found)
 
 

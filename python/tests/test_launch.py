@@ -15,7 +15,6 @@ import torch.distributed as dist
 from muster._groups.spread import gather
 from muster._launch import first_training
 from muster._launch.collectives import Recorder, Replayer
-from muster._launch.digest import digest
 from muster._launch.host import HostNotes
 from muster._launch.program import Program
 from muster._launch.rank_reads import RankReads
@@ -23,6 +22,7 @@ from muster._launch.record import Outcome, Place, Record, Tie
 from muster._launch.spare import OutsideGuard
 from muster._patching import Patches
 from muster._recovery.output_folder import OutputFolder
+from muster._state.digest import digest
 from processes import ranks
 from torch.utils.data import Subset, TensorDataset
 

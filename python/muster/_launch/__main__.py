@@ -10,7 +10,7 @@ from .._agent import script
 from .._overhead.frame_stack import reserves_frame_stack
 from .._recovery.fallback import FALLBACK
 from .._tensors import garbage_collection
-from ..preload.muster_hooks import follow_loggers
+from ..preload.muster_hooks import follow_files, follow_loggers
 from .as_whole import HOOKS_VARIABLE
 from .program import Program, report
 from .session import Session
@@ -21,7 +21,9 @@ def main() -> None:
     try:
         with FALLBACK.guarding() if script.in_groups() else contextlib.nullcontext():
             program = Program(sys.argv[1:])
-            follow_loggers(os.environ.get(HOOKS_VARIABLE, "").partition(":")[2])
+            run_folder = os.environ.get(HOOKS_VARIABLE, "").partition(":")[2]
+            follow_loggers(run_folder)
+            follow_files(run_folder)
             if script.in_groups() and not program.trains_only_through_elastic():
                 garbage_collection.end_loading()  # the prelude has its own
                 Session().run(program)

@@ -8,12 +8,10 @@ import sys
 from typing import NamedTuple
 
 from .._recovery.output_folder import OutputFolder
-from .digest import DIGEST_BYTES, digest
+from .._state.digest import DIGEST_BYTES, LIBRARIES, digest
 from .footprint import run_note
 from .record import Record
 
-# An upgrade of one of these may change the digests of the same script's arguments and data.
-LIBRARIES = ("accelerate", "datasets", "lightning", "numpy", "pandas", "pytorch_lightning", "torch", "transformers", "trl")
 FOLDER = "restart/first-folder"  # a note
 ADVICE = "if the script now skips its first training, stop it and start a new run"
 

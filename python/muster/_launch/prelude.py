@@ -15,9 +15,9 @@ import torch
 
 from .._groups import signing
 from .._patching import Patches
+from .._state.digest import digest
 from .._state.rng import Defaults
 from .._tensors import garbage_collection
-from .digest import digest
 from .rank_reads import RankReads
 from .record import Outcome, Place, Tie
 

@@ -15,6 +15,7 @@ from typing import Any
 
 from .._objects.ownership import is_installed
 from .._patching import Patches
+from ..preload import muster_reads
 from .host import HostNotes
 from .paths import is_scratch
 
@@ -48,6 +49,7 @@ class Sources:
         is_first = path not in self._read  # else the script has written the module, and reloads it
         former = self._given.get(path, self._host.noted(f"source {path}")) if self._repeats and is_first else None
         self._read[path] = source = now if former is None else former
+        _got(path, source)
         if is_first:
             self._host.note(f"source {path}", source)
         if source != now:
@@ -73,6 +75,7 @@ class Sources:
         if former in (None, now) or self._settings_read[path] > READS_MAX:
             return None
         self._say_changed(path)
+        _got(path, former)
         return former
 
     def _say_changed(self, path: str) -> None:
@@ -89,3 +92,10 @@ class Sources:
             return plain(loader, name)
         source = self.read(path)
         return plain(loader, name) if source == Path(path).read_bytes() else loader.source_to_code(source, path)
+
+
+def _got(path: str, content: bytes) -> None:
+    """An edit that the script does not get is no change of the job."""
+    reads = muster_reads.current()
+    if reads:
+        reads.got(path, content)

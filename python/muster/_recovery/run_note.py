@@ -83,6 +83,16 @@ class RunNote:
         return text
 
 
+def tell(kind: str, /, **fields: Any) -> None:
+    """Sends a message about this rank's group, and returns when the agent has read it, so that the rank may exit."""
+    agent = _agent() or script.connected()
+    if isinstance(agent, script.Script):
+        agent.read_in_background()
+    with contextlib.suppress(OSError, concurrent.futures.TimeoutError):
+        agent.link.send(kind, generation=agent.page.generation() if agent is _managed else agent.generation, **fields)
+        agent.requests.send("note", name="none").result(ANSWER_SECONDS)
+
+
 def outlives_hosts() -> bool:
     """Whether this is a named run. All ranks of an unmanaged command get the same answer."""
     if "MUSTER_SOCKET" in os.environ:

@@ -29,6 +29,9 @@ class Events:
     def script_saves(self) -> None:
         pass
 
+    def stop_early(self, step: int, reason: str) -> None:
+        pass
+
     def iterate(self, loader: Iterable[Any], epoch: int) -> Iterator[Any]:
         return iter(loader)
 

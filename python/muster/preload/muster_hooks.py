@@ -5,6 +5,12 @@ from __future__ import annotations
 import os
 import sys
 
+if __package__:
+    from . import muster_inputs, muster_reads
+else:  # `sitecustomize` has imported this module
+    import muster_inputs  # type: ignore[no-redef]
+    import muster_reads  # type: ignore[no-redef]
+
 TYPE_CHECKING = False  # a script is to find no module loaded for our sake
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -70,6 +76,7 @@ def begin(setting: str, folder: str, when_rank: WhenRank = at_once) -> bool:
     for name in kinds:
         when_imported(name, attach)
     follow_loggers(run, when_rank)
+    follow_files(run, when_rank)
     when_imported("torch.optim.optimizer", lambda module: _OptimizerHooks(module, float(seconds), run))
     if LAUNCHER in getattr(sys, "orig_argv", ()):  # `python -m` runs a module without importing it
         hand_on()
@@ -112,6 +119,14 @@ def follow_loggers(run: str, when_rank: WhenRank = at_once) -> None:
 
     for name in LOGGERS if "MUSTER_LOGGERS" in os.environ else ():
         follow(name)
+
+
+def follow_files(run: str, when_rank: WhenRank = at_once) -> None:
+    """Also in a managed worker. A later start of the run compares the files that the script reads."""
+    if run and "MUSTER_KEY_FILE" in os.environ and not muster_reads.current():
+        reads = muster_reads.Reads(run, when_imported)
+        when_rank(reads.begins)
+        when_rank(lambda: muster_inputs.leave_at_exit(reads))
 
 
 class _OptimizerHooks:

@@ -6,8 +6,8 @@ from typing import Any
 
 from torch.utils.data import IterableDataset
 
-from ..._launch.digest import digest
 from ..._position.positions import DataPosition
+from ..._state.digest import digest
 
 
 def note_source(position: DataPosition, trainer: Any, own_step: float) -> None:

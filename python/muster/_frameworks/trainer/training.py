@@ -38,6 +38,9 @@ class TrainerTraining(adapters.Training):
     def objects(self) -> Mapping[str, Any]:
         return {"model": self._trainer.model}
 
+    def _data(self) -> list[Any]:
+        return [self._trainer.train_dataset]
+
     def save(self, folder: Path) -> dict[str, Any]:
         return self._memory.write(folder)
 

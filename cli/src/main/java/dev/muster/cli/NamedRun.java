@@ -13,10 +13,12 @@ import dev.muster.cli.rendezvous.NodeNames;
 import dev.muster.cli.rendezvous.NodeProbe;
 import dev.muster.cli.rendezvous.Rendezvous;
 import dev.muster.cli.rendezvous.RendezvousStore;
+import dev.muster.cli.rendezvous.Reopening;
 import dev.muster.cli.rendezvous.RunPointer;
 import dev.muster.cli.rendezvous.RunRecord;
 import dev.muster.cli.torchrun.TorchrunFlags;
 import dev.muster.protocol.NodeId;
+import dev.muster.protocol.job.ShellLine;
 import dev.muster.protocol.run.RunFolder;
 import dev.muster.worker.checkpoint.storage.Catalog;
 import dev.muster.worker.checkpoint.storage.Storages;
@@ -31,6 +33,7 @@ import java.util.ArrayList;
 import java.util.HexFormat;
 import java.util.List;
 import java.util.Optional;
+import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Consumer;
 
 /**
@@ -47,6 +50,7 @@ record NamedRun(
     JobFile job,
     NodeSetting setting,
     TorchrunFlags torchrun,
+    JobInputs inputs,
     int restarts,
     Screen screen) {
 
@@ -77,7 +81,7 @@ record NamedRun(
     try {
       requireOwn(pointer, record);
       var outcome = record.map(RunRecord::outcome).filter(ended -> ended.succeeded());
-      if (outcome.isPresent()) {
+      if (outcome.isPresent() && !reopens(store, record.get())) {
         screen.line("the run %s has already succeeded; nothing was started".formatted(name));
         int exitCode = outcome.get().exitCode();
         NodeConsole.summary(outcome.get(), exitCode, home, job.spec().worker().managed())
@@ -93,7 +97,44 @@ record NamedRun(
       boolean local = e.exitCode() == ExitCodes.FAILED && record.isPresent() && setting.retries();
       throw local ? UserError.requeue(e.getMessage()) : e;
     }
-    return supervisor.run(joined);
+    return follow(supervisor, store, joined);
+  }
+
+  private int follow(NodeSupervisor supervisor, RendezvousStore store, Consumer<RunFolder> joined)
+      throws IOException, InterruptedException {
+    var folder = new AtomicReference<RunFolder>();
+    int exitCode = supervisor.run(joined.andThen(inputs::prepare).andThen(folder::set));
+    try {
+      if (folder.get() != null && ExitCodes.isComplete(exitCode)) {
+        JobInputs.publish(folder.get(), store);
+      }
+    } catch (IOException e) {
+      screen.line("cannot store the digests of the job, so no later start compares them: " + e);
+    }
+    return exitCode;
+  }
+
+  /** Returns whether a run that has succeeded continues, because its job has changed since. */
+  private boolean reopens(RendezvousStore store, RunRecord record)
+      throws IOException, InterruptedException {
+    var credential = token(store);
+    var secret = credential.token().secretOfRun().orElseThrow();
+    var changes = JobInputs.changes(JobInputs.stored(store), secret, job);
+    if (changes.isEmpty()) {
+      return false;
+    }
+    if (!inputs.accepts()) {
+      throw JobInputs.refusal(
+          name,
+          changes.get(),
+          "To continue with the change, add --accept-changes to muster run; to start over, use "
+              + ShellLine.muster("checkpoints", "rewind", name, "--to", "0"));
+    }
+    screen.line(
+        "the run %s has succeeded, and continues with these changes: %s"
+            .formatted(name, changes.get()));
+    Reopening.propose(credential.signing(store, name), record, "the job has changed");
+    return true;
   }
 
   /** Returns what {@link #run} would do, or throws its refusal. Writes nothing. */
@@ -105,7 +146,8 @@ record NamedRun(
       var record = Optional.ofNullable(store.isEmpty() ? null : token.peekRecord(store, name));
       withMeshOf(record).requireOwn(pointer, record);
       return record.map(RunRecord::outcome).filter(ended -> ended.succeeded()).isPresent()
-          ? name + " has already succeeded, so the line would start nothing"
+          ? name
+              + " has already succeeded, so the line would start nothing unless the job has changed"
           : (record.isEmpty() ? "would begin " : "would join or resume ") + name;
     } catch (IOException e) {
       throw unusable(store, e, false);
@@ -114,7 +156,7 @@ record NamedRun(
 
   private NamedRun withMeshOf(Optional<RunRecord> record) {
     var own = record.map(run -> MeshSetting.asIn(run.job().get(MeshSetting.KEY), job)).orElse(job);
-    return new NamedRun(name, home, own, setting, torchrun, restarts, screen);
+    return new NamedRun(name, home, own, setting, torchrun, inputs, restarts, screen);
   }
 
   private static boolean isDefinite(IOException e) {

@@ -28,6 +28,7 @@ import dev.muster.protocol.run.RunFiles;
 import dev.muster.protocol.run.RunFolder;
 import dev.muster.protocol.run.RunState;
 import dev.muster.protocol.tls.Admissions;
+import dev.muster.protocol.wire.Secret;
 import dev.muster.trainer.ReferenceTrainers;
 import dev.muster.worker.link.OwnAddress;
 import dev.muster.worker.preload.Preload;
@@ -86,6 +87,7 @@ final class RunCommand implements Callable<Integer> {
   @Mixin private ClassFlags ofClass = new ClassFlags();
   @Mixin private AutoFlag auto = new AutoFlag();
   @Mixin private HealthFlags health = new HealthFlags();
+  @Mixin private JobInputs inputs = new JobInputs();
   @Mixin private SshFlags ssh = new SshFlags();
   @Spec private CommandSpec spec;
 
@@ -229,6 +231,10 @@ final class RunCommand implements Callable<Integer> {
     }
     var result = RunFiles.read(folder.result(), Result.class);
     if (result.isPresent() && result.get().state() == RunState.SUCCEEDED) {
+      var changes = JobInputs.changes(JobInputs.left(folder), Secret.read(folder.secret()), job);
+      if (changes.isPresent()) {
+        throw JobInputs.refusal("" + folder.run(), changes.get(), "Choose another --run-dir");
+      }
       screen.line(
           "the run %s has already succeeded; nothing was started".formatted(folder.run())
               + Result.doubtRemark(result.get().inDoubt()));
@@ -258,7 +264,7 @@ final class RunCommand implements Callable<Integer> {
     boolean alone = name.has("--standalone") || name.has("--nnodes") || !name.has("--checkpoints");
     var setting =
         new NodeSetting(allocation, System.getenv(), torchrun, job.settings(), listen, alone);
-    return new NamedRun(run, home, job, setting, torchrun, serviceRestarts, screen);
+    return new NamedRun(run, home, job, setting, torchrun, inputs, serviceRestarts, screen);
   }
 
   private static void requireScheduler(JobFile job, boolean isScheduled) {
@@ -405,6 +411,7 @@ final class RunCommand implements Callable<Integer> {
   private int follow(
       RunFolder folder, JobFile job, HostPort at, Interrupts interrupts, boolean resumed)
       throws IOException, InterruptedException {
+    inputs.prepare(folder);
     var processes =
         new RunProcesses(
             folder, job.settings().apart() ? services.apart() : services, serviceRestarts);

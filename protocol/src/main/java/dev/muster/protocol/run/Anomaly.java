@@ -69,6 +69,12 @@ public record Anomaly(
   /** The ranks have taken edited code or arguments. */
   public static final String RELOAD = "reload";
 
+  /** The ranks refuse to resume until the user has decided something. It is never recorded. */
+  public static final String REFUSED = "refused";
+
+  /** The script is about to exit with 0 before the end of its training. It is never recorded. */
+  public static final String PLANNED_EXIT = "planned-exit";
+
   /** Copies the collections, and sorts the evidence by name. */
   public Anomaly {
     ranks = List.copyOf(ranks);

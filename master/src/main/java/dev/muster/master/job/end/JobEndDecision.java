@@ -14,8 +14,8 @@ import dev.muster.master.job.state.StatusLine;
 import dev.muster.protocol.NodeId;
 import dev.muster.protocol.core.Effects;
 import dev.muster.protocol.message.ToMaster;
+import dev.muster.protocol.run.Anomaly;
 import dev.muster.protocol.run.JobDetail.Doing;
-import dev.muster.protocol.run.RunState;
 import java.util.function.Consumer;
 
 /**
@@ -40,6 +40,7 @@ public final class JobEndDecision {
   private final FinalStepResults finish;
   private final JobShutdown closing;
   private StopDeadline stop; // null: no stop has been requested
+  private ToMaster.Anomaly plannedExit; // null: no group has announced one
 
   /** Told once all is saved; null: the job ends. */
   private transient Consumer<Effects<JobEvent>> leavers;
@@ -187,6 +188,20 @@ public final class JobEndDecision {
     end(Outcome.failed(ExitCode.USAGE, why), saveNs, fx);
   }
 
+  /** Returns whether the report is about the end of the job, and so is no silent failure. */
+  public boolean announced(ToMaster.Anomaly report, Effects<JobEvent> fx) {
+    boolean counts = state.isNewest(report.generation()) && !state.ending();
+    boolean refuses = report.kind().equals(Anomaly.REFUSED);
+    boolean pauses = report.kind().equals(Anomaly.PLANNED_EXIT);
+    if (counts && refuses) {
+      blame.clearCause();
+      misconfigured(report.text(), fx);
+    } else if (counts && pauses) {
+      plannedExit = report;
+    }
+    return refuses || pauses;
+  }
+
   /** Below the minimum for too long: the scheduler may try again elsewhere. */
   public void giveUp(String why, Effects<JobEvent> fx) {
     if (!allCommitted() || awaitsRemedy()) {
@@ -260,7 +275,15 @@ public final class JobEndDecision {
 
   private void succeeds(String why, long saveNs, Effects<JobEvent> fx) {
     blame.clearCause();
-    end(Outcome.succeeded(why), saveNs, fx);
+    if (plannedExit != null && state.isNewest(plannedExit.generation())) {
+      boolean unsaved = state.spec().worker().managed() && persisting.behind();
+      end(
+          Outcome.paused(plannedExit.text()),
+          unsaved ? FinalStepResults.CHECKPOINT_NS : saveNs,
+          fx);
+    } else {
+      end(Outcome.succeeded(why), saveNs, fx);
+    }
   }
 
   /** A rank has made the last step. */
@@ -316,7 +339,7 @@ public final class JobEndDecision {
    * @param saveNs how long saving the newest step may hold the end up
    */
   private void end(Outcome outcome, long saveNs, Effects<JobEvent> fx) {
-    boolean trains = outcome.state() == RunState.CANCELLED && state.phase() == Phase.TRAINING;
+    boolean trains = outcome.exitCode() == ExitCode.CANCELLED && state.phase() == Phase.TRAINING;
     closing.decide(outcome);
     if (saveNs > 0 && salvage.possible()) {
       state.enter(Phase.SAVING);

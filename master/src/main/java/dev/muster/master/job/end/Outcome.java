@@ -18,6 +18,11 @@ record Outcome(RunState state, int exitCode, String reason) {
     return new Outcome(RunState.CANCELLED, ExitCode.CANCELLED, reason);
   }
 
+  /** The script has exited with 0 before the end of its training, and expects another start. */
+  static Outcome paused(String reason) {
+    return new Outcome(RunState.CANCELLED, ExitCode.SUCCESS, reason);
+  }
+
   static Outcome succeeded(String reason) {
     return new Outcome(RunState.SUCCEEDED, ExitCode.SUCCESS, reason);
   }

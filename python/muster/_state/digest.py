@@ -18,7 +18,7 @@ from typing import Any
 
 import torch
 
-from .._state.rng import Generator, is_generator
+from .rng import Generator, is_generator
 
 DIGEST_BYTES = 16
 SAMPLES = 64  # of each sequence
@@ -27,6 +27,9 @@ PARTS_MAX = 50_000
 TEXT_MAX = 4096
 PLAIN = (type(None), bool, int, float, complex, enum.Enum, os.PathLike, range, torch.dtype)
 NAMED = (type, types.FunctionType, types.BuiltinFunctionType, types.MethodType, types.ModuleType)
+
+# An upgrade of one of these may change the digests of the same script's arguments and data.
+LIBRARIES = ("accelerate", "datasets", "lightning", "numpy", "pandas", "pytorch_lightning", "torch", "transformers", "trl")
 
 # Their objects hold caches, handles and counters, and no data.
 OPAQUE = ("transformers", "tokenizers", "accelerate", "logging", "threading", "multiprocessing", "queue", "tempfile", "fsspec", "tqdm")

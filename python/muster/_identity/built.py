@@ -1,0 +1,69 @@
+"""Digests of what a script has built before it trains, and of the program that has built it."""
+
+from __future__ import annotations
+
+import contextlib
+import io
+import os
+import re
+import sys
+from collections.abc import Iterable, Sequence
+from typing import Any
+
+import torch
+
+from .._state.digest import LIBRARIES, digest
+from .._tensors.parts import stored
+from ..preload.muster_inputs import Inputs, digest_of
+from ..preload.muster_reads import Reads
+
+WEIGHTS, DATA, CHOICE = "the initial weights", "the training data", "the files that the script reads"
+DEFAULT_SEED = 42  # Trainer's
+
+# The values of these differ between the starts of one job.
+OF_THE_LAUNCH = re.compile(
+    r"RANK|WORLD_SIZE|^(MASTER|MUSTER|TORCHELASTIC|SLURM|PET|JOB|POD|NODE|CUDA|NCCL|GLOO|OMP|PYTHON|HF|XDG|WANDB|MLFLOW|AWS)"
+    r"|^(_|HOSTNAME|HOME|USER|PATH|PWD|TMPDIR)$|TOKEN$|KEY|SECRET|PASSW"
+)
+# A file of one of these kinds that is newer than the run is new data. Any other may be the script's own checkpoint.
+NO_CHECKPOINT = re.compile(r"(?i)\.(jsonl|csv|tsv|parquet|arrow|yaml|yml)$|/snapshots/[0-9a-f]{40}/|(^|/)data[^/]*$")
+
+
+class Built:
+    """Made before any state is loaded.
+
+    program, parts: as `Record.program` and `Record.built`"""
+
+    def __init__(self, reads: Reads, inputs: Inputs, models: Iterable[torch.nn.Module], data: Sequence[Any], world_size: int) -> None:
+        self._reads, self._inputs = reads, inputs
+        code = b"\0".join(reads.contents.get(path) or _content(path) for path in inputs.code())
+        words = {word.decode() for word in set(re.findall(rb"""["']([A-Za-z_]\w*)["']""", code))}
+        variables = repr(sorted((name, os.environ[name]) for name in words & os.environ.keys() if not OF_THE_LAUNCH.search(name)))
+        self.program = digest_of(code, os.fsencode(variables))
+        self._paths = [path for path in inputs.read() if "/snapshots/" in path or not inputs.is_incidental(path)]  # also from the Hub's cache
+        self.parts: dict[str, list[Any]] = {CHOICE: [str(world_size), sorted(inputs.digests(self._paths).values())]}
+        text = b" ".join([code, os.fsencode(variables), *map(os.fsencode, sys.argv), *reads.contents.values()])
+        if reads.seeds and all(seed == DEFAULT_SEED or re.search(rb"(?<![\w.])%d(?!\w)" % seed, text) for seed in reads.seeds):
+            versions = [getattr(sys.modules.get(name), "__version__", "") for name in LIBRARIES]
+            conditions = [world_size, versions, reads.generators if re.search(rb"\brandom\b", code) else ""]
+            self._add_objects(conditions, models, data)
+
+    def _add_objects(self, conditions: list[Any], models: Iterable[torch.nn.Module], data: Sequence[Any]) -> None:
+        """The seeds are written in the job, so they do not come from the clock or the system."""
+        parameters = [each for model in models for each in model.parameters() if not torch.nn.parameter.is_lazy(each)]
+        weights = [stored(each).detach() for each in parameters]
+        if weights:  # a model of another shape is for the loading to refuse
+            self.parts[WEIGHTS] = [digest([conditions, repr([each.shape for each in weights])]).hex(), [digest(weights).hex()]]
+        datasets = [each.dataset if isinstance(each, torch.utils.data.DataLoader) else each for each in data if each is not None]
+        conditions = [*conditions, self._reads.start_folder]  # a dataset may hold absolute paths
+        self.parts[DATA] = [digest(conditions).hex(), sorted(digest(each).hex() for each in datasets)]
+
+    def may_have_resumed(self, since_ns: int) -> bool:
+        """Whether the script has read a file that it may have saved after this time."""
+        return any(self._reads.files[path][0] > since_ns and not NO_CHECKPOINT.search(path) for path in self._paths)
+
+
+def _content(path: str) -> bytes:
+    with contextlib.suppress(OSError), io.FileIO(path) as file:
+        return file.readall()
+    return b""

@@ -1,0 +1,192 @@
+"""Compares the job with the run's record before the first state is loaded, and keeps that record."""
+
+from __future__ import annotations
+
+import os
+import time
+from collections.abc import Iterable, Mapping, Sequence
+from pathlib import Path
+from typing import Any, NamedTuple
+
+import torch
+import torch.distributed as dist
+
+from .._groups import signing
+from .._groups.spread import gather
+from .._recovery import ending, rank, run_note
+from .._recovery.run_note import RunNote
+from .._state.hyperparameters import revision
+from ..preload import muster_inputs, muster_reads
+from . import rule
+from .built import Built
+from .rule import Record
+
+RECORD = "job-record"  # a note
+FLAG = "restart/accept-changes"  # as in the Java class JobInputs
+WITNESSES = 8  # at each end of the ranks, so on several nodes. The others read no file, however many they are
+OWN_NOTES_MAX = 16  # that are looked up for one comparison
+PURPOSE = "compare the job with the one that the run began"
+
+
+class Training(NamedTuple):
+    """data: datasets or loaders
+    output: the training's folder"""
+
+    models: Sequence[torch.nn.Module] = ()
+    data: Sequence[Any] = ()
+    output: Any = None
+
+
+class Sight(NamedTuple):
+    """What one witness finds; see `Start`."""
+
+    found: dict[str, str | None]
+    own: list[str]
+    built: dict[str, list[Any]]
+    program: str
+    has_resumed_itself: bool
+    has_flag: bool
+
+
+_described = Training()
+_job: _Job | None = None
+_unfinished: _Job | None = None  # on rank 0, until the first step
+
+
+def describe(models: Iterable[torch.nn.Module] = (), data: Iterable[Any] = (), output: Any = None) -> None:
+    """Adds to what the next `check` knows about the training."""
+    global _described
+    _described = Training([*_described.models, *models], [*_described.data, *data], _described.output or output)
+
+
+def check(step: int, is_loaded: bool = True) -> None:
+    """All ranks, before they load a state. Ends the run if the job has changed, and does nothing once a rank has trained.
+
+    step: of the saved state; 0 if there is none
+    is_loaded: false if the state comes from ranks that are running"""
+    global _described, _job
+    training, _described, reads = _described, Training(), muster_reads.current()
+    if reads is None:
+        return
+    _job = _job or _Job(reads)
+    reads.end_seeds()
+    if is_loaded and not any(gather(_job.has_passed)):
+        _job.check(step, training)
+    _job.has_passed = True
+
+
+def restores(agent: Any, form: Mapping[str, Any], models: Iterable[torch.nn.Module], objects: Iterable[Any]) -> None:
+    """As `check`, for a group that recovers in place."""
+    run_note.use(agent)
+    describe(models, [each for each in objects if isinstance(each, torch.utils.data.DataLoader)])
+    check(form["startStep"], is_loaded=bool(form.get("restoreFrom")) or not form["startStep"])
+
+
+def stepped() -> None:
+    """Some frameworks open their data and their initial weights only after `check`."""
+    global _unfinished
+    if _unfinished:
+        job, _unfinished = _unfinished, None
+        job.complete()
+
+
+class _Job:
+    def __init__(self, reads: muster_reads.Reads) -> None:
+        self._reads, self._inputs = reads, muster_inputs.Inputs(reads)
+        self._record = Record({}, {}, "")
+        self._output, self.has_passed = "", False
+        self._recorded: dict[str, str] = {}  # the record's names by path
+        reads.on_write = self._writes
+
+    def check(self, step: int, training: Training) -> None:
+        number, size = (dist.get_rank(), dist.get_world_size()) if dist.is_initialized() else (0, 1)
+        self._output = os.path.abspath(training.output) if training.output else ""
+        record: Record | None = gather(self._fetch() if step and number == 0 else None)[0]
+        self._recorded = {self._inputs.path(name): name for name in record.files} if record else {}
+        is_witness = min(number, size - 1 - number) < WITNESSES
+        sights = [each for each in gather(self._look(record, training, size) if is_witness else None) if each]
+        refusal = gather(self._decide(step, record, sights) if number == 0 and sights else None)[0]
+        if refusal:
+            ending.refuse(_refusal(refusal, step), step)
+
+    @rank.tolerated(PURPOSE)
+    def _look(self, record: Record | None, training: Training, world_size: int) -> Sight:
+        inputs = self._inputs
+        built = Built(self._reads, inputs, training.models, training.data, world_size)
+        found = {name: inputs.digest(path) for path, name in self._recorded.items()}
+        own = [name for path, name in self._recorded.items() if record and found[name] != record.files[name] and inputs.is_own(path)]
+        has_resumed = bool(record and built.may_have_resumed(record.time_ns))
+        return Sight(found, own, built.parts, built.program, has_resumed, os.path.exists(os.path.join(self._reads.run_folder, FLAG)))
+
+    @rank.tolerated(PURPOSE)
+    def _decide(self, step: int, record: Record | None, sights: list[Sight]) -> str:
+        """On rank 0. Returns the changes for which the run is refused."""
+        global _unfinished
+        found, has_flag = [each.found for each in sights], any(each.has_flag for each in sights)
+        built, own = rule.agreed([each.built for each in sights]), {name for each in sights for name in each.own}
+        if record:
+            suspects = [name for name in muster_inputs.changed(dict(record.files), found) if name not in own]
+            own |= self._noted_as_own(suspects)
+            has_resumed = any(each.has_resumed_itself for each in sights)
+            verdict = rule.judge(record, rule.Start(found, own, built, sights[0].program, has_resumed, revision(), has_flag))
+            self._record = record
+            if not verdict.changes:
+                files = {name: digest for name, digest in record.files.items() if name not in own}
+                self._keep(record._replace(files=files, revision=revision(), had_flag=has_flag, refused=""))
+                return ""
+            if not verdict.is_accepted:
+                self._keep(record._replace(refused=verdict.mark))
+                hint = " (--accept-changes was left in the line, and accepts this change at the next start)" if has_flag else ""
+                return rule.in_words(verdict.changes) + hint
+            rank.say(f"the run continues from step {step} with these changes: {rule.in_words(verdict.changes)}")
+        self._keep(Record(self._inputs.given(self._output), built, sights[0].program, time.time_ns(), revision(), has_flag))
+        _unfinished = self
+        return ""
+
+    @rank.tolerated(PURPOSE)
+    def complete(self) -> None:
+        self._keep(self._record._replace(files={**self._inputs.given(self._output), **self._record.files}))
+
+    # ---- notes
+
+    def _note(self, name: str) -> RunNote:
+        return RunNote(Path(self._reads.run_folder, "restart", name))
+
+    def _fetch(self) -> Record | None:
+        """The storage comes first, since rank 0 may have been on another node meanwhile."""
+        note = self._note(RECORD)
+        fields = muster_inputs.unseal(signing.key(), note.fetch() or note.read(fetches=False) or b"")
+        return Record(*fields[: len(Record._fields)]) if fields else None
+
+    def _keep(self, record: Record) -> None:
+        if record != self._record:
+            self._record = record
+            self._note(RECORD).write(muster_inputs.seal(signing.key(), record))
+
+    def _own_note(self, name: str) -> RunNote:
+        return self._note(f"job-own-{signing.mac(b'own file', os.fsencode(name))[:12].hex()}")
+
+    def _noted_as_own(self, names: list[str]) -> set[str]:
+        """Stops at the first few that are not, which are enough to refuse."""
+        own: set[str] = set()
+        for count, name in enumerate(names):
+            if count - len(own) < OWN_NOTES_MAX and self._own_note(name).read():
+                own.add(name)
+        return own
+
+    @rank.tolerated("note that the script writes one of its input files")
+    def _writes(self, path: str) -> None:
+        """Any rank and thread, before the write. A data loader's worker has no connection to the agent."""
+        reads = self._reads
+        if (path in self._recorded or path in reads.files or path in reads.folders) and not self._inputs.is_incidental(path):
+            reads.written.add(path)
+            self._own_note(self._recorded.get(path) or self._inputs.name(path)).write(b"1", stores=os.getpid() == reads.process)
+
+
+def _refusal(changes: str, step: int) -> str:
+    name = os.environ.get("MUSTER_RUN_ID", "NAME")
+    anew = f"use muster checkpoints rewind {name} --to 0" if run_note.outlives_hosts() else "begin a new run"
+    return (
+        f"the job has changed since the run saved step {step}, so Muster has kept that state and has not resumed it. Changed: {changes}."
+        f" To continue from that step with the change, add --accept-changes to muster run; to start over, {anew}"
+    )
