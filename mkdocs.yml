@@ -99,6 +99,7 @@ nav:
       - docs/reference/elastic.md
       - docs/reference/failures.md
       - docs/reference/saved-state.md
+      - docs/reference/changed-jobs.md
       - docs/reference/checks.md
       - docs/reference/gpus.md
       - docs/reference/network.md

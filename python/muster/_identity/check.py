@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
 import time
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -57,6 +58,17 @@ def describe(models: Iterable[torch.nn.Module] = (), data: Iterable[Any] = (), o
     """Adds to what the next `check` knows about the training."""
     global _described
     _described = Training([*_described.models, *models], [*_described.data, *data], _described.output or output)
+
+
+@contextlib.contextmanager
+def about(models: Iterable[torch.nn.Module], data: Iterable[Any], output: Any) -> Iterator[None]:
+    """As `describe`, where no `check` may follow. The script may want to delete its model."""
+    global _described
+    _described = Training([*models], [*data], output)
+    try:
+        yield
+    finally:
+        _described = Training()
 
 
 def check(step: int, is_loaded: bool = True) -> None:

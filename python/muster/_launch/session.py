@@ -15,6 +15,7 @@ import torch.distributed as dist
 from .._agent import script
 from .._groups import store_client
 from .._groups.groups import default_backend
+from .._identity import check as identity
 from .._patching import Patches
 from .._private_names.torch import RECOVERY
 from .._recovery import levels, own_errors
@@ -198,6 +199,7 @@ class Session:
         if not worker.backend:
             worker.use(backend or ("gloo" if cpu else default_backend()))
         start.end(inputs, sharded, reenter)
+        identity.describe(data=[each for name, each in inputs.items() if name.endswith("data")], output=folder)
         output = OutputFolder.of(folder)
         if start.way is Way.TOGETHER:  # any other process has been compared with the ranks
             self._check_training(output)

@@ -47,6 +47,10 @@ class LightningTraining(adapters.Training):
     def objects(self) -> Mapping[str, Any]:
         return {"model": self._trainer.lightning_module}
 
+    def _data(self) -> list[Any]:
+        loader: Any = self._arguments.get("train_dataloaders")
+        return [loader.dataset] if hasattr(loader, "dataset") else []
+
     def save(self, folder: Path) -> dict[str, Any]:
         return self._memory.write(folder)
 

@@ -87,6 +87,20 @@ final class LargeTrainerRuns {
         .isSubsetOf(weights(reference));
   }
 
+  /** The same line makes a planned exit after that step, and then trains to the end. */
+  void assertPlannedExitIsContinued(String flags, int step) {
+    program += " --exit-interval " + step;
+    var first = named(0, ranks, " --nnodes 1" + flags);
+    assertThat(first.awaitExit()).isZero();
+    assertThat(first.output()).contains("planned exit after iteration " + step);
+
+    var second = named(0, ranks, " --nnodes 1" + flags);
+    assertThat(second.awaitExit()).isZero();
+    assertThat(resumes(second.output())).containsExactly((long) step);
+    assertThat(weights(first.output() + second.output())).isEqualTo(weights(reference));
+    assertThat(second.output()).contains("succeeded").doesNotContain("planned exit");
+  }
+
   private String torchrun(Path folder) throws Exception {
     var command = "%s -m torch.distributed.run --standalone --nproc-per-node %d %s";
     var log = folder.resolve("output.log");

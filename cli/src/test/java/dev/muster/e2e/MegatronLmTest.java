@@ -76,6 +76,15 @@ class MegatronLmTest {
     runs.assertTorchrunContinuesAfter(15, " --ckpt-step 15");
   }
 
+  /** The last iteration is a multiple of the interval too, and that exit is the end. */
+  @ParameterizedTest
+  @ValueSource(strings = {"", " --elastic --spares 0"})
+  void givenExitIntervalWithoutSave_whenTheLineIsRepeated_thenItContinuesExactly(String flags)
+      throws Exception {
+    use(NEWEST, "--use-distributed-optimizer", 1, 6);
+    runs.assertPlannedExitIsContinued(flags, 3);
+  }
+
   @Test
   void givenTwoHosts_whenOneIsLostAndAnotherJoins_thenItHasTheBatchesOfTorchrun() throws Exception {
     var flags = "--use-distributed-optimizer --hidden-dropout 0 --attention-dropout 0";

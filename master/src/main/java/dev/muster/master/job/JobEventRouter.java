@@ -543,7 +543,7 @@ final class JobEventRouter {
       }
       case ToMaster.LossNotFinite told -> groupLife.lossNotFinite(told, fx);
       case ToMaster.Anomaly found -> {
-        if (anomalies.isNew(found)) {
+        if (!ending.announced(found, fx) && anomalies.isNew(found)) {
           groupLife.anomaly(found, fx);
         }
       }

@@ -53,6 +53,36 @@ class CommandGroupTest {
     }
   }
 
+  private void announces(WorkerId worker, String kind) {
+    var of = new Generation(generation);
+    job.says(NODE, new ToMaster.Anomaly(worker, of, 3, kind, List.of(), 3, "a reason", Map.of()));
+  }
+
+  @ParameterizedTest
+  @CsvSource({"refused, 93, FAILED, 2", "planned-exit, 0, CANCELLED, 0"})
+  void givenEndThatRanksAnnounce_thenItDecidesTheResult(
+      String kind, int ofRanks, String state, int ofRun) {
+    var ranks = start();
+    announces(ranks.getFirst(), kind);
+    ranks.forEach(rank -> exits(rank, Exit.code(ofRanks), ""));
+
+    assertThat(job.result().state().name()).isEqualTo(state);
+    assertThat(job.result().exitCode()).isEqualTo(ofRun);
+    assertThat(job.result().reason()).startsWith("a reason");
+    assertThat(job.result().anomalies()).isEmpty();
+  }
+
+  @Test
+  void givenPlannedExitOfAnEarlierGroup_whenTheNextOneEnds_thenTheJobHasSucceeded() {
+    var ranks = start();
+    announces(ranks.getFirst(), "planned-exit");
+    ranks.forEach(rank -> exits(rank, Exit.signal(9), ""));
+    job.passes(2 * DrivenJob.SECOND);
+    next().forEach(rank -> exits(rank, Exit.code(0), ""));
+
+    assertThat(job.result().state().name()).isEqualTo("SUCCEEDED");
+  }
+
   @Test
   void givenARankThatLostItsPeerFirst_whenThePeerSaysWhy_thenThePeerIsTheCause() {
     until(() -> {
