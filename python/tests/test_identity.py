@@ -34,7 +34,7 @@ OTHER_WEIGHTS = {"weights": ["seeded", ["v"]]}
         (SAME._replace(program="edited"), []),
         (SAME._replace(built=OTHER_WEIGHTS), []),  # nothing but chance explains it
         (SAME._replace(built=OTHER_WEIGHTS, program="edited"), ["weights"]),
-        (SAME._replace(built=OTHER_WEIGHTS, program="edited", has_resumed_itself=True), []),
+        (SAME._replace(built=OTHER_WEIGHTS, program="edited", restored={"weights"}), []),
         (SAME._replace(built={"weights": ["other libraries", ["v"]]}, program="edited"), []),
         (SAME._replace(built={}, program="edited"), []),
         (SAME._replace(built={"files": ["2", ["x", "y", "z"]]}, program="edited"), []),
@@ -110,7 +110,7 @@ def given(checkout: Path, script: str) -> Any:
 
 def test_only_what_the_job_is_given_counts_wherever_the_checkout_is(tmp_path: Path) -> None:
     script = """
-        import glob, os, pathlib, pickle, shutil, subprocess, helper
+        import glob, io, os, pathlib, pickle, shutil, subprocess, helper
         for name in ("config.yaml", "state.json", ".env", "hf_token", "hostfile", "helper.py", "unused.py", "/etc/hosts", "/proc/self/stat"):
             open(name).read()
         pathlib.Path(__file__).resolve().with_name("tokens.bin").read_bytes()
@@ -118,6 +118,7 @@ def test_only_what_the_job_is_given_counts_wherever_the_checkout_is(tmp_path: Pa
         open("state.json", "w").write("newer")
         subprocess.run("sleep 0.02; echo $$ > cache.bin", shell=True, check=True)  # past the granularity of file times
         open("cache.bin").read()
+        assert isinstance(open, type(len)) and open is io.open
         assert pickle.loads(pickle.dumps(open)) is open and shutil.rmtree.avoids_symlink_attacks and os.mkdir in os.supports_dir_fd
     """
     found, in_folders = [], ("shards/0.npy", "checkpoints/1.pt")

@@ -16,6 +16,7 @@ from .._state.digest import LIBRARIES, digest
 from .._tensors.parts import stored
 from ..preload.muster_inputs import Inputs, digest_of
 from ..preload.muster_reads import Reads
+from .rule import Record
 
 WEIGHTS, DATA, CHOICE = "the initial weights", "the training data", "the files that the script reads"
 DEFAULT_SEED = 42  # Trainer's
@@ -25,8 +26,8 @@ OF_THE_LAUNCH = re.compile(
     r"RANK|WORLD_SIZE|^(MASTER|MUSTER|TORCHELASTIC|SLURM|PET|JOB|POD|NODE|CUDA|NCCL|GLOO|OMP|PYTHON|HF|XDG|WANDB|MLFLOW|AWS)"
     r"|^(_|HOSTNAME|HOME|USER|PATH|PWD|TMPDIR)$|TOKEN$|KEY|SECRET|PASSW"
 )
-# A file of one of these kinds that is newer than the run is new data. Any other may be the script's own checkpoint.
-NO_CHECKPOINT = re.compile(r"(?i)\.(jsonl|csv|tsv|parquet|arrow|yaml|yml)$|/snapshots/[0-9a-f]{40}/|(^|/)data[^/]*$")
+# A file of one of these kinds that is newer than the run is a new input. Any other may be the script's own checkpoint.
+NO_CHECKPOINT = re.compile(r"(?i)\.(jsonl|csv|tsv|parquet|arrow|yaml|yml)$|/snapshots/[0-9a-f]{40}/|/(data|conf|cfg)[^/]*$")
 
 
 class Built:
@@ -58,9 +59,13 @@ class Built:
         conditions = [*conditions, self._reads.start_folder]  # a dataset may hold absolute paths
         self.parts[DATA] = [digest(conditions).hex(), sorted(digest(each).hex() for each in datasets)]
 
-    def may_have_resumed(self, since_ns: int) -> bool:
-        """Whether the script has read a file that it may have saved after this time."""
-        return any(self._reads.files[path][0] > since_ns and not NO_CHECKPOINT.search(path) for path in self._paths)
+    def restored_by_script(self, record: Record) -> list[str]:
+        """The names of the parts that may come from a file which the script has saved since the record."""
+        known = {*record.files.values(), *record.built.get(CHOICE, ("", ()))[1]}
+        newer = [path for path in self._paths if self._reads.files[path][0] > record.time_ns and not NO_CHECKPOINT.search(path)]
+        saved = [path for path in newer if self._inputs.digest(path) not in known]
+        has_tensors = any(path not in self._reads.contents for path in saved)
+        return [WEIGHTS, DATA, CHOICE] if has_tensors else [DATA, CHOICE] if saved else []
 
 
 def _content(path: str) -> bytes:

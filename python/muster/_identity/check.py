@@ -45,7 +45,7 @@ class Sight(NamedTuple):
     own: list[str]
     built: dict[str, list[Any]]
     program: str
-    has_resumed_itself: bool
+    restored: list[str]
     has_flag: bool
 
 
@@ -127,8 +127,8 @@ class _Job:
         built = Built(self._reads, inputs, training.models, training.data, world_size)
         found = {name: inputs.digest(path) for path, name in self._recorded.items()}
         own = [name for path, name in self._recorded.items() if record and found[name] != record.files[name] and inputs.is_own(path)]
-        has_resumed = bool(record and built.may_have_resumed(record.time_ns))
-        return Sight(found, own, built.parts, built.program, has_resumed, os.path.exists(os.path.join(self._reads.run_folder, FLAG)))
+        restored = built.restored_by_script(record) if record else []
+        return Sight(found, own, built.parts, built.program, restored, os.path.exists(os.path.join(self._reads.run_folder, FLAG)))
 
     @rank.tolerated(PURPOSE)
     def _decide(self, step: int, record: Record | None, sights: list[Sight]) -> str:
@@ -139,8 +139,8 @@ class _Job:
         if record:
             suspects = [name for name in muster_inputs.changed(dict(record.files), found) if name not in own]
             own |= self._noted_as_own(suspects)
-            has_resumed = any(each.has_resumed_itself for each in sights)
-            verdict = rule.judge(record, rule.Start(found, own, built, sights[0].program, has_resumed, revision(), has_flag))
+            restored = {name for each in sights for name in each.restored}
+            verdict = rule.judge(record, rule.Start(found, own, built, sights[0].program, restored, revision(), has_flag))
             self._record = record
             if not verdict.changes:
                 files = {name: digest for name, digest in record.files.items() if name not in own}

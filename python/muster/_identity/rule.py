@@ -37,14 +37,14 @@ class Start(NamedTuple):
 
     found: by each rank that has looked, the digests of the record's files
     own: the names of those that the run has written
-    has_resumed_itself: the script has read what may be its own checkpoint
+    restored: the names in `built` of what the script may have loaded from its own checkpoint
     """
 
     found: list[dict[str, str | None]]
     own: Collection[str]
     built: Mapping[str, Sequence[Any]]
     program: str
-    has_resumed_itself: bool = False
+    restored: Collection[str] = ()
     revision: int = 0
     has_flag: bool = False
 
@@ -73,9 +73,9 @@ def judge(record: Record, start: Start) -> Verdict:
 def _rebuilt(record: Record, start: Start) -> list[str]:
     """Digests of objects also differ by the clock, by the order of a set, or by a processor's rounding. They are evidence only if an
     edit explains them, and if a part was replaced rather than added or removed."""
-    if start.program == record.program or start.has_resumed_itself:
+    if start.program == record.program:
         return []
-    pairs = {name: (record.built[name], now) for name, now in start.built.items() if name in record.built}
+    pairs = {name: (record.built[name], now) for name, now in start.built.items() if name in record.built and name not in start.restored}
     return [name for name, (then, now) in pairs.items() if then[0] == now[0] and set(then[1]) - set(now[1]) and set(now[1]) - set(then[1])]
 
 

@@ -9,6 +9,11 @@ import atexit
 import os
 import sys
 
+if __package__:
+    from .muster_attempts import CACHES
+else:  # `sitecustomize` has imported this module, or it is the program
+    from muster_attempts import CACHES  # type: ignore[no-redef]
+
 TYPE_CHECKING = False  # a script is to find no module loaded for our sake
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -22,10 +27,6 @@ TAG_BYTES = 32
 SUCCEEDED = "restart/job-succeeded"  # as in the Java class JobInputs
 
 SYSTEM = ("/bin", "/boot", "/dev", "/etc", "/lib", "/lib64", "/proc", "/run", "/sbin", "/sys", "/usr", "/var/run")
-CACHES = (
-    *("XDG_CACHE_HOME", "HF_HOME", "HF_HUB_CACHE", "HF_DATASETS_CACHE", "HF_MODULES_CACHE"),
-    *("TORCH_HOME", "TORCHINDUCTOR_CACHE_DIR", "TRITON_CACHE_DIR"),
-)
 # Hidden files, credentials, lists of hosts, logs, locks and the files of installed packages change while the job stays the same.
 INCIDENTAL = (
     r"(?i)(^|/)\.[^./]|__pycache__|\.(egg|dist)-info|credential|secret|passw|api[-_]?key|service[-_]?account|kubeconfig|(host|node)(file|list)"
@@ -84,8 +85,9 @@ class Inputs:
 
     def code(self) -> list[str]:
         """The paths of the script and of the user's modules."""
-        files = [getattr(each, "__dict__", {}).get("__file__") for each in list(sys.modules.values()) if isinstance(each, type(sys))]
-        paths = {os.path.abspath(each) for each in files if isinstance(each, str) and each.endswith(".py") and not self._reads.is_installed(each)}
+        modules = [each for each in list(sys.modules.values()) if issubclass(type(each), type(sys))]
+        files = [object.__getattribute__(each, "__dict__").get("__file__") for each in modules]  # a lazy module would load
+        paths = {os.path.normpath(each) for each in files if isinstance(each, str) and each.endswith(".py") and os.path.isabs(each)}
         paths.update(filter(os.path.isfile, [self._script, *map(self.path, _words_of_shell())]))
         return [path for path in sorted(paths) if not (self._reads.is_installed(path) or self.is_incidental(path))][:MODULES_MAX]
 

@@ -83,8 +83,8 @@ class Reads:
         self.began_ns = 0
         self.end_seeds: Callable[[], None] = lambda: None  # to be called once the model is built
         setattr(sys, INSTANCE, self)
-        for module in (builtins, io):
-            _watch(module, "open", self._opens)
+        _watch(io, "open", self._opens)
+        builtins.open = io.open
         for name in ("listdir", "scandir"):
             _watch(os, name, lambda arguments, named: self._reads(_argument(arguments, named, 0, "path")))
         for table, action in ((READERS, self._reads), (WRITERS, self._writes)):
@@ -175,6 +175,8 @@ def stamp(path: str) -> tuple[int, int]:
 class _Watched:
     """Stands in for a function. Like a built-in one it never becomes a method, and it is pickled by its name."""
 
+    __module__ = "muster.preload.muster_reads"  # under either name, so that it is never taken for the script's state
+
     def __init__(self, module: Any, name: str, before: Callable[[tuple[Any, ...], dict[str, Any]], None]) -> None:
         self.__wrapped__, self._before = getattr(module, name), before
         self.__module__, self.__name__, self.__qualname__, self.__doc__ = module.__name__, name, name, self.__wrapped__.__doc__
@@ -182,12 +184,22 @@ class _Watched:
     def __call__(self, /, *arguments: Any, **named: Any) -> Any:
         try:
             self._before(arguments, named)
-        except (OSError, TypeError, ValueError):  # no path, or one that the function itself will complain about
+        except Exception:  # noqa: BLE001, S110  # no path, or one that the function itself will complain about
             pass
         return self.__wrapped__(*arguments, **named)
 
-    def __reduce__(self) -> str:
-        return str(self.__name__)
+    @property  # type: ignore[misc]
+    def __class__(self) -> Any:
+        """Other wrappers ask whether the function is a built-in one."""
+        return self.__wrapped__.__class__
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self.__wrapped__, name)
+
+    def __reduce__(self) -> Any:
+        """Another wrapper may have taken this one's place."""
+        is_in_place = getattr(sys.modules[self.__module__], self.__name__) is self
+        return self.__name__ if is_in_place else (__import__("pydoc").locate, (f"{self.__module__}.{self.__name__}",))
 
 
 def _watch(module: Any, name: str, before: Callable[[tuple[Any, ...], dict[str, Any]], None]) -> None:

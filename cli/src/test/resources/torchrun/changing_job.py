@@ -36,14 +36,14 @@ def update(step: int, model: torch.nn.Module, optimizer: torch.optim.Optimizer) 
 def in_place(run: muster.Run) -> None:
     model, optimizer = build()
     run.restore(model=model, optimizer=optimizer)
-    for step in run.steps(40):
+    for step in run.steps(200):
         update(step, model, optimizer)
 
 
 def from_memory() -> None:
     dist.init_process_group("gloo")
     model, optimizer = build()
-    for step in muster.resumable(range(40)):
+    for step in muster.resumable(range(200)):
         update(step, model, optimizer)
         dist.barrier()
 

@@ -104,7 +104,7 @@ final class JobInputs {
     }
     var python = interpreter(job.spec().worker().command());
     var process =
-        new ProcessBuilder(python, "-I", client.get().resolve(PROGRAM).toString())
+        new ProcessBuilder(python, "-Es", client.get().resolve(PROGRAM).toString())
             .redirectError(Redirect.INHERIT)
             .start();
     try (var input = process.outputWriter(US_ASCII)) {

@@ -98,7 +98,7 @@ class ChangedJobTest {
     assertThat(exits(2, line)).contains("Changed: the initial weights.");
 
     edit("SEED = 8", "SEED = 7  # as before");
-    assertThat(exits(0, line)).contains("trained step 39.").doesNotContain("trained step 5.");
+    assertThat(exits(0, line)).contains("trained step 199.").doesNotContain("trained step 5.");
     try (var files = Files.walk(muster.directory().resolve("saved/.muster/job"))) {
       assertThat(files.filter(Files::isRegularFile))
           .isNotEmpty()
@@ -114,13 +114,13 @@ class ChangedJobTest {
     var line = "--nproc-per-node 1 train.py from_memory";
     stopsInStep(5, line);
     write("data.txt", "4");
-    stopsInStep(20, "--accept-changes " + line);
+    stopsInStep(100, "--accept-changes " + line);
 
     write("data.txt", "5");
     assertThat(exits(2, "--accept-changes " + line)).contains("Changed: data.txt");
     assertThat(exits(0, "--accept-changes " + line))
         .contains("with these changes: data.txt")
-        .doesNotContain("trained step 15.");
+        .doesNotContain("trained step 90.");
   }
 
   @Test
