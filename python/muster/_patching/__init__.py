@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 import contextlib
+import ctypes
 import functools
+import gc
 import inspect
 import types
 from collections.abc import Callable
 from typing import Any
 
 ABSENT: Any = object()
+HEAP_TYPE = 1 << 9  # in the flags of a class
 
 
 class Patches(contextlib.ExitStack):
@@ -86,7 +89,11 @@ def _assign(owner: Any, name: str, value: Any) -> None:
     """Past the owner's `__setattr__` and its properties."""
     if value is ABSENT and name not in vars(owner):
         return
-    if isinstance(owner, type):
+    if isinstance(owner, type) and not owner.__flags__ & HEAP_TYPE:  # Python refuses `setattr` on a class that is written in C
+        (attributes,) = gc.get_referents(vars(owner))
+        attributes.pop(name) if value is ABSENT else attributes.update({name: value})
+        ctypes.pythonapi.PyType_Modified(ctypes.py_object(owner))
+    elif isinstance(owner, type):
         delattr(owner, name) if value is ABSENT else setattr(owner, name, value)
     elif value is ABSENT:
         del vars(owner)[name]

@@ -8,7 +8,8 @@ from typing import Any
 from .._state.notes import Notes
 from .marks import Verdict
 
-DATA_DIFFERS, LOSS_DIFFERS = "data-differs", "loss-differs"  # as in the Java class Anomaly
+DATA_DIFFERS, LOSS_DIFFERS, WRONG_SIZE = "data-differs", "loss-differs", "wrong-size"  # as in the Java class Anomaly
+OWN_PARTS = "each rank reads its own part of a stream, and another world size would omit and repeat samples of this epoch"
 AUGMENTED = "after the recovery the samples are the same as the first time, but their random augmentation differs"
 SEED = "Seed each shuffle of the data, and derive its order only from that seed and the epoch"
 RESTORE = "Save the position in the data with the checkpoint, as a StatefulDataLoader can, and seed each shuffle"
@@ -29,6 +30,14 @@ class Findings:
             extent = f"up to {samples:,} samples" if samples else "the samples that were trained on"
             text = f"after step {step} the data is not in the order of the first time, so in this epoch {extent} may be repeated"
             self._report(DATA_DIFFERS, step, f"{text}, and as many missed. {advice}", {})
+
+    def samples(self, step: int, text: str) -> None:
+        """Samples are known to be repeated or omitted."""
+        self._report(DATA_DIFFERS, step, text, {})
+
+    def wrong_size(self, step: int, world_size: int) -> None:
+        """The master ends this group, and forms later ones only of that size."""
+        self._report(WRONG_SIZE, step, OWN_PARTS, {"worldSize": str(world_size)})
 
     def loss(self, step: int, first: float, again: float) -> None:
         text = (

@@ -11,9 +11,12 @@ from typing import Any, NamedTuple
 import torch
 
 from .._checks.bad_batches import StandIns
+from . import seed_hooks
 from .draws import Draws
 from .marks import Seen, Verdict, compare, marks_of
+from .orders import Orders, orders_of, reorder
 from .readers import Anchor, Reader, reader_of
+from .seeds import SeedLog
 
 
 class Place(NamedTuple):
@@ -26,6 +29,8 @@ class Place(NamedTuple):
     overlap: if the anchor is a state of the loader, the anchor before the last batch
     start: the anchor at which the pass was opened
     last: the generators that drew for the last batch, with which it is read again
+    seeds: that the loader has given to generators since the pass was opened
+    orders: of the loader's lists before the pass was opened
     """
 
     opened: bytes
@@ -36,18 +41,25 @@ class Place(NamedTuple):
     overlap: Anchor | None = None
     start: Anchor | None = None
     last: bytes | None = None
+    seeds: bytes = b""
+    orders: Orders | None = None
 
     def plain(self) -> dict[str, Any]:
         """Stored pickles name no private class."""
         check = self.seen and tuple(self.seen), self.overlap and tuple(self.overlap), self.start and tuple(self.start), self.last
-        return {"place": (self.opened, self.first, self.anchor and tuple(self.anchor), self.ahead), "check": check}
+        place = self.opened, self.first, self.anchor and tuple(self.anchor), self.ahead
+        return {"place": place, "check": check, "seeds": self.seeds, "orders": self.orders}
 
     @staticmethod
     def of(saved: Mapping[str, Any]) -> Place:
         """The inverse of `plain`. States of earlier releases have nothing to check."""
         (opened, first, anchor, ahead), (seen, overlap, start, last) = saved["place"], saved.get("check", (None,) * 4)
         check = seen and Seen(*seen), overlap and Anchor(*overlap), start and Anchor(*start), last
-        return Place(opened, first, Anchor(*anchor), ahead, *check)
+        return Place(opened, first, Anchor(*anchor), ahead, *check, saved.get("seeds", b""), saved.get("orders"))
+
+    def only_order(self, anchor: Anchor | None) -> Place:
+        """The order of the epoch, for a position at which other batches were read."""
+        return Place(self.opened, self.first, anchor, (), seeds=self.seeds, orders=self.orders)
 
 
 class Pass:
@@ -56,6 +68,7 @@ class Pass:
     keeps: holds on to recent batches, so that this process can go back to them without reading
     budget: as `--max-bad-batches`
     on_the_way: called for each batch that is read only to get to a position
+    seeds: None for a loader whose order depends only on generators and counters
 
     read: the number of the next batch
     errors: by number, why recent batches are stand-ins
@@ -63,7 +76,9 @@ class Pass:
     reading_ns: how long this process has waited for the batches
     """
 
-    def __init__(self, reader: Reader, keeps: bool, budget: int = 0, on_the_way: Callable[[], None] = lambda: None) -> None:
+    def __init__(self, reader: Reader, keeps: bool, budget: int, on_the_way: Callable[[], None], seeds: SeedLog | None) -> None:
+        if seeds:
+            seed_hooks.prepare()
         self.reader = reader
         self.draws = Draws(reader.loader)
         self.read = 0
@@ -82,13 +97,25 @@ class Pass:
         self._drawn: dict[int, bytes | None] = {}  # by the number of the batch; after a recovery also of some yet to read
         self._kept: dict[int, tuple[Any, Any]] = {}  # batches with their fingerprints
         self._broken = False
+        self._seeds, self._has_seeds, self._has_read = seeds, False, False
+        self._orders: Orders | None = None
 
     def open(self, anchor: Anchor | None) -> None:
         """Begins as `iter(loader)` would."""
         self._opened = pickle.dumps(self.draws.take())
-        self.reader.open(anchor)
+        with self._seeding(None, Anchor()):
+            self.reader.open(anchor)
         self._before_first, self._anchors[0] = self.draws.take(), self.reader.anchor
         self.seen[0], self._start = Seen(), self.reader.beginning()
+
+    def _seeding(self, place: Place | None, anchor: Anchor) -> contextlib.AbstractContextManager[None]:
+        """Encloses the opening of the reader, with the seeds and orders of the first time."""
+        if not self._seeds:
+            return contextlib.nullcontext()
+        reorder(self.reader.loader, (place and place.orders) or {})
+        self._orders = orders_of(self.reader.loader)
+        self._seeds.begin(place.seeds if place else b"", bool(anchor.state and anchor.batch), self.reader.is_stream)
+        return seed_hooks.opening(self._seeds)
 
     def resume(self, place: Place | None, anchor: Anchor, batch: int, returned: int) -> tuple[list[Any], Seen]:
         """Begins at this batch, and leaves the random number generators as they are. Returns some batches, and what it has seen.
@@ -101,7 +128,8 @@ class Pass:
         place = place or Place(pickle.dumps(self.draws.take()), None, None, ())
         self.read, self._drawn = batch, dict(enumerate(place.ahead, batch))
         with replaying:
-            self._reopen(place, anchor, is_unread=not batch and not place.ahead)
+            with self._seeding(place, anchor):
+                self._reopen(place, anchor, is_unread=not batch and not place.ahead)
             seen = Seen(anchor.batch, self.reader.order(anchor.batch), chain=None if anchor.batch else ())
             if place.overlap:
                 self._anchors[batch - 1] = place.overlap
@@ -140,7 +168,7 @@ class Pass:
 
     def read_head(self, place: Place | None, count: int) -> list[Any]:
         """Returns the first batches of the epoch, before `resume`."""
-        with self.draws.replaying(place.opened if place else pickle.dumps({})):
+        with self.draws.replaying(place.opened if place else pickle.dumps({})), self._seeding(place, Anchor()):
             head = reader_of(self.reader.loader)
             head.open(Anchor())
             return [head.read() for _ in range(count)]
@@ -164,7 +192,8 @@ class Pass:
         anchor, before = self._anchors[batch], self._anchors.get(batch - 1)
         is_state = anchor.state is not None and anchor.batch == batch
         last = None if self.reader.skips_indices else self._drawn.get(batch - 1)
-        return Place(self._opened, self._first, anchor, ahead, self.seen[batch], before if is_state else None, self._start, last)
+        check = self.seen[batch], before if is_state else None, self._start, last
+        return Place(self._opened, self._first, anchor, ahead, *check, self._seeds.recorded() if self._seeds else b"", self._orders)
 
     def behind(self) -> int:
         """The batches that a recovery would read again."""
@@ -204,10 +233,25 @@ class Pass:
         return before if self._stand_ins.is_ahead else self.reader.anchor
 
     def _take(self, number: int) -> Any:
-        batch, error = self._stand_ins.read(self.reader.read)
+        is_first, self._has_read = not self._has_read, True
+        if self._seeds and is_first and (self.reader.is_stream or not number):  # a generator's code begins to run only now
+            with seed_hooks.opening(self._seeds):
+                batch, error = self._stand_ins.read(self.reader.read)
+            self._has_seeds = self.reader.is_stream and bool(self._seeds.recorded())
+            if self._has_seeds:
+                seed_hooks.keep_hooks()
+        else:
+            batch, error = self._stand_ins.read(self._read_with_seeds if self._has_seeds else self.reader.read)
         if error:
             self.errors[number] = error
         return batch
+
+    def _read_with_seeds(self) -> Any:
+        outer, seed_hooks.thread.log = seed_hooks.thread.log, self._seeds
+        try:
+            return self.reader.read()
+        finally:
+            seed_hooks.thread.log = outer
 
     def _read(self, number: int) -> Any:
         self._broken = True

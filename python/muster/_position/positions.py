@@ -12,6 +12,8 @@ import itertools
 from collections.abc import Iterator
 from typing import Any, Callable
 
+from torch.utils.data import IterableDataset
+
 from .._state.perrank import PerRank
 from .._state.plain import PlainState
 from .draws import Draws, parts_of
@@ -20,10 +22,12 @@ from .findings import SEED
 from .marks import Verdict
 from .passes import Pass, Place
 from .readers import Anchor, Reader, length_of, reader_of
+from .seeds import SeedLog
 from .seeking import Seeker
 
 COUNTERS = ("epoch", "_epoch", "seed")  # attributes by which samplers vary their order
 SLOW_BATCHES, SLOW_NS = 1000, 30_000_000_000  # that a recovery may read again before the user is told
+STOCK_SAMPLERS = ("torch.", "torchdata.", "accelerate.")  # modules whose samplers draw only from generators that `Draws` has
 DISTRUSTED = "the loader's own state does not lead to the batch of the first time, so the epoch's data is read again up to the position"
 
 
@@ -43,12 +47,22 @@ class DataPosition:
         self._former: _Epoch | None = None  # of the entry before
         self._unused: dict[str, Any] | None = None  # the loader's generators before its first pass in this process
         self._said: set[str] = set()
+        self._seeds = SeedLog()
 
     def state(self, run: Any) -> PerRank:
         """Returns the object to register with this run."""
         self._former = self._epoch or self._former
         self._run, self.epoch, self._restored, self._epoch = run, None, None, None
-        return PerRank(PlainState(self._get, self._set), resize=_of_another_rank, early=True)
+        return PerRank(PlainState(self._get, self._set), resize=self._of_another_rank, early=True)
+
+    def _of_another_rank(self, states: list[dict[str, Any] | None]) -> dict[str, Any] | None:
+        """Called by all ranks, which are equally far into the same order. Does not return if only the former world size can continue."""
+        run, sizes = self._run, {state["layout"][1] for state in states if state and binds_size(state)}
+        if sizes - {run.world_size}:
+            if run.rank == 0:
+                run.findings.wrong_size(run.step, sizes.pop())
+            run.await_remedy()
+        return {**states[0], "borrowed": True} if states[0] else None
 
     def _get(self) -> dict[str, Any] | None:
         return {**self._epoch.state(), "source": self.source} if self._epoch else self._restored
@@ -65,7 +79,7 @@ class DataPosition:
         saved = self._restored
         if saved and 0 <= batches <= saved["batches"]:
             place = Place.of(saved)
-            saved.update(Place(place.opened, place.first, Anchor(), ()).plain(), batches=batches)
+            saved.update(place.only_order(Anchor()).plain(), batches=batches)
 
     def batches(self, loader: Any) -> int:
         """How many batches of this loader the restored position is into its epoch. Counts samples if the world size differs."""
@@ -76,7 +90,8 @@ class DataPosition:
         if saved["length"] is not None and saved["batches"] >= saved["length"]:
             return int(length_of(loader) or batches)
         if rest:
-            self._say(f"the position in the data is within a batch of the new size, so {rest} samples are used again")
+            text = f"the position in the data is within a batch of the new size, so {rest} samples are used again"
+            self._run.findings.samples(self._run.step, text)
         return int(batches)
 
     def iterate(self, loader: Any, epoch: int, used: Callable[[], int] | None = None, skip: int = 0) -> Iterator[Any]:
@@ -86,7 +101,7 @@ class DataPosition:
         skip: batches to leave out of an epoch that is not continued
         """
         saved = self._restored
-        current = _Epoch(self._run, loader, epoch, used, self._epoch, self._opened)
+        current = _Epoch(self._run, loader, epoch, used, self._epoch, self._opened, self._seeds)
         if not (saved or self._epoch):  # no pass has committed, but one may have drawn its order
             self._unused = current.rewind(self._unused)
         if saved and saved.get("loses_draws"):
@@ -104,9 +119,9 @@ class DataPosition:
             self._run.say(line)
 
 
-def _of_another_rank(states: list[dict[str, Any] | None]) -> dict[str, Any] | None:
-    """All ranks are equally far into the same order."""
-    return {**states[0], "borrowed": True} if states[0] else None
+def binds_size(state: dict[str, Any] | None) -> bool:
+    """Whether only the same world size can continue from this position. Earlier releases have not saved that."""
+    return bool(state and state.get("own_part") and state["batches"] and not state["ended"] and state["batches"] != state["length"])
 
 
 class _Shape:
@@ -115,6 +130,7 @@ class _Shape:
     base: the loader itself, or the one within Accelerate's
     reads: batches of `base` that this rank reads for one of the loader
     unit: samples of all ranks in one batch of the loader
+    has_own_part: each rank reads a stream of its own, instead of its share of one order
     """
 
     def __init__(self, loader: Any, world_size: int) -> None:
@@ -125,6 +141,12 @@ class _Shape:
         size = next((part.batch_size for part in (*parts, self.base) if isinstance(getattr(part, "batch_size", None), int)), 1)
         split = loader.split_batches if self.dispatches else any(getattr(part, "split_batches", False) for part in parts)
         self.unit = size * (1 if split else world_size)
+        dataset = getattr(self.base, "dataset", None)
+        has_sampler = any(part is not None for part in parts) and not isinstance(dataset, IterableDataset)
+        self.is_stream = not (has_sampler or isinstance(self.base, (range, list, tuple, itertools.repeat)))
+        samplers = [each for _, attributes in parts_of(self.base) for each in map(attributes.get, ("batch_sampler", "sampler"))]
+        self.has_own_sampler = any(each is not None and not type(each).__module__.startswith(STOCK_SAMPLERS) for each in samplers)
+        self.has_own_part = self.is_stream and not self.dispatches and type(dataset).__name__ != "IterableDatasetShard"
         self.reads = 1
         if self.dispatches:
             shared = split or getattr(loader, "submesh_tp", None)
@@ -139,7 +161,14 @@ class _Epoch:
     """
 
     def __init__(
-        self, run: Any, loader: Any, number: int, used: Callable[[], int] | None, before: _Epoch | None, opened: Callable[[_Epoch], None]
+        self,
+        run: Any,
+        loader: Any,
+        number: int,
+        used: Callable[[], int] | None,
+        before: _Epoch | None,
+        opened: Callable[[_Epoch], None],
+        seeds: SeedLog,
     ) -> None:
         self.number = number
         self._run, self._loader, self._used, self._opened = run, loader, used, opened
@@ -147,6 +176,7 @@ class _Epoch:
         self._shape = shape = _Shape(loader, run.world_size)
         self._length = length_of(loader)
         self._reader: Reader = before._reader if before and before._reader.loader is shape.base else reader_of(shape.base)
+        self._seeds = seeds if shape.is_stream or shape.has_own_sampler else None
         self._pass = self._new_pass()
         self._counters = _counters(loader, shape)
         self._counted: dict[str, int] = {}  # when the pass was opened
@@ -159,7 +189,7 @@ class _Epoch:
     def _new_pass(self) -> Pass:
         reader, run = self._reader, self._run
         keeps = (reader.has_workers or reader.is_stream) and getattr(run, "goes_back", True)
-        return Pass(reader, keeps, run.skipping.budget, run.reading_wait.shows_progress)
+        return Pass(reader, keeps, run.skipping.budget, run.reading_wait.shows_progress, self._seeds)
 
     def state(self) -> dict[str, Any]:
         batches = min(self._used(), self._delivered) if self._used else self._delivered
@@ -175,6 +205,7 @@ class _Epoch:
             "following": tuple(self._reader.following()),
             "generators": self._pass.draws.take_own(),
             "counters": (self._counted, self._count()),
+            "own_part": self._shape.has_own_part,
             "loses_draws": self._reader.loses_draws,
             "ended": ended and batches == self._delivered,
         }
@@ -225,17 +256,19 @@ class _Epoch:
         if saved.get("loses_draws") and not self._reader.is_stream:  # `iterate` has said that the batches may differ
             place = place._replace(seen=None, overlap=None, last=None)
         if saved.get("borrowed") or saved["unit"] != self._shape.unit:
-            place, former = self._converted(place, saved, say), None
+            place, former = self._converted(place, saved), None
         return self._iterate(lambda: self._seek(place, batches, former, say), batches, synchronizes=False)
 
-    def _converted(self, place: Place, saved: dict[str, Any], say: Callable[[str], None]) -> Place:
+    def _converted(self, place: Place, saved: dict[str, Any]) -> Place:
         """Converts a position saved by another rank or with other batches, of which only the order of the epoch is of use."""
         (rank, world_size), shape = saved["layout"], self._shape
-        dealt = shape.dispatches or type(getattr(shape.base, "dataset", None)).__name__ == "IterableDatasetShard"
-        if self._reader.is_stream and not dealt and world_size != self._run.world_size:
-            say("each rank reads its own part of the stream, so with another world size this epoch repeats some samples and omits others")
+        if binds_size({**saved, "own_part": shape.has_own_part}) and world_size != self._run.world_size:  # saved by an earlier release
+            text = "each rank reads its own part of the stream, so with another world size this epoch repeats some samples and omits others"
+            self._run.findings.samples(self._run.step, text)
+        if shape.has_own_part and rank != self._run.rank:
+            place = place._replace(seeds=b"", orders=None)
         same_batches = shape.dispatches and not rank and shape.reads and saved["unit"] // world_size == shape.unit // shape.reads
-        return Place(place.opened, place.first, place.anchor if same_batches else None, ())
+        return place.only_order(place.anchor if same_batches else None)
 
     def _seek(self, place: Place | None, batches: int, former: _Epoch | None, say: Callable[[str], None]) -> None:
         run, shape = self._run, self._shape

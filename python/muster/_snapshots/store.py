@@ -131,6 +131,7 @@ class Store:
         self._member = member
         self._page = ControlPage(member.welcome["controlPage"])
         self._world_sizes: list[int] = []
+        self._binding = ""
         self._reason, self._durable = "", True
         self._loaded = 0, 0  # its step and number
         self._offset = 0  # from a step to the number of its snapshot, which only grows within a process
@@ -190,8 +191,19 @@ class Store:
         self._announce(max(self._newest, self._member.start))  # the former state counts until there is a new one
         self._since_ns = time.monotonic_ns()
 
+    def bind_size(self, reason: str) -> None:
+        """Called by all ranks before a save.
+
+        reason: why only this world size can continue from the next snapshots; empty if that is no longer so"""
+        has_changed, self._binding = reason != self._binding, reason
+        if has_changed and self._begun is not None:
+            self._announce(max(self._newest, self._member.start))
+
+    def _sizes(self) -> tuple[list[int], str]:
+        return ([self._member.world_size], self._binding) if self._binding else (self._world_sizes, self._reason)
+
     def _announce(self, number: int) -> None:
-        self._member.announce(number, self._world_sizes, self._reason, self._durable)
+        self._member.announce(number, *self._sizes(), self._durable)
 
     def is_due(self, step: int, is_wanted: bool = False) -> bool:
         """After a step, or after several; all ranks get the same answer. Unless the caller follows a stop by itself, it is also true at
@@ -293,7 +305,8 @@ class Store:
 
     def _write(self, step: int, files: dict[str, Content], began_ns: int, last: bool) -> dict[str, torch.Tensor] | None:
         member = self._member
-        sizes = {"world_size": member.world_size, "world_sizes": self._world_sizes, "reason": self._reason}
+        world_sizes, reason = self._sizes()
+        sizes = {"world_size": member.world_size, "world_sizes": world_sizes, "reason": reason}
         note = {"owner": self.owner, "step": step, **sizes, **self._figures._asdict()}
         try:
             written = member.snapshots.write(self._newest, files, note, member.whole, self._savers, waits=last)

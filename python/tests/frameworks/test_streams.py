@@ -91,8 +91,21 @@ def test_a_new_process_continues_exactly(folder, name):
         assert verdicts(run) <= {Verdict.SAME}, step
 
 
-def test_a_shuffle_that_seeds_itself_from_the_clock_is_found(folder):
-    states = [state for _, state in steps(DataLoader(shards(folder), 2), DataPosition(), entered())]
+def resampled(folder):
+    return webdataset.WebDataset(f"{folder}/part{{0..1}}.tar", resampled=True, shardshuffle=False).shuffle(6).map(number_of).with_epoch(40)
+
+
+FROM_THE_CLOCK = {
+    "shuffle buffer": lambda folder: DataLoader(shards(folder), 2),
+    "workers": lambda folder: webdataset.WebLoader(shards(folder), batch_size=2, num_workers=2),
+    "resampled shards": lambda folder: webdataset.WebLoader(resampled(folder), batch_size=2, num_workers=1),
+}
+
+
+@pytest.mark.parametrize("name", FROM_THE_CLOCK)
+def test_a_shuffle_that_seeds_itself_from_the_clock_is_repeated(folder, name):
+    used, states = zip(*steps(FROM_THE_CLOCK[name](folder), DataPosition(), entered()))
     run = entered()
-    next(steps(DataLoader(shards(folder, seed=1), 2), DataPosition(), run, states[4]))
-    assert verdicts(run) == {Verdict.DIFFERENT}
+    again = [batch for (batch, _), _ in steps(FROM_THE_CLOCK[name](folder), DataPosition(), run, states[2])]
+    assert again[:3] == [batch for batch, _ in used[3:6]]
+    assert verdicts(run) == {Verdict.SAME}
