@@ -357,7 +357,7 @@ class Worker:
             generation=run.generation,
             step=run.step,
             loss=run.loss if run.loss is not None and math.isfinite(run.loss) else None,
-            parametersDigest=run.state.digest(run.own and run.own.common),
+            parametersDigest=run._final_digest(),
             report=[],
         )
 

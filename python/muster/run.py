@@ -640,7 +640,11 @@ class Run:
 
     def _ends_alone(self):
         """A rank may have worked alone since its last commit, for longer than a collective would wait."""
-        self._replicas.close()
+        self._replicas.ends_alone()
+
+    def _final_digest(self):
+        """Of the parameters, after `ends`. The suffix tells the master that a difference from other ranks is no fault."""
+        return self.state.digest(self.own and self.own.common) + ("" if self._replicas.must_agree() else "/own")
 
     def ends(self):
         """The training function has returned, perhaps out of the middle of `steps`."""

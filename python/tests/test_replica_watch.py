@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import random
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -250,12 +251,12 @@ def test_of_two_replicas_the_recomputation_blames_the_wrong_one(tmp_path: Path, 
 def test_of_two_replicas_a_fault_that_recurs_in_the_recomputation_is_blamed_too(tmp_path: Path, wrong: int) -> None:
     def work(rank: int) -> None:
         first = Job(tmp_path)
-        first.train(30, at(7, wrong, lambda job: flip(job.model[0].weight, bit=21)))
+        (disputed,) = first.train(30, at(7, wrong, lambda job: flip(job.model[0].weight, bit=21)))
         second = Job(tmp_path, first)
         if rank == wrong:
             second.model.register_forward_pre_hook(lambda *_: flip(second.model[0].weight, bit=9) if second.run.step == 2 else None)
         (told,) = second.train(30)
-        assert (told["kind"], told["ranks"], told["step"]) == ("replicas-differ", [wrong], 1 + PERIOD)
+        assert (told["kind"], told["ranks"], told["step"]) == ("replicas-differ", [wrong], disputed["step"])
         assert told["evidence"]["rank"] == str(wrong)
 
     assert ranks(2, work) == [0, 0]
@@ -344,6 +345,90 @@ def test_ranks_that_differ_on_purpose_train_on(tmp_path: Path, size: int) -> Non
             assert len(job.sent("tuned")) == (0 if job.rank else lines)
 
     assert ranks(size, work) == [0] * size
+
+
+def clamps(job: Job, step: int) -> None:
+    if job.rank == 0:
+        with torch.no_grad():
+            job.model[2].bias.clamp_(max=-0.5 if step > 8 else 10)
+
+
+def clamps_data(job: Job, step: int) -> None:
+    if job.rank == 0 and step > 8:
+        job.model[2].bias.data.clamp_(max=-0.5)
+    if job.rank == 0 and step > 20:
+        job.model[0].weight.data[0, 0] = 0
+
+
+def adds_unseeded_noise(job: Job, step: int) -> None:
+    if job.rank == 0 and step > 8:
+        job.model[2].bias.data.add_(random.SystemRandom().random())
+
+
+def resets_once(job: Job, step: int) -> None:
+    if (job.rank, step) == (0, 9):
+        torch.nn.init.zeros_(job.model[2].bias)
+
+
+@pytest.mark.parametrize("size", [2, 3])
+def test_a_script_that_changes_a_parameter_on_one_rank_costs_one_rollback_at_most_and_no_blame(tmp_path: Path, size: int) -> None:
+    def work(_: int) -> None:
+        first = Job(tmp_path, every=8)
+        assert first.train(30, clamps) == []
+        assert {8, 16, 24} <= set(first.saved)
+        for script in (clamps_data, adds_unseeded_noise, resets_once):
+            first = Job(tmp_path)
+            (found,) = first.train(30, script)
+            second = Job(tmp_path, first)
+            (confirmed,) = second.train(30, script)
+            assert (confirmed["kind"], confirmed["ranks"], second.run.step) == ("difference-confirmed", found["ranks"], 30)
+
+    assert ranks(size, work) == [0] * size
+
+
+def test_beside_a_clamp_a_flip_is_still_found_and_a_copied_state_is_in_doubt(tmp_path: Path) -> None:
+    def work(_: int) -> None:
+        flips = at(20, 1, lambda job: flip(job.model[0].weight, bit=21))
+        (told,) = Job(tmp_path).train(40, lambda job, step: (clamps(job, step), flips(job, step)))
+        assert (told["kind"], told["evidence"]["tensor"]) == ("replicas-differ", "model.0.weight")
+        first = Job(tmp_path)
+        first.agent.over.side_effect = lambda _: first.run.step == 20
+        first.train(30, clamps)
+        (told,) = Job(tmp_path, first, 20, needState=[1]).train(30, clamps)
+        assert told["kind"] == "state-lost" and "model.2.bias" in told["text"]
+
+    assert ranks(2, work) == [0, 0]
+
+
+def test_a_bit_that_is_stuck_is_not_taken_for_the_script(tmp_path: Path) -> None:
+    def sticks(job: Job) -> None:
+        job.model[0].weight.data.view(-1).view(torch.int32)[5] |= 1 << 15
+
+    def work(rank: int) -> None:
+        first = Job(tmp_path)
+        first.train(30, at(7, 1, lambda job: flip(job.model[0].weight, bit=21)))
+        second = Job(tmp_path, first)
+        second.model.register_forward_pre_hook(lambda *_: sticks(second) if rank and second.run.step > 4 else None)
+        assert [(told["kind"], told["ranks"]) for told in second.train(30)] == [("replicas-differ", [1])]
+
+    assert ranks(2, work) == [0, 0]
+
+
+def test_final_parameters_must_agree_only_if_nothing_but_a_fault_explains_a_difference(tmp_path: Path) -> None:
+    def work(_: int) -> None:
+        def loads_best(job: Job) -> None:
+            job.model.load_state_dict(job.model.state_dict())
+
+        for script, epilogue, must_agree in ((None, None, True), (clamps, None, False), (None, loads_best, False)):
+            job = Job(tmp_path)
+            job.run._replicas.last = job.run.leaves = lambda: None  # as in a loop that is left by `break`
+            job.train(12, script or (lambda *_: None))
+            job.run._replicas.ends_alone()
+            if epilogue:
+                epilogue(job)
+            assert gather(job.run._replicas.must_agree())[0] == must_agree
+
+    assert ranks(2, work) == [0, 0]
 
 
 def test_ranks_are_compared_with_those_that_hold_the_same_shard(tmp_path: Path) -> None:

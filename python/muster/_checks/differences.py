@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Sequence
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 import torch
 
@@ -12,12 +12,17 @@ from .._groups.spread import gather
 from .digests import Tensors, checksum
 from .peers import Split
 
+if TYPE_CHECKING:
+    from .peers import Report
+
 FEW = 32  # elements of one tensor: a cache line of bf16
 TENSORS_MAX = 16  # that are searched at once
 BLOCKS = 256  # into which each round of the search cuts a range
 FOLLOWED = 4  # ranges of a tensor that differs in more than FEW
 UNTRAINED_ELEMENTS_MIN = 8  # in a smaller tensor, one element that differs may be a per-rank value
 FARTHER = 4  # so many times farther from the recomputed values than the other side is to blame
+WRITES_MIN = 2  # more than another rank, from which on a parameter's difference is the script's work
+RECURRENCE_SHARE = 0.1  # of a difference, by which its values may vary when it recurs, since some kernels add in an order that varies
 
 
 class Difference(NamedTuple):
@@ -81,6 +86,30 @@ def candidates(splits: Sequence[Split]) -> list[Split]:
     others = [split for split in splits if not split.synchronized]
     single = len(others) <= TENSORS_MAX and all(split.elements >= UNTRAINED_ELEMENTS_MIN and len(split.sides) == 2 for split in others)
     return synchronized[:TENSORS_MAX] + (others if single else [])
+
+
+def written(splits: Sequence[Split], reports: Sequence[Report]) -> set[str]:
+    """The parameters that the script keeps changing on only some ranks. A fault is no operation of PyTorch, so it is not counted.
+    An optimizer that divides the parameters among the ranks writes most of them unevenly, which shows nothing."""
+    counts: dict[str, set[int]] = {}
+    for report in {id(report): report for report in reports}.values():
+        for name, entry in report.items():
+            if not name.key:
+                counts.setdefault(name.parameter, set()).add(entry.writes)
+    uneven = {parameter for parameter, each in counts.items() if max(each) - min(each) >= WRITES_MIN}
+    return uneven & {split.name.parameter for split in splits} if 2 * len(uneven) <= len(counts) else set()
+
+
+def recurs(first: Difference, again: Difference) -> bool:
+    """Whether the same ranks have computed the same values again. A fault does not repeat itself, and a script does."""
+    if first.split.name != again.split.name or sorted(first.split.sides) != sorted(again.split.sides):
+        return False
+    values = again.values if first.split.sides[0] == again.split.sides[0] else again.values[::-1]
+    now = dict(zip(again.indices, zip(*values)))
+    pairs = [(before, now[index]) for index, before in zip(first.indices, zip(*first.values)) if index in now]
+    gap = sum(abs(one - other) for (one, other), _ in pairs)
+    drift = sum(_distance(list(before), list(after)) for before, after in pairs)
+    return 2 * len(pairs) > len(first.indices) and drift <= RECURRENCE_SHARE * gap < math.inf
 
 
 def faults(splits: Sequence[Split], located: Sequence[Difference], trained: int, at_commit: bool) -> list[Difference]:

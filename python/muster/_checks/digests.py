@@ -131,6 +131,10 @@ class Tensors:
             return None
         return torch.view_as_real(value.detach().resolve_conj()) if value.is_complex() else value
 
+    def versions(self) -> dict[str, int]:
+        """By parameter, PyTorch's count of the operations that have changed it in place. It misses those through `.data`."""
+        return {name: parameter._version for name, parameter in self._parameters.items() if not parameter.is_inference()}
+
     def layout(self, name: Name) -> str:
         """Equal on ranks that hold the same part of the tensor."""
         with torch.no_grad():

@@ -29,7 +29,10 @@ class _Labels(tuple):
 
 
 class Entry(NamedTuple):
-    """What a rank reports of a tensor."""
+    """What a rank reports of a tensor.
+
+    writes: how often code has been seen to change the parameter in this group
+    """
 
     layout: str
     digest: int
@@ -37,6 +40,7 @@ class Entry(NamedTuple):
     size_bytes: int
     moved: bool
     unsteady: bool
+    writes: int = 0
 
 
 class Split(NamedTuple):
@@ -65,6 +69,7 @@ class Peers:
 
     moved: the tensors that have changed between two comparisons in which this rank agreed with its peers
     unsteady: those that this rank has seen change outside an update, since the last full comparison
+    parted: the parameters in which ranks that hold the same part differ on purpose, each with the last step known to precede that
     comparisons: the number of full ones so far
     groupings: the distinct labels in which some rank has a peer
     sizes: in bytes, of the tensors that have such labels
@@ -75,6 +80,7 @@ class Peers:
         self.labels: dict[Name, Labels] = {}
         self.moved: set[Name] = set()
         self.unsteady: set[Name] = set()
+        self.parted: dict[str, int] = {}
         self.comparisons = 0
         self.groupings: list[Labels] = []
         self.sizes: dict[Name, int] = {}
@@ -88,6 +94,7 @@ class Peers:
         elif self.world_size > 1:
             everywhere, alike = {labels for labels in self.groupings if not any(labels)}, _Labels([0] * world_size)
             peers.labels = {name: alike for name, labels in self.labels.items() if labels in everywhere}
+        peers.parted = self.parted
         peers.moved = self.moved & peers.labels.keys()
         peers._index(self.sizes)
         return peers

@@ -9,12 +9,14 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 from .._groups.reductions import hashed, highest
 from .._groups.spread import gather, gather_alike, spread_object
+from .._state.rankplan import STATE_LOST
 from .._tensors.memory import size_of
 from . import differences
 from .differences import Difference
 from .digest_notes import DigestNotes
 from .digests import Piece, Tensors, read
 from .peers import Entry, Peers, Split
+from .writes import Writes
 
 if TYPE_CHECKING:
     from .peers import Report
@@ -23,14 +25,18 @@ SHARDS_MAX = 64  # whose reports each rank reads, to find single tensors that di
 
 
 class Dispute(NamedTuple):
-    """A difference without a majority. It is decided when training reaches the step again.
+    """A difference that has caused a rollback. When training reaches the step again, it shows whether the script is the cause.
 
     processes: by rank, in the group that had it
+    blamed: the ranks against whose devices it has been counted
+    seeks_blame: there was no majority, and the state at the step's commit can show which side was wrong
     """
 
     step: int
     difference: Difference
     processes: list[str]
+    blamed: list[int]
+    seeks_blame: bool
 
 
 class Findings:
@@ -40,6 +46,7 @@ class Findings:
     notes: this rank's, in the group whose state it holds
     taint: why that state must not be saved
     overwritten: a parameter has changed before the update of a suspect step, so this process could not keep its state
+    scripted: the sides of ranks between which the script makes differences that PyTorch does not count, as through `.data`
     """
 
     def __init__(self, generation: int, peers: Peers, sound_step: int, dispute: Dispute | None = None) -> None:
@@ -50,6 +57,7 @@ class Findings:
         self.notes: DigestNotes | None = None
         self.taint: str | None = None
         self.overwritten = False
+        self.scripted: list[list[list[int]]] = []
 
     def noted_difference(self) -> tuple[str, dict[str, str]] | None:
         """A difference between replicas that has not been reported yet, if any."""
@@ -80,6 +88,7 @@ class Verdicts:
         self.findings = findings or Findings(0, Peers(1), run.step)
         self._next = self.findings
         self._blame: tuple[list[int], str, dict[str, str]] | None = None  # waits for `report_blame`
+        self.writes = Writes()
 
     def before_restore(self, held: Tensors | None) -> None:
         """Compares the ranks that hold the state, before it is copied to others."""
@@ -94,6 +103,7 @@ class Verdicts:
             shared = copy.copy(own)
             shared.notes = shared.taint = None
             newest = spread_object(shared, source)
+            own.scripted = newest.scripted
             sound_step = self._compare_holders(held, told, newest)
         else:
             newest, sound_step = own, run.step
@@ -101,7 +111,17 @@ class Verdicts:
         peers.moved |= own.peers.moved & peers.labels.keys()
         dispute = newest.dispute if newest.dispute and newest.dispute.step > run.step else None
         self._next = Findings(run.generation, peers, sound_step, dispute)
+        self._next.scripted = own.scripted
+        self._doubt_copies(peers.parted)
         self._next.notes = DigestNotes(self._agent.folder, token.to_bytes(8, "big"), run.rank)
+
+    def _doubt_copies(self, parted: dict[str, int]) -> None:
+        """A state that is not sharded is saved and copied from one rank."""
+        run = self._run
+        lost = [name for name, step in parted.items() if step < run.step]
+        if lost and not (run.sharded or run.rank) and (run.form.get("restoreFrom") or run.form.get("needState")):
+            text = f"ranks have resumed from step {run.step} with another rank's {min(lost)}, which the script makes differ between them"
+            run.doubt(STATE_LOST, f"{text}. Change it on all ranks alike, or pass its module as muster.PerRank")
 
     def _compare_holders(self, held: Tensors | None, told: list[_Arrival], newest: Findings) -> int:
         """Returns the newest sound step. The state of a lone holder cannot be compared, so its step is not sound."""
@@ -110,8 +130,8 @@ class Verdicts:
         holders = sum(seat >= 0 for seat in seats) if peers.has_replicas() else 0
         if holders > 1:
             names = peers.of(seats[run.rank]) if seats[run.rank] >= 0 else {}
-            reports = gather_alike(_report(held, [Piece(name) for name in names], peers)[1] if held else {})
-            self._judge(held, peers.splits(reports, seats), reports, newest.sound_step, at_commit=False)
+            reports = gather_alike(_report(held, [Piece(name) for name in names], peers, {})[1] if held else {})
+            self._judge(held, peers.splits(reports, seats), reports, newest.sound_step, None, at_commit=False)
         overwritten = [rank for rank, each in enumerate(told) if each.overwritten]
         if overwritten and holders:
             text = f"Replicas differ in step {run.step + 1}: its gradients are suspect, and rank {overwritten[0]} changed outside an update"
@@ -125,16 +145,18 @@ class Verdicts:
         """This rank holds the state of this group."""
         self.findings = self._next
 
-    def investigate(self, tensors: Tensors, pieces: list[Piece], at_commit: bool) -> dict[Piece, int]:
-        """Compares each tensor. Returns the digests, unless it finds a fault."""
+    def investigate(self, tensors: Tensors, pieces: list[Piece], at_commit: bool) -> dict[Piece, int] | None:
+        """Compares each tensor. Returns the digests, or None while the disputed step is awaited. Does not return if it finds a fault."""
         run, peers = self._run, self.findings.peers
-        digests, report = _report(tensors, pieces, peers)
+        digests, report = _report(tensors, pieces, peers, self.writes.counts(tensors))
         if run.sharded and learn_shards(peers, report):
             return digests
         reports = gather_alike(report)
         splits = peers.splits(reports, range(run.world_size))
-        self._judge(tensors, splits, reports, self.findings.sound_step, at_commit)
+        if not self._judge(tensors, splits, reports, self.findings.sound_step, self.findings.dispute, at_commit):
+            return None
         peers.learn(reports)
+        peers.parted = {**{split.name.parameter: self.findings.sound_step for split in splits if not split.name.key}, **peers.parted}
         parted = sorted({split.name for split in splits if split.synchronized})
         if parted:
             run.say(
@@ -143,18 +165,37 @@ class Verdicts:
             )
         return digests
 
-    def _judge(self, tensors: Tensors | None, splits: list[Split], reports: Sequence[Report], sound_step: int, at_commit: bool) -> None:
+    def _judge(
+        self, tensors: Tensors | None, splits: list[Split], reports: Sequence[Report], sound_step: int, dispute: Dispute | None, at_commit: bool
+    ) -> bool:
+        """Returns True if the script explains all differences, and False if only the disputed step can show that."""
+        written = differences.written(splits, reports)
+        if dispute and dispute.difference.split.name.parameter in written:
+            self._acquit(dispute)
+        splits = [split for split in splits if split.name.parameter not in written]
         run, searched = self._run, differences.candidates(splits)
         processes = _processes() if searched else []
         located = differences.locate(tensors, searched, run.rank) if searched else []
         distinct = {id(report): report for report in reports}.values()
         trained = len({name for report in distinct for name, entry in report.items() if entry.moved and not name.key})
         found = differences.faults(splits, located, trained, at_commit)
-        if found:
+        found = [each for each in found if sorted(each.split.sides) not in self.findings.scripted]
+        if found and dispute and at_commit and run.step < dispute.step and _concerns(dispute, found):
+            return False
+        if found and dispute and run.step == dispute.step and any(differences.recurs(dispute.difference, each) for each in found):
+            self._acquit(dispute)
+        elif found:
             ranks = differences.minority(found)
-            if not ranks:
-                self.findings.dispute = Dispute(run.step, differences.clearest(found), processes)
+            self.findings.dispute = Dispute(run.step, differences.clearest(found), processes, ranks, at_commit and not ranks)
             self._differ(*differences.describe(found, run.step), ranks=ranks, sound_step=sound_step)
+        return True
+
+    def _acquit(self, dispute: Dispute) -> None:
+        split, self._blame = dispute.difference.split, None
+        self.findings.dispute, self.findings.scripted = None, [*self.findings.scripted, sorted(split.sides)]
+        if self._run.rank == 0:
+            text = f"{split.name} differs again when the steps up to {dispute.step} are redone, so the script is the cause and no device"
+            self._send("difference-confirmed", dispute.blamed, self._run.step, text, {"tensor": str(split.name)})
 
     def _differ(self, text: str, evidence: dict[str, str], ranks: list[int], sound_step: int) -> None:
         """Does not return."""
@@ -176,8 +217,7 @@ class Verdicts:
     def decide_dispute(self, tensors: Tensors) -> None:
         """The disputed step was computed again. The elements count on which both sides agree this time."""
         run, dispute = self._run, self.findings.dispute
-        self.findings.dispute = None
-        if not dispute or len(dispute.processes) != run.world_size:  # another world size rounds differently
+        if not (dispute and dispute.seeks_blame) or len(dispute.processes) != run.world_size:  # another world size rounds differently
             return
         difference = dispute.difference
         flat = differences.flattened(tensors, difference.split)
@@ -233,15 +273,21 @@ def learn_shards(peers: Peers, report: Report) -> bool:
     return True
 
 
+def _concerns(dispute: Dispute, found: list[Difference]) -> bool:
+    disputed = dispute.difference.split
+    return any(each.split.name.parameter == disputed.name.parameter and sorted(each.split.sides) == sorted(disputed.sides) for each in found)
+
+
 def _processes() -> list[str]:
     return gather(f"{os.environ.get('MUSTER_WORKER')} {os.getpid()}")
 
 
-def _report(tensors: Tensors, pieces: list[Piece], peers: Peers) -> tuple[dict[Piece, int], Report]:
+def _report(tensors: Tensors, pieces: list[Piece], peers: Peers, writes: dict[str, int]) -> tuple[dict[Piece, int], Report]:
     digests = read(tensors.digests(pieces))
     report = {}
     for piece, digest in digests.items():
         name = piece.name
         tensor: Any = tensors.get(name)
-        report[name] = Entry(tensors.layout(name), digest, tensor.numel(), size_of(tensor), name in peers.moved, name in peers.unsteady)
+        changes = name in peers.moved, name in peers.unsteady, writes.get(name.parameter, 0)
+        report[name] = Entry(tensors.layout(name), digest, tensor.numel(), size_of(tensor), *changes)
     return digests, report

@@ -59,6 +59,7 @@ class ReplicaWatch:
         self._exchanged = (run.step, time.monotonic_ns())
         self._digest_ns = self._exchange_ns = self.took_ns = 0  # the least that the first two have taken
         self._on_nccl = False
+        self._uncompared: Tensors | None = None  # training has ended after the last comparison
         if self._period:
             ddp.watch()
 
@@ -98,6 +99,8 @@ class ReplicaWatch:
             return True
         step, findings = self._run.step, self._verdicts.findings
         whole = not self._slices or findings.peers.comparisons < len(FIRST_GAPS)
+        if findings.dispute and findings.dispute.step < step:  # it stays open through the tail of its step
+            findings.dispute = None
         disputed = findings.dispute is not None and findings.dispute.step == step
         if disputed:
             self._verdicts.decide_dispute(self._tensors)
@@ -130,13 +133,19 @@ class ReplicaWatch:
     def _remember(self) -> None:
         """A fault that recurs spoils the recomputation that is to decide a dispute. So until then, each rank also checks that
         its own tensors do not change between a commit and the next update."""
-        self._at_commit = self._digests() if self._verdicts.findings.dispute else {}
+        dispute = self._verdicts.findings.dispute
+        self._at_commit = self._digests() if dispute and dispute.seeks_blame else {}
+        if self._tensors and dispute:
+            self._verdicts.writes.after_commit(self._tensors, dispute.difference)
+        else:
+            self._verdicts.writes.close()
 
     def before_update(self) -> None:
         """Does not communicate."""
         if self._at_commit:
             changed = self._digests().items() - self._at_commit.items()
             self._verdicts.findings.peers.unsteady |= {piece.name for piece, _ in changed}
+        self._verdicts.writes.before_update()
 
     def _digests(self) -> dict[Piece, int]:
         return read(self._tensors.digests(map(Piece, self._seat.compared))) if self._tensors else {}
@@ -184,11 +193,16 @@ class ReplicaWatch:
         pieces = [Piece(name) for name in tensors.names() if name in self._seat.compared or name not in peers.labels]
         if not peers.comparisons and self._has_only_shards(tensors, pieces):
             pieces = []
+        self._verdicts.writes.begin(tensors, self._run.step)
         digests = read(tensors.digests(pieces))
         digest_ns = time.monotonic_ns() - began
         self._digest_ns = min(digest_ns, self._digest_ns or digest_ns)
         if not self._agree(self._exchange(digests, self._run.step, waits=True)):
-            digests = self._verdicts.investigate(tensors, pieces, at_commit)
+            judged = self._verdicts.investigate(tensors, pieces, at_commit)
+            if judged is None:
+                self._pending, self._sent = [], None
+                return
+            digests = judged
             self._plan()
         peers.agreed_on(digests)
         peers.unsteady = set()
@@ -244,16 +258,29 @@ class ReplicaWatch:
         if self._tensors and self._run.begun and self._verified != self._run.step:
             self._compare_all(self._tensors, at_commit=False)
 
+    def ends_alone(self) -> None:
+        """The training function has returned, and other ranks may have done so long ago."""
+        self._uncompared = self._uncompared or (self._tensors if self._verified != self._run.step else None)
+        self.close()
+
+    def must_agree(self) -> bool:
+        """After `ends_alone`: whether only a fault since the last comparison could make the ranks' final parameters differ."""
+        tensors, self._uncompared = self._uncompared, None
+        verdicts = self._verdicts
+        return bool(tensors and not verdicts.findings.peers.parted and verdicts.writes.are_regular(tensors, self._run.step))
+
     def leaves(self, held: int) -> None:
         """Called by one rank. If the job is ending, it leaves its digests for the rank that saves the state."""
         self._verdicts.findings.overwritten = bool(self._tensors and held < 0 and self._run.gradients.awaits_replay())
         if self._tensors and held > max(0, self._verified) and self._agent.halts(self._run.generation):
             self._note(held, left=True)
+        self._uncompared = None
         self.close()
 
     def close(self) -> None:
         """Ends the comparisons, and lets go of the model."""
         self._tensors, self._pending, self._sent = None, [], None
+        self._verdicts.writes.close()
 
     def refuse_if_tainted(self) -> None:
         """Called by one rank that has left its group; raises OSError if its state must not be saved."""

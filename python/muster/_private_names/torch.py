@@ -106,7 +106,7 @@ GRADIENT_CHECK = Feature(
     newer=(f"{DDP}._comm_hooks", f"{DDP}._use_python_reducer", "torch._dynamo.config:compiled_autograd"),
 )
 
-REPLICA_CHECK = Feature("replicas are not compared (muster.checks.replicas)", f"{DDP}._join_config")
+REPLICA_CHECK = Feature("replicas are not compared (muster.checks.replicas)", VERSION, f"{DDP}._join_config")
 
 RECOMPUTATION = Feature(
     "micro-batches are not recomputed (muster.checks.recompute-every)",

@@ -17,6 +17,20 @@ class FlippedBitsTest {
   @RegisterExtension final MusterRuns muster = new MusterRuns();
 
   @Test
+  void givenScriptThatClampsOnOneRank_whenTheDifferenceRecurs_thenNoRankIsBlamed() {
+    muster.environment("PYTHON_EXEC", Torch.quickest());
+    var script = Torch.script("clamps_on_one_rank.py").toString();
+    var run = muster.run("--elastic", "--spares", "0", "--nproc-per-node", "2", script);
+
+    assertThat(run.awaitExit()).as(run.output()).isZero();
+    assertThat(run.output()).contains("rank 0 is undisturbed: True", "rank 1 is undisturbed: True");
+    assertThat(run.awaitResult().anomalies())
+        .extracting(Anomaly::kind, Anomaly::ranks)
+        .containsExactly(
+            tuple("replicas-differ", List.of()), tuple("difference-confirmed", List.of()));
+  }
+
+  @Test
   void givenTwoReplicas_whenBitsFlipInEach_thenBothAreBlamedAndTheResultIsUndisturbed() {
     muster.environment("PYTHON_EXEC", Torch.quickest());
     var script = Torch.script("flipped_bits.py").toString();

@@ -22,6 +22,9 @@ public final class FinalStepResults {
 
   private static final String LAST_CHECKPOINT = "last-checkpoint";
 
+  /** Follows the digest of a rank whose script may have given it other parameters than the rest. */
+  private static final String OWN = "/own";
+
   private final JobView job;
   private final StepProgress steps;
   private final Fleet fleet;
@@ -77,17 +80,12 @@ public final class FinalStepResults {
 
   /** Data-parallel ranks hold the same parameters; a difference is a defect and is said loudly. */
   private void checkDigest(ToMaster.WorkerFinished message, Effects<JobEvent> fx) {
-    if (trained != null && !trained.parametersDigest().equals(message.parametersDigest())) {
+    if (trained != null && !digestOf(trained).equals(digestOf(message))) {
       fx.note(
           "parameters.differ",
           "parameters differ: worker=%s digest=%s, worker=%s digest=%s"
-              .formatted(
-                  trained.worker(),
-                  trained.parametersDigest(),
-                  message.worker(),
-                  message.parametersDigest()));
-      boolean known =
-          !trained.parametersDigest().isEmpty() && !message.parametersDigest().isEmpty();
+              .formatted(trained.worker(), digestOf(trained), message.worker(), digestOf(message)));
+      boolean known = mustAgree(trained) && mustAgree(message);
       boolean compared = job.spec().checks().replicas() > 0;
       if (known && compared && trained.generation().equals(message.generation())) {
         anomalies.doubt(
@@ -96,6 +94,14 @@ public final class FinalStepResults {
             fx);
       }
     }
+  }
+
+  private static boolean mustAgree(ToMaster.WorkerFinished message) {
+    return !message.parametersDigest().isEmpty() && !message.parametersDigest().endsWith(OWN);
+  }
+
+  private static String digestOf(ToMaster.WorkerFinished message) {
+    return message.parametersDigest().replace(OWN, "");
   }
 
   /** Marks finished workers as unfinished, since they continue in another group. */
@@ -150,6 +156,6 @@ public final class FinalStepResults {
   }
 
   String parametersDigest() {
-    return trained == null ? "" : trained.parametersDigest();
+    return trained == null ? "" : digestOf(trained);
   }
 }

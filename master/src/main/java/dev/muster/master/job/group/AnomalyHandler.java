@@ -5,7 +5,7 @@ import dev.muster.master.job.state.AnomalyLog;
 import dev.muster.master.job.state.AnomalyPolicy;
 import dev.muster.master.job.state.AnomalyPolicy.Remedy;
 import dev.muster.master.job.state.JobEvent;
-import dev.muster.master.job.state.JobView;
+import dev.muster.master.job.state.JobState;
 import dev.muster.protocol.Generation;
 import dev.muster.protocol.NodeId;
 import dev.muster.protocol.WorkerId;
@@ -20,7 +20,13 @@ import java.util.Optional;
  * report may arrive while its group ends for another reason, or after the next one was formed.
  */
 public final class AnomalyHandler {
-  private final JobView job;
+  /** A difference between replicas has recurred in the redone steps, so the script is its cause. */
+  static final String DIFFERENCE_CONFIRMED = "difference-confirmed";
+
+  /** The position in the data can be continued only at the world size in the evidence. */
+  static final String WRONG_SIZE = "wrong-size";
+
+  private final JobState job;
   private final AnomalyPolicy policy;
   private final AnomalyLog log;
   private final TaintRemoval taints;
@@ -30,7 +36,7 @@ public final class AnomalyHandler {
 
   /** Creates the handler for the groups of one job. */
   public AnomalyHandler(
-      JobView job,
+      JobState job,
       AnomalyPolicy policy,
       AnomalyLog log,
       TaintRemoval taints,
@@ -68,9 +74,28 @@ public final class AnomalyHandler {
         }
         log.record(found, "", fx);
       }
+      case DIFFERENCE_CONFIRMED -> {
+        log.blamed(found).forEach(strikes::forgive);
+        log.record(found, "", fx);
+      }
+      case WRONG_SIZE -> {
+        return wrongSize(found, fx);
+      }
       default -> log.report(found, fx);
     }
     return Optional.empty();
+  }
+
+  /** The ranks have trained nothing, and wait for the end of their group. */
+  private Optional<String> wrongSize(ToMaster.Anomaly found, Effects<JobEvent> fx) {
+    var size = found.evidence().getOrDefault("worldSize", "");
+    if (!job.isNewest(found.generation()) || !size.matches("[1-9][0-9]{0,8}")) {
+      log.record(found, "", fx);
+      return Optional.empty();
+    }
+    job.keepsWorldSize(Integer.parseInt(size), found.text());
+    log.record(found, "training continues only at a world size of " + size, fx);
+    return Optional.of("its data needs a world size of " + size);
   }
 
   /**

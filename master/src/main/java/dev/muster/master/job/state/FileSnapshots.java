@@ -10,7 +10,7 @@ import java.util.stream.Collectors;
  *
  * @param used false for every other job
  * @param durable whether Muster times the snapshots and writes them to storage
- * @param worldSizes that can load the files; empty: any
+ * @param worldSizes that can load the files, or continue the data of any job; empty: any
  * @param reason why no other size can; follows "because"
  */
 public record FileSnapshots(

@@ -238,7 +238,16 @@ public final class JobState implements JobSize, JobHistory {
 
   /** The ranks recover in place, as those of a script that was changed before it had saved. */
   public void savesNoFiles() {
-    files = FileSnapshots.NONE;
+    files = files.used() ? FileSnapshots.NONE : files;
+  }
+
+  /**
+   * Later groups have this size, at which alone the position in the data can be continued.
+   *
+   * @param reason follows "because"
+   */
+  public void keepsWorldSize(int size, String reason) {
+    files = new FileSnapshots(files.used(), files.durable(), List.of(size), reason);
   }
 
   @Override

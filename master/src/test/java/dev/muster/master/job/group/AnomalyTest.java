@@ -486,6 +486,44 @@ class AnomalyTest {
   }
 
   @Test
+  void givenScriptThatGivesRanksOwnParameters_whenTheRunEnds_thenItSucceeds() {
+    trains(false, 50);
+    var result = finishes("00/own", "01", "01");
+    assertThat(result.exitCode()).isZero();
+    assertThat(result.parametersDigest()).isIn("00", "01");
+  }
+
+  @Test
+  void givenDifferenceThatWasTheScripts_whenItsRankIsWrongOnce_thenItsDeviceIsNotBarred() {
+    trains(false, 50);
+    finds(DEVICE_WRONG, 30, 30, 1);
+    finds(AnomalyHandler.DIFFERENCE_CONFIRMED, 30, 30, 1);
+    finds(DEVICE_WRONG, 50, 50, 1);
+    assertThat(job.killed()).isEmpty();
+    assertThat(finishes().exitCode()).isZero();
+  }
+
+  @Test
+  void givenDataThatNeedsMoreRanks_whenItsGroupHasEnded_thenNoSmallerOneIsFormed() {
+    trains(false, 50);
+    var evidence = Map.of("worldSize", "4");
+    job.says(
+        A,
+        new ToMaster.Anomaly(
+            rank(0),
+            generation(),
+            50,
+            AnomalyHandler.WRONG_SIZE,
+            List.of(),
+            50,
+            "of its data",
+            evidence));
+    leavesWith(50);
+    assertThat(job.groups()).isEqualTo(1);
+    assertThat(job.notes()).contains("only at a world size of 4");
+  }
+
+  @Test
   void givenCheckpointsInDoubt_whenTheRunContinuesWithoutItsJournal_thenTheDoubtRemains() {
     trains(true, 50);
     var doubts = List.of("the replicas differed");
