@@ -63,6 +63,12 @@ public record Anomaly(
   /** After a recovery the data is in another order, so the result is in doubt. */
   public static final String DATA_DIFFERS = "data-differs";
 
+  /** A difference between replicas has recurred in the redone steps, so the script is its cause. */
+  public static final String DIFFERENCE_CONFIRMED = "difference-confirmed";
+
+  /** The position in the data can be continued only at the world size in the evidence. */
+  public static final String WRONG_SIZE = "wrong-size";
+
   /** A redone step had the batch of the first time, but another loss. */
   public static final String LOSS_DIFFERS = "loss-differs";
 

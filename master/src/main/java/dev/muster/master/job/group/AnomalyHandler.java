@@ -20,12 +20,6 @@ import java.util.Optional;
  * report may arrive while its group ends for another reason, or after the next one was formed.
  */
 public final class AnomalyHandler {
-  /** A difference between replicas has recurred in the redone steps, so the script is its cause. */
-  static final String DIFFERENCE_CONFIRMED = "difference-confirmed";
-
-  /** The position in the data can be continued only at the world size in the evidence. */
-  static final String WRONG_SIZE = "wrong-size";
-
   private final JobState job;
   private final AnomalyPolicy policy;
   private final AnomalyLog log;
@@ -74,11 +68,11 @@ public final class AnomalyHandler {
         }
         log.record(found, "", fx);
       }
-      case DIFFERENCE_CONFIRMED -> {
+      case Anomaly.DIFFERENCE_CONFIRMED -> {
         log.blamed(found).forEach(strikes::forgive);
         log.record(found, "", fx);
       }
-      case WRONG_SIZE -> {
+      case Anomaly.WRONG_SIZE -> {
         return wrongSize(found, fx);
       }
       default -> log.report(found, fx);

@@ -497,7 +497,7 @@ class AnomalyTest {
   void givenDifferenceThatWasTheScripts_whenItsRankIsWrongOnce_thenItsDeviceIsNotBarred() {
     trains(false, 50);
     finds(DEVICE_WRONG, 30, 30, 1);
-    finds(AnomalyHandler.DIFFERENCE_CONFIRMED, 30, 30, 1);
+    finds(Anomaly.DIFFERENCE_CONFIRMED, 30, 30, 1);
     finds(DEVICE_WRONG, 50, 50, 1);
     assertThat(job.killed()).isEmpty();
     assertThat(finishes().exitCode()).isZero();
@@ -510,14 +510,7 @@ class AnomalyTest {
     job.says(
         A,
         new ToMaster.Anomaly(
-            rank(0),
-            generation(),
-            50,
-            AnomalyHandler.WRONG_SIZE,
-            List.of(),
-            50,
-            "of its data",
-            evidence));
+            rank(0), generation(), 50, Anomaly.WRONG_SIZE, List.of(), 50, "of its data", evidence));
     leavesWith(50);
     assertThat(job.groups()).isEqualTo(1);
     assertThat(job.notes()).contains("only at a world size of 4");
