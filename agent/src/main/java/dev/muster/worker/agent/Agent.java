@@ -426,7 +426,10 @@ public final class Agent implements Core<AgentEvent> {
       case FromWorker.TakeRange m -> ranges.take(worker, m, fx);
       case FromWorker.DatasetRequest m -> ranges.ask(worker, m, fx);
       case FromWorker.SaveFailed m -> checkpoints.saveFailed(worker, m, fx);
-      case FromWorker.RestoreFailed m -> joining.restoreFailed(worker, m, fx);
+      case FromWorker.RestoreFailed m -> {
+        joining.restoreFailed(worker, m, fx);
+        commands.restoreFailed(m, fx);
+      }
       case FromWorker.Left m -> revoking.left(worker, m, fx);
       case FromWorker.Halted m -> revoking.halted(worker, m, fx);
       case FromWorker.Signalled m -> signalled(worker, m, fx);
@@ -448,6 +451,7 @@ public final class Agent implements Core<AgentEvent> {
           FromWorker.Filled _,
           FromWorker.Persist _,
           FromWorker.ListStates _,
+          FromWorker.ChooseResume _,
           FromWorker.Note _,
           FromWorker.Recall _ -> {} // the host does that, and says Saved
     }

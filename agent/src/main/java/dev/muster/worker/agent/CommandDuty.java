@@ -4,6 +4,7 @@ import dev.muster.protocol.Generation;
 import dev.muster.protocol.Member;
 import dev.muster.protocol.NodeId;
 import dev.muster.protocol.core.Effects;
+import dev.muster.protocol.local.FromWorker;
 import dev.muster.protocol.local.ToWorker;
 import dev.muster.protocol.message.ToAgent;
 import dev.muster.protocol.message.ToMaster;
@@ -94,6 +95,13 @@ final class CommandDuty {
   void fetched(AgentEvent.SnapshotsFetched event, Effects<AgentEvent> fx) {
     if (!event.problem().isEmpty() && event.generation() == launched.number()) {
       link.tell(new ToMaster.RestoreFailed(node, launched, event.unread(), event.problem()), fx);
+    }
+  }
+
+  /** A rank cannot load its state, and is about to exit. */
+  void restoreFailed(FromWorker.RestoreFailed failed, Effects<AgentEvent> fx) {
+    if (failed.generation() == launched.number()) {
+      link.tell(new ToMaster.RestoreFailed(node, launched, node, failed.problem()), fx);
     }
   }
 

@@ -16,6 +16,7 @@ import dev.muster.protocol.run.RunFiles;
 import dev.muster.protocol.run.RunFolder;
 import dev.muster.worker.agent.AgentAction;
 import dev.muster.worker.agent.AgentEvent;
+import dev.muster.worker.checkpoint.restore.StorageRetries;
 import dev.muster.worker.checkpoint.snapshot.SnapshotCensus;
 import dev.muster.worker.checkpoint.snapshot.SnapshotPlaces;
 import dev.muster.worker.checkpoint.snapshot.SnapshotPoint;
@@ -43,6 +44,7 @@ import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.RejectedExecutionException;
+import java.util.function.BiConsumer;
 import java.util.function.Consumer;
 import java.util.function.Supplier;
 import java.util.stream.Collectors;
@@ -76,6 +78,7 @@ final class Checkpoints implements AutoCloseable {
   private final StorageWarnings warnings = new StorageWarnings();
   private final ExecutorService fetcher = thread("agent-fetches");
   private final ExecutorService pushes = Peers.transfers("agent-copies");
+  private final StorageRetries listings = new StorageRetries();
   private final HeldSnapshots held;
   private final Queue<Awaited> awaited = new ConcurrentLinkedQueue<>();
   private final Map<WorkerId, String> commandNames = new ConcurrentHashMap<>();
@@ -340,23 +343,44 @@ final class Checkpoints implements AutoCloseable {
     };
   }
 
-  /** What can be read here after the fetches so far, as {@link ToWorker.StatesListed} has it. */
-  void states(Consumer<List<String>> told) {
+  /**
+   * What can be read here after the fetches so far, as {@link ToWorker.StatesListed} has it.
+   *
+   * @param told gets the states, and why the storage could not be listed
+   */
+  void states(BiConsumer<List<String>, String> told) {
     execute(
         fetcher,
         () -> {
           var states = new ArrayList<String>();
           census().forEach(s -> states.add(s.generation() + " " + s.step() + " " + MEMORY));
-          var stored = stored();
+          var stored = storedAfterRetries();
+          var damaged = List.<Long>of();
           stored.stored().forEach(s -> states.add(s.generation() + " " + s.step() + " " + STORAGE));
           if (!stored.problem().isEmpty()) {
             LOG.warn("not all checkpoints can be read: {}", stored.problem());
             // Damaged checkpoints get generation 0, so they are tried last. They are listed so that
             // a script does not take this for a first start.
-            Shards.damaged(stores.of(storage())).forEach(s -> states.add("0 " + s + " " + STORAGE));
+            damaged = Shards.damaged(stores.of(storage()));
+            damaged.forEach(s -> states.add("0 " + s + " " + STORAGE));
           }
-          told.accept(states.stream().distinct().toList());
+          boolean isAway = damaged.isEmpty() && stored.stored().isEmpty();
+          told.accept(states.stream().distinct().toList(), isAway ? stored.problem() : "");
         });
+  }
+
+  private AgentEvent.CheckpointsListed storedAfterRetries() {
+    try {
+      return listings.read(() -> {
+        var stored = stored();
+        if (!stored.problem().isEmpty()) {
+          throw new IOException(stored.problem());
+        }
+        return stored;
+      });
+    } catch (IOException persists) {
+      return stored();
+    }
   }
 
   /** Posts a {@link AgentEvent.ShardWritten}. */

@@ -51,9 +51,13 @@ final class GenerationStarts {
     }
   }
 
-  /** Adds the start of a group, unless a later generation is recorded already. */
+  /**
+   * Adds the start of a group, unless a later generation is recorded already. A group that has yet
+   * to load a saved state gives up no later one: the master lowers its start after its first step.
+   */
   void record(ToAgent.Form form) {
-    record(new Stored(form.group().generation(), form.startStep()), form.skipped());
+    long step = Math.max(form.startStep(), form.restore() == null ? 0 : newestStart());
+    record(new Stored(form.group().generation(), step), form.skipped());
   }
 
   /** Records that the next generation begins at the sound step at the latest. */
@@ -98,6 +102,15 @@ final class GenerationStarts {
       write(FILE, text + "\n");
     } catch (IOException | RuntimeException e) {
       LOG.warn("cannot record the start of generation {}: cause={}", start.generation(), "" + e);
+    }
+  }
+
+  private long newestStart() {
+    try {
+      var lines = read();
+      return lines.isEmpty() ? 0 : start(lines.getLast()).step();
+    } catch (IOException | RuntimeException e) {
+      return 0; // the write that follows reports the cause
     }
   }
 

@@ -9,6 +9,7 @@ import dev.muster.worker.agent.AgentEvent;
 import dev.muster.worker.checkpoint.restore.CheckpointSource;
 import dev.muster.worker.checkpoint.restore.Restore;
 import dev.muster.worker.checkpoint.restore.StateSource;
+import dev.muster.worker.checkpoint.restore.StorageRetries;
 import dev.muster.worker.checkpoint.snapshot.Outcome;
 import dev.muster.worker.checkpoint.snapshot.SharedBuffers;
 import dev.muster.worker.checkpoint.snapshot.SnapshotPlaces;
@@ -58,6 +59,8 @@ final class StateDesk implements AutoCloseable {
   private final BatchQueue queue = new BatchQueue("agent-states");
   private final Map<WorkerId, SnapshotWriter> writers = new ConcurrentHashMap<>();
   private final SharedSources sources = new SharedSources();
+  private final ResumeDesk resumes = new ResumeDesk();
+  private final StorageRetries retries = new StorageRetries();
   private final SpaceClaims claims = new SpaceClaims();
   private volatile long recallingGeneration; // of the newest request
 
@@ -77,10 +80,13 @@ final class StateDesk implements AutoCloseable {
 
   /** Whether the message was for this desk; any thread. */
   boolean takes(WorkerId worker, FromWorker message) {
-    boolean resumes =
+    boolean reads =
         message instanceof FromWorker.ListStates || message instanceof FromWorker.Recall;
-    if (resumes && checkpoints.script().loaders().isExhausted()) {
+    if (reads && checkpoints.script().loaders().isExhausted()) {
       execute(this::leaveSharedMemory);
+    }
+    if (message instanceof FromWorker.RestoreFailed failed) {
+      resumes.failed(failed); // the agent's core gets it too
     }
     return switch (message) {
       case FromWorker.Keep keep -> execute(() -> keep(worker, keep));
@@ -92,6 +98,10 @@ final class StateDesk implements AutoCloseable {
       case FromWorker.Recall recall -> resume(worker, recall);
       case FromWorker.Persist persist -> execute(() -> persist(worker, persist));
       case FromWorker.ListStates list -> execute(() -> list(worker, list));
+      case FromWorker.ChooseResume question -> {
+        answers.accept(worker, ResumeDesk.answer(question));
+        yield true;
+      }
       case FromWorker.Note note -> {
         queue.inAnyBatch(worker, () -> note(worker, note));
         yield true;
@@ -138,8 +148,10 @@ final class StateDesk implements AutoCloseable {
   }
 
   private void list(WorkerId worker, FromWorker.ListStates m) {
-    checkpoints.states(
-        states -> answers.accept(worker, new ToWorker.StatesListed(m.generation(), states)));
+    checkpoints.states((states, problem) ->
+        answers.accept(
+            worker,
+            new ToWorker.StatesListed(m.generation(), states, resumes.failures(), problem)));
   }
 
   private void note(WorkerId worker, FromWorker.Note m) {
@@ -281,7 +293,12 @@ final class StateDesk implements AutoCloseable {
   private void recall(WorkerId worker, FromWorker.Recall m) {
     String problem = "";
     try {
-      sources.read(sourceKey(m), () -> open(m), source -> load(worker, m, source));
+      resumes.reads(m);
+      if (ToWorker.Form.STORAGE.equals(m.restoreFrom())) {
+        retries.read(() -> read(worker, m));
+      } else {
+        read(worker, m);
+      }
       if (m.prefixes() == null) { // a rank that saves files names the snapshot to keep
         rollBack(worker, m);
       }
@@ -289,6 +306,11 @@ final class StateDesk implements AutoCloseable {
       problem = String.valueOf(e.getMessage());
     }
     answers.accept(worker, new ToWorker.Recalled(m.generation(), m.startStep(), problem));
+  }
+
+  private Void read(WorkerId worker, FromWorker.Recall m) throws IOException {
+    sources.read(sourceKey(m), () -> open(m), source -> load(worker, m, source));
+    return null;
   }
 
   /** A source in memory has only the snapshots that were complete when it was opened. */

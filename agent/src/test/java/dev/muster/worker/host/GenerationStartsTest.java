@@ -15,6 +15,7 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
+import java.util.Map;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -53,6 +54,22 @@ class GenerationStartsTest {
                 List.of(at(1, 0), at(4, 40)),
                 List.of(40L, 60L),
                 List.of("they differ", "again")));
+  }
+
+  @Test
+  void givenGroupThatTriesAnOlderState_thenLaterStatesAreGivenUpOnlyAtTheMastersOrder() {
+    begins(1, 0);
+    begins(2, 90);
+    var group =
+        new Group(new Generation(3), List.of(new Member(new WorkerId(new NodeId("a"), 0), 0)));
+    var restore = new ToAgent.Restore(ToAgent.Medium.STORAGE, new Generation(1));
+    starts.record(
+        new ToAgent.Form(
+            group, 40, -1, List.of(0), restore, List.of(), 0, List.of(), List.of(), Map.of()));
+    assertThat(starts.addTo(LISTED).starts()).containsExactly(at(1, 0), at(3, 90));
+
+    starts.record(new ToAgent.DiscardStates(new Generation(2), 40));
+    assertThat(starts.addTo(LISTED).starts()).containsExactly(at(1, 0), at(3, 40));
   }
 
   @Test

@@ -243,6 +243,17 @@ public sealed interface FromWorker extends LocalMessage {
   record ListStates(long generation) implements FromWorker {}
 
   /**
+   * Asks for the decision of the rule for resuming. Answered by {@link ToWorker.ResumeChosen}.
+   *
+   * @param states the best first; each has its step, and a further line for each failure
+   * @param ownStep of the checkpoint from which the script would resume by itself; 0 without one
+   * @param formerOwnStep the same when the run last ended; 0 if unknown
+   * @param storageProblem why the storage could not be listed; empty if it could
+   */
+  record ChooseResume(List<String> states, long ownStep, long formerOwnStep, String storageProblem)
+      implements FromWorker {}
+
+  /**
    * Writes or reads a note beside the checkpoints of a named run. Answered by {@link
    * ToWorker.Noted}.
    *

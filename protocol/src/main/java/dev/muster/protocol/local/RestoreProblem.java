@@ -15,7 +15,21 @@ public enum RestoreProblem {
   UNREADABLE("[unreadable]"),
 
   /** Follows {@link #UNREADABLE} if all was read, but a failed rank has not recorded its part. */
-  INCOMPLETE("[incomplete]");
+  INCOMPLETE("[incomplete]"),
+  /** Follows {@link #UNREADABLE} if the state is there, but fails its checksums. */
+  DAMAGED("[damaged]"),
+  /** The state was read, and the script or its framework raised an error while loading it. */
+  RAISED("[raised]"),
+  /** As {@link #RAISED}, but the error is one of a network, a disk or memory. */
+  OUTAGE("[outage]"),
+  /** Follows another tag if the script has a checkpoint of its own, which it can load instead. */
+  HAS_OWN("[own]"),
+  /** The script's own checkpoint is newer, so the next group begins without a state of Muster. */
+  SUPERSEDED("[superseded]"),
+  /** The rule for resuming has found no state that loads. */
+  REFUSED("[refused]"),
+  /** The rule for resuming has found that the user has set the script's checkpoints back. */
+  WENT_BACK("[went-back]");
 
   private final String tag;
 
@@ -31,6 +45,15 @@ public enum RestoreProblem {
   /** Returns whether the text has this tag. */
   public boolean isIn(String text) {
     return text.contains(tag);
+  }
+
+  /** Returns the text without any tag. */
+  public static String untagged(String text) {
+    String rest = text;
+    for (var problem : values()) {
+      rest = rest.replace(problem.tag + " ", "");
+    }
+    return rest;
   }
 
   /** Returns what follows this tag, if the text has it. */

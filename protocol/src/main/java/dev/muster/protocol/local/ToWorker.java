@@ -268,8 +268,20 @@ public sealed interface ToWorker extends LocalMessage {
    *
    * @param states each as {@code GENERATION STEP memory} or {@code GENERATION STEP storage}, as a
    *     {@link FromWorker.Recall} names it
+   * @param failures the loads that have failed on this node, each as {@code FAILED_GENERATION
+   *     GENERATION STEP PROBLEM}
+   * @param problem why the storage could not be listed; empty if it could
    */
-  record StatesListed(long generation, List<String> states) implements ToWorker {}
+  record StatesListed(long generation, List<String> states, List<String> failures, String problem)
+      implements ToWorker {}
+
+  /**
+   * Answer to {@link FromWorker.ChooseResume}.
+   *
+   * @param decision {@code state}, {@code own}, {@code start} or {@code refuse}
+   * @param index of the chosen state; -1 for the other decisions
+   */
+  record ResumeChosen(String decision, int index, String reason) implements ToWorker {}
 
   /**
    * Answer to {@link FromWorker.Note}.

@@ -42,6 +42,7 @@ final class Mailbox {
           ToWorker.Persisted _,
           ToWorker.StatesListed _,
           ToWorker.Noted _,
+          ToWorker.ResumeChosen _,
           ToWorker.Gang _,
           ToWorker.Recalled _ -> {}
     }

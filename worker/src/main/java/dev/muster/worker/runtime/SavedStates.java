@@ -6,6 +6,7 @@ import dev.muster.worker.NamedTensor;
 import dev.muster.worker.checkpoint.restore.CheckpointSource;
 import dev.muster.worker.checkpoint.restore.SnapshotSource;
 import dev.muster.worker.checkpoint.restore.StateSource;
+import dev.muster.worker.checkpoint.restore.StorageRetries;
 import dev.muster.worker.checkpoint.restore.UnusableStateException;
 import dev.muster.worker.checkpoint.snapshot.SnapshotCensus;
 import dev.muster.worker.checkpoint.snapshot.SnapshotPlaces;
@@ -26,6 +27,7 @@ import org.slf4j.LoggerFactory;
  */
 public record SavedStates(List<String> snapshots, String checkpoints) {
   private static final Logger LOG = LoggerFactory.getLogger(SavedStates.class);
+  private static final StorageRetries RETRIES = new StorageRetries();
 
   static SavedStates none() {
     return new SavedStates(List.of(), "");
@@ -41,6 +43,20 @@ public record SavedStates(List<String> snapshots, String checkpoints) {
    * @throws UnreadableStateException the targets may hold anything now
    */
   void load(ToWorker.Form form, List<NamedTensor> targets) throws UnreadableStateException {
+    try {
+      if (form.restoreFrom().equals(ToWorker.Form.STORAGE)) {
+        RETRIES.read(() -> read(form, targets));
+      } else {
+        read(form, targets);
+      }
+    } catch (IOException e) {
+      String text = String.valueOf(e.getMessage());
+      boolean isTagged = RestoreProblem.MISMATCH.isIn(text);
+      throw new UnreadableStateException(isTagged ? text : problem(form, e).tagged(text), e);
+    }
+  }
+
+  private Void read(ToWorker.Form form, List<NamedTensor> targets) throws IOException {
     long startNs = System.nanoTime();
     try (var source = open(form.restoreFrom(), form.restoreGeneration(), form.startStep())) {
       if (form.sourceRank() >= 0) {
@@ -54,14 +70,13 @@ public record SavedStates(List<String> snapshots, String checkpoints) {
           loaded.bytes(),
           (System.nanoTime() - startNs) / 1_000_000,
           loaded.damaged());
-    } catch (IOException e) {
-      throw new UnreadableStateException(problem(form, e).tagged(e.getMessage()), e);
+      return null;
     }
   }
 
   /** Applies only to a replicated state: a rank of a sharded one wants just some of the tensors. */
   private static void requireAllWanted(StateSource source, List<NamedTensor> targets)
-      throws UnreadableStateException {
+      throws IOException {
     var unwanted = new TreeSet<String>();
     source.pieces().forEach(piece -> unwanted.add(piece.name()));
     targets.forEach(target -> unwanted.remove(target.name()));
@@ -69,7 +84,7 @@ public record SavedStates(List<String> snapshots, String checkpoints) {
       String text =
           "the trainer lacks saved tensors: count=%d first=%s"
               .formatted(unwanted.size(), unwanted.first());
-      throw new UnreadableStateException(RestoreProblem.MISMATCH.tagged(text), null);
+      throw new IOException(RestoreProblem.MISMATCH.tagged(text));
     }
   }
 

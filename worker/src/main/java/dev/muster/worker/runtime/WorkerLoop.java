@@ -109,6 +109,7 @@ final class WorkerLoop {
               ToWorker.Persisted _,
               ToWorker.StatesListed _,
               ToWorker.Noted _,
+              ToWorker.ResumeChosen _,
               ToWorker.Gang _,
               ToWorker.Recalled _ ->
               throw new IllegalStateException("no order among the orders");

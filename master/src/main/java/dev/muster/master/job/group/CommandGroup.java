@@ -133,12 +133,21 @@ public final class CommandGroup implements GroupLife {
     checkpoints.savesFiles(report, fx);
   }
 
+  /** A failed load is charged to no rank, because the rule for resuming limits the attempts. */
   @Override
   public void restoreFailed(ToMaster.RestoreFailed failed, Effects<JobEvent> fx) {
-    fx.note(
-        "restore.failed",
-        "node %s cannot fetch a snapshot, so the script may resume from an earlier state: %s"
-            .formatted(failed.node(), failed.problem()));
+    if (!LoadReport.isOfScript(failed.problem())) {
+      fx.note(
+          "restore.failed",
+          "node %s cannot fetch a snapshot, so the script may resume from an earlier state: %s"
+              .formatted(failed.node(), failed.problem()));
+    } else if (state.phase() == Phase.TRAINING
+        && state.isNewest(failed.generation())
+        && !LoadReport.endsJob(failed.problem(), ending, fx)) {
+      String text = LoadReport.text(failed.problem());
+      fx.note("restore.failed", text);
+      revoke(text, "a saved state did not load", 0, fx);
+    }
   }
 
   /** It cannot go back: only its scripts know what they load. */

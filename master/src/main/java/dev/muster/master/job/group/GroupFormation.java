@@ -15,6 +15,7 @@ import dev.muster.master.job.state.SavePacing;
 import dev.muster.master.job.state.StepProgress;
 import dev.muster.master.job.state.TaintedWorkers;
 import dev.muster.master.rank.RankPlan;
+import dev.muster.protocol.Generation;
 import dev.muster.protocol.Group;
 import dev.muster.protocol.Member;
 import dev.muster.protocol.NodeId;
@@ -23,6 +24,7 @@ import dev.muster.protocol.WorkerId;
 import dev.muster.protocol.core.Effects;
 import dev.muster.protocol.local.RestoreProblem;
 import dev.muster.protocol.message.ToAgent;
+import dev.muster.protocol.resume.ResumeRule;
 import dev.muster.protocol.run.GroupFormed;
 import dev.muster.protocol.run.Recovery;
 import java.util.ArrayList;
@@ -49,6 +51,8 @@ public final class GroupFormation {
   private final TaintedWorkers tainted;
   private final AnomalyPolicy anomalies;
   private StartChoice.Start start; // of the current group
+  private boolean hasStepped; // likewise
+  private final FailedLoads failedLoads = new FailedLoads();
 
   /**
    * Creates the formation stage for the groups of one job.
@@ -98,37 +102,85 @@ public final class GroupFormation {
     return Optional.ofNullable(start.fetches().get(node));
   }
 
-  /** What it goes on from could not be read: what is in that node's memory is taken for lost. */
-  void unreadable(NodeId node) {
+  /**
+   * The group could not restore its state. What is in that node's memory is taken for lost.
+   *
+   * @return the refusal that ends the job; empty: the next group tries this or an older state
+   */
+  Optional<String> restoreFailed(NodeId node, String problem) {
+    var refusal = LoadReport.isRefusal(problem) ? Optional.of(problem) : tryOther(node, problem);
+    if (refusal.isPresent()) { // the user may repair the cause, and resume
+      ledger.forgetUnreadable();
+      failedLoads.clear();
+    }
+    return refusal;
+  }
+
+  private Optional<String> tryOther(NodeId node, String problem) {
     var saved = start.saved();
-    if (saved == null) {
+    if (RestoreProblem.SUPERSEDED.isIn(problem)) {
+      return leaveToScript();
+    } else if (saved == null) {
       parts.forget();
-    } else {
+      return RestoreProblem.MISMATCH.isIn(problem) ? refusalOfLive(problem) : Optional.empty();
+    }
+    boolean wasRead = LoadReport.isOfScript(problem) || RestoreProblem.MISMATCH.isIn(problem);
+    if (!wasRead) {
       boolean memory = saved.from() == ToAgent.Medium.MEMORY;
       ledger.unreadable(
           new Choice(saved.from(), saved.point(), memory ? List.of(node) : List.of()));
+      boolean isLost = memory && failedLoads.isEmpty() && !RestoreProblem.DAMAGED.isIn(problem);
+      if (isLost || !RestoreProblem.UNREADABLE.isIn(problem)) { // as with its host
+        return Optional.empty();
+      }
     }
+    failedLoads.add(saved.point(), problem);
+    if (failedLoads.triesAgain(saved.point())) {
+      return Optional.empty();
+    } else if (wasRead) {
+      var holders = List.copyOf(ledger.holders(saved.point()).keySet());
+      ledger.unreadable(new Choice(ToAgent.Medium.STORAGE, saved.point(), holders));
+    }
+    var own = new ResumeRule.Own(RestoreProblem.HAS_OWN.isIn(problem) ? 1 : 0, 0);
+    return switch (failedLoads.decide(startChoice().hasSavedState(), own)) {
+      case ResumeRule.Decision.Refuse(var reason) -> Optional.of(reason);
+      case ResumeRule.Decision.FromState _ -> Optional.empty();
+      default -> leaveToScript();
+    };
+  }
+
+  private Optional<String> refusalOfLive(String problem) {
+    var live = new ResumeRule.State(state.startStep(), List.of(problem));
+    var decision = ResumeRule.decide(List.of(live), ResumeRule.Own.NONE, "");
+    return Optional.of(((ResumeRule.Decision.Refuse) decision).reason());
+  }
+
+  /** The next group begins at step 0, where the script loads its own checkpoint. */
+  private Optional<String> leaveToScript() {
+    ledger.beganBy(state.highest().next(), 0);
+    failedLoads.clear();
+    return Optional.empty();
+  }
+
+  private StartChoice startChoice() {
+    return new StartChoice(state, fleet, ledger, storages, parts, tainted);
   }
 
   /**
-   * Why the job has to end after a failed restore; empty: the next group tries an older state. An
-   * end keeps the checkpoints, which a group that starts before them would replace.
+   * The group has made a step. A group that tries an older state gives up the newer ones only now,
+   * because the user still needs them if no state loads.
+   *
+   * @return the order that records the group's start beside the checkpoints, once
    */
-  Optional<String> deadEnd(String problem) {
-    Optional<String> why = Optional.empty();
-    if (RestoreProblem.MISMATCH.isIn(problem)) {
-      why =
-          Optional.of(
-              "The saved state does not fit the program, so the run stops and its checkpoints are"
-                  + " kept. Undo the change to the program and resume, or start a new run");
-    } else if (RestoreProblem.UNREADABLE.isIn(problem) && ledger.storageUnreadable()) {
-      why =
-          Optional.of(
-              "No checkpoint can be read, so the run stops instead of starting from step 0. Repair"
-                  + " the storage and resume, or start a new run");
+  Optional<ToAgent.DiscardStates> stepped() {
+    if (hasStepped || start.order().restore() == null) {
+      return Optional.empty();
     }
-    why.ifPresent(_ -> ledger.forgetUnreadable());
-    return why;
+    hasStepped = true;
+    failedLoads.clear();
+    ledger.beganBy(state.highest(), steps.start());
+    var former = new Generation(state.highest().number() - 1);
+    return Optional.of(new ToAgent.DiscardStates(former, steps.start()));
   }
 
   /**
@@ -160,14 +212,18 @@ public final class GroupFormation {
     state.regroup(former.followedBy(state.highest().next(), members));
     saves.formed();
     storages.chooseKeepers(state.group());
-    start = new StartChoice(state, fleet, ledger, storages, parts, tainted).choose(saves.every());
+    start = startChoice().choose(saves.every());
+    hasStepped = false;
     start = start.checking(anomalies.changedChecks());
     final long startStep = start.order().startStep();
     boolean back = ledger.goesBack();
     steps.skip(losses.formed(steps, startStep, back && !state.spec().data().leased()));
     start = start.without(steps.skipped());
     final boolean discards = ledger.discards();
-    ledger.begins(state.highest(), startStep);
+    if (start.saved() == null) {
+      failedLoads.clear();
+    }
+    ledger.begins(state.highest(), Math.max(startStep, failedLoads.newestStep()));
     long lost = Math.max(0, steps.committed() - startStep);
     final long reached = steps.committed();
     steps.goOnFrom(startStep);
@@ -198,6 +254,7 @@ public final class GroupFormation {
     var group = adopted.group();
     state.regroup(group);
     start = new StartChoice.Start(order, null, new TreeMap<>());
+    hasStepped = false;
     saves.adopt(adopted.saveEvery(), order.saveEvery());
     parts.told(group, adopted.parts());
     ledger.begins(group.generation(), order.startStep());

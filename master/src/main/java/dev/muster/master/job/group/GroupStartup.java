@@ -152,11 +152,20 @@ public final class GroupStartup {
       steps.someRestored();
     }
     steps.reached(event.step());
+    confirm(event, fx);
     if (before || !nodes.complete()) {
       return false;
     }
     everyNodeReached(event.milestone(), event.step(), fx);
     return event.milestone() == Milestone.STEPPED;
+  }
+
+  /** With the group's first step, the states after its start become another history. */
+  private void confirm(ToMaster.Reached event, Effects<JobEvent> fx) {
+    if (event.milestone() == Milestone.STEPPED && event.step() > 0) {
+      var first = state.group().nodes().getFirst();
+      formation.stepped().ifPresent(order -> orders.send(first, order, fx));
+    }
   }
 
   private RollCall roll(Milestone milestone) {
@@ -190,6 +199,7 @@ public final class GroupStartup {
 
   /** A script that is restarted as a whole tells of its first step after its group has begun. */
   void reachedLater(ToMaster.Reached event, Effects<JobEvent> fx) {
+    confirm(event, fx);
     if (steps.asWhole() && event.milestone() == Milestone.STEPPED && event.step() > 0) {
       steps.reached(event.step());
       recoveries.scriptStepped(event.step(), fx);
@@ -211,11 +221,10 @@ public final class GroupStartup {
   /**
    * What it goes on from could not be read in the memory of this node, or on storage.
    *
-   * @return why the job has to end; empty: the next group tries an older state
+   * @return the refusal that ends the job; empty: the next group tries again
    */
   Optional<String> unreadable(NodeId node, String problem) {
-    formation.unreadable(node);
-    return formation.deadEnd(problem);
+    return formation.restoreFailed(node, problem);
   }
 
   /** The first rank on a node that has not made its first step; empty if it is gone. */

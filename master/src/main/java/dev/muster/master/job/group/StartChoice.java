@@ -94,6 +94,11 @@ final class StartChoice {
     return start.over(HostParts.of(group, fleet, ownGroups), saveEvery, storages.keepers());
   }
 
+  /** Returns whether a saved state exists that such a group could read. */
+  boolean hasSavedState() {
+    return ledger.newest(this::enough).isPresent();
+  }
+
   /** The step that a member holds; -1 if it holds none, or one that may be wrong. */
   private long stepOf(int rank) {
     long held = fleet.stepOf(rank);

@@ -358,16 +358,21 @@ public final class TrainingGroup implements GroupLife {
               .causeIn(failed.problem())
               .map(cause -> "training cannot resume from step " + step + ", because " + cause)
               .orElse(
-                  "node %s cannot read the state of step %d: %s"
-                      .formatted(failed.node(), step, failed.problem()));
-      fx.note("restore.failed", text);
+                  LoadReport.isOfScript(failed.problem())
+                      ? LoadReport.text(failed.problem())
+                      : "node %s cannot read the state of step %d: %s"
+                          .formatted(failed.node(), step, failed.problem()));
+      if (!LoadReport.isRefusal(failed.problem())) {
+        fx.note("restore.failed", text);
+      }
       if (reloads.fails(text, "", fx)) {
         gather(fx);
         return;
       }
-      joining
-          .unreadable(failed.unread(), failed.problem())
-          .ifPresentOrElse(why -> ending.refuse(text + ". " + why, fx), () -> end(text, fx));
+      var refusal = joining.unreadable(failed.unread(), failed.problem());
+      if (!LoadReport.endsJob(refusal.orElse(""), ending, fx)) {
+        end(text, fx);
+      }
     }
   }
 

@@ -185,7 +185,7 @@ class CheckpointingTest {
     assertThat(job.latestForm().startStep()).isEqualTo(100);
     job.passes(20 * MINUTE);
     assertThat(job.result().exitCode()).isEqualTo(ExitCode.DO_NOT_REQUEUE);
-    assertThat(job.result().toString()).contains("tensor=w", "does not fit the program");
+    assertThat(job.result().toString()).contains("tensor=w", "Undo the change");
   }
 
   @Test
@@ -199,7 +199,41 @@ class CheckpointingTest {
     }
     job.passes(20 * MINUTE);
     assertThat(job.result().exitCode()).isEqualTo(ExitCode.DO_NOT_REQUEUE);
-    assertThat(job.result().toString()).contains("No checkpoint can be read");
+    assertThat(job.result().toString()).contains("from step 80", "all saved state is kept");
+  }
+
+  @Test
+  void givenLoadsThatRaise_whenTold_thenEachStateIsTriedTwice_andAtMostThreeStates() {
+    job.says(A, new ToMaster.CheckpointCommitted(A, generation(), 70, ""));
+    job.says(A, new ToMaster.CheckpointCommitted(A, generation(), 80, ""));
+    givenNobodyIsLeft_whenANodeHoldsASnapshot_thenItsMemberReadsAndPassesItOn();
+    for (long next : List.of(100, 90, 90, 80, 80, 80)) {
+      cannotRestore(RestoreProblem.RAISED.tagged("KeyError"));
+      assertThat(job.latestForm().startStep()).as(job.notes()).isEqualTo(next);
+    }
+    job.passes(20 * MINUTE);
+    assertThat(job.result().exitCode()).isEqualTo(ExitCode.DO_NOT_REQUEUE);
+    assertThat(job.result().toString()).contains("from step 100, because KeyError");
+  }
+
+  @Test
+  void givenOnlyDamagedSnapshots_whenTheLastFails_thenTheJobEndsInsteadOfStartingFromStep0() {
+    givenNobodyIsLeft_whenANodeHoldsASnapshot_thenItsMemberReadsAndPassesItOn();
+    for (long next : List.of(90, 90, 90)) {
+      cannotRestore(RestoreProblem.UNREADABLE.tagged(RestoreProblem.DAMAGED.tagged("checksum")));
+      assertThat(job.latestForm().startStep()).as(job.notes()).isEqualTo(next);
+    }
+    job.passes(20 * MINUTE);
+    assertThat(job.result().exitCode()).isEqualTo(ExitCode.DO_NOT_REQUEUE);
+  }
+
+  @Test
+  void givenNewerCheckpointOfTheScript_whenTold_thenTheNextGroupLeavesTheLoadToTheScript() {
+    job.says(A, new ToMaster.CheckpointCommitted(A, generation(), 80, ""));
+    givenNobodyIsLeft_whenANodeHoldsASnapshot_thenItsMemberReadsAndPassesItOn();
+    cannotRestore(RestoreProblem.SUPERSEDED.tagged("step 200 is newer"));
+    assertThat(job.latestForm().startStep()).isZero();
+    assertThat(job.latestForm().restore()).isNull();
   }
 
   private void cannotRestore(String problem) {

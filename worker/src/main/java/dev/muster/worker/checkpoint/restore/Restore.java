@@ -1,5 +1,6 @@
 package dev.muster.worker.checkpoint.restore;
 
+import dev.muster.protocol.local.RestoreProblem;
 import dev.muster.worker.NamedTensor;
 import dev.muster.worker.checkpoint.storage.Box;
 import java.io.IOException;
@@ -119,7 +120,8 @@ public final class Restore {
     } catch (UnusableStateException e) {
       throw new UnusableStateException(
           intact() ? e.reason() : UnusableStateException.Reason.UNREADABLE,
-          "cannot restore: step="
+          (damaged.isEmpty() ? "" : RestoreProblem.DAMAGED.tagged(""))
+              + "cannot restore: step="
               + source.step()
               + " generation="
               + source.generation()

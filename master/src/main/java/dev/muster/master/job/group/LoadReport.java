@@ -1,0 +1,49 @@
+package dev.muster.master.job.group;
+
+import dev.muster.master.job.end.JobEndDecision;
+import dev.muster.master.job.state.JobEvent;
+import dev.muster.protocol.core.Effects;
+import dev.muster.protocol.local.RestoreProblem;
+import java.util.stream.Stream;
+
+/** What the tags mean with which a script's rank reports that it has not loaded a saved state. */
+final class LoadReport {
+  private LoadReport() {}
+
+  /** Returns whether the state could be read, and the script has not taken it. */
+  static boolean isOfScript(String problem) {
+    return isRefusal(problem)
+        || Stream.of(
+                RestoreProblem.RAISED,
+                RestoreProblem.OUTAGE,
+                RestoreProblem.HAS_OWN,
+                RestoreProblem.SUPERSEDED)
+            .anyMatch(tag -> tag.isIn(problem));
+  }
+
+  static boolean isRefusal(String problem) {
+    return RestoreProblem.REFUSED.isIn(problem) || RestoreProblem.WENT_BACK.isIn(problem);
+  }
+
+  /** Returns the line for the user. */
+  static String text(String problem) {
+    return isRefusal(problem)
+        ? cause(problem)
+        : "the saved state was not loaded, because " + cause(problem);
+  }
+
+  /** The agent of a managed rank puts the worker's name before the first tag. */
+  private static String cause(String problem) {
+    return RestoreProblem.untagged(problem.substring(problem.indexOf('[')));
+  }
+
+  /** Ends the job if the problem is a refusal, and returns whether it is one. */
+  static boolean endsJob(String problem, JobEndDecision ending, Effects<JobEvent> fx) {
+    if (RestoreProblem.WENT_BACK.isIn(problem)) {
+      ending.misconfigured(cause(problem), fx);
+    } else if (RestoreProblem.REFUSED.isIn(problem)) {
+      ending.refuse(cause(problem), fx);
+    }
+    return isRefusal(problem);
+  }
+}

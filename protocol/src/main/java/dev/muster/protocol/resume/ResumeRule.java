@@ -1,0 +1,147 @@
+package dev.muster.protocol.resume;
+
+import dev.muster.protocol.local.RestoreProblem;
+import java.util.List;
+
+/**
+ * Chooses the state from which training continues, at every start and at every recovery level.
+ * Saved state is the user's work, so the rule never goes from saved state to step 0.
+ *
+ * <pre>
+ *   nothing was ever saved                            step 0
+ *   several sound states                              the newest, also if it is the script's own
+ *   a load has failed once                            the same state again
+ *   it has failed again, or cannot be read            the next older state
+ *   loads keep failing for a cause outside the state  refuse
+ *   the storage does not answer, and memory is empty  refuse
+ *   states exist, and none loads or fits              the script's own checkpoint, or else refuse
+ *   the user has set the script's checkpoints back    refuse, and name the command that rewinds
+ * </pre>
+ */
+public final class ResumeRule {
+  /** A state gets this many loads before an older one is tried. */
+  static final int LOADS = 2;
+
+  /** An older state would meet the same outage, so the newest one gets further loads. */
+  static final int LOADS_IN_OUTAGE = 4;
+
+  /** Each load restarts all ranks. An error that this many states have raised is the script's. */
+  static final int STATES_LOADED = 3;
+
+  private static final String KEPT =
+      "The run stops instead of starting from step 0, and all saved state is kept. ";
+  private static final String START_OVER =
+      " and repeat the command, or start over with `muster checkpoints rewind NAME --to 0`";
+
+  /**
+   * A snapshot or a checkpoint of Muster.
+   *
+   * @param failures of this start of the run, oldest first; each has a {@link RestoreProblem}'s tag
+   */
+  public record State(long step, List<String> failures) {
+    /** Returns a state that no rank has tried yet. */
+    public static State untried(long step) {
+      return new State(step, List.of());
+    }
+
+    private long count(RestoreProblem problem) {
+      return failures.stream().filter(problem::isIn).count();
+    }
+  }
+
+  /**
+   * The checkpoint from which the script would resume by itself.
+   *
+   * @param step 0 without one
+   * @param formerStep of the checkpoint that the script had when the run last ended; 0 if unknown
+   */
+  public record Own(long step, long formerStep) {
+    public static final Own NONE = new Own(0, 0);
+  }
+
+  /** What the rule has decided. */
+  public sealed interface Decision {
+    /** Load the state at this index. */
+    record FromState(int index) implements Decision {}
+
+    /** The script loads its checkpoint, as under torchrun. The reason follows "because". */
+    record FromOwnCheckpoint(String reason) implements Decision {}
+
+    /** Nothing was saved. */
+    record FromStepZero() implements Decision {}
+
+    /** End the run. The reason has the tag {@code REFUSED} or {@code WENT_BACK}. */
+    record Refuse(String reason) implements Decision {}
+  }
+
+  private ResumeRule() {}
+
+  /**
+   * The whole rule.
+   *
+   * @param states the newest first, and among equals the nearest
+   * @param storageProblem why the storage could not be listed; empty if it could
+   */
+  public static Decision decide(List<State> states, Own own, String storageProblem) {
+    int loaded = 0;
+    for (int index = 0; index < states.size() && loaded < STATES_LOADED; index++) {
+      var state = states.get(index);
+      if (state.count(RestoreProblem.MISMATCH) > 0) {
+        break; // an older state would not fit either
+      } else if (state.count(RestoreProblem.OUTAGE) >= LOADS_IN_OUTAGE) {
+        return refuse(state, "Remove the cause");
+      } else if (state.count(RestoreProblem.RAISED) >= LOADS) {
+        loaded++;
+      } else if (state.count(RestoreProblem.UNREADABLE) == 0) {
+        return newerOf(index, state, own);
+      }
+    }
+    return withoutSoundState(states, own, storageProblem);
+  }
+
+  private static Decision newerOf(int index, State state, Own own) {
+    if (own.step() > state.step()) {
+      return new Decision.FromOwnCheckpoint("the script's own checkpoint is newer");
+    }
+    if (0 < own.step() && own.step() < Math.min(own.formerStep(), state.step())) {
+      return new Decision.Refuse(
+          RestoreProblem.WENT_BACK.tagged(
+              ("the script's own checkpoints were set back from step %d to step %d, but Muster has"
+                      + " saved step %d, which is kept. To go back to the script's checkpoint, run"
+                      + " `muster checkpoints rewind NAME --to 0` and repeat the command. To"
+                      + " continue from step %d, add --accept-changes")
+                  .formatted(own.formerStep(), own.step(), state.step(), state.step())));
+    }
+    return new Decision.FromState(index);
+  }
+
+  private static Decision withoutSoundState(List<State> states, Own own, String storageProblem) {
+    if (!storageProblem.isEmpty()) { // the storage may have a newer state than the script's own
+      String cause = "the checkpoints cannot be listed: " + storageProblem;
+      return refuse(cause, "Restore access to the storage");
+    }
+    if (states.isEmpty()) {
+      return own.step() > 0 ? new Decision.FromOwnCheckpoint("") : new Decision.FromStepZero();
+    }
+    var newest = states.getFirst();
+    if (own.step() > 0) {
+      return new Decision.FromOwnCheckpoint(RestoreProblem.untagged(newest.failures().getLast()));
+    }
+    return refuse(
+        newest,
+        newest.count(RestoreProblem.UNREADABLE) > 0
+            ? "`muster checkpoints verify --deep` names damaged files. Repair the storage"
+            : "Undo the change to the script or its libraries");
+  }
+
+  private static Decision refuse(State state, String remedy) {
+    String cause = RestoreProblem.untagged(state.failures().getLast());
+    return refuse(
+        "training cannot resume from step %d, because %s".formatted(state.step(), cause), remedy);
+  }
+
+  private static Decision refuse(String cause, String remedy) {
+    return new Decision.Refuse(
+        RestoreProblem.REFUSED.tagged(cause + ". " + KEPT + remedy + START_OVER));
+  }
+}
