@@ -19,6 +19,7 @@ ANSWERS = {
     "recall": "recalled",
     "listStates": "statesListed",
     "note": "noted",
+    "chooseResume": "resumeChosen",
 }
 CLOSED = "the agent closed the connection before it replied; see agents/NODE.log in the run folder"
 

@@ -63,6 +63,18 @@ def best_first(point: tuple[int, int, str]) -> tuple[int, int, bool]:
     return -generation, -number, place != MEMORY
 
 
+class Listing(NamedTuple):
+    """What one node knows of the saved states.
+
+    failures: the loads that have failed there: the generation that tried, the state's generation and number, and the problem
+    problem: why the storage could not be listed
+    """
+
+    points: list[Point]
+    failures: list[tuple[int, int, int, str]]
+    problem: str
+
+
 class Reserved(NamedTuple):
     """setup_ns: spent on a new buffer, which says nothing about the next snapshot"""
 
@@ -185,8 +197,14 @@ class Client:
 
     def listed(self, generation: int) -> list[Point]:
         """All of which this node has a part."""
-        words = (state.split() for state in self._requests.send("listStates", generation=generation).result()["states"])
-        return [Point(int(saver), int(number), place) for saver, number, place in words]
+        return self.listing(generation).points
+
+    def listing(self, generation: int) -> Listing:
+        answer = self._requests.send("listStates", generation=generation).result()
+        points = [Point(int(saver), int(number), place) for saver, number, place in map(str.split, answer["states"])]
+        words = (each.split(" ", 3) for each in answer["failures"])
+        failures = [(int(failed), int(saver), int(number), problem) for failed, saver, number, problem in words]
+        return Listing(points, failures, answer["problem"])
 
     def recall(self, generation: int, point: Point, parts: Any = None, gives_up: Callable[[], bool] = never, **names: Any) -> dict[str, Any]:
         """The tensors of a saved state. Their memory is free once they are.

@@ -29,6 +29,7 @@ from .._tensors.tensors import SPARED_BYTES
 from ..preload import muster_attempts
 from . import estimate, preparation
 from .buffers import LARGE_BYTES_MIN
+from .choice import Choice
 from .client import SCRATCH, Point
 from .hoststates import HostStates
 from .store_loading import Loaded, Loader, StoreGather
@@ -102,6 +103,14 @@ def peek(owner: str) -> Saved | None:
     return _saved(member, Loader(member, owner, StoreGather(member)).newest()) if member else None
 
 
+def unclaimed() -> Choice | None:
+    """Called by one rank of a training without snapshots. Returns the states that its node knows, unless they have another owner."""
+    member = None if _store else _this_member()
+    if member:
+        member.find_states(lambda own: [own])
+    return member.choice if member else None
+
+
 def _this_member() -> Member | None:
     global _member
     if _member is None and script.started_by_muster() and not HostStates.in_use:
@@ -128,7 +137,7 @@ class Store:
 
     def __init__(self, owner: str, member: Member) -> None:
         self.owner, self.node, self.is_first_of_node = owner, member.node, member.is_first_of_node
-        self._member = member
+        self._member, self.choice = member, member.choice
         self._page = ControlPage(member.welcome["controlPage"])
         self._world_sizes: list[int] = []
         self._binding = ""
@@ -170,6 +179,16 @@ class Store:
             self._loaded = loaded.note["step"], loaded.point.number
             self._figures = Figures(*(loaded.note[name] for name in Figures._fields))
         return _saved(self._member, loaded)
+
+    def leave_for_size(self, world_sizes: Sequence[int], reason: str) -> NoReturn:
+        """The run waits for one of these numbers of ranks, which can load the state."""
+        self._member.leave_for_size(self._loaded[1], world_sizes, reason)
+
+    def skip(self, step: int, problem: str) -> None:
+        """The snapshot that was due does not come."""
+        self._has_met = self._rehearses = False
+        self._member.failed(step + self._offset, problem, self._durable)
+        self._end_if_stopped(step, is_skipped=True)
 
     def begins(self, step: int, world_sizes: Sequence[int], reason: str, size: int = 0) -> None:
         """Training continues after this step.
@@ -329,9 +348,9 @@ class Store:
         budget.spent_ns[SNAPSHOTS] += spent_ns
         self._page.overhead(*budget.spent_ns[1:])
 
-    def _end_if_stopped(self, step: int) -> None:
+    def _end_if_stopped(self, step: int, is_skipped: bool = False) -> None:
         if self._stops and stop_points:
-            (some_lack,) = highest([not self._is_complete()])
+            (some_lack,) = highest([is_skipped or not self._is_complete()])
             stop_points.end(f"stopped after step {step}, {'without a snapshot of it' if some_lack else 'and took a snapshot of it'}")
 
     def ends(self) -> None:

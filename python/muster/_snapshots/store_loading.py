@@ -11,11 +11,14 @@ from typing import Any, NamedTuple
 import torch
 import torch.distributed as dist
 
+from .choice import MISMATCH, UNREADABLE
 from .client import Point
 from .store_member import Member
 from .store_snapshots import NoFilesError
 
 IMPORT_SECONDS = 600  # by which one rank may be behind another before they have a process group
+OTHER_KIND = "it was saved at another recovery level, or by another part of the script"
+GONE = "not in the memory of this host"  # as in the Java class StateDesk
 
 
 class Loaded(NamedTuple):
@@ -36,13 +39,23 @@ class Loader:
         self._member, self._owner, self._gather = member, owner, gather
 
     def newest(self) -> Loaded | None:
-        for point in self._member.candidates(self._gather):
+        """The newest state that can be read. The member's `choice` then knows why each newer one could not."""
+        member, choice = self._member, self._member.choice
+        member.find_states(self._gather)
+        while state := choice.ask().state:
             try:
-                return self._read(point)
+                loaded = self._read(state.point)
             except NoFilesError:
-                return None
+                state.fails(MISMATCH, OTHER_KIND)
             except UnreadableError as error:
-                self._member.cannot_read(point, str(error), error.is_here, error.is_partial)
+                member.cannot_read(state.point, str(error), error.is_here, error.is_partial)
+                if error.is_partial:  # a kill has cut this snapshot short, or a host has taken a part with it
+                    choice.candidates.remove(state)
+                else:
+                    state.fails(UNREADABLE, f"it cannot be read from {state.point.place}: {error}")
+            else:
+                state.step = loaded.note["step"]
+                return loaded
         return None
 
     def _read(self, point: Point) -> Loaded:
@@ -77,12 +90,12 @@ class Loader:
             if is_needed and len(found[0]) < len(notes_of):
                 failure = [f"node {self._member.node} lacks the files of some ranks", False, True]
         except OSError as problem:
-            failure = [str(problem), isinstance(problem, NoFilesError), False]
+            failure = [str(problem), isinstance(problem, NoFilesError), GONE in str(problem)]
         failures = [each for each in self._gather(failure) if each]
         if any(is_other_kind for _, is_other_kind, _ in failures):
             raise NoFilesError()
         if failures:
-            raise UnreadableError((failure or failures[0])[0], bool(failure), is_partial=all(is_lacking for *_, is_lacking in failures))
+            raise UnreadableError(failures[0][0], bool(failure), is_partial=all(is_lacking for *_, is_lacking in failures))
         return found
 
 

@@ -14,6 +14,7 @@ from typing import Any, NoReturn
 from .._agent.agent import FENCED
 from .._groups.spread import gather
 from .._state.notes import Notes
+from .choice import Candidate, Choice
 from .client import Client, Point, best_first
 from .shared_storage import all_see
 from .store_snapshots import Snapshots
@@ -27,7 +28,10 @@ class Member(abc.ABC):
 
     start: the step that the master takes for the group's first
     whole: the newest snapshot that all ranks are known to have
+    choice: the saved states, once `find_states` has run
     """
+
+    choice: Choice
 
     def __init__(self, agent: Any, generation: int, rank: int, world_size: int, local_rank: int) -> None:
         self.welcome, self._agent, self._link = agent.welcome, agent, agent.link
@@ -56,8 +60,8 @@ class Member(abc.ABC):
         return True
 
     @abc.abstractmethod
-    def candidates(self, gathered: Callable[[Any], list[Any]]) -> list[Point]:
-        """All ranks: the states to resume from, the best first."""
+    def find_states(self, gathered: Callable[[Any], list[Any]]) -> None:
+        """All ranks: gives `choice` the states to resume from."""
 
     @abc.abstractmethod
     def cannot_read(self, point: Point, problem: str, is_here: bool, is_partial: bool) -> None:
@@ -80,7 +84,8 @@ class Member(abc.ABC):
         total_size: of all ranks' files"""
         problem = self.client.persist(self.generation, number, optional=True, last=True, stateBytes=total_size).result()["problem"]
         if problem:
-            self.say(f"cannot write the snapshot of step {number} to storage; earlier checkpoints stay: {problem}")
+            stays = "so it stays on these hosts, and the run resumes from it only there; earlier checkpoints stay"
+            self.say(f"cannot write the snapshot of step {number} to storage, {stays}: {problem}")
 
     def failed(self, number: int, problem: str, durable: bool) -> None:
         """A snapshot that was due does not come.
@@ -97,11 +102,11 @@ class Managed(Member):
     def __init__(self, worker: Any) -> None:
         form, self._worker = worker.form, worker
         super().__init__(worker.agent, form["generation"], form["rank"], form["worldSize"], form["localRank"])
-        self.start = form["startStep"]
+        self.start, self.choice = form["startStep"], Choice(worker.agent, self.generation, worker.retire)
 
-    def candidates(self, gathered: Callable[[Any], list[Any]]) -> list[Point]:
+    def find_states(self, gathered: Callable[[Any], list[Any]]) -> None:
         point = Point.of(self._worker.form)
-        return [point] if point else []
+        self.choice.candidates = [Candidate(point)] if point else []
 
     def cannot_read(self, point: Point, problem: str, is_here: bool, is_partial: bool) -> None:
         if is_here:
@@ -126,18 +131,23 @@ class Plain(Member):
         super().__init__(agent, agent.generation, int(of["RANK"]), int(of["WORLD_SIZE"]), int(of["LOCAL_RANK"]))
         agent.read_in_background()
         self._listed: list[Point] = []
+        self.choice = Choice(agent, self.generation)
 
-    def candidates(self, gathered: Callable[[Any], list[Any]]) -> list[Point]:
-        self._listed = self.client.listed(self.generation)
-        points = {Point(*point) for listed in gathered(sorted(map(list, self._listed))) for point in listed}
-        return sorted(points, key=best_first)
+    def find_states(self, gathered: Callable[[Any], list[Any]]) -> None:
+        self._listed, failures, problem = self.client.listing(self.generation)
+        told = gathered([sorted(map(list, self._listed)), [list(each) for each in failures], problem])
+        loads = dict(sorted((failed, (saver, number, text)) for _, of_node, _ in told for failed, saver, number, text in of_node))
+        points = sorted({Point(*point) for listed, _, _ in told for point in listed}, key=best_first)
+        self.choice.candidates = [Candidate(point, [text for *state, text in loads.values() if tuple(state) == point[:2]]) for point in points]
+        if self.generation > 1 or self._agent.checks.get("stores-notes"):  # else this is the first start of a run without a name
+            self.choice.storage_problem = next(filter(None, (problem for *_, problem in told)), "")
 
     def has_part_of(self, point: Point) -> bool:
         return point in self._listed
 
     def cannot_read(self, point: Point, problem: str, is_here: bool, is_partial: bool) -> None:
         if self.rank == 0 and not is_partial:
-            self.say(f"cannot read step {point.number} from {point.place}, so the script resumes from an earlier state, if any: {problem}")
+            self.say(f"cannot read step {point.number} from {point.place}, so an earlier state is tried: {problem}")
 
     def leave_for_size(self, number: int, world_sizes: Sequence[int], reason: str) -> NoReturn:
         self.announce(number, world_sizes, reason)

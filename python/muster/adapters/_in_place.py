@@ -12,6 +12,7 @@ from .._objects.script_state import ScriptState
 from .._position.positions import DataPosition
 from ..run import Run
 from ._events import Events, models_in
+from ._resuming import prefer_newer_in_place
 
 _T = TypeVar("_T")
 
@@ -35,6 +36,7 @@ class InPlace(Events):
     def begin(self, step: int, total: int | None) -> int:
         run, script, objects = self._run, self._script, dict(self._training.objects())
         optimizers = [each for each in objects.values() if isinstance(each, torch.optim.Optimizer)]
+        prefer_newer_in_place(run, lambda: step)
         if script:
             script.attach(run, optimizers)
         run.restore(**objects, **{"muster.position": self._position.state(run)})

@@ -12,7 +12,7 @@ from .._position.positions import DataPosition
 from .._recovery import levels, progress, stop
 from .._recovery.training import TrainingNotes
 from ._events import Events, models_in
-from ._snapshots import Snapshots
+from ._snapshots import Snapshots, refuse_if_saved
 
 _T = TypeVar("_T")
 
@@ -29,6 +29,7 @@ class Restarted(Events):
         self._is_opened = self._ends_here = False
         self._position = DataPosition()
         self._step, self._is_new_step = 0, False
+        self.obstacle: str | None = None
         self.total: int | None = None
 
     @reserves_frame_stack
@@ -65,6 +66,7 @@ class Restarted(Events):
             reason = levels.reason_against(levels.Level.FROM_MEMORY, training.obstacles())
             if script.session and reason and reason == levels.reason_against(levels.Level.IN_PLACE, training._all_obstacles()):
                 reason = "of the same obstacle"  # which the run has named when it gave up recovery in place
+            self.obstacle = reason
             self.snapshots = Snapshots.claim(training.name, training.device, reason, training.output_folder)
         return self.snapshots
 
@@ -73,6 +75,8 @@ class Restarted(Events):
         if not self._is_opened:
             snapshots = self.open_snapshots()
             step = self._resume(snapshots, step) if snapshots else step
+        if not (snapshots or step) and self._reports:
+            refuse_if_saved(self.obstacle)
         self._step, self.total = step, total
         if self._reports:
             self.notes.begins(step, training.resume_advice)
@@ -91,10 +95,15 @@ class Restarted(Events):
             snapshots.watch(self._training._script_objects)
         if not snapshots.step:
             return own_step
-        self._training.resume(snapshots.unpack().path)
-        if "data" in snapshots.record.get("positions", ()):
-            snapshots.resume_position("data")
-        return snapshots.step or own_step  # `resume` may have discarded it
+        before = snapshots.step
+        try:
+            self._training.resume(snapshots.unpack().path)
+            if "data" in snapshots.record.get("positions", ()):
+                snapshots.resume_position("data")
+        except Exception as error:
+            snapshots.fails(error)
+            raise
+        return snapshots.step or max(own_step, before)  # `resume` may find the script further, by a count that is not the step
 
     def begin_step(self) -> None:
         snapshots, is_new, self._is_new_step = self.snapshots, self._is_new_step, False

@@ -7,9 +7,11 @@ leaves out: random number generators, the position in the data, and the script's
 from __future__ import annotations
 
 import json
+import math
 import os
 import sys
 import time
+import traceback
 from collections.abc import Callable, Iterable, Sequence
 from pathlib import Path
 from typing import Any
@@ -19,13 +21,16 @@ import torch
 from .._agent import script
 from .._groups.spread import gather
 from .._launch import restarted_output
+from .._own_loops.updates import StepCounter
 from .._position.findings import Findings
+from .._position.marks import Verdict
 from .._position.reading_wait import ReadingWait
-from .._recovery import levels, own_errors, progress, rank, stop
+from .._recovery import levels, own_errors, own_saves, progress, rank, stop
 from .._recovery.output_folder import OutputFolder
 from .._recovery.run_note import RunNote
 from .._snapshots import store
 from .._snapshots.capture import Capture
+from .._snapshots.choice import HAS_OWN, MISMATCH, OUTAGE, RAISED, REFUSED, STATE
 from .._snapshots.folder import Folder
 from .._state import ddp_ignored
 from .._state.perrank import PerRank
@@ -33,12 +38,21 @@ from .._state.rng import Defaults
 from .._tensors.memory import view_of
 from .._tensors.parts import stored
 from ..elastic import PEER_LOST, TRANSPORT, _mentions
+from . import _resuming
 from ._script_objects import InexactError, ScriptObjects
+from ._which_training import Call, Evidence, Kinship, kinship
 
 VERSION = 1
 HEADER = "muster/training.json"
 ADAM_BYTES = 12  # of a trained element, with its two moments
-BROKEN = "no-snapshots"  # a note
+SEVERAL = "several-trainings"  # a note of the run
+FAILED_SAVES, FIXED_SIZE = "failed snapshots", "fixed size"  # subjects of the host's notes
+FAILED_SAVES_MAX = 2  # in a row. A rank that fails alone may leave the others in a collective, which costs a restart each time
+SAME_SIZE = "the snapshot fits no other number of ranks, and the script has no checkpoint of its own"
+ENDED = "its training has ended"  # the text of a note
+SMALL_FILES_BYTES = 1 << 20  # that a framework writes past `torch.save`
+OF_AN_OUTAGE = ("timed out", "timeout", "connection", "out of memory", "no space left")
+UNCLEAR = "its training has ended, and Muster cannot tell whether the script now begins the same one or its next"
 
 
 class LoaderRun:
@@ -51,11 +65,26 @@ class LoaderRun:
         self.rank, self.world_size, self.step = rank.this().number, rank.this().world_size, 0
         self.skipping, self.say = self, rank.say_for_all
         self.positions: dict[str, PerRank] = {}
-        self.findings = Findings(script.connected(), script.connected().generation)
+        self.findings: Any = Findings(script.connected(), script.connected().generation)
         self.reading_wait = ReadingWait(self.world_size, progress.connect_store, lambda: None)  # hang detection begins with a step
 
     def register(self, **positions: PerRank) -> None:
         self.positions.update(positions)
+
+
+class _StrictFindings:
+    """Stands in for `Findings` where other batches than the first time prove that the snapshot's position no longer applies."""
+
+    def __init__(self, findings: Findings, differs: Callable[[], None]) -> None:
+        self._findings, self._differs = findings, differs
+
+    def batches(self, verdict: Verdict, *arguments: Any, **named: Any) -> None:
+        if verdict is Verdict.DIFFERENT:
+            self._differs()
+        self._findings.batches(verdict, *arguments, **named)
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._findings, name)
 
 
 class Snapshots:
@@ -67,15 +96,19 @@ class Snapshots:
     """
 
     first: Snapshots | None = None  # of this process. Steps do not tell a later training from it
+    trainings = 0  # that this process has begun
 
     @staticmethod
     def claim(identity: str, device: torch.device, obstacle: str | None = None, output: Any = None) -> Snapshots | None:
         """obstacle: why this set-up cannot resume from memory
         output: the training's folder, if it is not the working folder"""
+        Snapshots.trainings += 1
+        if Snapshots.trainings == 2 or (Snapshots.trainings == 1 and StepCounter.current):
+            _note(SEVERAL, stores=rank.this().number == 0)
         if Snapshots.first:
             Snapshots.first.ends()
+            restarted_output.will_not_resume()
             obstacle = obstacle or "only a script's first training has snapshots"
-        obstacle = obstacle or _noted(BROKEN, fetches=False)
         if obstacle:
             rank.say_for_all(levels.without_snapshots(obstacle).line())
             return None
@@ -96,8 +129,14 @@ class Snapshots:
         self._folder: Folder | None = None
         self._objects: ScriptObjects | None = None
         self._problem: str | None = None  # that this rank has found
-        self._is_on, self._has_ended, self._is_wanted = False, False, False
+        self._is_on = self._has_ended = self._is_wanted = self._has_tried = self._has_saved = self.is_saving = False
         self._files: dict[str, torch.Tensor] = {}
+        self._call, self._evidence, self._name = Call.here(), Evidence(), identity  # the name of the snapshot's training
+        self._saves = _resuming.follow_own_saves()
+        self._own_step: float = 0
+        self._own_path: Any = None
+        self._is_loading = False  # from `unpack` until `resumed`
+        self._beginning: Callable[[], None] | None = None  # which waits for the end of the load
         self._look(claimed.load())
 
     # ---- resuming
@@ -108,21 +147,28 @@ class Snapshots:
         self.step, self.world_size, self._files = saved.step, saved.world_size, saved.files
         own = saved.files.get(HEADER)
         header = gather(None if self.run.rank or own is None else json.loads(bytes(view_of(own))))[0] or {}
+        self._name = str(header.get("identity"))
         if header.get("version", VERSION) > VERSION:
-            raise RuntimeError(f"a later release of Muster has saved step {saved.step}; resume the run with that release")
-        if header.get("identity") != self._identity:
-            self.discard(f"it belongs to another training: {header.get('identity')}")
-            return
+            self._store.choice.leave(f"{REFUSED} a later release of Muster has saved step {saved.step}; resume the run with that release")
         self._former = [OutputFolder(*each) for each in header.get("folders", ())]
-        if gather(any(not each.is_same(self.output) for each in self._former[:1]))[0]:  # other ranks may have folders of their own
-            self.discard(f"it belongs to another training, whose output is in {self._former[0].path}")
-            return
-        self._token = str(header["token"])
-        reason = _noted(f"void-{self._token}", fetches=self.run.rank == 0)
-        if reason:
-            self.discard(reason)
+        self._token = str(header.get("token"))
+        ended, call = _noted(f"void-{self._token}", self.run.rank == 0) == ENDED, self._call
+        before = Call(*header.get("call", call._replace(offsets="") if ended else call)[: len(call)])  # an earlier release has none
+        evidence = Evidence(
+            other_script=ended and self._name.partition(" ")[0] != self._identity.partition(" ")[0],
+            other_name=self._name != self._identity,
+            other_folder=any(not each.is_same(self.output) for each in self._former[:1]),
+            other_turn=before.turn != call.turn,
+            other_call=before.code == call.code and before.offsets != call.offsets,
+            other_arguments=before.arguments != call.arguments,
+            has_ended=ended,
+            has_several=_noted(SEVERAL, self.run.rank == 0) is not None,
+        )
+        self._evidence = gather(evidence)[0]  # other ranks may have folders and loops of their own
+        if ended and header.get("generation") == script.connected().generation:  # an earlier process of this rank's command
+            self._evidence = self._evidence._replace(other_script=True)
 
-    def discard(self, reason: str) -> None:
+    def _drop(self, reason: str) -> None:
         """Training does not resume from the snapshot."""
         if self.step:
             rank.say_for_all(f"the snapshot of step {self.step} is not used, because {reason}")
@@ -133,17 +179,64 @@ class Snapshots:
     def _remove_folder(self) -> None:
         if self._folder:
             self._folder.remove()
-        self.record, self._folder = {}, None
+        self.record, self._folder, self._is_loading = {}, None, False
 
-    def prefer_newer(self, own_step: float, reshards: bool = False) -> None:
-        """own_step: of the script's checkpoint"""
-        if self.world_size != self.run.world_size and not reshards:
-            self.discard(f"{self.world_size} ranks have saved it, and there are {self.run.world_size} now")
-        elif self.step and max(gather(own_step)) > self.step:
-            self.discard("the script's own checkpoint is newer")
+    def prefer_newer(self, own_step: float, reshards: bool = False, own_path: Any = None) -> None:
+        """Decides between the snapshot, the script's own checkpoint and step 0, or ends the run.
+
+        own_step: of the script's checkpoint; infinite if the file at `own_path` does not tell it"""
+        choice, self._own_path = self._store.choice, own_path
+        self._own_step = self._progress_of(own_step) if choice.candidates else max(gather(own_step))
+        kin = kinship(self._evidence._replace(has_own_checkpoint=self._own_step > 0))
+        misfit = {Kinship.CHANGED: f"it belongs to the training `{self._name}`, and this one is `{self._identity}`", Kinship.UNCLEAR: UNCLEAR}
+        cause = misfit.get(kin) if self.step else None
+        if self.step and kin is Kinship.ANOTHER:
+            _note(SEVERAL, stores=self.run.rank == 0)
+            choice.candidates.clear()
+            self._drop(ENDED if self._evidence.has_ended else f"it belongs to another training: {self._name}")
+        elif self.world_size != self.run.world_size and not (reshards or cause):
+            if not self._own_step:
+                _resuming.host_notes().note(FIXED_SIZE)
+                self._store.leave_for_size([self.world_size], SAME_SIZE)
+            cause = f"{self.world_size} ranks have saved it, and there are {self.run.world_size} now"
+        state = choice.ask().state
+        if state and cause:
+            state.fails(MISMATCH, cause)
+        self._follow_rule()
+
+    def _progress_of(self, own_step: float) -> float:
+        """Returns 0 for the checkpoint with which the run began: to go back to that one is to start over."""
+        known, first = (None, None) if self.run.rank else (self._saves.step_of(self._own_path), self._saves.first_step)
+        told = gather((own_step, known, first))
+        step, (_, known, first) = max(each for each, _, _ in told), told[0]
+        step = known if math.isinf(step) and known is not None else step
+        return 0 if step == first and any(each.step >= step for each in self._store.choice.candidates) else step
+
+    def _follow_rule(self) -> None:
+        former = _resuming.former_own_step(self._saves, self._own_step, self.run.rank == 0) if self.step else 0
+        decision = self._store.choice.decide(self._own_step, former)
+        if decision.kind != STATE:
+            if decision.reason and not self.step:
+                rank.say_for_all(f"the script resumes from its own checkpoint instead of Muster's state, because {decision.reason}")
+            self._drop(decision.reason)
+
+    def script_has_resumed(self, is_newer: bool) -> None:
+        """After `unpack`, for a loop that has loaded a checkpoint of its own, which only the snapshot's record shows.
+
+        is_newer: that checkpoint is further than the snapshot"""
+        self._own_step = max(self._own_step, 1)
+        if any(gather(is_newer)):
+            self._own_step = self.step + 1
+            self._follow_rule()
+        else:
+            self.run.findings = _StrictFindings(self.run.findings, self._data_has_moved)
+
+    def _data_has_moved(self) -> None:
+        self._store.choice.leave(f"{MISMATCH} {HAS_OWN} the script has moved on in its data after loading its own checkpoint")
 
     def unpack(self) -> Folder:
         """Returns the checkpoint for the framework."""
+        self._is_loading = True
         size = max(gather(sum(map(len, self._files.values())))) * len(rank.this().neighbors)
         self._folder = Folder(self._store.room(size) / "resume", self._files)
         path = self._folder.path / _record_of(self.run.rank % self.world_size)
@@ -187,12 +280,15 @@ class Snapshots:
         if self.run.rank < self.world_size:
             Defaults(self._device).load_state_dict(self.record["random"])
         self._remove_folder()
+        self._begin_store()
         rank.say_for_all(f"resumed from the snapshot of step {self.step}")
 
     def fails(self, error: BaseException) -> None:
-        """Called by one rank. A snapshot that the framework cannot load must not fail every restart."""
-        if self._folder and isinstance(error, Exception) and not _is_lost_peer(error):
-            _note(f"void-{self._token}", f"resuming from it has failed with {own_errors.summary(error)}")
+        """Called by one rank. After an error in a load, the rule for resuming decides what the next start loads."""
+        if self._is_loading and isinstance(error, Exception) and not _is_lost_peer(error):
+            traceback.print_exception(type(error), error, error.__traceback__)
+            tags = [OUTAGE if _is_outage(error) else RAISED, *([HAS_OWN] if self._own_step else [])]
+            self._store.choice.leave(f"{' '.join(tags)} loading step {self.step} has raised {own_errors.summary(error)}")
         self.give_up("its training has failed")
         self.release()
 
@@ -216,7 +312,21 @@ class Snapshots:
         size = ADAM_BYTES * sum(each.numel() for each in trained)
         self._is_on, self.run.step = True, step
         self.hooks_are_set()
-        self._store.begins(step, sizes, reason, size)
+        notes = _resuming.host_notes()
+        if any(gather(notes.has(FIXED_SIZE))) and not sizes:
+            sizes, reason = [self.run.world_size], SAME_SIZE
+        notes.note(_resuming.HAS_TRAINED)
+        if not self.step and self.run.rank == 0:
+            self._saves.begins(step, self._own_path)
+        self._beginning = lambda: self._store.begins(step, sizes, reason, size)
+        if not self._is_loading:
+            self._begin_store()
+
+    def _begin_store(self) -> None:
+        """The master then gives up all later states, so this waits until the load has succeeded."""
+        beginning, self._beginning = self._beginning, None
+        if beginning:
+            beginning()
 
     def hooks_are_set(self) -> None:
         """Each process sets them before its first step, so they are no state."""
@@ -247,36 +357,59 @@ class Snapshots:
             stop.end(f"stopped after step {step}, " + ("which is saved in a snapshot" if is_saved else "without a snapshot"))
 
     def save(self, step: int, write: Callable[[Path], Any], last: bool = False) -> bool:
-        """Returns whether it could.
+        """Returns whether it could. An error skips this snapshot only.
 
         write: saves the framework's checkpoint into the folder, and may return a dictionary of further entries for the record"""
         if not self._is_on:
             return False
-        began_ns, generators, files = time.monotonic_ns(), Defaults(self._device), {}
+        notes, began_ns, generators, files, failure = _resuming.host_notes(), time.monotonic_ns(), Defaults(self._device), {}, None
+        failed = json.loads(notes.noted(FAILED_SAVES) or "[]")
+        if not self._has_tried:  # by an earlier process
+            self._has_tried, failed = True, max(gather(failed), key=len)
         random = generators.state_dict()
         progress.pause()
-        folder = self._store.folder / f"save-{self.run.rank}"
+        try:
+            files = self._capture(write, random) if len(failed) < FAILED_SAVES_MAX else {}
+        except InexactError as error:
+            failure = str(error)
+            if not (self.step or self._has_saved):  # else the object may be gone again by the next snapshot
+                self.give_up(failure)
+        except Exception as error:
+            if _is_lost_peer(error):
+                raise
+            failure = f"saving a snapshot has failed with {own_errors.summary(error)}"
+            if not _is_outage(error):  # now, since the other ranks may be left in a collective
+                failed = [*failed, failure]
+                notes.note(FAILED_SAVES, json.dumps(failed).encode())
+        if len(failed) >= FAILED_SAVES_MAX:
+            self.give_up(failed[-1])
+        generators.load_state_dict(random)
+        problem, failure = (next(filter(None, each), None) for each in zip(*gather((self._problem, failure))))
+        if problem:
+            rank.say_for_all(f"no snapshots are taken from step {step} on, because {problem}")
+            self._stop()
+        elif failure:
+            self._store.skip(step, failure)
+        else:
+            self._has_saved = True
+            if failed:
+                notes.note(FAILED_SAVES, b"[]")
+            if last and self.run.rank == 0:
+                self._saves.flush()
+            self._store.save(step, files, began_ns, last)
+        progress.resume()
+        return not (problem or failure)
+
+    def _capture(self, write: Callable[[Path], Any], random: Any) -> dict[str, store.Content]:
+        folder = self._store.room(SMALL_FILES_BYTES) / f"save-{self.run.rank}"
+        self.is_saving = True
         try:
             with Capture(folder) as capture:
                 entries = write(folder)
                 self._write_record(folder, {**(entries if isinstance(entries, dict) else {}), "random": random})
-            files = capture.files()
-        except InexactError as error:
-            self.give_up(str(error))
-        except Exception as error:
-            if _is_lost_peer(error):
-                raise
-            self.give_up(f"saving a snapshot has failed with {own_errors.summary(error)}")
-            _note(BROKEN, str(self._problem), stores=False)  # now, since the other ranks may be left in a collective
-        generators.load_state_dict(random)
-        problem = next(filter(None, gather(self._problem)), None)
-        if problem:
-            rank.say_for_all(f"no snapshots are taken from step {step} on, because {problem}")
-            self._stop()
-        else:
-            self._store.save(step, files, began_ns, last)
-        progress.resume()
-        return not problem
+        finally:
+            self.is_saving = False
+        return capture.files()
 
     def _write_record(self, folder: Path, record: dict[str, Any]) -> None:
         positions = {name: each.value.state_dict() for name, each in self.run.positions.items()}
@@ -284,7 +417,7 @@ class Snapshots:
         torch.save({**record, "positions": positions, "objects": objects}, folder / _record_of(self.run.rank))
         if self.run.rank == 0:
             header = {"version": VERSION, "identity": self._identity, "token": self._token, "folders": [self.output, self._working]}
-            (folder / HEADER).write_text(json.dumps(header))
+            (folder / HEADER).write_text(json.dumps({**header, "call": self._call, "generation": script.connected().generation}))
 
     def _stop(self) -> None:
         self._objects = None
@@ -293,13 +426,23 @@ class Snapshots:
             self._store.ends()
 
     def ends(self) -> None:
-        """Called by any rank. A restarted script may skip this training, and begin with another that looks the same."""
+        """Called by any rank. The snapshots stay, since the rest of the script may fail. The note warns a restarted script that
+        skips this training, and begins with another that looks the same."""
         if not self._has_ended:
             self._has_ended = True
-            _note(f"void-{self._token}", "its training has ended", stores=self.run.rank == 0)
-            restarted_output.will_not_resume()
+            _note(f"void-{self._token}", ENDED, stores=self.run.rank == 0)
+            own_saves.current = None
             self._stop()
             self.release()
+
+
+def refuse_if_saved(reason: str | None) -> None:
+    """A training without snapshots is about to begin at step 0. That ends the run if the training has saved states."""
+    is_only_training = Snapshots.trainings <= 1 and Snapshots.first is None
+    choice = store.unclaimed() if is_only_training and rank.this().number == 0 else None
+    if choice and choice.candidates and not any(map(_local_note, (SEVERAL, "first-training"))):
+        choice.candidates[0].fails(MISMATCH, f"the script now runs without Muster's state{f', since {reason}' if reason else ''}")
+        choice.decide(0)
 
 
 def warn_of_ignored(model: torch.nn.Module) -> None:
@@ -317,8 +460,20 @@ def _is_lost_peer(error: Exception) -> bool:
     return bool(_mentions(error, PEER_LOST + TRANSPORT))
 
 
-def _note(name: str, reason: str, stores: bool = True) -> None:
-    RunNote(rank.this().run_folder / "restart" / name).write(reason.encode(errors="replace"), stores)
+def _is_outage(error: Exception) -> bool:
+    """Whether a network, a disk or memory has failed, which says nothing about the state."""
+    is_of_path = isinstance(error, (FileNotFoundError, FileExistsError, IsADirectoryError, NotADirectoryError))
+    text = f"{type(error).__name__} {error}".lower()
+    return (isinstance(error, (OSError, MemoryError)) and not is_of_path) or any(sign in text for sign in OF_AN_OUTAGE)
+
+
+def _note(name: str, text: str = "noted", stores: bool = True) -> None:
+    RunNote(rank.this().run_folder / "restart" / name).write(text.encode(errors="replace"), stores)
+
+
+def _local_note(name: str) -> bytes | None:
+    """Called by one rank."""
+    return RunNote(rank.this().run_folder / "restart" / name).read()
 
 
 def _noted(name: str, fetches: bool) -> str | None:

@@ -75,7 +75,8 @@ class Training:
     def world_sizes(self) -> tuple[list[int], str]:
         """Return the numbers of ranks that the run may have from now on, and a phrase that follows "because". It waits for one of them.
 
-        By default the list is empty, which allows any. Muster then drops a snapshot that `resume` cannot load.
+        By default the list is empty, which allows any. A snapshot that `resume` cannot load then yields to the
+        framework's own checkpoint; without one, the run waits for the snapshot's number of ranks.
         """
         return [], ""
 

@@ -22,11 +22,13 @@ import torch._dynamo.repro.after_dynamo
 import torch._inductor.compile_fx
 import transformers.models.llama.modeling_llama
 import transformers.trainer
+from muster._agent.agent import FENCED
 from muster._frameworks import hooks
 from muster._frameworks.lightning import snapshots as lightning_snapshots
 from muster._frameworks.trainer import snapshot_files
 from muster._recovery import progress, stop
-from muster._snapshots import store
+from muster._snapshots import choice, store
+from muster._snapshots.client import Point
 from muster.adapters import _snapshots as snapshots
 from muster.preload.muster_hooks import ADAPTERS
 from resumed_probe import KILLED
@@ -36,8 +38,23 @@ KILLS = (3, 5, 6, 9)  # resumes within an epoch, at its start, and at the script
 HANG_SECONDS = 150
 
 
+class FolderChoice(choice.Choice):
+    """Stands in for the agent, with one state that has never failed to load. `TrainedWorkTest` has the real rule."""
+
+    def ask(self, own_step=0, former_own_step=0):
+        state = next((each for each in self.candidates if not each.failures), None)
+        if state and state.step >= own_step:
+            return choice.Decision(choice.STATE, state, "")
+        return choice.Decision(choice.OWN, None, "the script's own checkpoint is newer" if state else "")
+
+    def leave(self, problem):
+        print(f"muster: reports {problem}", flush=True)
+        os._exit(FENCED)
+
+
 class FolderStore:
     def __init__(self):
+        self.choice = FolderChoice(None, 0)
         self._rank, self._size = int(os.environ["RANK"]), int(os.environ["WORLD_SIZE"])
         self.folder = Path(f"host{self._rank}").absolute()
         self.folder.mkdir(exist_ok=True)
@@ -49,6 +66,7 @@ class FolderStore:
         if not os.path.exists("snapshot0"):
             return None
         step, size, _ = torch.load("snapshot0")
+        self.choice.candidates = [choice.Candidate(Point(0, step))]
         ranks = [self._rank] if size == self._size else range(size)
         return store.Saved(step, size, {name: file for rank in ranks for name, file in torch.load(f"snapshot{rank}")[2].items()})
 
@@ -61,6 +79,9 @@ class FolderStore:
     def save(self, step, files, began_ns, last=False):
         joined = {name: torch.cat([piece.cpu() for piece in pieces]) for name, pieces in files.items()}
         torch.save((step, self._size, joined), f"snapshot{self._rank}")
+
+    def skip(self, step, problem):
+        print(f"muster: skips step {step}: {problem}", flush=True)
 
     def ends(self):
         pass
@@ -116,6 +137,7 @@ class Job:
     def _hook(self):
         os.environ["MUSTER_GENERATION"] = str(self._generation)
         store.claim, stop.enter, progress.reporter = lambda owner: FolderStore(), mock.Mock(), mock.Mock()
+        store.unclaimed = lambda: None
         agent = mock.Mock(generation=self._generation, welcome={"controlPage": os.path.abspath("page")})
         agent.link.send = lambda kind_of_message, text, **_: print(f"muster: {kind_of_message}: {text}")
         snapshots.script = mock.Mock(connected=lambda: agent)
@@ -235,21 +257,20 @@ def test_another_number_of_ranks_keeps_the_global_batch(tmp_path, stage):
     assert job.result()["losses"][:-1] == pytest.approx(calm.result()["losses"][:-1], rel=1e-5)  # the last has a sum of one rank
 
 
-def test_state_that_cannot_be_restored_ends_the_snapshots_and_the_newer_checkpoint_wins(tmp_path):
+def test_state_that_cannot_be_restored_skips_the_snapshots_and_the_newer_checkpoint_wins(tmp_path):
     job = Job(tmp_path / "job", "trainer generator").start(7).start()
-    assert "no snapshots are taken from step 4 on, because a resume could not restore `Average.numbers`" in job.said()
+    assert "skips step 4: a resume could not restore `Average.numbers`" in job.said()
     assert "the snapshot of step 2 is not used, because the script's own checkpoint is newer" in job.said()
     assert job.steps() == [*range(1, 8), *range(6, 12)]
 
 
-def test_a_snapshot_that_the_framework_cannot_load_fails_only_one_start(tmp_path):
+def test_a_snapshot_that_the_framework_cannot_load_is_reported_and_resumes_once_it_loads(tmp_path):
     job = Job(tmp_path / "job", "trainer").start(3)
     step, size, files = torch.load(job.folder / "snapshot0")
-    files["optimizer.pt"].zero_()
+    torch.save((step, size, {**files, "optimizer.pt": torch.zeros_like(files["optimizer.pt"])}), job.folder / "snapshot0")
+    assert "reports [raised] loading step 2 has raised" in job.start(code=FENCED).said()
     torch.save((step, size, files), job.folder / "snapshot0")
-    job.start(code=1).start()
-    assert "is not used, because resuming from it has failed with" in job.said()
-    assert job.steps() == [1, 2, 3, *range(1, 12)]
+    assert job.start().steps() == [1, 2, 3, *range(3, 12)]
 
 
 def test_an_engine_is_freed_after_its_loop(tmp_path):

@@ -15,13 +15,14 @@ from typing import Any, Callable, Optional
 
 import torch
 
+from ..._groups.spread import gather
 from ..._position.positions import DataPosition
 from ..._recovery import rank
 from ..._state.rng import Defaults
 from ...adapters import Training
 from ...adapters._restarted import Restarted
 from ...adapters._script_objects import InexactError
-from ...adapters._snapshots import Snapshots
+from ...adapters._snapshots import Snapshots, refuse_if_saved
 
 NOT_OUTERMOST = "%s must come directly after `in`, or within enumerate; put tqdm, zip or islice inside it"
 UNWRAPPED_EPOCHS = "%s is called again after its loop has ended; wrap the loop over epochs in it too"
@@ -142,9 +143,16 @@ def _next_operation(code: CodeType, offset: int) -> str:
     return next(each for each in dis.get_instructions(code) if each.offset > offset).opname
 
 
+def _from_beginning(items: Iterable[Any] | None, record: dict[str, Any], depth: int) -> Iterable[Any] | None:
+    """A script that has loaded its own checkpoint begins its range later, but the snapshot's position counts from the former start."""
+    beginning = next(iter(record.get("beginnings", [record.get("beginning")])[depth:]), None)
+    return range(beginning, items.stop, items.step) if isinstance(items, range) and beginning is not None else items
+
+
 class Level:
     """One loop.
 
+    beginning: of its range, if it has one
     done: the items of this pass whose turn has ended
     inner: the loops that have begun in this turn
     random: the generators and loaders at the beginning of this turn, if it may have an inner loop
@@ -153,6 +161,7 @@ class Level:
     def __init__(self, caller: FrameType) -> None:
         self.caller = caller
         self.epoch = self.done = self.inner = 0
+        self.beginning: int | None = None
         self.random: Any = None
 
 
@@ -192,7 +201,16 @@ class Loops(Training):
         return None
 
     def _has_resumed_itself(self, record: dict[str, Any]) -> bool:
+        """Whether the script has loaded another checkpoint than in the process that took the snapshot."""
         return bool(record["started_at"] != self._started_at)
+
+    def _is_further(self, record: dict[str, Any]) -> bool:
+        """Whether that checkpoint is newer than the snapshot, although its count of updates does not show it."""
+        return False
+
+    def _has_loaded(self) -> bool:
+        """Whether the script may have loaded a checkpoint of its own."""
+        return bool(self._started_at)
 
     def _carried(self) -> dict[str, Any]:
         """What the script's loaders carry from one epoch to the next."""
@@ -214,6 +232,8 @@ class Loops(Training):
     def open(self) -> bool:
         """Returns whether the loop gets snapshots."""
         self.begin(self._started_at)
+        if not (self._level.snapshots or self._has_loaded()):
+            refuse_if_saved(self._level.obstacle)
         return bool(self._level.snapshots)
 
     def refuse(self, reason: str) -> None:
@@ -227,8 +247,8 @@ class Loops(Training):
 
     def resume(self, folder: Path) -> None:
         snapshots = self.snapshots
-        if self._has_resumed_itself(snapshots.record):
-            snapshots.discard("the script has loaded a checkpoint of its own, and may have moved on in its data")
+        if any(gather(self._has_resumed_itself(snapshots.record))):
+            snapshots.script_has_resumed(self._is_further(snapshots.record))
         for depth, passes in snapshots.record.get("passes", {}).items():
             self._add_position(depth)
             self._passes[depth] = passes
@@ -237,7 +257,8 @@ class Loops(Training):
     def save(self, folder: Path) -> dict[str, Any]:
         levels = [(level.epoch, level.done, self._numbers(level)) for level in self.levels]
         turns = [level.random for level in self.levels[:-1]]
-        return {**self._write(folder), "levels": levels, "turns": turns, "passes": self._passes, "started_at": self._started_at}
+        places = {"levels": levels, "beginnings": [level.beginning for level in self.levels], "turns": turns, "passes": self._passes}
+        return {**self._write(folder), **places, "started_at": self._started_at}
 
     # ---- the loops
 
@@ -265,7 +286,9 @@ class Loops(Training):
     def _passes_over(self, items: Iterable[Any] | None, epochs: int, level: Level, depth: int) -> Iterator[Any]:
         self._add_position(depth)
         if self.snapshots.record:
+            items = _from_beginning(items, self.snapshots.record, depth)
             self._resume(self.snapshots.record, level, depth)
+        level.beginning = items.start if isinstance(items, range) else None
         is_outer, position = True, self._positions[depth]
         while level.epoch < epochs:
             try:

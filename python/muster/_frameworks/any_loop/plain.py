@@ -6,7 +6,7 @@ import types
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 from types import FrameType
-from typing import Any
+from typing import Any, cast
 
 import torch
 from torch.utils.data import DataLoader
@@ -18,6 +18,7 @@ from ..._patching import Patches
 from ..._position import positions
 from ..._private_names import missing
 from ..._private_names.torch import OWN_LOOPS
+from ..._recovery import own_saves
 from ...adapters import Obstacle
 from ...adapters._script_objects import InexactError, ScriptObjects
 from .. import shards
@@ -87,6 +88,7 @@ class PlainLoops(Loops):
         if not super().open():
             return False
         self._steps.begin(self.snapshots.run.step)
+        own_saves.watch_torch_save(self._patches, self._count_of_own_save)
         for path, iterator in self._streams.items():
             self._follow(iterator, self._register(f"stream {path}", positions.DataPosition()))
         for path, position in self._persistent.positions.items():
@@ -137,11 +139,29 @@ class PlainLoops(Loops):
         has_other_counts = any(self._entry.get(name) != count for name, count in record["counts"].items())
         return has_other_counts or record["beginning"] != self._beginning() or super()._has_resumed_itself(record)
 
+    def _is_further(self, record: dict[str, Any]) -> bool:
+        """SGD keeps no count, so the start of the range or a counter of the script has to tell."""
+        if self._started_at:
+            return False
+        if self._beginning() != record["beginning"] and None not in (self._beginning(), record["beginning"]):
+            reached = record.get("beginnings", [record["beginning"]])[0] + record["levels"][0][1] * cast(range, self._items).step
+            if self._beginning() != reached:
+                return bool(self._beginning() > reached)
+        loaded = {name: each for name, each in self._entry.items() if type(each) is int and each != record["counts"].get(name, each)}
+        return any(each > record.get("reached", {}).get(name, -1) for name, each in loaded.items())
+
+    def _has_loaded(self) -> bool:
+        return bool(self._started_at or self._beginning() or any(any(origin.states_of(each)) for each in self._found.optimizers))
+
+    def _count_of_own_save(self) -> int | None:
+        return None if self.snapshots.is_saving else max(map(origin.count_in, self._found.optimizers))
+
     def _write(self, folder: Path) -> dict[str, Any]:
         unknown = next((each for each in self._steps.optimizers if not self._tensors.knows(each)), None)
         if unknown is not None:
             raise InexactError(f"the loop uses a {type(unknown).__name__} that its variables did not lead to when it began")
-        counts, changed = {}, vars(self._variables)
+        counts: dict[str, int] = {}
+        changed = vars(self._variables)
         for frame in _frames(self.levels[-1].caller, self._caller):
             for name, value in variables.live(frame).items():
                 is_outermost = frame is self._caller
@@ -149,7 +169,8 @@ class PlainLoops(Loops):
                 if not (is_made_again or (is_outermost and name in self._entry and value is self._entry[name])):
                     changed[_name(frame, name)] = _detached(value)
                     counts.update({name: self._entry[name]} if is_outermost and type(self._entry.get(name)) is int else {})
-        data = {"beginning": self._beginning(), "loaders": self._carried(), "persistent": self._persistent.passes}
+        reached = {name: changed[key] for name in counts for key in [_name(self._caller, name)] if type(changed[key]) is int}
+        data = {"beginning": self._beginning(), "reached": reached, "loaders": self._carried(), "persistent": self._persistent.passes}
         return {"tensors": self._tensors.save(folder, self._steps.has_used_gradients), "counts": counts, **data}
 
     def _read(self, record: dict[str, Any], is_innermost: bool) -> None:

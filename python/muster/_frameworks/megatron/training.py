@@ -15,7 +15,7 @@ import torch.distributed as dist
 from ..._agent import utilization
 from ..._patching import Patches
 from ..._private_names import megatron, missing
-from ..._recovery import levels, rank
+from ..._recovery import levels, own_saves, rank
 from ...adapters import Obstacle, Training, restart_as_whole
 from .settings import Settings, call
 
@@ -155,6 +155,10 @@ class MegatronTraining(Training):
         get = self._settings.get
         tracker = checkpointing.get_checkpoint_tracker_filename(get("load")) if get("load") and not get("finetune") else ""
         text = Path(tracker).read_text(errors="replace").strip() if os.path.isfile(tracker) else ""
+        state = Path(tracker).with_name("latest_train_state.pt") if tracker else None
+        if state and state.is_file() and hasattr(checkpointing, "read_train_state"):  # from 0.21 on, Megatron prefers this tracker
+            saved = torch.load(state, map_location="cpu", weights_only=True)
+            text = "" if saved.get("release") else str(int(saved["step"]))
         return int(get("ckpt_step") or (text if text.isdigit() else 0))
 
     def _begin(self, built: tuple[Any, ...], step: int) -> None:
@@ -197,4 +201,7 @@ class MegatronTraining(Training):
 
     def _save_checkpoint(self, plain: Function, *arguments: Any, **named: Any) -> Any:
         self.script_saves()
-        return plain(*arguments, **named)
+        result = plain(*arguments, **named)
+        if dist.get_rank() == 0:
+            own_saves.saved("--load", self._step_to_load())  # an asynchronous save moves the tracker only when it is complete
+        return result

@@ -12,6 +12,7 @@ import torch.distributed as dist
 
 from ..._agent import utilization
 from ..._patching import Patches
+from ..._recovery import own_saves
 from ...adapters import Obstacle, Training
 from . import data
 from .state import TitanState
@@ -132,6 +133,8 @@ class TitanTraining(Training):
         has_saved = plain(*arguments, **named)
         if has_saved:
             self.script_saves()
+            if dist.get_rank() == 0:
+                own_saves.saved("checkpoint", self._step_to_load() or 0)  # an asynchronous save counts only when it is complete
         return has_saved
 
     def _sequences(self) -> float:

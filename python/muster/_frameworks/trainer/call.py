@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import functools
+import math
 import os
 from typing import Any, Callable, NamedTuple
 
@@ -16,6 +17,7 @@ from ..._objects.script_state import ScriptState
 from ..._patching import Patches
 from ..._position.positions import DataPosition
 from ..._recovery.fallback import retire
+from ...adapters._resuming import prefer_newer_in_place
 from ...run import Run
 from .. import accelerate_state
 from ..ddp import FormerWrappers
@@ -76,6 +78,7 @@ class TrainCall:
         self._leave()
         self._rebind(run)
         first = self._agree(run)
+        prefer_newer_in_place(run, self._own_step)
         self._unwrap = self._note_wrappers()
         try:
             with Patches() as patches:
@@ -87,6 +90,11 @@ class TrainCall:
         except BaseException:
             self._leave()
             raise
+
+    def _own_step(self) -> int:
+        """Of the checkpoint from which Trainer would resume; 0 if that is torn."""
+        folders = checkpoints.numbered(self._trainer).values() if self._checkpoint is True else [self._checkpoint]
+        return max((int(step) for step in map(step_of, folders) if math.isfinite(step)), default=0)
 
     def _require_initial_weights(self, run: Run) -> None:
         if self._unsharded and not self._unsharded.can_start_over(run.rank, run.world_size):

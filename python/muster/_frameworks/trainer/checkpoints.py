@@ -16,7 +16,7 @@ STATE = "trainer_state.json"  # written last
 
 def prepare_repeat(trainer: Any, step: int) -> None:
     """On the ranks that save, before the tail of `step` is repeated. Its save overwrites what a kill has torn."""
-    found = _numbered(trainer)
+    found = numbered(trainer)
     if step not in found:
         return
     for unfinished in found[step].glob(".tmp??????"):  # safetensors writes under such a name
@@ -27,14 +27,14 @@ def prepare_repeat(trainer: Any, step: int) -> None:
 
 def set_aside_newest(trainer: Any, say: Callable[[str], None]) -> None:
     """On the ranks that save, before `resume_from_checkpoint=True` takes the newest checkpoint and fails if that is torn."""
-    found = [path for _, path in sorted(_numbered(trainer).items())]
+    found = [path for _, path in sorted(numbered(trainer).items())]
     if len(found) > 1 and not torn.is_whole(found[-1] / STATE) and torn.is_whole(found[-2] / STATE):
         moved = torn.set_aside(found[-1])
         if moved:
             say(f"{found[-1]} has no complete {STATE}, so it was moved to {moved}; Trainer resumes from {found[-2]}")
 
 
-def _numbered(trainer: Any) -> dict[int, Path]:
+def numbered(trainer: Any) -> dict[int, Path]:
     paths = Path(trainer.args.output_dir).glob("checkpoint-*")
     return {int(match[1]): path for path in paths if (match := re.fullmatch(r"checkpoint-(\d+)", path.name))}
 

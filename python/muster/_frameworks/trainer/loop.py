@@ -27,7 +27,7 @@ from ..._state.plain import PlainState
 from ...run import Run
 from .. import accelerate_state
 from ..ddp import FormerWrappers
-from . import checkpoints, objects, own_skip
+from . import checkpoints, objects, own_checkpoints, own_skip
 from .batch import GlobalBatch
 from .callbacks import STEP_END, Callbacks
 from .hooks import LoopHooks, Method
@@ -73,7 +73,7 @@ class TrainingLoop(LoopHooks):
         return checkpoint
 
     def install(self) -> Any:
-        """As `install_fresh`, for a recovery. The script's checkpoint is older than the state, or belongs to this run."""
+        """As `install_fresh`, for a recovery. The rule for resuming has preferred Muster's state to the script's checkpoint."""
         trainer, patches = self._trainer, self._patches
         self._install()
         patches.set(trainer, "model_init", None)
@@ -345,7 +345,9 @@ class TrainingLoop(LoopHooks):
         if self._run.extra_snapshot != self._run.step:  # decided after the commit, as at the end of an epoch
             self._run.script_saves()
         self._kept.base.refresh()
-        return plain(*arguments, **named)
+        result = plain(*arguments, **named)
+        own_checkpoints.completed(self._trainer)
+        return result
 
     def _on_log(self, _: Method, args: Any, state: Any, control: Any, logs: dict[str, Any]) -> Any:
         control.should_log = False

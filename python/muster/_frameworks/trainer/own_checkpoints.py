@@ -15,7 +15,7 @@ from ..._own_checkpoints import saves, torn
 from ..._own_checkpoints.saves import Save
 from ..._private_names import missing
 from ..._private_names.transformers import RESTARTS
-from ..._recovery import progress, rank, run_note
+from ..._recovery import own_saves, progress, rank, run_note
 from ..._recovery.rank import tolerated
 from ..._recovery.training import TrainingNotes
 from ..._state import ddp_ignored
@@ -33,7 +33,15 @@ def lacking() -> str | None:
 def logged_save(plain: Callable[..., Any], trainer: Any, *arguments: Any, **named: Any) -> Any:
     progress.pause()
     with saves.logged(_describe(trainer, arguments[1] if len(arguments) > 1 else named.get("trial"))):
-        return plain(trainer, *arguments, **named)
+        result = plain(trainer, *arguments, **named)
+    completed(trainer)
+    return result
+
+
+def completed(trainer: Any) -> None:
+    """A save has ended. Trainer resumes from no checkpoint that has only weights."""
+    if not trainer.args.save_only_model and not trainer.control.should_training_stop:
+        own_saves.saved(folder_of_step(trainer, None), trainer.state.global_step)
 
 
 def folder_of_step(trainer: Any, trial: Any) -> str:

@@ -1,0 +1,229 @@
+package dev.muster.e2e;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import dev.muster.protocol.run.RunFolder;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.stream.IntStream;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.extension.RegisterExtension;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+import org.junit.jupiter.params.provider.ValueSource;
+
+/** The rule for resuming in real runs: the newest sound state wins, or the run keeps everything. */
+@Tag("resumes")
+@Timeout(Await.TEST_SECONDS)
+class TrainedWorkTest {
+  private static final Path SCRIPT = Torch.script("resume_rule.py");
+  private static final int STEPS = 24;
+
+  @RegisterExtension final MusterRuns muster = new MusterRuns();
+
+  private String flag = "--nnodes=1";
+  private String kind = "adam";
+  private RunFolder host; // each start has a new one, as after a requeue
+  private int stepsBefore; // lines of the file `steps` before the newest start
+
+  private Path file(String name) {
+    return muster.directory().resolve(name);
+  }
+
+  private String python() {
+    return Libraries.python(kind.equals("trainer") ? "frameworks" : "pytorch");
+  }
+
+  private MusterProcess start(String mishap, String hold, String... flags) throws IOException {
+    stepsBefore = Files.exists(file("steps")) ? Files.readAllLines(file("steps")).size() : 0;
+    muster.environment("PYTHON_EXEC", python());
+    muster.environment("MISHAP", mishap);
+    muster.environment("HOLD", hold);
+    var words = new ArrayList<>(List.of("run", "--name", "job", "--checkpoints", "saved", flag));
+    words.addAll(List.of("--nproc-per-node", "2", "--spares", "0"));
+    words.add("-Dmuster.checkpoint.memory-every=4");
+    words.addAll(List.of(flags));
+    words.addAll(List.of(SCRIPT.toString(), kind));
+    host = new RunFolder(file(ProcessTable.unique("host")));
+    words.addAll(1, List.of("--run-dir", host.root() + "/job"));
+    return muster.command(host, words.toArray(String[]::new));
+  }
+
+  /** Returns the last step that was trained. */
+  private int stopsAt(String hold) throws Exception {
+    var run = start("", hold);
+    Await.that(Await.LONG, () -> Files.exists(file("held")) || !run.alive());
+    ProcessHandle.of(run.pid()).orElseThrow().destroy();
+    if (!hold.equals("after")) {
+      Await.that(Await.LONG, () -> isStopping() || !run.alive());
+      Files.delete(file("held"));
+    }
+    assertThat(run.awaitExit()).as(run.output()).isEqualTo(143);
+    Files.deleteIfExists(file("held"));
+    return steps().getLast();
+  }
+
+  private boolean isStopping() throws IOException {
+    try (var paths = Files.find(host.root(), 6, (path, _) -> path.endsWith("events.jsonl"))) {
+      for (var events : paths.toList()) {
+        if (Files.readString(events).contains("job.ending")) {
+          return true;
+        }
+      }
+      return false;
+    }
+  }
+
+  /** Returns those of the newest start. */
+  private List<Integer> steps() throws IOException {
+    var lines = Files.readAllLines(file("steps"));
+    return lines.stream().skip(stepsBefore).map(Integer::valueOf).toList();
+  }
+
+  private List<String> checkpoints() throws IOException {
+    try (var paths = Files.find(file("saved"), 2, (path, _) -> path.endsWith("manifest.json"))) {
+      return paths.map(path -> path.getParent().getFileName().toString()).sorted().toList();
+    }
+  }
+
+  private String torchrun(Path folder, int holdsAt) throws Exception {
+    var words = new ArrayList<>(List.of(python(), "-m", "torch.distributed.run", "--standalone"));
+    words.addAll(List.of("--local-addr=127.0.0.1", "--nproc-per-node=2", "" + SCRIPT, kind));
+    var builder = new ProcessBuilder(words).directory(Files.createDirectories(folder).toFile());
+    builder.environment().put("PYTHONPATH", Path.of("../python").toAbsolutePath().toString());
+    builder.environment().put("HOLD", "" + holdsAt);
+    var log = folder.resolve("torchrun.log");
+    var process = builder.redirectErrorStream(true).redirectOutput(log.toFile()).start();
+    Await.that(Await.LONG, () -> Files.exists(folder.resolve("held")) || !process.isAlive());
+    process.destroy();
+    process.waitFor();
+    return Files.deleteIfExists(folder.resolve("held"))
+        ? ""
+        : Files.readString(folder.resolve("result"));
+  }
+
+  private String assertContinuesAfter(int step, String mishap, String... flags) throws Exception {
+    var run = start(mishap, "", flags);
+    assertThat(run.awaitExit()).as(run.output()).isZero();
+    assertThat(steps())
+        .as(run.output())
+        .isEqualTo(IntStream.rangeClosed(step + 1, STEPS).boxed().toList());
+    assertThat(Files.readString(file("result"))).isEqualTo(torchrun(file("undisturbed"), 0));
+    return run.output();
+  }
+
+  private String assertRefuses(int code, String mishap) throws IOException {
+    var before = checkpoints();
+    var run = start(mishap, "");
+    assertThat(run.awaitExit()).as(run.output()).isEqualTo(code);
+    assertThat(steps()).isEmpty();
+    assertThat(checkpoints()).isNotEmpty().containsAll(before);
+    return run.output();
+  }
+
+  @ParameterizedTest
+  @ValueSource(strings = {"--nnodes=1", "--elastic"})
+  void givenLoadsThatAllFail_thenTheRunKeepsEverything_andOneFailureCostsNothing(String flag)
+      throws Exception {
+    this.flag = flag;
+    int first = stopsAt("5");
+    int second = stopsAt("13");
+
+    assertThat(assertRefuses(93, "load-fails"))
+        .contains("cannot resume from step " + second, "loading step " + first + " has raised");
+    assertThat(assertRefuses(93, "load-times-out")).doesNotContain("loading step " + first + " ");
+    assertContinuesAfter(second, "once-load-fails once-load-times-out");
+  }
+
+  @ParameterizedTest
+  @ValueSource(strings = {"--nnodes=1", "--elastic"})
+  void givenNewestStateThatNeverLoads_thenTheOlderOneResumes(String flag) throws Exception {
+    this.flag = flag;
+    int first = stopsAt("5");
+    int second = stopsAt("13");
+
+    assertContinuesAfter(first, "load-of-" + second + "-fails");
+  }
+
+  @Test
+  @Tag("gate")
+  void givenEditOrMissingShards_thenTheRunRefuses_andResumesOnceThatIsUndone() throws Exception {
+    int step = stopsAt("9");
+    assertThat(assertRefuses(93, "added-module")).contains("LayerNorm", "rewind NAME --to 0");
+
+    Path shard;
+    try (var files = Files.newDirectoryStream(file("saved/step-" + step), "*.safetensors")) {
+      shard = files.iterator().next();
+    }
+    Files.move(shard, file("hidden"));
+    assertThat(assertRefuses(93, "")).contains("cannot be read from storage");
+    Files.move(file("hidden"), shard);
+
+    assertContinuesAfter(step, "");
+  }
+
+  @ParameterizedTest
+  @ValueSource(strings = {"--nnodes=1", "--elastic"})
+  void givenStopAfterTheLoop_thenTheTrainingIsNotRepeated(String flag) throws Exception {
+    this.flag = flag;
+    stopsAt("after");
+
+    assertContinuesAfter(STEPS, "");
+  }
+
+  @Test
+  void givenSnapshotWithoutRoom_thenOnlyThatOneIsSkipped() throws Exception {
+    var run = start("once-save-fails", "", "--fail", "rank=1@step=19");
+
+    assertThat(run.awaitExit()).as(run.output()).isZero();
+    assertThat(run.output())
+        .contains("cannot take a snapshot of step 8", "resumed from the snapshot of step 16");
+  }
+
+  @ParameterizedTest
+  @ValueSource(strings = {"adam-own", "sgd-own"})
+  void givenLoopThatLoadsItsOwnCheckpoint_thenTheNewerStateWinsEachTime(String kind)
+      throws Exception {
+    this.kind = kind;
+    int first = stopsAt("9");
+    stopsAt("12");
+    assertThat(steps().getFirst()).isEqualTo(first + 1);
+    torchrun(muster.directory(), 20);
+
+    assertThat(assertContinuesAfter(16, "")).contains("the script's own checkpoint is newer");
+  }
+
+  @ParameterizedTest
+  @ValueSource(strings = {"--nnodes=1", "--elastic"})
+  void givenTrainerThatWentOnUnderTorchrun_thenItsNewerCheckpointWins(String flag)
+      throws Exception {
+    this.flag = flag;
+    kind = "trainer";
+    stopsAt("5");
+    torchrun(muster.directory(), 18);
+
+    assertContinuesAfter(16, "");
+  }
+
+  @ParameterizedTest
+  @CsvSource({"adam-own, --nnodes=1", "trainer, --elastic", "trainer, --nnodes=1"})
+  void givenOwnCheckpointsThatWereSetBack_thenTheRunNamesBothWaysOn(String kind, String flag)
+      throws Exception {
+    this.kind = kind;
+    this.flag = flag;
+    int step = stopsAt("17");
+    Files.deleteIfExists(file("epoch-2.pt"));
+    IntStream.rangeClosed(9, STEPS)
+        .mapToObj(each -> file("out/checkpoint-" + each))
+        .filter(Files::exists)
+        .forEach(Folders::delete);
+
+    assertThat(assertRefuses(2, "")).contains("to step 8", "muster checkpoints rewind");
+    assertContinuesAfter(step, "", "--accept-changes");
+  }
+}

@@ -1,0 +1,112 @@
+"""Notes the checkpoints that a script saves itself, so that a later start can tell when the user has set them back."""
+
+from __future__ import annotations
+
+import hashlib
+import json
+import os
+import re
+import time
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any
+
+import torch
+
+from .._patching import Patches
+from .rank import tolerated
+from .run_note import RunNote
+
+STORE_SECONDS = 10.0  # between two copies of the note on the storage; a stale note only hides that the user went back
+SERIES_MAX = 64
+
+current: OwnSaves | None = None  # of the training that has Muster's state
+
+
+class OwnSaves:
+    """The newest step of each series of files, such as `last.pt` or `checkpoint-N`. Only rank 0 writes the note.
+
+    A script resumes from the checkpoint with which the run began, or from the newest of a series. Any other step is a user's choice.
+    """
+
+    def __init__(self, run_folder: Path) -> None:
+        self._note = RunNote(run_folder / "restart" / "own-saves")
+        self._stored_at = -STORE_SECONDS
+        self._known: dict[str, Any] | None = None
+
+    @property
+    def _noted(self) -> dict[str, Any]:
+        if self._known is None:
+            self._known = json.loads(self._note.read() or '{"first": null, "series": {}}')
+        return self._known
+
+    @property
+    def first_step(self) -> int | None:
+        """Of the script's checkpoint when Muster's state began."""
+        first = self._noted["first"]
+        return None if first is None else int(first[0])
+
+    def begins(self, step: int, path: Any = None) -> None:
+        """Training begins without a state of Muster, after this step."""
+        self._known = {"first": [step, _digest(path)], "series": {}}
+        self._write(stores=True)
+
+    @tolerated("note a checkpoint of the script")
+    def saved(self, path: Any, step: int) -> None:
+        """After the save is complete."""
+        series, name = self._noted["series"], _digest(re.sub(r"\d+", "", str(path)))
+        if series.get(name) != [step, _digest(path)]:
+            series.pop(name, None)
+            self._noted["series"] = dict([*series.items(), (name, [step, _digest(path)])][-SERIES_MAX:])
+            self._write(stores=time.monotonic() - self._stored_at >= STORE_SECONDS)
+
+    def accept(self) -> None:
+        """The user keeps Muster's state, although the script's checkpoints were set back."""
+        self._noted["series"] = {}
+        self._write(stores=True)
+
+    def flush(self) -> None:
+        if self._known is not None:
+            self._write(stores=True)
+
+    def _write(self, stores: bool) -> None:
+        self._note.write(json.dumps(self._known).encode(), stores)
+        self._stored_at = time.monotonic() if stores else self._stored_at
+
+    def step_of(self, path: Any) -> int | None:
+        """Returns the step of a checkpoint that this run began with or has saved."""
+        known = [*self._noted["series"].values(), *filter(None, [self._noted["first"]])]
+        return next((int(step) for step, digest in known if digest == _digest(path)), None)
+
+    def former_step(self, own_step: float) -> int:
+        """Returns the step from which the script would have resumed when the run ended, given that from which it resumes now."""
+        newest = [int(step) for step, _ in self._noted["series"].values()]
+        return 0 if own_step == self.first_step or own_step in newest else max(newest, default=0)
+
+
+def saved(path: Any, step: int) -> None:
+    """Called by all ranks, or only by those that save."""
+    if current and os.environ.get("RANK") == "0":
+        current.saved(path, step)
+
+
+def watch_torch_save(patches: Patches, step: Callable[[], int | None]) -> None:
+    """For a loop without a framework's checkpoints.
+
+    step: returns the count that the script would restore from a checkpoint of this moment; None for a save of Muster's own"""
+
+    def save(plain: Callable[..., Any], *arguments: Any, **named: Any) -> Any:
+        result = plain(*arguments, **named)
+        target = arguments[1] if len(arguments) > 1 else named.get("f")
+        path = target if isinstance(target, (str, os.PathLike)) else getattr(target, "name", None)
+        count = step() if isinstance(path, (str, os.PathLike)) else None
+        if count:
+            saved(path, count)
+        return result
+
+    patches.wrap(torch, "save", save)
+
+
+def _digest(path: Any) -> str:
+    """A path may come from an argument, which is not stored in clear."""
+    return hashlib.sha256(os.fsencode(str(path))).hexdigest()[:16]

@@ -1,0 +1,104 @@
+"""Whether a snapshot belongs to the training that is about to begin. A script with several trainings, such as folds, may skip
+those that it has finished, and a script with one may have been edited."""
+
+from __future__ import annotations
+
+import dis
+import enum
+import hashlib
+import itertools
+import os
+import sys
+import traceback
+from collections.abc import Iterator
+from types import FrameType
+from typing import Any, NamedTuple
+
+from .._objects.ownership import is_scripts
+from .._recovery.dated import undated
+
+STORES = ("STORE_FAST", "STORE_NAME", "STORE_DEREF", "STORE_GLOBAL")
+
+
+class Call(NamedTuple):
+    """Digests of the place from which the script starts a training. It is stored as a list.
+
+    code: of the script's functions on the stack
+    offsets: of the calls in that code
+    turn: of the variables of the `for` loops around those calls
+    """
+
+    code: str
+    offsets: str
+    turn: str
+    arguments: str
+
+    @staticmethod
+    def here() -> Call:
+        frames = [frame for frame, _ in traceback.walk_stack(sys._getframe()) if is_scripts(frame.f_globals.get("__name__"))]
+        turn = [_plain(frame.f_locals.get(name, frame.f_globals.get(name))) for frame in frames for name in _loop_variables(frame)]
+        code, offsets = [frame.f_code.co_code for frame in frames], [frame.f_lasti for frame in frames]
+        return Call(_digest(code), _digest(offsets), _digest(turn), _digest([undated(each) for each in sys.argv[1:]]))
+
+
+class Kinship(enum.Enum):
+    SAME = enum.auto()
+    ANOTHER = enum.auto()  # the snapshot's training is not this one, which begins by itself
+    CHANGED = enum.auto()  # the script was edited
+    UNCLEAR = enum.auto()
+
+
+class Evidence(NamedTuple):
+    """How the training differs from that of the snapshot, and what the run has noted.
+
+    other_name: its class or its length
+    other_call: the same code starts it in another line
+    has_several: the run has been seen to have more than one training
+    """
+
+    other_script: bool = False
+    other_name: bool = False
+    other_folder: bool = False
+    other_turn: bool = False
+    other_call: bool = False
+    other_arguments: bool = False
+    has_ended: bool = False
+    has_several: bool = False
+    has_own_checkpoint: bool = False
+
+
+def kinship(seen: Evidence) -> Kinship:
+    """A training that has not ended cannot have been skipped. A script that finds its checkpoint may resume in another line."""
+    has_moved = seen.other_call and not seen.has_own_checkpoint
+    if seen.other_script or (seen.has_ended and (seen.other_turn or (seen.other_arguments and seen.other_folder))):
+        return Kinship.ANOTHER
+    if seen.has_several and (seen.other_name or seen.other_folder or seen.other_turn or seen.other_arguments or has_moved):
+        return Kinship.ANOTHER
+    if seen.other_name:
+        return Kinship.CHANGED
+    return Kinship.UNCLEAR if seen.has_ended and (seen.other_folder or has_moved) else Kinship.SAME
+
+
+def _loop_variables(frame: FrameType) -> Iterator[str]:
+    """Reads the byte code, because the file may have been edited since it was compiled."""
+    instructions = list(dis.get_instructions(frame.f_code))
+    for at, loop in enumerate(instructions):
+        if loop.opname == "FOR_ITER" and loop.offset < frame.f_lasti < loop.argval:
+            for target in itertools.takewhile(lambda each: each.opname.startswith((*STORES, "UNPACK_")), instructions[at + 1 :]):
+                names = target.argval if isinstance(target.argval, tuple) else (target.argval,)  # 3.13 fuses two instructions
+                yield from names[: target.opname.count("STORE_")]
+
+
+def _plain(value: Any) -> Any:
+    """Other values may differ between processes."""
+    if isinstance(value, (str, os.PathLike)):
+        return undated(str(value))
+    if isinstance(value, dict):
+        value = list(value.values())
+    if isinstance(value, (tuple, list)):
+        return [_plain(each) for each in value[:16] if not isinstance(each, (tuple, list, dict))]
+    return value if isinstance(value, (int, float)) else None
+
+
+def _digest(value: Any) -> str:
+    return hashlib.sha256(repr(value).encode(errors="replace")).hexdigest()[:16]

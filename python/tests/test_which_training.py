@@ -1,0 +1,62 @@
+"""A snapshot goes only to its own training, and the script's own checkpoints show when the user has gone back."""
+
+import sys
+
+import pytest
+from muster._recovery.own_saves import OwnSaves
+from muster.adapters._which_training import Call, Evidence, Kinship, kinship
+
+
+@pytest.mark.parametrize(
+    ("seen", "expected"),
+    [
+        ("", Kinship.SAME),
+        ("has_ended", Kinship.SAME),
+        ("has_ended has_several", Kinship.SAME),
+        ("other_folder other_arguments other_call", Kinship.SAME),
+        ("has_ended other_call has_own_checkpoint", Kinship.SAME),
+        ("other_name", Kinship.CHANGED),
+        ("has_ended other_name", Kinship.CHANGED),
+        ("has_ended other_folder", Kinship.UNCLEAR),
+        ("has_ended other_call", Kinship.UNCLEAR),
+        ("has_ended other_turn", Kinship.ANOTHER),
+        ("has_ended other_folder other_arguments", Kinship.ANOTHER),
+        ("has_several other_call", Kinship.ANOTHER),
+        ("has_several other_name", Kinship.ANOTHER),
+        ("other_script other_name", Kinship.ANOTHER),
+    ],
+)
+def test_kinship(seen, expected):
+    assert kinship(Evidence(**dict.fromkeys(seen.split(), True))) is expected
+
+
+def calls_of(source):
+    calls = []
+    exec(source, {"__name__": "__main__", "train": lambda: calls.append(Call.here())})  # noqa: S102
+    return calls
+
+
+def test_folds_differ_in_their_turn_also_in_a_function_and_with_several_variables():
+    for source in ("for fold in range(2): train()", "def main():\n for at, (name, _) in enumerate(['aa', 'bb']): train()\nmain()"):
+        first, second = calls_of(source)
+        assert (first.code, first.offsets) == (second.code, second.offsets) and first.turn != second.turn
+
+
+def test_comments_earlier_loops_and_values_of_the_process_do_not_change_a_call(monkeypatch):
+    monkeypatch.setattr(sys, "argv", ["train.py"])
+    source = "import random\nfor x in [random.random()]: pass\nfor data in [object()]: train()"
+    first, second = calls_of(source) + calls_of("# a comment\n" + source)
+    assert (first.code, first.turn) == (second.code, second.turn)
+
+
+def test_only_a_checkpoint_that_is_neither_the_first_nor_the_newest_of_a_series_was_set_back(tmp_path):
+    saves = OwnSaves(tmp_path)
+    saves.begins(3, "base.pt")
+    for path, step in (("out/checkpoint-10", 10), ("last.pt", 15), ("out/checkpoint-20", 20), ("best.pt", 25)):
+        saves.saved(path, step)
+    later = OwnSaves(tmp_path)
+    assert [later.former_step(step) for step in (3, 10, 15, 20, 25)] == [0, 25, 0, 0, 0]
+    assert [later.step_of(path) for path in ("base.pt", "last.pt", "other.pt")] == [3, 15, None]
+    assert b"last" not in (tmp_path / "restart" / "own-saves").read_bytes()
+    later.accept()
+    assert OwnSaves(tmp_path).former_step(10) == 0
