@@ -9,7 +9,7 @@
   <properties>
     <skipTests>false</skipTests>
     <!-- real runs, which .ci/run starts -->
-    <of.runs>**/kills/CampaignTest.java, **/elastic/ElasticTest.java, **/ends/EndsTest.java, **/gpu/GpuBenchTest.java, **/size/SizeBenchTest.java, **/frameworks/ResumeComparisonTest.java, **/install/*Test.java, **/clusters/*ScenarioTest.java, **/clusters/*ReplacementTest.java, **/gangs/GangHostsTest.java</of.runs>
+    <of.runs>**/kills/CampaignTest.java, **/elastic/ElasticTest.java, **/ends/EndsTest.java, **/mishaps/MishapsTest.java, **/gpu/GpuBenchTest.java, **/size/SizeBenchTest.java, **/frameworks/ResumeComparisonTest.java, **/install/*Test.java, **/clusters/*ScenarioTest.java, **/clusters/*ReplacementTest.java, **/gangs/GangHostsTest.java</of.runs>
   </properties>
 
   <dependencies>

@@ -42,6 +42,7 @@ public final class Measurements implements BenchModule {
         GpuKillsCommand.class,
         CorruptionCommand.class,
         EndsCommand.class,
+        MishapsCommand.class,
         FailoverCommand.class,
         FleetCommand.class,
         ClustersCommand.class,
