@@ -8,7 +8,7 @@ import picocli.CommandLine.Spec;
 /** {@code muster checkpoints}; its subcommands are classes of their own. */
 @Command(
     name = "checkpoints",
-    description = "List, verify, export or request checkpoints.",
+    description = "List, verify, export, request or rewind checkpoints.",
     synopsisSubcommandLabel = "COMMAND",
     footer = {
       "",
@@ -16,6 +16,7 @@ import picocli.CommandLine.Spec;
       "  muster checkpoints list",
       "  muster checkpoints now",
       "  muster checkpoints verify --deep",
+      "  muster checkpoints rewind llama --to 12000",
       "  muster checkpoints export --to model.safetensors"
     },
     subcommands = {
@@ -23,6 +24,8 @@ import picocli.CommandLine.Spec;
       CheckpointsNowCommand.class,
       CheckpointsVerifyCommand.class,
       CheckpointsExportCommand.class,
+      CheckpointsRewindCommand.class,
+      CheckpointsPruneCommand.class,
       CheckpointsSignCommand.class
     })
 final class CheckpointsCommand implements Runnable {

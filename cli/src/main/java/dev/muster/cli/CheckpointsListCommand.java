@@ -5,6 +5,7 @@ import dev.muster.worker.checkpoint.storage.Catalog;
 import dev.muster.worker.checkpoint.storage.CheckpointReader;
 import dev.muster.worker.checkpoint.storage.CheckpointStorage;
 import dev.muster.worker.checkpoint.storage.Manifest;
+import dev.muster.worker.checkpoint.storage.SetAside;
 import java.io.IOException;
 import java.nio.file.NoSuchFileException;
 import java.util.ArrayList;
@@ -20,7 +21,8 @@ import picocli.CommandLine.Spec;
 /** {@code muster checkpoints list}. */
 @Command(
     name = "list",
-    description = "List complete checkpoints and the leftovers of unfinished ones.",
+    description =
+        "List checkpoints, those that were set aside, and the leftovers of unfinished ones.",
     footer = {
       "",
       "Examples:",
@@ -36,11 +38,30 @@ final class CheckpointsListCommand implements Callable<Integer> {
   public Integer call() throws IOException {
     var folder = where.folder();
     var rows = new ArrayList<CheckpointTable.Row>();
-    for (var entry : folder.entries()) {
+    var catalog = new Catalog(folder.storage());
+    var setAside = setAside(catalog);
+    for (var entry : setAside.isEmpty() ? folder.entries() : catalog.list()) {
       rows.add(row(folder, entry));
+    }
+    for (var each : setAside) {
+      rows.add(
+          new CheckpointTable.Row(
+              each.step(),
+              each.modifiedMs(),
+              each.sizeBytes(),
+              OptionalInt.empty(),
+              CheckpointTable.SET_ASIDE));
     }
     CheckpointTable.lines(rows, folder.place()).forEach(spec.commandLine().getOut()::println);
     return ExitCodes.SUCCESS;
+  }
+
+  private static List<SetAside> setAside(Catalog catalog) {
+    try {
+      return catalog.listSetAside();
+    } catch (IOException e) {
+      throw UserError.failed(e.getMessage());
+    }
   }
 
   private static CheckpointTable.Row row(CheckpointFolder folder, Catalog.Entry entry) {

@@ -16,6 +16,7 @@ import dev.muster.cli.rendezvous.RendezvousStore;
 import dev.muster.cli.rendezvous.Reopening;
 import dev.muster.cli.rendezvous.RunPointer;
 import dev.muster.cli.rendezvous.RunRecord;
+import dev.muster.cli.rendezvous.UnrecordedSuccess;
 import dev.muster.cli.torchrun.TorchrunFlags;
 import dev.muster.protocol.NodeId;
 import dev.muster.protocol.job.ShellLine;
@@ -69,7 +70,13 @@ record NamedRun(
     }
     Optional<RunRecord> record;
     try {
+      new UnfinishedRewind(pointer.place()).requireNone();
+      new AbsentLocation(pointer, home).await(screen::line);
       record = store.isEmpty() ? Optional.empty() : token(store).record(store, name);
+      if (record.isPresent()) {
+        var signed = token(store).signing(store, name);
+        record = Optional.of(UnrecordedSuccess.addTo(record.get(), signed, home));
+      }
     } catch (IOException e) {
       throw unusable(store, e, !isDefinite(e));
     }
@@ -142,6 +149,11 @@ record NamedRun(
     var pointer = new RunPointer(name, Storages.absolute(job.spec().checkpoint().folder()));
     var store = pointer.open();
     try {
+      new UnfinishedRewind(pointer.place()).requireNone();
+      var location = new AbsentLocation(pointer, home);
+      if (location.isAbsent()) {
+        throw location.refusal();
+      }
       var token = RunToken.peek(store, setting.expected().several() ? null : home);
       var record = Optional.ofNullable(store.isEmpty() ? null : token.peekRecord(store, name));
       withMeshOf(record).requireOwn(pointer, record);

@@ -12,6 +12,7 @@ import dev.muster.protocol.run.MasterFile;
 import dev.muster.protocol.run.RunFiles;
 import dev.muster.protocol.run.RunFolder;
 import dev.muster.worker.checkpoint.storage.Storages;
+import dev.muster.worker.host.Rewind;
 import dev.muster.worker.link.OwnAddress;
 import java.io.IOException;
 import java.net.ServerSocket;
@@ -116,6 +117,11 @@ final class Preflight {
                 + steps.getLast()
                 + "; choose an empty location, or resume that run: muster run --resume RUN. With"
                 + " --name NAME, the same command begins a run and resumes it");
+      }
+      if (!place.isEmpty() && Storages.smallFiles(place).read(Rewind.DONE).isPresent()) {
+        throw UserError.usage(
+            "another run was rewound here: place=%s; choose an empty location, or delete its .muster"
+                .formatted(place));
       }
     } catch (IOException e) {
       throw UserError.usage(e.getMessage());

@@ -229,6 +229,7 @@ final class RunCommand implements Callable<Integer> {
               + " that run with --resume"
               + JobIdentity.difference(stored, JobIdentity.of(job.spec())));
     }
+    UnfinishedRewind.requireNone(folder);
     var result = RunFiles.read(folder.result(), Result.class);
     if (result.isPresent() && result.get().state() == RunState.SUCCEEDED) {
       var changes = JobInputs.changes(JobInputs.left(folder), Secret.read(folder.secret()), job);
@@ -370,6 +371,7 @@ final class RunCommand implements Callable<Integer> {
           "the run has several masters: to resume it, run the same muster master"
               + " command again on their hosts");
     }
+    UnfinishedRewind.requireNone(folder);
     var changes = overrides();
     var job = Resizing.job(folder, changes);
     var ended = RunFiles.read(folder.result(), Result.class);

@@ -1,5 +1,7 @@
 package dev.muster.cli;
 
+import dev.muster.master.job.end.ExitCode;
+
 /** Ends a command with one message for the person at the terminal, no stack trace. */
 public final class UserError extends RuntimeException {
   private final int exitCode;
@@ -26,6 +28,11 @@ public final class UserError extends RuntimeException {
 
   public static UserError requeue(String message) {
     return new UserError(ExitCodes.REQUEUE, message);
+  }
+
+  /** Saved state would be lost until the user acts: exit code 93. */
+  public static UserError refused(String message) {
+    return new UserError(ExitCode.DO_NOT_REQUEUE, message);
   }
 
   public int exitCode() {

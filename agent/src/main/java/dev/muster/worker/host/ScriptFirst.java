@@ -30,6 +30,7 @@ final class ScriptFirst implements AutoCloseable {
   private volatile boolean finished;
   private volatile long savedGeneration; // the newest of which a rank has saved
   private volatile boolean asked; // the script saves through muster.checkpoint
+  private volatile boolean storesItself; // its snapshots only hold its own background saves
   private volatile Shortage explained; // since training last began
 
   ScriptFirst(Checkpoints checkpoints) {
@@ -75,6 +76,10 @@ final class ScriptFirst implements AutoCloseable {
     return isPeriodic && !managed && isDefaultStorage;
   }
 
+  boolean storesItself() {
+    return storesItself;
+  }
+
   boolean hasFinished() {
     return finished;
   }
@@ -117,7 +122,12 @@ final class ScriptFirst implements AutoCloseable {
   /** Before the agent's core gets it. */
   void observe(AgentEvent event) {
     switch (event) {
-      case AgentEvent.Said(var _, FromWorker.SavesFiles files) when files.durable() -> trains();
+      case AgentEvent.Said(var _, FromWorker.SavesFiles files) -> {
+        storesItself = !files.durable();
+        if (files.durable()) {
+          trains();
+        }
+      }
       case AgentEvent.Said(var _, FromWorker.Failed failed) when hasScript() -> {
         plainRankEnds();
         Shortage.in(String.valueOf(failed.error())).ifPresent(this::failedOf);

@@ -26,7 +26,7 @@ import java.time.Instant;
  */
 final class FinalCheckpoint {
   private static final int DEFAULT_KEEP_LAST = 3;
-  private static final String LOGGER_NOTES = ".muster-loggers"; // as in muster._loggers.process
+  static final String LOGGER_NOTES = ".muster-loggers"; // as in muster._loggers.process
 
   private final RunFolder folder;
   private final JobSpec.Checkpoint settings;

@@ -1,5 +1,6 @@
 package dev.muster.cli.process;
 
+import dev.muster.protocol.run.Result;
 import dev.muster.protocol.run.RunFolder;
 import dev.muster.worker.checkpoint.snapshot.SnapshotCensus;
 import dev.muster.worker.checkpoint.snapshot.SnapshotPlaces;
@@ -50,6 +51,17 @@ final class LeftoverSnapshots {
         .filter(state -> state.getValue().size() == state.getKey().getLast())
         .mapToLong(state -> state.getKey().getFirst())
         .max();
+  }
+
+  /** Returns a summary with the step that was kept, if no checkpoint has it. */
+  static List<String> addTo(List<String> summary, OptionalLong kept, Result result) {
+    var lines = new ArrayList<>(summary);
+    if (kept.orElse(0) > result.checkpointStep()) {
+      lines.add(
+          "  snapshot            step %d is only on this host; resume the run here to keep it"
+              .formatted(kept.getAsLong()));
+    }
+    return lines;
   }
 
   /** Removes the run's files in shared memory; its snapshots only if asked to. */

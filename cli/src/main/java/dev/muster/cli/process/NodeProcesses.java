@@ -18,6 +18,7 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.util.List;
 import java.util.Optional;
+import java.util.OptionalLong;
 import java.util.Set;
 import java.util.function.Consumer;
 
@@ -209,11 +210,11 @@ final class NodeProcesses {
    * Frees the shared memory of processes that have ended.
    *
    * @param finished false keeps the snapshots, from which the run may resume
+   * @return the newest step of which this host keeps all snapshots
    */
-  void cleanUp(boolean finished) throws IOException {
-    if (!finished) {
-      LeftoverSnapshots.keep(folder);
-    }
+  OptionalLong cleanUp(boolean finished) throws IOException {
+    var kept = finished ? OptionalLong.empty() : LeftoverSnapshots.keep(folder);
     LeftoverSnapshots.freeSharedMemory(folder, finished);
+    return kept;
   }
 }

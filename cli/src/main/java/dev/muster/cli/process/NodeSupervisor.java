@@ -16,9 +16,11 @@ import dev.muster.worker.host.DeletedRun;
 import java.io.IOException;
 import java.util.List;
 import java.util.Optional;
+import java.util.OptionalLong;
 import java.util.Set;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
+import java.util.stream.Stream;
 
 /**
  * The {@code muster run} of one node of a named run, from its arrival to its exit code. It runs the
@@ -63,6 +65,7 @@ public final class NodeSupervisor {
   private long leavingNs;
   private boolean everLed;
   private Outcome outcome; // of this node's master
+  private OptionalLong kept = OptionalLong.empty(); // in snapshots, after the end
   private Long endedNs; // when this node learned that the run has ended; null before
 
   /**
@@ -114,8 +117,12 @@ public final class NodeSupervisor {
     } finally {
       end(ending == null ? null : ending.outcome());
     }
-    ContainerProcess.reportEnd(String.join("\n", ending.lines()));
-    console.close(ending.lines(), interrupts, signal != 0);
+    var lines =
+        ending.outcome() == null
+            ? ending.lines()
+            : LeftoverSnapshots.addTo(ending.lines(), kept, ending.outcome().result());
+    ContainerProcess.reportEnd(String.join("\n", lines));
+    console.close(lines, interrupts, signal != 0);
     return ending.exitCode();
   }
 
@@ -231,17 +238,22 @@ public final class NodeSupervisor {
     if (System.nanoTime() - endedNs < (signal == 0 ? RECORDING_NS : RECORDING_NS / 6)) {
       return null;
     }
-    console.say(
-        "the end of the run is not recorded, so the same command would resume it: place="
-            + rendezvous.store().place());
+    boolean isKnownHere = outcome != null && outcome.succeeded();
+    var warning =
+        "the end of the run is not recorded, so the same command would resume it%s: place=%s"
+            .formatted(
+                isKnownHere ? " on other hosts, until you repeat it on this one" : "",
+                rendezvous.store().place());
     if (outcome != null) {
-      return ended(outcome);
+      var ended = ended(outcome);
+      var lines = Stream.concat(ended.lines().stream(), Stream.of(warning)).toList();
+      return new Ending(ended.exitCode(), outcome, lines);
     }
     int exitCode = told.orElseThrow().exitCode();
     return new Ending(
         signal == 0 || ExitCodes.isComplete(exitCode) ? exitCode : leftCode(),
         null,
-        List.of(told.get().sentence()));
+        List.of(told.get().sentence(), warning));
   }
 
   private Ending ended(Outcome recorded) throws IOException {
@@ -275,7 +287,7 @@ public final class NodeSupervisor {
       master.awaitOrKill(MASTER_EXIT_NS);
     }
     try {
-      processes.cleanUp(recorded != null && recorded.succeeded());
+      kept = processes.cleanUp(recorded != null && recorded.succeeded());
       if (recorded != null && recorded.node().equals(files.node().name())) {
         files.publish(recorded.result(), rendezvous.store());
       }

@@ -263,6 +263,16 @@ public final class RunProcesses {
     return kept;
   }
 
+  /** After {@link #awaitEnd}: returns the newest step that the agents have left in snapshots. */
+  OptionalLong keepSnapshots() throws IOException {
+    if (!livingAgents(folder).isEmpty()) {
+      return OptionalLong.empty();
+    }
+    var kept = LeftoverSnapshots.keep(folder);
+    LeftoverSnapshots.freeSharedMemory(folder, false);
+    return kept;
+  }
+
   /** Agents of a run on this host. */
   public static List<AgentFile> livingAgents(RunFolder folder) throws IOException {
     return agentFiles(folder).stream().filter(Pids::lives).toList();

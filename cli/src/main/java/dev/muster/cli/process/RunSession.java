@@ -16,6 +16,7 @@ import dev.muster.worker.os.SignalBurst;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.OptionalLong;
 import java.util.Set;
 import java.util.concurrent.TimeUnit;
 
@@ -217,7 +218,10 @@ public final class RunSession {
     var result =
         checkpoint != null && processes.anyAgentHere() ? checkpoint.conclude(written) : written;
     int exitCode = signal == 0 ? result.exitCode() : ExitCodes.signal(signal);
-    show(Summary.lines(result, exitCode, folder.root().toString(), managed));
+    var summary = Summary.lines(result, exitCode, folder.root().toString(), managed);
+    // The master knows what managed workers leave, and says so in the result.
+    var kept = managed ? OptionalLong.empty() : processes.keepSnapshots();
+    show(LeftoverSnapshots.addTo(summary, kept, result));
     return exitCode;
   }
 

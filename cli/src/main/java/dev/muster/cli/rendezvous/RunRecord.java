@@ -40,6 +40,11 @@ public record RunRecord(
     return new RunRecord(version + 1, name, id, job, firstWorkers, attempt, round, outcome, newer);
   }
 
+  /** Returns the same version as that of a run which no node has taken part in. */
+  RunRecord renewed(String newId, Revision newest) {
+    return new RunRecord(version, name, newId, job, firstWorkers, attempt, round, outcome, newest);
+  }
+
   RunRecord next(Attempt nextAttempt, Round nextRound, Outcome nextOutcome) {
     return new RunRecord(
         version + 1, name, id, job, firstWorkers, nextAttempt, nextRound, nextOutcome, revision);

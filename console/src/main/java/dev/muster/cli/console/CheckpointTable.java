@@ -16,6 +16,9 @@ public final class CheckpointTable {
    */
   public record Row(long step, long timeMs, long sizeBytes, OptionalInt shards, String state) {}
 
+  /** The state of a checkpoint that no run resumes from. */
+  public static final String SET_ASIDE = "set aside";
+
   private CheckpointTable() {}
 
   public static List<String> lines(List<Row> rows, String place) {
@@ -33,12 +36,23 @@ public final class CheckpointTable {
               row.state));
     }
     long complete = rows.stream().filter(r -> r.shards.isPresent()).count();
+    var aside = rows.stream().filter(row -> row.state.equals(SET_ASIDE)).toList();
+    long other = rows.size() - complete - aside.size();
     lines.add(
         Figures.count(complete, "checkpoint", "checkpoints")
-            + (complete < rows.size() ? ", " + (rows.size() - complete) + " other" : "")
+            + (other > 0 ? ", " + other + " other" : "")
             + " in "
             + place);
+    if (!aside.isEmpty()) {
+      long bytes = aside.stream().mapToLong(Row::sizeBytes).sum();
+      lines.add(setAside(aside.size(), bytes) + "; muster checkpoints prune deletes them");
+    }
     return lines;
+  }
+
+  /** The total of the checkpoints that were set aside. */
+  public static String setAside(int count, long bytes) {
+    return count + " set aside, with " + Figures.bytes(bytes);
   }
 
   /** One line, for a file that was written from a checkpoint. */

@@ -1,0 +1,83 @@
+package dev.muster.cli;
+
+import dev.muster.cli.rendezvous.RunPointer;
+import dev.muster.protocol.run.Result;
+import dev.muster.protocol.run.RunFiles;
+import dev.muster.protocol.run.RunFolder;
+import dev.muster.worker.checkpoint.storage.Catalog;
+import dev.muster.worker.checkpoint.storage.Storages;
+import dev.muster.worker.host.DeletedRun;
+import dev.muster.worker.host.LocationTrace;
+import dev.muster.worker.host.Rewind;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.function.Consumer;
+
+/**
+ * Keeps a named run from beginning again in a location that is not mounted. Such a location looks
+ * like one that was deleted, so the user has to say that the run is to start over.
+ *
+ * @param home {@code runs/NAME}
+ */
+record AbsentLocation(RunPointer pointer, Path home) {
+  private static final Duration PAUSE = Duration.ofSeconds(1);
+  private static final int LOOKS = 30;
+
+  /** Returns whether this host has stored checkpoints in a location that shows no trace of them. */
+  boolean isAbsent() throws IOException {
+    return hasStored()
+        && pointer.open().isEmpty()
+        && pointer.open().kept(Rewind.DONE).isEmpty()
+        && new Catalog(Storages.open(pointer.place())).list().isEmpty()
+        && !hasAgent();
+  }
+
+  /** A run that lives restores its files, and has a refusal of its own. */
+  private boolean hasAgent() throws IOException {
+    for (var node : pointer.nodeFolders(home)) {
+      if (DeletedRun.hasAgent(node)) {
+        return true;
+      }
+    }
+    return false;
+  }
+
+  private boolean hasStored() throws IOException {
+    if (!RunPointer.read(home).filter(pointer::equals).isPresent()) {
+      return false;
+    }
+    for (var node : pointer.nodeFolders(home)) {
+      if (LocationTrace.hasStored(node, pointer.place())) {
+        return true;
+      }
+    }
+    return RunFiles.read(new RunFolder(home).result(), Result.class)
+        .filter(result -> result.checkpointStep() > 0)
+        .isPresent();
+  }
+
+  /** Waits for a mount that is late, and throws the {@link #refusal} if it does not come. */
+  void await(Consumer<String> say) throws IOException, InterruptedException {
+    for (int look = 0; isAbsent(); look++) {
+      if (look == LOOKS) {
+        throw refusal();
+      }
+      if (look == 0) {
+        say.accept("waiting %d s for the run's checkpoints: %s".formatted(LOOKS, advice()));
+      }
+      Thread.sleep(PAUSE);
+    }
+  }
+
+  UserError refusal() {
+    return UserError.refused("nothing was started, since it would begin at step 0: " + advice());
+  }
+
+  private String advice() {
+    return "this host has stored checkpoints in %s, which is empty or missing now. Mount it or put"
+            .formatted(pointer.place())
+        + " it back; or, to start over, run: "
+        + CheckpointsRewindCommand.line(home.toString(), 0);
+  }
+}

@@ -1,0 +1,169 @@
+package dev.muster.cli;
+
+import dev.muster.cli.process.FolderRewind;
+import dev.muster.cli.process.RunsDirectory;
+import dev.muster.cli.rendezvous.NamedRewind;
+import dev.muster.cli.rendezvous.RendezvousStore;
+import dev.muster.cli.rendezvous.RunPointer;
+import dev.muster.cli.rendezvous.RunRecord;
+import dev.muster.protocol.job.ShellLine;
+import dev.muster.protocol.run.RunFolder;
+import dev.muster.worker.checkpoint.storage.Storages;
+import dev.muster.worker.host.DeletedRun;
+import dev.muster.worker.host.Rewind;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.List;
+import java.util.Set;
+
+/** A run that a user wants to rewind. */
+sealed interface StoppedRun {
+  /** Returns the folder or URI of its checkpoints, which need not exist. */
+  String place();
+
+  /** Returns how the user resumes it. */
+  String resumedBy();
+
+  /**
+   * Returns the steps that were set aside.
+   *
+   * @throws UserError the run has not stopped; nothing was changed
+   */
+  List<Long> rewind(Rewind rewind) throws IOException, InterruptedException;
+
+  /** Finds a run by its name, its folder or, if it has a name, its checkpoint location. */
+  static StoppedRun find(String name) throws IOException {
+    if (Storages.remote(name)) {
+      return Named.at(name);
+    }
+    var root = RunPointer.wholeRun(RunsDirectory.standard().find(name).root());
+    var pointer = RunPointer.read(root);
+    if (pointer.isPresent()) {
+      return new Named(pointer.get().place(), root);
+    }
+    var folder = new RunFolder(root);
+    return Files.exists(folder.job())
+        ? new Unnamed(CheckpointFolder.find(root.toString()).place(), folder)
+        : Named.at(root.toString());
+  }
+
+  private static UserError running(String run) {
+    return UserError.usage(
+        "nothing was changed, because the run %s is running or suspended; stop it first: %s"
+            .formatted(run, ShellLine.muster("stop", run)));
+  }
+
+  /** A run whose master keeps its journal in the run folder. */
+  record Unnamed(String place, RunFolder folder) implements StoppedRun {
+    @Override
+    public String resumedBy() {
+      return ShellLine.muster("run", "--resume", RunsDirectory.nameOf(folder));
+    }
+
+    @Override
+    public List<Long> rewind(Rewind rewind) throws IOException {
+      if (Files.exists(folder.journalOfMasters())) {
+        throw UserError.usage(
+            "the run has several masters, whose journals on other hosts would bring its later steps"
+                + " back; only a run with a --name can be rewound then");
+      }
+      Preflight.noLivingMaster(folder);
+      if (DeletedRun.hasAgent(folder)) {
+        throw running(RunsDirectory.nameOf(folder));
+      }
+      var unfinished = new UnfinishedRewind(folder.root().toString());
+      unfinished.begin(rewind.step());
+      var steps = FolderRewind.apply(folder, rewind);
+      unfinished.end();
+      return steps;
+    }
+  }
+
+  /**
+   * A run whose record is beside its checkpoints.
+   *
+   * @param home {@code runs/NAME}; null if this host has none
+   */
+  record Named(String place, Path home) implements StoppedRun {
+    private static Named at(String place) throws IOException {
+      var record = RendezvousStore.at(place).record();
+      if (record.isEmpty()
+          && !new UnfinishedRewind(place).exists()
+          && Storages.smallFiles(place).read(Rewind.DONE).isEmpty()) {
+        throw UserError.usage(
+            "no named run has begun here: place=%s; give the run's name or its run folder"
+                .formatted(place));
+      }
+      var home = record.map(found -> RunsDirectory.standard().path().resolve(found.name()));
+      boolean isOwn =
+          home.isPresent()
+              && RunPointer.read(home.get()).filter(own -> own.place().equals(place)).isPresent();
+      return new Named(place, isOwn ? home.get() : null);
+    }
+
+    @Override
+    public String resumedBy() {
+      return "the run's own command";
+    }
+
+    @Override
+    public List<Long> rewind(Rewind rewind) throws IOException, InterruptedException {
+      requireNoAgent();
+      var store = RendezvousStore.at(place);
+      var found = store.record().orElse(null);
+      var signed = found == null ? null : signed(store, found.name(), rewind.step() > 0);
+      RunRecord record = signed == null ? found : signed.record().orElseThrow();
+      if (record != null
+          && NamedRewind.isRunning(signed == null ? store : signed, record, signed != null)) {
+        throw running(record.name());
+      }
+      var unfinished = new UnfinishedRewind(place);
+      boolean isRepeated = unfinished.exists();
+      unfinished.begin(rewind.step());
+      if (signed != null && !NamedRewind.renew(signed, record, rewind)) {
+        if (!isRepeated) {
+          unfinished.end();
+        }
+        throw running(record.name());
+      }
+      final var steps = rewind.apply(0, List.of());
+      if (rewind.step() == 0) {
+        NamedRewind.forget(place, Set.of(UnfinishedRewind.FILE, Rewind.DONE));
+      }
+      if (home != null) {
+        Files.deleteIfExists(new RunFolder(home).result());
+      }
+      unfinished.end();
+      return steps;
+    }
+
+    /** An agent outlives a {@code muster run} that was killed, and a deleted location. */
+    private void requireNoAgent() throws IOException {
+      var pointer = home == null ? null : RunPointer.read(home).orElseThrow();
+      for (var folder : home == null ? List.<RunFolder>of() : pointer.nodeFolders(home)) {
+        if (DeletedRun.hasAgent(folder)) {
+          throw running(pointer.name());
+        }
+      }
+    }
+
+    /** Returns null if this host lacks the run's token, which starting over does not need. */
+    private RendezvousStore signed(RendezvousStore store, String name, boolean isNeeded)
+        throws IOException, InterruptedException {
+      try {
+        var token = RunToken.peek(store, home);
+        var signed = token.signing(store, name);
+        if (isNeeded && signed.record().isEmpty()) {
+          token.record(store, name);
+        }
+        return signed.record().isPresent() ? signed : null;
+      } catch (UserError noToken) {
+        if (isNeeded) {
+          throw noToken;
+        }
+        return null;
+      }
+    }
+  }
+}

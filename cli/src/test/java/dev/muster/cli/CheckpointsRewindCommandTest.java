@@ -1,0 +1,142 @@
+package dev.muster.cli;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import dev.muster.cli.rendezvous.RunPointer;
+import dev.muster.collectives.DType;
+import dev.muster.protocol.NodeId;
+import dev.muster.protocol.run.RunFolder;
+import dev.muster.worker.NamedTensor;
+import dev.muster.worker.checkpoint.storage.Catalog;
+import dev.muster.worker.checkpoint.storage.CheckpointWriter;
+import dev.muster.worker.checkpoint.storage.PosixStorage;
+import dev.muster.worker.checkpoint.storage.SetAside;
+import java.io.IOException;
+import java.io.PrintWriter;
+import java.io.StringWriter;
+import java.lang.foreign.Arena;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.List;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+
+/** {@code rewind} and {@code prune} on the files of a run with the steps 100, 200 and 300. */
+class CheckpointsRewindCommandTest {
+  @TempDir private Path directory;
+  private final StringWriter said = new StringWriter();
+  private RunFolder run;
+  private PosixStorage storage;
+
+  @BeforeEach
+  void threeCheckpoints() throws IOException {
+    run = RunFolder.create(directory.resolve("r1"));
+    Files.writeString(run.job(), "muster.job.workers = 1");
+    storage = new PosixStorage(run.checkpoints());
+    for (long step : List.of(100L, 200L, 300L)) {
+      write(step, 1);
+    }
+  }
+
+  private void write(long step, long generation) throws IOException {
+    var tensor =
+        NamedTensor.replicated("w", DType.INT64, new long[0], Arena.ofAuto().allocate(8, 8));
+    var writer = new CheckpointWriter(storage, "r1");
+    writer.writePart(step, generation, 1, writer.writeShard(step, generation, 0, List.of(tensor)));
+    writer.commitParts("job", step, generation, 1);
+  }
+
+  private int execute(String command, Path folder, String... flags) {
+    said.getBuffer().setLength(0);
+    var words = Stream.concat(Stream.of("checkpoints", command, "" + folder), Stream.of(flags));
+    var out = new PrintWriter(said, true);
+    return MusterCommand.commandLine()
+        .setOut(out)
+        .setErr(out)
+        .execute(words.toArray(String[]::new));
+  }
+
+  private List<Long> steps() throws IOException {
+    return new Catalog(storage).list().stream().map(Catalog.Entry::step).toList();
+  }
+
+  private List<Long> setAside() throws IOException {
+    return new Catalog(storage).listSetAside().stream().map(SetAside::step).toList();
+  }
+
+  @Test
+  void givenStepWithoutCheckpoint_whenRewound_thenTheOthersAreNamed() throws IOException {
+    assertThat(execute("rewind", run.root(), "--to=150")).isEqualTo(2);
+    assertThat(said.toString()).contains("[100, 200, 300]");
+    Files.write(run.checkpoints().resolve("step-200/shard-0.g1.safetensors"), new byte[1]);
+    assertThat(execute("rewind", run.root(), "--to=200")).isEqualTo(2);
+    assertThat(said.toString()).contains("is damaged");
+    assertThat(setAside()).isEmpty();
+  }
+
+  @Test
+  void givenRewind_whenUndoneAndPruned_thenOnlyPruningDeletes() throws IOException {
+    assertThat(execute("rewind", run.root(), "--to=100")).isZero();
+    assertThat(said.toString()).contains("steps [200, 300]", "the script's own files");
+    assertThat(execute("rewind", run.root(), "--to=300")).isEqualTo(2);
+    assertThat(execute("rewind", run.root(), "--to=300", "--set-aside")).isZero();
+    assertThat(steps()).containsExactly(300L);
+
+    assertThat(execute("list", run.root())).isZero();
+    assertThat(said.toString()).contains("1 checkpoint in", "2 set aside, with");
+    assertThat(execute("prune", run.root())).isZero();
+    assertThat(setAside()).containsExactly(100L, 200L);
+    assertThat(execute("prune", run.root(), "--yes")).isZero();
+    assertThat(storage.steps()).containsExactly(300L);
+  }
+
+  @Test
+  void givenEarlierStepOfLaterGeneration_whenRewound_thenItIsSetAsideToo() throws IOException {
+    write(150, 2);
+    assertThat(execute("rewind", run.root(), "--to=200")).isZero();
+    assertThat(steps()).containsExactly(100L, 200L);
+  }
+
+  @Test
+  void givenDoubts_whenRewound_thenOnlyThoseAboutLaterStepsGo() throws IOException {
+    var doubts = Files.createDirectory(run.checkpoints().resolve(".muster")).resolve("doubts");
+    var stay = List.of("wrong numbers in steps 150 to 260", "a GPU has failed its check");
+    var go = List.of("other data at step 201", "the parameters differ after the last step");
+    Files.write(doubts, Stream.concat(stay.stream(), go.stream()).toList());
+    assertThat(execute("rewind", run.root(), "--to=200")).isZero();
+    assertThat(Files.readAllLines(doubts)).isEqualTo(stay);
+    assertThat(execute("rewind", run.root(), "--to=0")).isZero();
+    assertThat(doubts).isEmptyFile();
+  }
+
+  @Test
+  void givenRewindThatFailsHalfway_thenTheRunIsRefusedUntilItIsRepeated() throws IOException {
+    var obstacle = Files.createDirectories(run.checkpoints().resolve(".muster/generations/x"));
+    assertThat(execute("rewind", run.root(), "--to=100")).isEqualTo(1);
+    assertThatThrownBy(() -> UnfinishedRewind.requireNone(run)).hasMessageContaining("--to 100");
+
+    Files.delete(obstacle);
+    Files.delete(obstacle.getParent());
+    assertThat(execute("rewind", run.root(), "--to=100")).isZero();
+    UnfinishedRewind.requireNone(run);
+    assertThat(setAside()).containsExactly(200L, 300L);
+  }
+
+  @Test
+  void givenDeletedLocation_whenRewoundToZero_thenItNoLongerCountsAsAbsent() throws IOException {
+    var home = directory.resolve("llama");
+    var pointer = new RunPointer("llama", directory.resolve("mount").toString());
+    pointer.write(home);
+    var node = RunFolder.create(pointer.nodeFolder(home, new NodeId("n0")).root());
+    var location = new AbsentLocation(pointer, home);
+    assertThat(location.isAbsent()).as("nothing was stored").isFalse();
+    Files.writeString(node.root().resolve("stored-in"), pointer.place());
+    assertThat(location.isAbsent()).isTrue();
+    assertThat(location.refusal().exitCode()).isEqualTo(93);
+    assertThat(execute("rewind", home, "--to=0")).isZero();
+    assertThat(location.isAbsent()).isFalse();
+  }
+}
