@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import io
 import pickle
+from collections.abc import Sequence
 from typing import Any, Callable
 
 import torch
 
 from .._tensors.readback import Contents
+from .arguments import Arguments, is_stand_in, stand_in
 from .arrays import overwritten
 from .copies import BY_NAME, Writer
 from .nodes import builtin_of, refill
@@ -22,22 +24,49 @@ Reduce = Callable[[Any], Any]
 
 
 class WholeCopier:
-    """reduce: as `__reduce__`, for new objects of a framework; None for any other"""
+    """reduce: as `__reduce__`, for new objects of a framework; None for any other
+
+    A value that is one of the script's arguments at the first copy is stored as a stand-in, for as long as it stays in its place."""
 
     def __init__(self, whole: Whole, reduce: Reduce = lambda _: None) -> None:
         self._whole, self._reduce = whole, reduce
         self._fields: dict[str, Any] = {}
+        self.arguments = Arguments()
+        self._first: dict[Any, dict[Any, Any]] = {}  # the strings at the first copy, by scope or container, and by name or index
+        self._hidden: dict[Any, list[tuple[Any, str, str]]] = {}  # the name, value and stand-in of the arguments among them
 
     def dumps(self, scopes: list[dict[str, Any]], more: Any = None, on_host: Contents | None = None) -> bytes:
         """scopes: the variables, by name
         more: plain values, which `loads` returns too
         on_host: the GPU tensors that have been read"""
-        contents = {key: _contents(each) for key, each in self._whole.containers.items()}
+        if not self._first:
+            self._note_strings(scopes)
+        hidden = self._hidden
+        contents = {key: _contents(each, hidden.get(key, ())) for key, each in self._whole.containers.items()}
         fields = {key: getattr(owner, name, None) for key, (owner, name) in self._whole.fields.items()}
+        stored = [_hide(dict(scope), hidden[at]) if at in hidden else scope for at, scope in enumerate(scopes)]
         try:
-            return self._dumps((scopes, contents, fields, more), on_host)
+            return self._dumps((stored, contents, _hide(fields, hidden.get(None, ())), more), on_host)
         except Exception as error:  # `__reduce__` may raise anything
             raise UnkeepableError(f"`{self.culprit(scopes)}` cannot be copied ({error})") from error
+
+    def _note_strings(self, scopes: list[dict[str, Any]]) -> None:
+        fields = {key: getattr(owner, name, None) for key, (owner, name) in self._whole.fields.items()}
+        holders: dict[Any, Any] = {None: fields, **dict(enumerate(scopes)), **self._whole.containers}
+        for key, holder in holders.items():
+            if isinstance(holder, (dict, list)):
+                entries = dict.items(holder) if isinstance(holder, dict) else enumerate(list.__iter__(holder))
+                self._first[key] = strings = {name: value for name, value in entries if type(value) is str}
+                found = [(name, value, stand_in(value)) for name, value in strings.items() if value in self.arguments]
+                if found:
+                    self._hidden[key] = found
+
+    def _reveal(self, key: Any, entries: Any) -> Any:
+        """Where the argument has changed, this process's own first value applies."""
+        for name, value in list(entries.items() if isinstance(entries, dict) else enumerate(entries)):
+            if is_stand_in(value):
+                entries[name] = self.arguments.reveal(value, self._first.get(key, {}).get(name))
+        return entries
 
     def _dumps(self, values: Any, on_host: Contents | None = None) -> bytes:
         out = io.BytesIO()
@@ -72,13 +101,14 @@ class WholeCopier:
             for key, content in contents.items():
                 container = created.get(key, self._whole.containers.get(key))
                 if container is not None:
-                    content = pickle.loads(content) if isinstance(content, bytes) else content
+                    content = self._reveal(key, pickle.loads(content) if isinstance(content, bytes) else content)
                     has_grown = has_grown or len(content) > builtin_of(container).__len__(container)
                     refill(container, content.items() if isinstance(content, dict) else content)
             if not (has_grown and reader.has_iterator):
                 break
+        self._reveal(None, self._fields)
         self.load_fields()
-        return list(scopes), more
+        return [self._reveal(at, scope) for at, scope in enumerate(scopes)], more
 
     def load_fields(self) -> None:
         """Sets the fields to their values in the copy that was loaded last."""
@@ -86,7 +116,15 @@ class WholeCopier:
             setattr(*self._whole.fields[key], self._fields[key])
 
 
-def _contents(container: Any) -> Any:
+def _hide(entries: Any, hidden: Sequence[tuple[Any, str, str]]) -> Any:
+    for name, value, replacement in hidden:
+        is_there = name in entries if type(entries) is dict else name < len(entries)
+        if is_there and type(entries[name]) is str and entries[name] == value:
+            entries[name] = replacement
+    return entries
+
+
+def _contents(container: Any, hidden: Sequence[tuple[Any, str, str]] = ()) -> Any:
     """Plain values alone are pickled without a call of `persistent_id` for each."""
     kind: Any = type(container)
     if kind is dict or kind is list:
@@ -94,6 +132,8 @@ def _contents(container: Any) -> Any:
     else:
         kind = builtin_of(container)
         entries = dict(kind.items(container)) if issubclass(kind, dict) else list(kind.__iter__(container))
+    if hidden:
+        _hide(entries, hidden)
     is_plain = PLAIN.issuperset(map(type, [*entries, *entries.values()] if type(entries) is dict else entries))
     return pickle.dumps(entries, protocol=4) if is_plain else entries
 

@@ -13,6 +13,7 @@ from torch.utils.data import IterableDataset
 
 from ... import adapters
 from ..._groups.spread import distinct, gather
+from ..._objects.arguments import stand_in
 from ..._objects.graph import Roots
 from ..._objects.script_state import ScriptState
 from ..._objects.whole import UnkeepableError
@@ -36,7 +37,7 @@ FABRICS = ("lightning.fabric", "lightning_fabric")
 class Origin(NamedTuple):
     """How the loop was entered when training began.
 
-    command: the script's digest and its arguments
+    command: the script's digest, and stand-ins for its arguments
     settings: the scalars, by key
     of_each_rank: the keys of those that differ between the ranks
     """
@@ -80,7 +81,7 @@ class LoopState:
         self._initial = self.recorder.dumps(scopes)
         self.check_size(self._initial, scopes)
         scalars = {key: holder[name] for key, holder, name in settings(scopes, inventory)}
-        self._own = Origin(plan.shape, int(os.environ["WORLD_SIZE"]), [plan.source, *sys.argv[1:]], scalars, [])
+        self._own = Origin(plan.shape, int(os.environ["WORLD_SIZE"]), [plan.source, *map(stand_in, sys.argv[1:])], scalars, [])
         self._origin = b""
         self._saved: Any = None
         self.follows_script = False
@@ -188,7 +189,7 @@ class LoopState:
         self._check_world_size(run, self._own)
         ranks = distinct(gather(self._own.settings))
         differing = [key for key, value in self._own.settings.items() if any(repr(each.get(key)) != repr(value) for each in ranks)]
-        self._origin = pickle.dumps(tuple(self._own._replace(of_each_rank=differing)))
+        self._origin = self._stored(self._own._replace(of_each_rank=differing))
         return self.recorder.loads(self._initial, run.device)
 
     def _resume(self, run: Run) -> list[dict[str, Any]]:
@@ -196,6 +197,10 @@ class LoopState:
             raise UnkeepableError(self._saved or "the saved state has none of its variables")
         rank, origin, record = self._saved
         saved, own = Origin(*pickle.loads(origin)), self._own
+        arguments = self.recorder.copier.arguments
+        arguments.has_changed = False
+        command = [saved.command[0], *map(stand_in, saved.command[1:])]  # earlier releases stored the arguments
+        saved = saved._replace(command=command, settings=arguments.reveal(saved.settings, own.settings))
         self._check_world_size(run, saved)
         if saved.shape != own.shape:
             raise UnkeepableError("the statements around its update have changed")
@@ -211,9 +216,12 @@ class LoopState:
             ):
                 holder[name] = saved.settings[key] = own.settings[key]
                 self.follows_script = self.follows_script or key not in saved.of_each_rank
-        self.follows_script = self.follows_script or saved.command[0] != own.command[0]
-        self._origin = pickle.dumps(tuple(saved._replace(command=own.command)))
+        self.follows_script = self.follows_script or arguments.has_changed or saved.command[0] != own.command[0]
+        self._origin = self._stored(saved._replace(command=own.command))
         return values
+
+    def _stored(self, origin: Origin) -> bytes:
+        return pickle.dumps(tuple(origin._replace(settings=self.recorder.copier.arguments.hide(origin.settings))))
 
     def _check_world_size(self, run: Run, origin: Origin) -> None:
         """The script's own counters and schedules count the batches of one rank."""
