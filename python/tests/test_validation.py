@@ -80,7 +80,7 @@ class FitTest(unittest.TestCase):
             validation.check("optimizer", built(kind=torch.optim.SGD)["optimizer"], built()["optimizer"].state_dict(), None)
 
     def test_under_torchrun_the_same_holds_for_checkpoint_load(self) -> None:
-        with tempfile.TemporaryDirectory() as folder, mock.patch.dict(os.environ, MUSTER_CHECKPOINTS=folder):
+        with tempfile.TemporaryDirectory() as folder, mock.patch.dict(os.environ, MUSTER_CHECKPOINTS=folder, MUSTER_TOKEN="key"):
             with mock.patch.object(muster.checkpoint, "_place", Files()), contextlib.redirect_stderr(io.StringIO()) as said:
                 muster.checkpoint.save(5, built())
                 saved = muster.checkpoint.load(into={**built(), "average": torch.nn.BatchNorm1d(2)})
@@ -91,4 +91,4 @@ class FitTest(unittest.TestCase):
                         muster.checkpoint.load(into=build())
                     self.assertEqual(validation.NEVER_RESTART, ended.exception.code)
                     self.assertRegex(said.getvalue().splitlines()[-1], named)
-            self.assertEqual(["step-5.pt"], os.listdir(folder))
+            self.assertEqual(["step-5.pt", "step-5.pt.signature"], sorted(os.listdir(folder)))

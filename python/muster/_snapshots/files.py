@@ -1,10 +1,10 @@
 """States in files, for a script that Muster has not started: under torchrun, or by itself."""
 
+import contextlib
 import os
 
-import torch
-
 from .._groups.spread import gather
+from . import signed_files
 from .hoststates import Value, classes_of, fill, in_parts
 
 FOLDER = "checkpoints"
@@ -25,10 +25,11 @@ class Files:
             return
         os.makedirs(self._folder, exist_ok=True)
         plain = {name: Value(value).state_dict() for name, value in state.items()}
-        torch.save({**plain, **classes_of(state)}, self._file("unfinished"))
-        os.replace(self._file("unfinished"), self._file(step))
+        signed_files.save({**plain, **classes_of(state)}, self._file("unfinished"), self._file(step))
         for old in self._steps()[:-KEPT]:
             os.unlink(self._file(old))
+            with contextlib.suppress(FileNotFoundError):
+                os.unlink(self._file(old) + signed_files.SUFFIX)
 
     def load(self, into):
         newest = gather(self._steps()[-1:])
@@ -40,7 +41,7 @@ class Files:
         if not newest[0]:
             return None
         (step,) = newest[0]
-        state = torch.load(self._file(step), map_location="cpu", weights_only=False)
+        state = signed_files.load(self._file(step))
         fill(into, state)
         return step, state
 
