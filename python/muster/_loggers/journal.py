@@ -72,7 +72,7 @@ class Journal:
         line = b"\n" + json.dumps(Row(process.step(), self.attempt, label, values, mark), separators=(",", ":")).encode()
         with self._lock:
             if self._file is None:
-                self._path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
+                process.make_folder(self._path.parent)
                 self._file = os.open(self._path, os.O_WRONLY | os.O_APPEND | os.O_CREAT, 0o600)
                 self._size = os.fstat(self._file).st_size
             self._size += os.write(self._file, line)

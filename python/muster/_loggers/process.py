@@ -51,6 +51,13 @@ def file(*subject: str) -> Path:
     return _folder() / f"{os.environ['RANK']}-{digest(_program, *subject)[:16]}"
 
 
+def make_folder(folder: Path) -> None:
+    """For a `file`. The checkpoint location may be in the user's repository."""
+    folder.mkdir(mode=0o700, parents=True, exist_ok=True)
+    if not (folder / ".gitignore").exists():
+        (folder / ".gitignore").write_text("*\n")
+
+
 @functools.lru_cache(maxsize=None)
 def _folder() -> Path:
     identity = Path(_run_folder, "run-id")  # tells a named run from an earlier one of its name

@@ -166,7 +166,7 @@ class Runs:
 
     def _write(self, known: Sequence[Known]) -> None:
         path, text = process.file(self._library), json.dumps(known).encode()
-        path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
+        process.make_folder(path.parent)
         draft = path.with_suffix(".new")
         draft.write_bytes(_mac(text) + b"\n" + text)
         draft.replace(path)

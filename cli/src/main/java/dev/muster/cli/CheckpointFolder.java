@@ -12,20 +12,22 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
+import java.util.Optional;
 
 /**
  * The checkpoints a user means: those of a run, or of a storage.
  *
  * @param place folder or URI
+ * @param run the folder that the user has named, or the run folder around it
  */
-record CheckpointFolder(String place, CheckpointStorage storage) {
+record CheckpointFolder(String place, CheckpointStorage storage, Optional<RunFolder> run) {
   /**
    * @param name run id, run folder or storage; null for the newest run
    * @throws UserError there is no such folder or no such storage, or nothing was ever written there
    */
   static CheckpointFolder find(String name) {
     if (name != null && Storages.remote(name)) {
-      return open(name);
+      return open(name, null);
     }
     var found = RunsDirectory.standard().find(name);
     var place = Files.exists(found.job()) ? ofRun(found) : placeAt(found.root());
@@ -37,7 +39,9 @@ record CheckpointFolder(String place, CheckpointStorage storage) {
               + place
               + " does not exist; a run writes them when muster.checkpoint.persist is not 0s");
     }
-    return open(place);
+    var above = found.root().getParent();
+    boolean isDefault = above != null && new RunFolder(above).checkpoints().equals(found.root());
+    return open(place, isDefault ? new RunFolder(above) : found);
   }
 
   /** The folder of a named run points to its storage; any other folder is taken for a storage. */
@@ -49,15 +53,15 @@ record CheckpointFolder(String place, CheckpointStorage storage) {
     }
   }
 
-  private static CheckpointFolder open(String place) {
+  private static CheckpointFolder open(String place, RunFolder run) {
     try {
-      return new CheckpointFolder(place, Storages.open(place));
+      return new CheckpointFolder(place, Storages.open(place), Optional.ofNullable(run));
     } catch (IOException e) {
       throw UserError.usage(e.getMessage());
     }
   }
 
-  private static String ofRun(RunFolder run) {
+  static String ofRun(RunFolder run) {
     try {
       var job = StoredJob.started(run).job();
       var folder = job.checkpoint().folder();

@@ -85,6 +85,7 @@ final class CheckpointsExportCommand implements Callable<Integer> {
     long chosen = step == null ? newest(folder) : asked(folder);
     try (var reader = CheckpointReader.open(folder.storage(), chosen)) {
       if (SavedFiles.areIn(reader)) {
+        requireSigned(folder, reader);
         exportFiles(reader);
       } else if (modelOnly || !names.isEmpty()) {
         exportModel(reader);
@@ -94,6 +95,18 @@ final class CheckpointsExportCommand implements Callable<Integer> {
       return ExitCodes.SUCCESS;
     } catch (IOException e) {
       throw UserError.failed("cannot export: step=" + chosen + " reason=" + e.getMessage());
+    }
+  }
+
+  /** The other exports are safetensors, but a framework unpickles its own files. */
+  private static void requireSigned(CheckpointFolder folder, CheckpointReader reader)
+      throws IOException {
+    var objection = CheckpointTrust.keyOf(folder).flatMap(key -> key.objection(reader.manifest()));
+    if (objection.isPresent()) {
+      throw new IOException(
+          "the checkpoint's files could run code, and %s; choose another --step, or accept it with"
+                  .formatted(objection.get())
+              + " muster checkpoints sign");
     }
   }
 

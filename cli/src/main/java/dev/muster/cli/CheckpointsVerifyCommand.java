@@ -44,10 +44,12 @@ final class CheckpointsVerifyCommand implements Callable<Integer> {
     var folder = where.folder();
     var catalog = new Catalog(folder.storage());
     var out = spec.commandLine().getOut();
+    var key = CheckpointTrust.keyOf(folder);
     boolean valid = true;
     for (var entry : chosen(folder)) {
       if (entry.complete()) {
-        valid &= show(catalog.verify(entry.step(), deep ? Depth.BYTES : Depth.SIZES), out);
+        var found = catalog.verify(entry.step(), deep ? Depth.BYTES : Depth.SIZES);
+        valid &= show(key.isEmpty() ? found : key.get().verify(folder.storage(), found), out);
       } else {
         out.println("step " + entry.step() + ": leftover, no checkpoint");
       }

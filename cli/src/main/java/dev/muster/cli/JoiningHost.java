@@ -1,5 +1,6 @@
 package dev.muster.cli;
 
+import dev.muster.protocol.run.RunFiles;
 import dev.muster.protocol.run.RunFolder;
 import dev.muster.protocol.tls.Identity;
 import dev.muster.protocol.tls.Token;
@@ -69,12 +70,14 @@ final class JoiningHost {
         PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rwx------")));
     if (!Files.exists(folder.secret())) {
       joining.admission().secret().write(folder.secret());
+      RunFiles.writeText(folder.signed(), "");
     } else if (!Secret.read(folder.secret()).equals(joining.admission().secret())) {
       throw UserError.usage(
           "the folder belongs to another run: folder="
               + folder.root()
               + "; choose a new one with --run-dir");
     }
+    CheckpointTrust.upgrade(folder);
     return folder;
   }
 

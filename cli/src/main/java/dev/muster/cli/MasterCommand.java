@@ -285,6 +285,7 @@ final class MasterCommand implements Callable<Integer> {
       throw UserError.usage("the run has ended: folder=" + folder.root() + "; name a new folder");
     }
     Preflight.noLivingMaster(folder);
+    CheckpointTrust.upgrade(folder);
     if (ended.isPresent()) {
       long incarnation =
           RunFiles.read(folder.master(), MasterFile.class).map(MasterFile::incarnation).orElse(0L);

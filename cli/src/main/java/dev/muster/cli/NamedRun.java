@@ -72,6 +72,7 @@ record NamedRun(
     try {
       new UnfinishedRewind(pointer.place()).requireNone();
       new AbsentLocation(pointer, home).await(screen::line);
+      store.recall(home);
       record = store.isEmpty() ? Optional.empty() : token(store).record(store, name);
       if (record.isPresent()) {
         var signed = token(store).signing(store, name);

@@ -1,6 +1,7 @@
 package dev.muster.cli;
 
 import dev.muster.cli.process.RunsDirectory;
+import dev.muster.protocol.run.RunFiles;
 import dev.muster.protocol.run.RunFolder;
 import dev.muster.protocol.wire.Secret;
 import dev.muster.worker.host.DeletedRun;
@@ -51,6 +52,7 @@ final class NewRun {
         secret.write(folder.secret());
       }
       write(folder.job(), job.text());
+      RunFiles.writeText(folder.signed(), "");
       RunsDirectory.standard().latest(folder);
       return folder;
     } catch (IOException e) {

@@ -378,6 +378,7 @@ final class RunCommand implements Callable<Integer> {
     ended.ifPresent(result -> requireMore(folder, result));
     Preflight.noLivingMaster(folder);
     Preflight.diskRoomToResume(folder.root());
+    CheckpointTrust.upgrade(folder);
     if (!job.equals(JobFile.read(folder, Map.of()))) {
       Resizing.write(folder, job);
     }

@@ -9,6 +9,7 @@ import dev.muster.protocol.tls.Token;
 import dev.muster.worker.checkpoint.storage.Storages;
 import java.io.IOException;
 import java.nio.file.Path;
+import java.util.ArrayList;
 import java.util.Optional;
 import java.util.concurrent.atomic.AtomicBoolean;
 
@@ -21,12 +22,16 @@ record RunToken(Token token, boolean shared) {
   private static final AtomicBoolean SAID = new AtomicBoolean();
 
   /**
-   * Finds the token, or creates it. An object store is no place to keep one.
+   * Finds the token, or creates it. An object store gets only an encrypted copy.
    *
    * @param home {@code runs/NAME}; null if a token of this host alone will not do
    */
   static RunToken of(RendezvousStore store, Path home) throws IOException {
-    return find(store, home, keeper -> keeper.offer(Token.founding()));
+    var found = find(store, home, keeper -> keeper.offer(Token.founding()));
+    if (!found.shared) {
+      store.bucketToken().keep(found.token);
+    }
+    return found;
   }
 
   /** The same, but a token that would be created is not stored. */
@@ -35,6 +40,26 @@ record RunToken(Token token, boolean shared) {
         store,
         home,
         keeper -> keeper.token().isEmpty() ? Token.founding() : keeper.offer(Token.founding()));
+  }
+
+  /**
+   * Returns the token that the store's record names, if this host has it or can decrypt it.
+   *
+   * @param home {@code runs/NAME}; null if it is not known
+   */
+  static Optional<Token> known(RendezvousStore store, Path home) throws IOException {
+    var record = RunSigning.of(store);
+    var found = new ArrayList<Token>();
+    Optional.ofNullable(Tokens.given())
+        .filter(given -> given.founds().isPresent())
+        .ifPresent(found::add);
+    if (!Storages.remote(store.place())) {
+      store.token().ifPresent(found::add);
+    } else if (home != null) {
+      RendezvousStore.at(home.toString()).token().ifPresent(found::add);
+    }
+    var own = found.stream().filter(record::isOf).findFirst();
+    return own.isPresent() ? own : store.bucketToken().of(record.record());
   }
 
   private interface Source {
@@ -61,7 +86,9 @@ record RunToken(Token token, boolean shared) {
               + " that contains it) on every node");
     }
     // It is kept, because an agent discards the snapshots that were made under another token.
-    return new RunToken(source.from(RendezvousStore.at(home.toString())), false);
+    var known = store.isEmpty() ? Optional.<Token>empty() : known(store, home);
+    return new RunToken(
+        known.isPresent() ? known.get() : source.from(RendezvousStore.at(home.toString())), false);
   }
 
   /** Released versions ignore a file name without a path. Their runs resume with the same line. */
@@ -99,7 +126,9 @@ record RunToken(Token token, boolean shared) {
     if (authentic.isPresent()) {
       return authentic;
     }
-    harmless(store, run).sign(token);
+    var unsigned = harmless(store, run);
+    unsigned.adoptCheckpoints(token);
+    unsigned.sign(token);
     return signed.record();
   }
 
@@ -110,7 +139,7 @@ record RunToken(Token token, boolean shared) {
   }
 
   private RunSigning harmless(RendezvousStore store, String run) throws IOException {
-    var unsigned = RunSigning.of(store);
+    var unsigned = RunSigning.of(store, token);
     var otherName = JobIdentity.refusal(unsigned.record(), run, unsigned.record().job());
     if (otherName.isPresent()) {
       throw UserError.usage(otherName.get());
@@ -126,6 +155,20 @@ record RunToken(Token token, boolean shared) {
           "nothing was started: %s, run %s"
               .formatted(cause, ShellLine.muster("checkpoints", "sign", store.place())));
     }
+    if (!shared && hasForeignPickles(store, unsigned.record())) {
+      throw UserError.usage(
+          "nothing was started: this host lacks the token that has signed the run's checkpoints,"
+              + " which could run code; they are kept. If you trust them, create a token with muster"
+              + " token, set MUSTER_TOKEN to it for all later starts, and run "
+              + ShellLine.muster("checkpoints", "sign", store.place()));
+    }
     return unsigned;
+  }
+
+  /** Spares the user a start whose ranks would refuse every checkpoint. */
+  private boolean hasForeignPickles(RendezvousStore store, RunRecord record) throws IOException {
+    var secret = token.secretOfRun().orElseThrow();
+    return !"managed".equals(record.job().get("mode"))
+        && !RendezvousStore.adoption(store.place(), secret).foreignSteps().isEmpty();
   }
 }

@@ -71,6 +71,16 @@ class RunTokenTest {
     assertThat(record.revision()).isEqualTo(RELOAD);
     assertThat(record.attempt().configuration()).isEmpty();
     assertThat(record.round().holders()).isEmpty();
+    assertThat(sign(store.place())).contains("steps to sign     []");
+  }
+
+  @Test
+  void givenARecordWithoutItsSignature_thenNoCheckpointIsSignedUnasked() throws Exception {
+    var file = hidden.resolve("record/2.json");
+    var later = Files.readString(file).replaceAll("}$", ",\"revision\":null}");
+    Files.writeString(file, later);
+    RunToken.of(store, null).record(store, "llama");
+    assertThat(sign(store.place())).contains("steps to sign     [132]");
   }
 
   @ParameterizedTest
@@ -101,13 +111,16 @@ class RunTokenTest {
   }
 
   @Test
-  void givenLoneNodeOnAnotherHostWithoutToken_thenOnlyReloadsNeedTheUser() throws Exception {
+  void givenLoneNodeOnAnotherHostWithoutToken_thenOnlyReloadsAndPicklesNeedTheUser()
+      throws Exception {
     var file = hidden.resolve("record/2.json");
     Files.writeString(
         file, Files.readString(file).replace("\"joinable\":true", "\"joinable\":false"));
     var own = new RunToken(Token.founding(), false);
     assertRefused(own, "token is not that of the run");
     Files.delete(hidden.resolve("revision.json"));
+    assertRefused(own, "lacks the token that has signed");
+    Files.delete(hidden.resolveSibling("step-132/manifest.json"));
     assertThat(own.record(store, "llama")).isPresent();
   }
 

@@ -6,6 +6,7 @@ import static org.assertj.core.api.Assertions.within;
 import dev.muster.protocol.run.EventTail;
 import dev.muster.protocol.run.GroupFormed;
 import dev.muster.protocol.run.RunFolder;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.Arrays;
@@ -65,6 +66,36 @@ class StoredTrainerTest {
     run.assertResult(0.05, 154.22, 158.20);
   }
 
+  @ParameterizedTest
+  @CsvSource({
+    "loop-ddp, 143.57, 17.43",
+    "loop-fsdp2, 143.57, 17.43",
+    "trainer-from-memory, 154.22, 158.20"
+  })
+  void givenUnsignedSnapshots_whenTheLineIsRepeated_thenItEndsWithTheRecordedResult(
+      String archive, double weights, double own) throws Exception {
+    var run = resume("a9c69ac7", archive, "stored");
+
+    assertThat(run.output()).containsPattern("resumed from the snapshot of step 6[23]");
+    run.assertResult(0.05, weights, own);
+  }
+
+  @Test
+  void givenAnUnnamedRun_whenResumed_thenItEndsWithTheRecordedResult() throws Exception {
+    var work = unpack("a9c69ac7", "unnamed-trainer");
+    var stored = work.resolve("runs/20270104-232742-55cf");
+    var folder =
+        new RunFolder(Files.move(stored, stored.resolveSibling(ProcessTable.unique("stored"))));
+    var job = Files.readString(folder.job());
+    Files.writeString(folder.job(), job.replace("/srv/venv/bin/python3", Libraries.frameworks()));
+
+    var run = finish(muster.command(folder, "run", "--resume", "" + folder.root()), folder);
+
+    assertThat(run.startSteps()).endsWith(61L);
+    assertThat(folder.root().resolve(".gitignore")).hasContent("*");
+    run.assertResult(0.05, 154.22, 158.20);
+  }
+
   private record Resumed(String output, List<Long> startSteps) {
     void assertResult(double tolerance, double... expected) {
       assertThat(RESULT.matcher(output).results().map(each -> each.group(1).split(" ")))
@@ -76,8 +107,7 @@ class StoredTrainerTest {
     }
   }
 
-  private Resumed resume(String release, String archive, String name, String... flags)
-      throws Exception {
+  private Path unpack(String release, String archive) throws Exception {
     var packed = getClass().getResource("/stored/%s/%s.tar.gz".formatted(release, archive));
     var tar =
         new ProcessBuilder("tar", "xzf", Path.of(packed.toURI()).toString())
@@ -87,6 +117,12 @@ class StoredTrainerTest {
     assertThat(tar.waitFor()).isZero();
     muster.workIn(muster.directory().resolve(archive));
     muster.environment("PYTHON_EXEC", Libraries.frameworks());
+    return muster.directory().resolve(archive);
+  }
+
+  private Resumed resume(String release, String archive, String name, String... flags)
+      throws Exception {
+    unpack(release, archive);
 
     // The folder around the run's has a unique name, by which its processes are found.
     var around = new RunFolder(muster.directory().resolve(ProcessTable.unique("stored")));
@@ -96,8 +132,10 @@ class StoredTrainerTest {
     words.addAll(List.of("--name", name, "--checkpoints", "checkpoints"));
     words.addAll(List.of("--nproc-per-node", "2", "train.py"));
 
-    var run = muster.command(around, words.toArray(String[]::new));
+    return finish(muster.command(around, words.toArray(String[]::new)), folder);
+  }
 
+  private static Resumed finish(MusterProcess run, RunFolder folder) throws Exception {
     assertThat(run.awaitExit()).as(run.output()).isZero();
     var groups = new EventTail(folder.events()).poll().stream().map(GroupFormed::in);
     return new Resumed(

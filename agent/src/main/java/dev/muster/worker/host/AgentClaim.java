@@ -3,6 +3,7 @@ package dev.muster.worker.host;
 import dev.muster.protocol.NodeId;
 import dev.muster.protocol.run.AgentFile;
 import dev.muster.protocol.run.FileLocks;
+import dev.muster.protocol.run.GitIgnore;
 import dev.muster.protocol.run.RunFiles;
 import dev.muster.protocol.run.RunFolder;
 import dev.muster.worker.os.ProcessStat;
@@ -34,6 +35,7 @@ final class AgentClaim implements AutoCloseable {
    */
   static AgentClaim take(RunFolder folder, NodeId node, Path shared) throws IOException {
     Files.createDirectories(folder.agents());
+    GitIgnore.all(folder.root());
     var locked = folder.agents().resolve(node + ".lock");
     var channel = FileChannel.open(locked, StandardOpenOption.CREATE, StandardOpenOption.WRITE);
     var lock = FileLocks.tryLock(channel, locked, false);

@@ -115,7 +115,7 @@ final class Shards {
       JobSpec.Checkpoint settings,
       Admission admission)
       throws IOException {
-    var writer = new CheckpointWriter(storage.get(), run);
+    var writer = new CheckpointWriter(storage.get(), run, storage.key());
     var room = room(storage, snapshot.point().generation(), snapshot.step(), settings);
     long bytes = Persist.sizeBytes(snapshot, shard);
     long reserveBytes = 2 * bytes * snapshot.point().worldSize() + SLACK_BYTES;

@@ -80,6 +80,7 @@ final class StateDesk implements AutoCloseable {
 
   /** Whether the message was for this desk; any thread. */
   boolean takes(WorkerId worker, FromWorker message) {
+    checkpoints.histories().observe(message);
     boolean reads =
         message instanceof FromWorker.ListStates || message instanceof FromWorker.Recall;
     if (reads && checkpoints.script().loaders().isExhausted()) {
@@ -322,7 +323,9 @@ final class StateDesk implements AutoCloseable {
   /** The agent's own client of a bucket has its connections open, and limits their number. */
   private StateSource open(FromWorker.Recall m) throws IOException {
     return ToWorker.Form.STORAGE.equals(m.restoreFrom())
-        ? CheckpointSource.open(checkpoints.opened(), m.startStep(), m.restoreGeneration())
+        ? Stores.signed(
+            CheckpointSource.open(checkpoints.opened(), m.startStep(), m.restoreGeneration()),
+            checkpoints.storage())
         : new SavedStates(checkpoints.snapshots(), checkpoints.storage())
             .open(m.restoreFrom(), m.restoreGeneration(), m.startStep());
   }

@@ -2,19 +2,23 @@ package dev.muster.worker.host;
 
 import dev.muster.protocol.local.FromWorker;
 import dev.muster.protocol.local.ToWorker;
+import dev.muster.protocol.tls.Sealing;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
+import java.util.Optional;
 import java.util.UUID;
 import java.util.regex.Pattern;
 
 /**
  * What the ranks of a named run note about their script. It is kept beside the checkpoints, since a
  * requeue may bring the run to hosts without its run folders. The ranks sign their notes
- * themselves. Blocks for as long as the storage takes; any thread.
+ * themselves; they are encrypted here, since they have paths from the script's arguments. Blocks
+ * for as long as the storage takes; any thread.
  *
  * @param runId keeps a later run in the same location from reading them
+ * @param sealing null where all workers are threads of this JVM
  */
-record StoredNotes(Stores.Opened storage, String runId) {
+record StoredNotes(Stores.Opened storage, String runId, Sealing sealing) {
   private static final Pattern NAME = Pattern.compile("[a-z0-9-]{1,64}");
 
   /** These notes describe the job, so they outlast a rewind, which gives the run another id. */
@@ -30,14 +34,24 @@ record StoredNotes(Stores.Opened storage, String runId) {
     try {
       if (request.text() == null) {
         var found = storage.smallFiles().read(path);
-        return new ToWorker.Noted(
-            found.map(bytes -> new String(bytes, StandardCharsets.UTF_8)).orElse(null), null);
+        return new ToWorker.Noted(found.map(this::opened).orElse(null), null);
       }
       storage.requireOwn();
-      storage.smallFiles().write(path, request.text().getBytes(StandardCharsets.UTF_8));
+      var text = request.text();
+      var stored = sealing == null ? text : sealing.seal(text.getBytes(StandardCharsets.UTF_8));
+      storage.smallFiles().write(path, stored.getBytes(StandardCharsets.UTF_8));
       return new ToWorker.Noted(null, null);
     } catch (IOException | RuntimeException e) { // the rank waits for an answer
       return new ToWorker.Noted(null, e.toString());
     }
+  }
+
+  /** A note of an earlier release is not encrypted. The rank ignores one that is neither. */
+  private String opened(byte[] stored) {
+    var text = new String(stored, StandardCharsets.UTF_8);
+    return Optional.ofNullable(sealing)
+        .flatMap(own -> own.open(text))
+        .map(bytes -> new String(bytes, StandardCharsets.UTF_8))
+        .orElse(text);
   }
 }

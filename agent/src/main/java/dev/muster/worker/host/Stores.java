@@ -1,10 +1,17 @@
 package dev.muster.worker.host;
 
+import dev.muster.protocol.job.ShellLine;
+import dev.muster.protocol.run.RunFolder;
+import dev.muster.protocol.tls.Sealing;
+import dev.muster.protocol.wire.Secret;
+import dev.muster.worker.checkpoint.restore.CheckpointSource;
+import dev.muster.worker.checkpoint.storage.CheckpointKey;
 import dev.muster.worker.checkpoint.storage.CheckpointStorage;
 import dev.muster.worker.checkpoint.storage.History;
 import dev.muster.worker.checkpoint.storage.SmallFiles;
 import dev.muster.worker.checkpoint.storage.Storages;
 import java.io.IOException;
+import java.nio.file.Files;
 import java.util.Optional;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ConcurrentMap;
@@ -16,6 +23,10 @@ final class Stores {
   private final Histories histories = new Histories();
   private volatile Consumer<String> user = _ -> {};
   private volatile String runId; // null unless the run is named
+
+  // An agent's process serves one run. Both are null where all workers are threads of this JVM.
+  private static volatile Secret secret;
+  private static volatile RunFolder folder;
 
   /** Opened at its first use, where the failure belongs. */
   final class Opened {
@@ -36,6 +47,11 @@ final class Stores {
     /** Returns the space that the shards of this process are about to fill. */
     SpaceClaims claims() {
       return claims;
+    }
+
+    /** Returns the key that signs the run's checkpoints; null if there is no secret. */
+    CheckpointKey key() {
+      return secret == null ? null : new CheckpointKey(secret);
     }
 
     /** See {@link Histories#of}. */
@@ -88,13 +104,30 @@ final class Stores {
     user = lines;
   }
 
+  /** Shards are signed with this secret from now on, and scripts get only signed ones. */
+  static void signWith(Secret ofRun, RunFolder ofAgent) {
+    folder = ofAgent;
+    secret = ofRun;
+  }
+
+  /** Returns a checkpoint for a script, which unpickles parts of it; throws unless it is signed. */
+  static CheckpointSource signed(CheckpointSource source, String place) throws IOException {
+    if (secret == null) {
+      return source;
+    }
+    var run = Files.exists(folder.runId()) ? place : folder.root().toString();
+    return source.signedBy(
+        new CheckpointKey(secret), "muster checkpoints sign " + ShellLine.quoted(run));
+  }
+
   void belongTo(String namedRunId) {
     runId = namedRunId;
   }
 
   /** Returns the notes in a place; nothing unless the run is named. */
   Optional<StoredNotes> notes(String place) {
-    return Optional.ofNullable(runId).map(id -> new StoredNotes(of(place), id));
+    var sealing = secret == null ? null : new Sealing(secret.derived("notes"));
+    return Optional.ofNullable(runId).map(id -> new StoredNotes(of(place), id, sealing));
   }
 
   /** Returns the storage of a folder or URI. */

@@ -104,7 +104,10 @@ public final class ProcessLauncher implements WorkerLauncher {
       process = startMarked(builder(spec), mark);
     } catch (IOException | RuntimeException e) {
       listener.startFailed(
-          "cannot start worker: command=" + spec.command() + " cause=" + e.getMessage());
+          "cannot start worker: program="
+              + spec.command().stream().findFirst().orElse("")
+              + " cause="
+              + e.getMessage());
       return;
     }
     runs(Child.of(process), mark, spec, listener);

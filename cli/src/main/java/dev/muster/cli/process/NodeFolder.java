@@ -1,6 +1,7 @@
 package dev.muster.cli.process;
 
 import static java.nio.charset.StandardCharsets.US_ASCII;
+import static java.nio.charset.StandardCharsets.UTF_8;
 
 import dev.muster.cli.FilePrivacy;
 import dev.muster.cli.UserError;
@@ -74,9 +75,10 @@ public record NodeFolder(Path home, RunFolder folder, NodeId node, Settings job,
   /**
    * Tells the ranks whether the run is resumed, and {@code --resume-args} when it began. A node
    * that was not there at the time knows by that which of the script's checkpoints are the run's
-   * own.
+   * own. It also leaves the note for {@link RendezvousStore#recall}.
    */
   void noteBeginning(RunRecord record, RendezvousStore store) throws IOException {
+    RunFiles.writeText(new RunFolder(home).signed(), store.place());
     boolean resumed = record.round().number() > 1;
     boolean hasArguments = job.job().worker().environment().containsKey("MUSTER_RESUME_ARGS");
     long began = hasArguments ? began(resumed, store) : 0;
@@ -158,7 +160,9 @@ public record NodeFolder(Path home, RunFolder folder, NodeId node, Settings job,
     var files = List.of(folder.result(), folder.events(), folder.report());
     for (var file : files.stream().filter(Files::exists).toList()) {
       Files.copy(file, home.resolve(file.getFileName()), StandardCopyOption.REPLACE_EXISTING);
-      store.keep(file.getFileName().toString(), Files.readAllBytes(file));
+      var name = file.getFileName().toString();
+      var text = new String(Files.readAllBytes(file), UTF_8);
+      store.keep(name, PublishedFiles.withoutArguments(name, text).getBytes(UTF_8));
     }
   }
 }

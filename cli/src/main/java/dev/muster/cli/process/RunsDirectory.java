@@ -3,6 +3,7 @@ package dev.muster.cli.process;
 import dev.muster.cli.UserError;
 import dev.muster.cli.rendezvous.RunPointer;
 import dev.muster.protocol.job.UserPath;
+import dev.muster.protocol.run.GitIgnore;
 import dev.muster.protocol.run.RunFolder;
 import java.io.IOException;
 import java.nio.file.FileSystemException;
@@ -171,6 +172,7 @@ public record RunsDirectory(Path path, KnownRuns elsewhere) {
     if (Files.exists(link) && !Files.isSymbolicLink(link)) {
       return;
     }
+    GitIgnore.only(link);
     var beside = path.resolve(".latest." + folder.run());
     try {
       Files.createSymbolicLink(beside, folder.root().getFileName());

@@ -65,7 +65,8 @@ public final class JobIdentity {
   public static String difference(Map<String, String> stored, Map<String, String> given) {
     var keys = new TreeSet<>(stored.keySet());
     keys.addAll(given.keySet());
-    keys.removeIf(key -> stored.containsKey(key) && stored.get(key).equals(given.get(key)));
+    keys.removeIf(
+        key -> stored.containsKey(key) && SealedRecord.matches(stored.get(key), given.get(key)));
     return keys.stream()
         .map(key ->
             "\n  %s\n    the run:   %s\n    this line: %s"

@@ -7,16 +7,20 @@ import static dev.muster.worker.checkpoint.storage.VersionedFiles.versions;
 import com.fasterxml.jackson.core.JacksonException;
 import dev.muster.cli.FilePrivacy;
 import dev.muster.master.wiring.SignedRevision;
+import dev.muster.protocol.run.RunFolder;
 import dev.muster.protocol.run.RunJson;
 import dev.muster.protocol.tls.StorageKey;
 import dev.muster.protocol.tls.Token;
 import dev.muster.protocol.wire.Secret;
+import dev.muster.worker.checkpoint.storage.Adoption;
+import dev.muster.worker.checkpoint.storage.CheckpointKey;
 import dev.muster.worker.checkpoint.storage.SmallFiles;
 import dev.muster.worker.checkpoint.storage.Storages;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.AccessDeniedException;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
@@ -31,6 +35,7 @@ import java.util.Set;
  * nodes/ROUND/NODE.json   each node's {@link Announcement}
  * names/NODE/VERSION.json the process that uses a node's name; the highest version counts
  * token                   only in a folder, and only without MUSTER_TOKEN
+ * keys/                   only in an object store, and only without MUSTER_TOKEN: {@link BucketToken}
  * result.json, events.jsonl, report.html   of the attempt that ended last
  * began                   with --resume-args: when the run began, in epoch milliseconds
  * revision.json           the last reload, as a {@link SignedRevision}
@@ -38,6 +43,10 @@ import java.util.Set;
  *
  * <p>A store with a key signs records, announcements and names, and ignores those that it cannot
  * verify. What a store without one reads may be shown, but must not be acted on.
+ *
+ * <p>An authentic record that is not a {@link SealedRecord} shows that an earlier release wrote the
+ * checkpoints, without signatures. They are signed before the first sealed record is written, and
+ * the earlier records are deleted after it.
  */
 public final class RendezvousStore {
   private static final String NAMES = "names";
@@ -50,15 +59,19 @@ public final class RendezvousStore {
   private final String place;
   private final SmallFiles files;
   private final StorageKey key; // null: nothing is verified, and no record can be written
+  private final Secret ofRun; // null without a key
   private Token offered; // null unless the run keeps its token here
+  private boolean hasSigned; // this host knows that the run has signed its checkpoints before
+  private volatile boolean isOfEarlierRelease; // the authentic record that was read last
 
   /** Uses these files, which belong to that place. */
   public RendezvousStore(String place, SmallFiles files) {
-    this(place, files, null);
+    this(place, files, null, null);
   }
 
-  private RendezvousStore(String place, SmallFiles files, StorageKey key) {
+  private RendezvousStore(String place, SmallFiles files, StorageKey key, Secret ofRun) {
     this.key = key;
+    this.ofRun = ofRun;
     this.place = place;
     this.files = files;
   }
@@ -70,9 +83,54 @@ public final class RendezvousStore {
 
   /** Returns the same files as the run of this name and authority signs and verifies them. */
   public RendezvousStore signed(Secret authority, String run) {
-    var signed = new RendezvousStore(place, files, new StorageKey(authority, run));
+    var signed =
+        new RendezvousStore(
+            place, files, new StorageKey(authority, run), Token.secretOfRun(authority));
     signed.offered = offered;
+    signed.hasSigned = hasSigned;
     return signed;
+  }
+
+  /**
+   * Looks for this host's note that the run signs its checkpoints. With that note, a record of an
+   * earlier release that is put back gets no checkpoint signed.
+   *
+   * @param home {@code runs/NAME}
+   */
+  public void recall(Path home) throws IOException {
+    var note = new RunFolder(home).signed();
+    hasSigned = Files.exists(note) && Files.readString(note).equals(place);
+  }
+
+  /** Returns a signer of the checkpoints in a place, which prints what it signs. */
+  public static Adoption adoption(String place, Secret ofRun) throws IOException {
+    return new Adoption(
+        Storages.open(place),
+        new CheckpointKey(ofRun),
+        line -> System.err.println("muster: " + line));
+  }
+
+  /** Signs the checkpoints of an earlier release, unless this host knows that there are none. */
+  void adoptUnsigned() throws IOException {
+    if (!hasSigned) {
+      adoption(place, ofRun).signUnsigned();
+    }
+  }
+
+  /** Returns whether this host's note or the form of the newest record says that the run does. */
+  public boolean signsCheckpoints() throws IOException {
+    return hasSigned || newestFile().filter(StorageKey::isSealed).isPresent();
+  }
+
+  /** Returns the content of the record with the highest version, which is not verified. */
+  Optional<byte[]> newestFile() throws IOException {
+    var versions = versions(files, RECORD);
+    return versions.isEmpty() ? Optional.empty() : files.read(file(RECORD, versions.getFirst()));
+  }
+
+  /** Returns the copies of a single node's token, which only an object store has. */
+  public BucketToken bucketToken() {
+    return new BucketToken(files);
   }
 
   /** Returns whether there is no record here, authentic or not. */
@@ -119,7 +177,9 @@ public final class RendezvousStore {
               .read(path)
               .orElseThrow(() -> new IOException("the run's record vanished while it was read"));
       if (accepts(path, content)) {
-        return new Records(RunJson.value(content, RunRecord.class), versions);
+        isOfEarlierRelease = key != null && !StorageKey.isSealed(content);
+        var whole = key == null ? content : key.open(content);
+        return new Records(RunJson.value(whole, RunRecord.class), versions);
       }
     }
     return new Records(null, versions);
@@ -127,6 +187,15 @@ public final class RendezvousStore {
 
   void discard(long version) throws IOException {
     files.delete(file(RECORD, version));
+  }
+
+  /** Deletes the records before a version. */
+  void discardBefore(long kept) throws IOException {
+    for (long version : versions(files, RECORD)) {
+      if (version < kept) {
+        discard(version);
+      }
+    }
   }
 
   /** Returns the path of a record below the place. */
@@ -140,7 +209,17 @@ public final class RendezvousStore {
 
   /** Writes the next version unless it exists. Only a later read tells whether it counts. */
   boolean propose(RunRecord next) throws IOException {
-    boolean created = create(RECORD, next.version(), next);
+    boolean upgrades = isOfEarlierRelease;
+    if (upgrades) {
+      adoptUnsigned();
+    }
+    var sealed = SealedRecord.encode(key, file(RECORD, next.version()), next);
+    boolean created = create(RECORD, next.version(), sealed);
+    if (created && upgrades) {
+      isOfEarlierRelease = false;
+      discardBefore(next.version());
+      revision(next).seal();
+    }
     if (created && next.outcome() != null) {
       forgetNodes(next.round().number());
     }
@@ -303,7 +382,9 @@ public final class RendezvousStore {
 
   /** Takes a name from the process that had it; false if another was faster. */
   boolean claim(NameClaim former, NodeAddress node) throws IOException {
-    return create(NAMES + "/" + node.name(), former.version() + 1, node);
+    var folder = NAMES + "/" + node.name();
+    long version = former.version() + 1;
+    return create(folder, version, key.sign(file(folder, version), RunJson.bytes(node)));
   }
 
   /** Returns how many different nodes have ever come to this place. */
@@ -321,9 +402,8 @@ public final class RendezvousStore {
     return files.read(name);
   }
 
-  private boolean create(String folder, long version, Object value) throws IOException {
-    var path = file(folder, version);
-    boolean created = files.create(path, key.sign(path, RunJson.bytes(value)));
+  private boolean create(String folder, long version, byte[] content) throws IOException {
+    boolean created = files.create(file(folder, version), content);
     if (created && version > VERSIONS_KEPT) {
       files.delete(file(folder, version - VERSIONS_KEPT));
     }

@@ -1,6 +1,7 @@
 package dev.muster.cli.rendezvous;
 
 import dev.muster.protocol.NodeId;
+import dev.muster.protocol.run.GitIgnore;
 import dev.muster.protocol.run.RunFiles;
 import dev.muster.protocol.run.RunFolder;
 import dev.muster.protocol.run.RunJson;
@@ -41,6 +42,7 @@ public record RunPointer(String name, String place) {
   /** Writes the pointer. Several nodes may do so at once. */
   public void write(Path folder) throws IOException {
     var temporary = Files.createTempFile(Files.createDirectories(folder), ".named", ".tmp");
+    GitIgnore.all(folder);
     Files.write(temporary, RunJson.bytes(this));
     Files.move(temporary, folder.resolve(FILE), StandardCopyOption.ATOMIC_MOVE);
   }

@@ -4,18 +4,22 @@ import dev.muster.cli.UserError;
 import dev.muster.master.wiring.SignedRevision;
 import dev.muster.protocol.job.Revision;
 import dev.muster.protocol.run.RunJson;
+import dev.muster.protocol.tls.StorageKey;
 import dev.muster.protocol.tls.Token;
 import java.io.IOException;
+import java.nio.file.AccessDeniedException;
 import java.time.Duration;
 import java.util.HexFormat;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Optional;
 import java.util.stream.Stream;
 
 /**
  * Signs the record of a run that has stopped, if a released version wrote it or the token has
- * changed. The configuration and the addresses in it are dropped, since the node that resumes the
- * run brings its own. Of what chooses a program, only the arguments of a reload are carried over.
+ * changed. What another token has encrypted is carried over only if that token is known. The
+ * configuration and the addresses in it are dropped, since the node that resumes the run brings its
+ * own. Of what chooses a program, only the arguments of a reload are carried over.
  */
 public final class RunSigning {
   /** Six heartbeats in an object store, after which a newcomer takes a holder for gone. */
@@ -25,14 +29,23 @@ public final class RunSigning {
   private final RunRecord found;
   private final Revision revision;
 
-  private RunSigning(RendezvousStore unverified, RunRecord found, Revision revision) {
+  private final boolean predatesSignatures;
+  private boolean isStopped;
+
+  private RunSigning(
+      RendezvousStore unverified, RunRecord found, Revision revision, boolean predatesSignatures) {
+    this.predatesSignatures = predatesSignatures;
     this.unverified = unverified;
     this.found = found;
     this.revision = revision;
   }
 
-  /** Reads what would be signed from a store without a key. */
-  public static RunSigning of(RendezvousStore unverified) throws IOException {
+  /**
+   * Reads what would be signed from a store without a key.
+   *
+   * @param tokens those that may have encrypted it, in addition to the one in the store
+   */
+  public static RunSigning of(RendezvousStore unverified, Token... tokens) throws IOException {
     var found =
         unverified
             .record()
@@ -44,10 +57,32 @@ public final class RunSigning {
           "this is no record of a run; delete it: place=%s file=%s"
               .formatted(unverified.place(), RendezvousStore.recordFile(found.version())));
     }
+    var content = unverified.newestFile().orElseThrow(() -> new IOException("the record vanished"));
     var file = unverified.kept(SignedRevision.FILE);
+    var fields = RunJson.value(content, Map.class).keySet();
+    for (var token : Stream.concat(Stream.of(tokens), storedToken(unverified).stream()).toList()) {
+      var key = new StorageKey(token.founds().orElseThrow(), found.name());
+      content = key.open(content);
+      file = file.map(key::open);
+    }
+    var whole =
+        StorageKey.isSealed(content) || !fields.contains("sealed")
+            ? found
+            : RunJson.value(content, RunRecord.class);
     var stored = file.isEmpty() ? Revision.NONE : RunJson.value(file.get(), Revision.class);
     return new RunSigning(
-        unverified, found, stored.number() > found.revision().number() ? stored : found.revision());
+        unverified,
+        whole,
+        stored.number() > whole.revision().number() ? stored : whole.revision(),
+        Stream.of("signature", "sealed", "revision").noneMatch(fields::contains));
+  }
+
+  private static Optional<Token> storedToken(RendezvousStore store) throws IOException {
+    try {
+      return store.token();
+    } catch (AccessDeniedException exposed) {
+      return Optional.empty();
+    }
   }
 
   /** Returns the record as it was found. */
@@ -78,6 +113,17 @@ public final class RunSigning {
   }
 
   /**
+   * Signs the checkpoints of a run from before records were signed. Its record must be as private
+   * as its token, because nothing else shows that no stranger has removed the signatures.
+   */
+  public void adoptCheckpoints(Token token) throws IOException, InterruptedException {
+    if (predatesSignatures && isHarmless(token, true)) {
+      requireStopped();
+      unverified.signed(token.founds().orElseThrow(), found.name()).adoptUnsigned();
+    }
+  }
+
+  /**
    * Signs what was read, unless the run has an authentic record. Several nodes may do so at once.
    *
    * @return whether it had none
@@ -103,9 +149,9 @@ public final class RunSigning {
       if (revision.number() > 0) {
         signed.revision(found).write(revision);
       }
-      if (!isOf(token)) {
-        discardEarlier(signed);
-      }
+      // They may have arguments in clear. A paused node with a former token also ends then, and
+      // does not take the new record for a forgery.
+      signed.discardBefore(found.version() + 1);
     }
     if (signed.record().isEmpty()) {
       throw running();
@@ -113,23 +159,15 @@ public final class RunSigning {
     return true;
   }
 
-  /** A paused node with the former token then ends, and does not take ours for a forgery. */
-  private void discardEarlier(RendezvousStore signed) throws IOException {
-    for (long version : signed.records(null).versions()) {
-      if (version <= found.version()) {
-        signed.discard(version);
-      }
-    }
-  }
-
   /** Goes by heartbeats alone, because a probe would connect to an unverified address. */
-  private void requireStopped() throws IOException, InterruptedException {
+  public void requireStopped() throws IOException, InterruptedException {
     var before = unverified.masters(found.round());
-    if (found.outcome() == null && !before.isEmpty()) {
+    if (found.outcome() == null && !before.isEmpty() && !isStopped) {
       Thread.sleep(SILENCE);
       if (!before.containsAll(unverified.masters(found.round()))) {
         throw running();
       }
+      isStopped = true;
     }
   }
 

@@ -32,13 +32,22 @@ public record SignedRevision(SmallFiles files, StorageKey key, String runId) {
       return Optional.of(Revision.NONE);
     }
     return key.verifies(role(), content)
-        ? Optional.of(RunJson.value(content, Revision.class))
+        ? Optional.of(RunJson.value(key.open(content), Revision.class))
         : Optional.empty();
   }
 
   /** Replaces the file. */
   public void write(Revision revision) throws IOException {
-    files.write(FILE, key.sign(role(), RunJson.bytes(revision)));
+    var visible = RunJson.bytes(revision.withNumberOnly());
+    files.write(FILE, key.seal(role(), visible, RunJson.bytes(revision)));
+  }
+
+  /** Encrypts the file if an earlier release has written it. */
+  public void seal() throws IOException {
+    var stored = read().filter(revision -> revision.number() > 0);
+    if (stored.isPresent()) {
+      write(stored.get());
+    }
   }
 
   private String role() {

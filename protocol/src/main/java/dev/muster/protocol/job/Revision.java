@@ -55,6 +55,11 @@ public record Revision(int number, @Nullable List<String> arguments, Map<String,
     return new Revision(newNumber, newArguments == null ? arguments : newArguments, all);
   }
 
+  /** Returns what a reader without the run's key may see of it. */
+  public Revision withNumberOnly() {
+    return new Revision(number, null, Map.of());
+  }
+
   /** Returns why this cannot apply to such workers; empty if it can. */
   public Optional<String> objection(JobSpec.WorkerSpec worker) {
     if (arguments != null && worker.command().isEmpty()) {

@@ -27,6 +27,7 @@ public final class FileCopies {
         List.of(
             folder.secret(),
             folder.authority(),
+            folder.signed(),
             folder.runId(),
             folder.job(),
             folder.resized(),

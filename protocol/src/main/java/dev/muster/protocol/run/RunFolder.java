@@ -59,6 +59,7 @@ public record RunFolder(Path root) {
         new Path[] {folder.agents(), folder.logs(), folder.samples(), folder.journal()}) {
       Files.createDirectories(child, OWNER_ONLY);
     }
+    GitIgnore.all(folder.root);
     return folder;
   }
 
@@ -93,6 +94,11 @@ public record RunFolder(Path root) {
   /** What makes the certificates of a run whose master listens to other hosts; else not there. */
   public Path authority() {
     return root.resolve("authority");
+  }
+
+  /** Exists once the run signs its checkpoints, after which unsigned ones are refused. */
+  public Path signed() {
+    return root.resolve("signed");
   }
 
   /** With which other hosts may join. */

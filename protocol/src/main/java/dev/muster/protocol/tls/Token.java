@@ -55,7 +55,12 @@ public record Token(byte[] authority, byte[] secret) {
    * The secret of a run that it founds, the same for each of its masters; empty: it founds none.
    */
   public Optional<Secret> secretOfRun() {
-    return founds().map(seed -> seed.derived("run"));
+    return founds().map(Token::secretOfRun);
+  }
+
+  /** The same, from what makes the authority. */
+  public static Secret secretOfRun(Secret seed) {
+    return seed.derived("run");
   }
 
   /** Whether a run with this authority may take it. */

@@ -27,7 +27,8 @@ public final class GcsModule implements StorageModule {
   @Override
   public SmallFiles smallFiles(URI uri) throws IOException {
     var place = S3Place.parse(uri);
-    return new S3SmallFiles(place, S3Clients.openGoogle(place, credentials()));
+    var credentials = credentials();
+    return new S3SmallFiles(place, S3Clients.openGoogle(place, credentials), credentials);
   }
 
   private static GoogleCredentials credentials() {

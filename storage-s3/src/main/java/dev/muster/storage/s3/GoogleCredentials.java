@@ -3,6 +3,7 @@ package dev.muster.storage.s3;
 import com.fasterxml.jackson.core.JacksonException;
 import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.ObjectMapper;
+import dev.muster.worker.checkpoint.storage.SmallFiles.Credential;
 import java.io.IOException;
 import java.net.URI;
 import java.net.URLEncoder;
@@ -70,6 +71,14 @@ final class GoogleCredentials {
               .formatted(file.map(Path::toString).orElse("the metadata server"), e),
           e);
     }
+  }
+
+  /** Returns the key of a service account. A user's refresh token changes with each login. */
+  Optional<Credential> lasting() throws IOException {
+    var file = file();
+    var account = file.isEmpty() ? JSON.nullNode() : parse(Files.readAllBytes(file.get()));
+    return Optional.ofNullable(account.get("private_key"))
+        .map(key -> new Credential(account.path("private_key_id").asText(), key.asText()));
   }
 
   private Optional<String> variable(String name) {

@@ -10,8 +10,11 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.TreeSet;
 import java.util.UUID;
+import java.util.concurrent.CompletionException;
 import java.util.function.Supplier;
+import software.amazon.awssdk.core.exception.SdkException;
 import software.amazon.awssdk.core.sync.RequestBody;
+import software.amazon.awssdk.identity.spi.AwsSessionCredentialsIdentity;
 import software.amazon.awssdk.services.s3.S3Client;
 import software.amazon.awssdk.services.s3.model.S3Exception;
 
@@ -28,12 +31,33 @@ final class S3SmallFiles implements SmallFiles {
   private final S3Place place;
   private final S3Client client;
   private final Requests requests;
+  private final GoogleCredentials google; // null: the client has the credentials
   private volatile boolean conditionsChecked;
 
   S3SmallFiles(S3Place place, S3Client client) {
+    this(place, client, null);
+  }
+
+  S3SmallFiles(S3Place place, S3Client client, GoogleCredentials google) {
+    this.google = google;
     this.place = place;
     this.client = client;
     this.requests = new Requests(place);
+  }
+
+  @Override
+  public Optional<Credential> lastingCredential() throws IOException {
+    if (google != null) {
+      return google.lasting();
+    }
+    try {
+      var key = client.serviceClientConfiguration().credentialsProvider().resolveIdentity().join();
+      return key instanceof AwsSessionCredentialsIdentity || key.secretAccessKey() == null
+          ? Optional.empty()
+          : Optional.of(new Credential(key.accessKeyId(), key.secretAccessKey()));
+    } catch (SdkException | CompletionException e) {
+      throw new IOException("no credentials for the object store: place=" + place, e);
+    }
   }
 
   @Override
@@ -67,9 +91,9 @@ final class S3SmallFiles implements SmallFiles {
   private IOException cannotFence(String verb) {
     return refusal(
         ("the object store %s %s, so two nodes could both begin a named run: place=%s; name a"
-             + " bucket of Google Cloud Storage as gs://BUCKET/PREFIX; otherwise use a store with"
-             + " conditional writes, such as Amazon S3, or a folder on NFS, Lustre or SMB, or run"
-             + " without --name")
+                + " bucket of Google Cloud Storage as gs://BUCKET/PREFIX; otherwise use a store with"
+                + " conditional writes, such as Amazon S3, or a folder on NFS, Lustre or SMB, or run"
+                + " without --name")
             .formatted(
                 verb, place.isGoogles() ? GcsHttpClient.PRECONDITION : "If-None-Match", place));
   }
@@ -127,7 +151,7 @@ final class S3SmallFiles implements SmallFiles {
 
   @Override
   public List<String> list(String folder) throws IOException {
-    var prefix = place.key(FOLDER, folder + "/");
+    var prefix = place.key(FOLDER, folder.isEmpty() ? "" : folder + "/");
     return run(
         "list files",
         prefix,

@@ -6,6 +6,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import dev.muster.worker.checkpoint.storage.Catalog;
 import dev.muster.worker.checkpoint.storage.CheckpointStorage;
 import dev.muster.worker.checkpoint.storage.Checkpoints;
+import dev.muster.worker.checkpoint.storage.SmallFiles;
 import dev.muster.worker.checkpoint.storage.StorageContract;
 import dev.muster.worker.checkpoint.storage.Storages;
 import java.io.IOException;
@@ -42,6 +43,12 @@ class S3StorageTest extends StorageContract {
   protected void overwrite(long step, String file, byte[] bytes) throws IOException {
     var key = place.key("step-" + step, file);
     STORE.client().putObject(r -> r.bucket(place.bucket()).key(key), RequestBody.fromBytes(bytes));
+  }
+
+  @Test
+  void givenAnAccessKey_whenAskedForALastingCredential_thenThatIsIt() throws IOException {
+    assertThat(Storages.smallFiles(STORE.uri()).lastingCredential())
+        .contains(new SmallFiles.Credential(Store.ACCESS, Store.SECRET));
   }
 
   @Test

@@ -1,6 +1,7 @@
 package dev.muster.worker.checkpoint.restore;
 
 import dev.muster.worker.checkpoint.storage.Box;
+import dev.muster.worker.checkpoint.storage.CheckpointKey;
 import dev.muster.worker.checkpoint.storage.CheckpointStorage;
 import dev.muster.worker.checkpoint.storage.DamagedCheckpointException;
 import dev.muster.worker.checkpoint.storage.ElementType;
@@ -56,6 +57,23 @@ public final class CheckpointSource implements StateSource {
               .formatted(generation, source.generation(), source.checkpoint.manifest().job()));
     }
     return source;
+  }
+
+  /**
+   * Returns this source, whose bytes are then those that the run has written.
+   *
+   * @param adoption the command with which a user accepts other checkpoints
+   * @throws UnusableStateException the key has not signed the checkpoint
+   */
+  public CheckpointSource signedBy(CheckpointKey key, String adoption) throws IOException {
+    var objection = key.objection(checkpoint.manifest());
+    if (objection.isPresent()) {
+      throw unusable(
+          step(),
+          "the checkpoint could run code, and was not loaded because %s. If you trust it, run %s"
+              .formatted(objection.get(), adoption));
+    }
+    return this;
   }
 
   private static UnusableStateException unusable(long step, String reason) {

@@ -53,6 +53,9 @@ public interface CheckpointStorage {
    */
   void commit(long step, Set<String> files, byte[] manifest) throws IOException;
 
+  /** Gives a checkpoint another manifest of the same shards, at one instant. */
+  void replaceManifest(long step, byte[] manifest) throws IOException;
+
   /** How much more can be written; {@link Long#MAX_VALUE} where nobody knows. */
   default long usableBytes() throws IOException {
     return Long.MAX_VALUE;

@@ -38,13 +38,24 @@ public final class CheckpointWriter {
 
   private final CheckpointStorage storage;
   private final String run;
+  private final CheckpointKey key; // null: shards are not signed
 
   /**
    * @param run whose checkpoints they are
    */
   public CheckpointWriter(CheckpointStorage storage, String run) {
+    this(storage, run, null);
+  }
+
+  /**
+   * Makes a writer that signs its shards.
+   *
+   * @param key null where all workers are threads of this JVM, and none unpickles
+   */
+  public CheckpointWriter(CheckpointStorage storage, String run, CheckpointKey key) {
     this.storage = storage;
     this.run = run;
+    this.key = key;
   }
 
   /**
@@ -78,14 +89,19 @@ public final class CheckpointWriter {
     var blocks = ShardBlocks.of(entries, header.sizeBytes());
     var json = SafetensorsJson.encode(header.tensors(), header.metadata());
     try (var out = storage.put(step, file)) {
-      int[] checksums = new ShardWrite(json, byName, blocks, lender).writeTo(out);
-      return new Manifest.Shard(
-          rank,
-          file,
-          header.sizeBytes(),
-          ShardBlocks.fileChecksum(blocks, checksums),
-          entries,
-          ShardBlocks.encode(checksums));
+      var digests = new BlockDigests(blocks.size());
+      int[] checksums = new ShardWrite(json, byName, blocks, digests, lender).writeTo(out);
+      var shard =
+          new Manifest.Shard(
+              rank,
+              file,
+              header.sizeBytes(),
+              ShardBlocks.fileChecksum(blocks, checksums),
+              entries,
+              ShardBlocks.encode(checksums),
+              "",
+              "");
+      return key == null ? shard : key.sign(run, step, generation, shard, digests.encode());
     }
   }
 

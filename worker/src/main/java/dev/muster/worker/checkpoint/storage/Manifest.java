@@ -33,6 +33,8 @@ public record Manifest(
   /**
    * @param crc32c of all bytes of the file
    * @param blockCrc32c of each of its {@link ShardBlocks}; empty in files of earlier releases
+   * @param blockSha256 its {@link BlockDigests}
+   * @param signature by a {@link CheckpointKey}; empty in files of earlier releases
    */
   public record Shard(
       int rank,
@@ -40,9 +42,15 @@ public record Manifest(
       long sizeBytes,
       long crc32c,
       List<Tensor> tensors,
-      @JsonInclude(JsonInclude.Include.NON_EMPTY) String blockCrc32c) {
+      @JsonInclude(JsonInclude.Include.NON_EMPTY) String blockCrc32c,
+      @JsonInclude(JsonInclude.Include.NON_EMPTY) String blockSha256,
+      @JsonInclude(JsonInclude.Include.NON_EMPTY) String signature) {
     public Shard {
       tensors = List.copyOf(tensors);
+    }
+
+    Shard signed(String digests, String newSignature) {
+      return new Shard(rank, file, sizeBytes, crc32c, tensors, blockCrc32c, digests, newSignature);
     }
   }
 
@@ -77,8 +85,13 @@ public record Manifest(
   /** Returns the same without tensors and checksums of blocks. */
   Manifest outline() {
     var files =
-        shards.stream().map(s -> new Shard(s.rank, s.file, s.sizeBytes, s.crc32c, List.of(), ""));
-    return new Manifest(format, job, run, step, worldSize, generation, createdMs, files.toList());
+        shards.stream()
+            .map(s -> new Shard(s.rank, s.file, s.sizeBytes, s.crc32c, List.of(), "", "", ""));
+    return with(files.toList());
+  }
+
+  Manifest with(List<Shard> others) {
+    return new Manifest(format, job, run, step, worldSize, generation, createdMs, others);
   }
 
   Set<String> files() {

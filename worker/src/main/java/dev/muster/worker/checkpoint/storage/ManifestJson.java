@@ -20,7 +20,7 @@ import com.fasterxml.jackson.databind.json.JsonMapper;
 import com.fasterxml.jackson.databind.module.SimpleModule;
 import java.io.IOException;
 import java.util.List;
-import java.util.function.Function;
+import java.util.function.Supplier;
 
 /**
  * Manifests and parts to JSON and back. A box is {@code [[from, to], ...]}. Strict, but for unknown
@@ -113,13 +113,21 @@ final class ManifestJson {
     }
   }
 
-  /** The mapper requires every argument of a constructor, so the optional field is none. */
+  /** The mapper requires every argument of a constructor, so the optional fields are none. */
   private static final class StoredShard {
-    private final Function<String, Manifest.Shard> shard;
+    private final Supplier<Manifest.Shard> shard;
 
     @JsonProperty
     @JsonSetter(nulls = Nulls.FAIL)
     private String blockCrc32c = "";
+
+    @JsonProperty
+    @JsonSetter(nulls = Nulls.FAIL)
+    private String blockSha256 = "";
+
+    @JsonProperty
+    @JsonSetter(nulls = Nulls.FAIL)
+    private String signature = "";
 
     @JsonCreator
     StoredShard(
@@ -129,7 +137,10 @@ final class ManifestJson {
         @JsonProperty("crc32c") long crc32c,
         @JsonProperty("tensors") List<Manifest.Tensor> tensors) {
       var copy = List.copyOf(tensors);
-      shard = blocks -> new Manifest.Shard(rank, file, sizeBytes, crc32c, copy, blocks);
+      shard =
+          () ->
+              new Manifest.Shard(
+                  rank, file, sizeBytes, crc32c, copy, blockCrc32c, blockSha256, signature);
     }
   }
 
@@ -137,8 +148,7 @@ final class ManifestJson {
     @Override
     public Manifest.Shard deserialize(JsonParser in, DeserializationContext context)
         throws IOException {
-      var stored = context.readValue(in, StoredShard.class);
-      return stored.shard.apply(stored.blockCrc32c);
+      return context.readValue(in, StoredShard.class).shard.get();
     }
   }
 }

@@ -1,5 +1,6 @@
 package dev.muster.worker.checkpoint.storage;
 
+import dev.muster.protocol.run.GitIgnore;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.channels.FileChannel;
@@ -43,6 +44,7 @@ final class PosixSmallFiles implements SmallFiles {
   private final Path root;
   private final Mount mount;
   private final ExclusiveName hardLink;
+  private volatile boolean isIgnored; // by git
   private volatile ExclusiveName naming; // null until fencing is checked
 
   PosixSmallFiles(Path place) {
@@ -152,6 +154,11 @@ final class PosixSmallFiles implements SmallFiles {
       Files.createDirectories(
           file.getParent(),
           PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rwx------")));
+      isIgnored = false; // the whole folder may have been deleted
+    }
+    if (!isIgnored) {
+      GitIgnore.all(root);
+      isIgnored = true;
     }
     var temporary = file.resolveSibling(TEMPORARY + TEMPORARIES.incrementAndGet() + ".tmp");
     try (var out = FileChannel.open(temporary, NEW, PRIVATE)) {

@@ -25,6 +25,15 @@ final class ShardRead implements Closeable {
   /** Between two needed blocks, so many bytes are read rather than skipped by another request. */
   private static final long GAP_BYTES_MAX = 64 << 10;
 
+  /** The blocks that are read. */
+  enum Scope {
+    /** Those that a target needs. */
+    WANTED,
+    /** Those that have {@link BlockDigests}, which are computed even if the manifest has none. */
+    DIGESTED,
+    ALL
+  }
+
   private final CheckpointStorage storage;
   private final long step;
   private final Manifest.Shard shard;
@@ -33,28 +42,27 @@ final class ShardRead implements Closeable {
   private final boolean whole;
   private final int[] actual; // by block; null unless the whole file is read
   private int[] expected; // by block; null: the manifest has none
+  private BlockDigests digests; // null: none are verified or computed
   private StoredFile file; // null while no range needs it
   private int rangesLeft;
   private volatile Finding finding; // the first; null: none
 
-  /**
-   * Plans the read.
-   *
-   * @param all whether blocks that no target needs are verified too
-   */
+  /** Plans the read. */
   ShardRead(
       CheckpointStorage storage,
       long step,
       Manifest.Shard shard,
       List<VerifiedReader.Target> wanted,
-      boolean all) {
+      Scope scope) {
     this.storage = storage;
     this.step = step;
     this.shard = shard;
     wanted.forEach(t -> targets.computeIfAbsent(t.tensor().name(), _ -> new ArrayList<>()).add(t));
     var blocks = ShardBlocks.of(shard.tensors(), shard.sizeBytes());
-    this.whole = all || shard.blockCrc32c().isEmpty();
-    this.needed = whole ? blocks : needed(blocks);
+    var covered = blocks.stream().filter(BlockDigests::covers).toList();
+    boolean isIdle = scope == Scope.DIGESTED && covered.isEmpty();
+    this.whole = scope == Scope.ALL || shard.blockCrc32c().isEmpty() && !isIdle;
+    this.needed = whole ? blocks : scope == Scope.DIGESTED ? covered : needed(blocks);
     this.actual = whole ? new int[blocks.size()] : null;
     try {
       if (blocks.getFirst().bytes()
@@ -63,6 +71,11 @@ final class ShardRead implements Closeable {
       }
       if (!shard.blockCrc32c().isEmpty()) {
         expected = ShardBlocks.decode(shard.blockCrc32c(), blocks.size());
+      }
+      if (!shard.signature().isEmpty()) {
+        digests = BlockDigests.decode(shard.blockSha256(), blocks);
+      } else if (scope == Scope.DIGESTED) {
+        digests = new BlockDigests(blocks.size());
       }
     } catch (DamagedCheckpointException e) {
       fail(e);
@@ -165,6 +178,9 @@ final class ShardRead implements Closeable {
           "bytes changed: expectedCrc32c=%x actualCrc32c=%x offset=%d"
               .formatted(expected[block.number()], crc, block.offset()));
     }
+    if (digests != null) {
+      digests.take(block, bytes);
+    }
     if (block.tensor() != null) {
       var tensor = block.tensor();
       for (var target : targetsOf(block)) {
@@ -202,6 +218,11 @@ final class ShardRead implements Closeable {
     if (finding == null) {
       finding = found;
     }
+  }
+
+  /** Returns the digests after a read of {@link Scope#DIGESTED} without a finding. */
+  String digests() {
+    return digests.encode();
   }
 
   /** Returns what is wrong with the file, once all its transfers have run. */

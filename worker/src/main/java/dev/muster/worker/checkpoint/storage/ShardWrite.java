@@ -20,6 +20,7 @@ final class ShardWrite {
   private final CheckpointWriter.Lender lender;
   private final List<Block> blocks;
   private final int[] checksums;
+  private final BlockDigests digests;
   private long seenBytes = MovedBytes.total();
 
   /**
@@ -27,16 +28,19 @@ final class ShardWrite {
    *
    * @param tensors by name
    * @param blocks the blocks of the whole file
+   * @param digests gets the digests of these blocks
    */
   ShardWrite(
       byte[] header,
       Map<String, NamedTensor> tensors,
       List<Block> blocks,
+      BlockDigests digests,
       CheckpointWriter.Lender lender) {
     this.header = MemorySegment.ofArray(header);
     this.tensors = tensors;
     this.lender = lender;
     this.blocks = blocks;
+    this.digests = digests;
     this.checksums = new int[blocks.size()];
   }
 
@@ -67,6 +71,7 @@ final class ShardWrite {
         var block = blocks.get(i);
         if (block.offset() >= from) {
           checksums[i] = checksum(block);
+          digests.take(block, memory(block));
         }
         long start = Math.max(from, block.offset());
         slices.add(

@@ -14,6 +14,19 @@ public interface SmallFiles {
   /** The name of the hidden folder. */
   String FOLDER = ".muster";
 
+  /** What a user has on every host to access an object store. */
+  record Credential(String id, String secret) {
+    @Override
+    public String toString() {
+      return "Credential[hidden]";
+    }
+  }
+
+  /** Returns the credential in use, unless there is none or it is temporary. */
+  default Optional<Credential> lastingCredential() throws IOException {
+    return Optional.empty();
+  }
+
   /**
    * Checks that the storage refuses to create a file twice, and leaves nothing behind. The first
    * {@link #create} does this too. An implementation whose storage always refuses needs no check.

@@ -68,6 +68,11 @@ public abstract class StepStorage implements CheckpointStorage {
     remove(step, others); // needed until now: a commit that failed is tried again
   }
 
+  @Override
+  public void replaceManifest(long step, byte[] manifest) throws IOException {
+    write(step, MANIFEST, manifest);
+  }
+
   private void write(long step, String file, byte[] content) throws IOException {
     try (var out = create(step, file)) {
       for (var bytes = ByteBuffer.wrap(content); bytes.hasRemaining(); ) {

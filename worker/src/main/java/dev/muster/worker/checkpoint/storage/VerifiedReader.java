@@ -1,9 +1,11 @@
 package dev.muster.worker.checkpoint.storage;
 
+import dev.muster.worker.checkpoint.storage.ShardRead.Scope;
 import dev.muster.worker.checkpoint.storage.Verification.Finding;
 import java.io.IOException;
 import java.lang.foreign.MemorySegment;
 import java.util.List;
+import java.util.function.Consumer;
 import java.util.stream.Collectors;
 
 /**
@@ -44,7 +46,8 @@ public record VerifiedReader(CheckpointStorage storage, Manifest manifest) {
     var reads =
         manifest.shards().stream()
             .filter(shard -> byFile.containsKey(shard.file()))
-            .map(shard -> new ShardRead(storage, step(), shard, byFile.get(shard.file()), false))
+            .map(shard ->
+                new ShardRead(storage, step(), shard, byFile.get(shard.file()), Scope.WANTED))
             .toList();
     return run(reads, targets, meanwhile);
   }
@@ -52,7 +55,24 @@ public record VerifiedReader(CheckpointStorage storage, Manifest manifest) {
   /** Reads every byte of one shard, and returns what is wrong with it. */
   List<Finding> verify(Manifest.Shard shard) throws IOException {
     return run(
-        List.of(new ShardRead(storage, step(), shard, List.of(), true)), List.of(), () -> {});
+        List.of(new ShardRead(storage, step(), shard, List.of(), Scope.ALL)), List.of(), () -> {});
+  }
+
+  /**
+   * Reads what a signature covers, and returns what is wrong with it.
+   *
+   * @param digests gets the {@link BlockDigests} of each shard in turn, if nothing is wrong
+   */
+  List<Finding> digest(Consumer<String> digests) throws IOException {
+    var reads =
+        manifest.shards().stream()
+            .map(shard -> new ShardRead(storage, step(), shard, List.of(), Scope.DIGESTED))
+            .toList();
+    var findings = run(reads, List.of(), () -> {});
+    if (findings.isEmpty()) {
+      reads.forEach(read -> digests.accept(read.digests()));
+    }
+    return findings;
   }
 
   private long step() {

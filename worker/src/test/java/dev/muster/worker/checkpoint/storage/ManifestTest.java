@@ -159,7 +159,7 @@ class ManifestTest {
       var tensor = new Manifest.Tensor("w", ElementType.U8, shape, box, 8);
       shards.add(
           new Manifest.Shard(
-              rank, CheckpointStorage.shardFile(rank, 1), 1 << 10, 0, List.of(tensor), ""));
+              rank, CheckpointStorage.shardFile(rank, 1), 1 << 10, 0, List.of(tensor), "", "", ""));
     }
     return new Manifest(Manifest.FORMAT, "job", "run-1", 1, boxes.length, 1, 0, shards);
   }

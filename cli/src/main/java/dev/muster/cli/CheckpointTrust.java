@@ -1,0 +1,62 @@
+package dev.muster.cli;
+
+import dev.muster.cli.rendezvous.RendezvousStore;
+import dev.muster.protocol.run.GitIgnore;
+import dev.muster.protocol.run.RunFiles;
+import dev.muster.protocol.run.RunFolder;
+import dev.muster.protocol.wire.Secret;
+import dev.muster.worker.checkpoint.storage.Adoption;
+import dev.muster.worker.checkpoint.storage.CheckpointKey;
+import dev.muster.worker.checkpoint.storage.Storages;
+import java.io.IOException;
+import java.nio.file.AccessDeniedException;
+import java.nio.file.Files;
+import java.util.Optional;
+
+/** The key of a run's checkpoints, for commands that are no agent of the run. */
+final class CheckpointTrust {
+  private CheckpointTrust() {}
+
+  /**
+   * Signs the checkpoints of an unnamed run that an earlier release has stored. It happens once:
+   * the mark is in the run folder, out of reach of those who can write only checkpoints.
+   */
+  static void upgrade(RunFolder folder) throws IOException {
+    GitIgnore.all(folder.root());
+    if (Files.notExists(folder.signed())) {
+      adoption(folder).signUnsigned();
+      RunFiles.writeText(folder.signed(), "");
+    }
+  }
+
+  /** Returns the signer of an unnamed run's checkpoints, or of those in an agent's folder. */
+  static Adoption adoption(RunFolder folder) throws IOException {
+    var place =
+        Files.exists(folder.job()) ? CheckpointFolder.ofRun(folder) : "" + folder.checkpoints();
+    return RendezvousStore.adoption(place, Secret.read(folder.secret()));
+  }
+
+  /**
+   * Returns the key that must have signed the checkpoints, if the run signs and this host has it.
+   */
+  static Optional<CheckpointKey> keyOf(CheckpointFolder checkpoints) throws IOException {
+    var run = checkpoints.run().filter(folder -> Files.isReadable(folder.secret()));
+    if (run.isPresent() && Files.exists(run.get().signed())) {
+      return Optional.of(new CheckpointKey(Secret.read(run.get().secret())));
+    }
+    try {
+      var store = RendezvousStore.at(Storages.absolute(checkpoints.place()));
+      var home = checkpoints.run().map(RunFolder::root).orElse(null);
+      if (home != null) {
+        store.recall(home);
+      }
+      if (store.isEmpty() || !store.signsCheckpoints()) {
+        return Optional.empty();
+      }
+      return RunToken.known(store, home)
+          .map(token -> new CheckpointKey(token.secretOfRun().orElseThrow()));
+    } catch (AccessDeniedException ofAnotherUser) {
+      return Optional.empty();
+    }
+  }
+}
