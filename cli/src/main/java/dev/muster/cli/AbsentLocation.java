@@ -24,7 +24,7 @@ record AbsentLocation(RunPointer pointer, Path home) {
   private static final Duration PAUSE = Duration.ofSeconds(1);
   private static final int LOOKS = 30;
 
-  /** Returns whether this host has stored checkpoints in a location that shows no trace of them. */
+  /** Returns whether this host has saved a state of a run of which the location shows no trace. */
   boolean isAbsent() throws IOException {
     return hasStored()
         && pointer.open().isEmpty()
@@ -75,7 +75,7 @@ record AbsentLocation(RunPointer pointer, Path home) {
   }
 
   private String advice() {
-    return "this host has stored checkpoints in %s, which is empty or missing now. Mount it or put"
+    return "this host has trained the run, whose location %s is empty or missing now. Mount it or put"
             .formatted(pointer.place())
         + " it back; or, to start over, run: "
         + CheckpointsRewindCommand.line(home.toString(), 0);

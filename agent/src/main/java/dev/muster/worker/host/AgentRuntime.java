@@ -45,6 +45,10 @@ import org.slf4j.event.Level;
  * called from several threads, also from within perform, so it must queue.
  */
 public final class AgentRuntime implements AutoCloseable {
+  // As in the master's ExitCode.
+  private static final int REFUSED = 93;
+  private static final int IN_DOUBT = 94;
+
   private static final Logger LOG = LoggerFactory.getLogger(AgentRuntime.class);
 
   private final HostSettings settings;
@@ -52,6 +56,7 @@ public final class AgentRuntime implements AutoCloseable {
   private final Pages pages;
   private final OpenGroups groups;
   private final Checkpoints checkpoints;
+  private final LocationTrace location;
   private final GroupStore store;
   private final WorkerProcesses workers;
   private final GroupEnds ends;
@@ -110,6 +115,7 @@ public final class AgentRuntime implements AutoCloseable {
     this.pages = new Pages(settings.shared());
     this.groups = new OpenGroups(settings.node(), settings.groups(), settings.shared());
     this.checkpoints = new Checkpoints(settings.node(), settings.shared(), settings.folder());
+    this.location = new LocationTrace(settings.folder());
     Files.createDirectories(settings.folder().agents(), mode);
     this.workers =
         new WorkerProcesses(
@@ -204,6 +210,9 @@ public final class AgentRuntime implements AutoCloseable {
         event -> {
           if (event instanceof AgentEvent.Said said) {
             checkpoints.histories().observe(said.message());
+            if (said.message() instanceof FromWorker.Saved) {
+              location.saved(checkpoints::storage);
+            }
           }
           checkpoints.script().observe(event);
           events.accept(event);
@@ -367,6 +376,7 @@ public final class AgentRuntime implements AutoCloseable {
         .start(() -> {
           try {
             Optional.ofNullable(a.outcome()).ifPresent(this::record);
+            secureLastSnapshot(a);
             close();
             done.complete(a.code());
           } catch (RuntimeException e) {
@@ -374,6 +384,14 @@ public final class AgentRuntime implements AutoCloseable {
             done.complete(Math.max(1, a.code()));
           }
         });
+  }
+
+  private void secureLastSnapshot(AgentAction.Exit a) {
+    boolean succeeded = a.code() == 0 || a.code() == IN_DOUBT;
+    if (a.outcome() != null && a.outcome().runEnded() && !succeeded && !a.keepsStates()) {
+      var last = new LastSnapshot(checkpoints, location, settings.folder());
+      checkpoints.keep(last.secure(a.code() != REFUSED));
+    }
   }
 
   private void record(NodeOutcome ended) {

@@ -7,6 +7,8 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.attribute.BasicFileAttributes;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.function.Supplier;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -19,34 +21,34 @@ public final class LocationTrace {
   private static final String FILE = "stored-in";
 
   private final RunFolder folder;
+  private final AtomicBoolean hasSaved = new AtomicBoolean();
   private volatile Object first; // the device and inode of the location; null: not seen yet
 
   LocationTrace(RunFolder folder) {
     this.folder = folder;
   }
 
-  /** Returns whether the node with this run folder has written checkpoints to a place. */
+  /** Returns whether the node with this run folder has saved a state of the run in a place. */
   public static boolean hasStored(RunFolder folder, String place) throws IOException {
     var file = folder.root().resolve(FILE);
     return Files.isReadable(file) && Files.readString(file).equals(place);
   }
 
-  /** The node is about to write a shard. */
-  synchronized void stores(String place) {
-    sees(place);
+  /** A rank has saved a state. Returns at once, since the location may hang. */
+  void saved(Supplier<String> place) {
+    if (!hasSaved.getAndSet(true)) {
+      Thread.ofPlatform().daemon().name("agent-location").start(() -> note(place.get()));
+    }
+  }
+
+  private void note(String place) {
+    first = identity(place);
     try {
       if (Files.exists(folder.runId()) && !hasStored(folder, place)) {
         RunFiles.writeText(folder.root().resolve(FILE), place);
       }
     } catch (IOException e) {
       LOG.warn("cannot note the checkpoint location in the run folder: cause={}", e.toString());
-    }
-  }
-
-  /** Remembers the folder at this path, unless one was seen before. */
-  void sees(String place) {
-    if (first == null) {
-      first = identity(place);
     }
   }
 

@@ -30,7 +30,7 @@ final class ScriptFirst implements AutoCloseable {
   private volatile boolean finished;
   private volatile long savedGeneration; // the newest of which a rank has saved
   private volatile boolean asked; // the script saves through muster.checkpoint
-  private volatile boolean storesItself; // its snapshots only hold its own background saves
+  private volatile FromWorker.SavesFiles savesFiles; // the newest report; null: none
   private volatile Shortage explained; // since training last began
 
   ScriptFirst(Checkpoints checkpoints) {
@@ -76,8 +76,14 @@ final class ScriptFirst implements AutoCloseable {
     return isPeriodic && !managed && isDefaultStorage;
   }
 
+  /** Whether the snapshots only hold the script's own background saves. */
   boolean storesItself() {
-    return storesItself;
+    return savesFiles != null && !savesFiles.durable();
+  }
+
+  /** Whether the snapshots hold a framework's files, which Muster brings to storage. */
+  boolean savesFiles() {
+    return savesFiles != null && savesFiles.durable();
   }
 
   boolean hasFinished() {
@@ -123,7 +129,7 @@ final class ScriptFirst implements AutoCloseable {
   void observe(AgentEvent event) {
     switch (event) {
       case AgentEvent.Said(var _, FromWorker.SavesFiles files) -> {
-        storesItself = !files.durable();
+        savesFiles = files;
         if (files.durable()) {
           trains();
         }

@@ -4,6 +4,7 @@ import dev.muster.protocol.run.Result;
 import dev.muster.protocol.run.RunFolder;
 import dev.muster.worker.checkpoint.snapshot.SnapshotCensus;
 import dev.muster.worker.checkpoint.snapshot.SnapshotPlaces;
+import dev.muster.worker.host.LastSnapshot;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.file.DirectoryNotEmptyException;
@@ -53,10 +54,14 @@ final class LeftoverSnapshots {
         .max();
   }
 
-  /** Returns a summary with the step that was kept, if no checkpoint has it. */
-  static List<String> addTo(List<String> summary, OptionalLong kept, Result result) {
+  /** Returns a summary with what the agents have saved or kept after the result was written. */
+  static List<String> addTo(
+      List<String> summary, OptionalLong kept, Result result, RunFolder folder) throws IOException {
     var lines = new ArrayList<>(summary);
-    if (kept.orElse(0) > result.checkpointStep()) {
+    var saved = LastSnapshot.takeSavedStep(folder);
+    saved.ifPresent(
+        step -> lines.add("  saved at the end    step %d, from the last snapshot".formatted(step)));
+    if (kept.orElse(0) > saved.orElse(result.checkpointStep())) {
       lines.add(
           "  snapshot            step %d is only on this host; resume the run here to keep it"
               .formatted(kept.getAsLong()));

@@ -120,7 +120,8 @@ public final class NodeSupervisor {
     var lines =
         ending.outcome() == null
             ? ending.lines()
-            : LeftoverSnapshots.addTo(ending.lines(), kept, ending.outcome().result());
+            : LeftoverSnapshots.addTo(
+                ending.lines(), kept, ending.outcome().result(), files.folder());
     ContainerProcess.reportEnd(String.join("\n", lines));
     console.close(lines, interrupts, signal != 0);
     return ending.exitCode();

@@ -221,7 +221,7 @@ public final class RunSession {
     var summary = Summary.lines(result, exitCode, folder.root().toString(), managed);
     // The master knows what managed workers leave, and says so in the result.
     var kept = managed ? OptionalLong.empty() : processes.keepSnapshots();
-    show(LeftoverSnapshots.addTo(summary, kept, result));
+    show(LeftoverSnapshots.addTo(summary, kept, result, folder));
     return exitCode;
   }
 

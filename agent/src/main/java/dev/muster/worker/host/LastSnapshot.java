@@ -1,0 +1,139 @@
+package dev.muster.worker.host;
+
+import dev.muster.protocol.local.FromWorker;
+import dev.muster.protocol.run.RunFiles;
+import dev.muster.protocol.run.RunFolder;
+import dev.muster.worker.checkpoint.snapshot.SnapshotCensus;
+import dev.muster.worker.checkpoint.snapshot.SnapshotCensus.Found;
+import dev.muster.worker.checkpoint.snapshot.SnapshotPoint;
+import dev.muster.worker.checkpoint.storage.Catalog;
+import java.io.IOException;
+import java.io.UncheckedIOException;
+import java.nio.file.Files;
+import java.util.Comparator;
+import java.util.List;
+import java.util.Optional;
+import java.util.OptionalLong;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
+import java.util.stream.Collectors;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * The newest snapshot of a run that ends without success. A master saves or keeps that of managed
+ * workers. It does not follow the snapshots of other ranks, so their agent does both.
+ */
+public final class LastSnapshot {
+  private static final Logger LOG = LoggerFactory.getLogger(LastSnapshot.class);
+  private static final String FILE = "saved-at-the-end";
+
+  /** Less than the time after which {@code muster run} kills an agent that has not exited. */
+  private static final long SECONDS_MAX = 15;
+
+  private static final Comparator<SnapshotPoint> NEWER =
+      Comparator.comparingLong(SnapshotPoint::generation).thenComparingLong(SnapshotPoint::step);
+
+  private final Checkpoints checkpoints;
+  private final LocationTrace location;
+  private final RunFolder folder;
+
+  LastSnapshot(Checkpoints checkpoints, LocationTrace location, RunFolder folder) {
+    this.checkpoints = checkpoints;
+    this.location = location;
+    this.folder = folder;
+  }
+
+  /** Returns the step that an agent has made a checkpoint after the run's result; only once. */
+  public static OptionalLong takeSavedStep(RunFolder folder) throws IOException {
+    var file = folder.root().resolve(FILE);
+    var step = RunFiles.read(file, Long.class);
+    Files.deleteIfExists(file);
+    return step.map(OptionalLong::of).orElse(OptionalLong.empty());
+  }
+
+  /**
+   * Returns whether the snapshots have to stay, as they do if the storage does not answer in time.
+   *
+   * @param mayWrite false if the snapshot may be one that does not load
+   */
+  boolean secure(boolean mayWrite) {
+    return CompletableFuture.supplyAsync(
+            () -> remains(mayWrite),
+            work -> Thread.ofPlatform().daemon().name("agent-last-snapshot").start(work))
+        .completeOnTimeout(true, SECONDS_MAX, TimeUnit.SECONDS)
+        .exceptionally(problem -> {
+          LOG.warn("the snapshots stay: cause={}", problem.toString());
+          return true;
+        })
+        .join();
+  }
+
+  private boolean remains(boolean mayWrite) {
+    var job = checkpoints.job();
+    var all = SnapshotCensus.of(checkpoints.places()).complete();
+    if (job == null || all.isEmpty() || checkpoints.script().storesItself()) {
+      return false;
+    }
+    if (location.hasChanged(checkpoints.storage())) {
+      return true;
+    }
+    var newest = all.stream().map(Found::point).max(NEWER).orElseThrow();
+    if (job.worker().managed() || isStored(newest)) {
+      return false;
+    }
+    if (mayWrite && job.checkpoint().persists() && checkpoints.script().savesFiles()) {
+      var own = all.stream().filter(found -> !Peers.isCopy(found.name())).toList();
+      newestWhole(own)
+          .filter(shards -> !isStored(shards.getFirst().point()))
+          .ifPresent(this::write);
+    }
+    return !isStored(newest);
+  }
+
+  /** Returns the newest step that all ranks of this node have; one may have died in a save. */
+  static Optional<List<Found>> newestWhole(List<Found> own) {
+    long generation = own.stream().mapToLong(found -> found.point().generation()).max().orElse(0);
+    var last = own.stream().filter(found -> found.point().generation() == generation).toList();
+    long ranks = last.stream().map(Found::name).distinct().count();
+    return last.stream()
+        .collect(Collectors.groupingBy(found -> found.point().step()))
+        .values()
+        .stream()
+        .filter(shards -> shards.size() == ranks)
+        .max(Comparator.comparing(shards -> shards.getFirst().point(), NEWER));
+  }
+
+  /** Each node writes its shards, and the last one commits. */
+  private void write(List<Found> shards) {
+    var point = shards.getFirst().point();
+    if (shards.size() < point.worldSize() && checkpoints.isDefaultStorage()) {
+      return; // the other nodes may have folders of their own
+    }
+    var request = new FromWorker.Persist(point.generation(), point.step(), true, true, null);
+    var written = shards.stream().map(_ -> new CompletableFuture<String>()).toList();
+    for (int i = 0; i < shards.size(); i++) {
+      var name = shards.get(i).name();
+      checkpoints.persist(name, request, LOG::info, () -> {}, written.get(i)::complete);
+    }
+    written.forEach(CompletableFuture::join);
+    try {
+      if (isStored(point)) {
+        RunFiles.write(folder.root().resolve(FILE), point.step());
+      }
+    } catch (IOException e) {
+      throw new UncheckedIOException(e);
+    }
+  }
+
+  private boolean isStored(SnapshotPoint point) {
+    try {
+      return new Catalog(checkpoints.opened())
+          .outlines(1, -1).readable().stream()
+              .map(manifest -> new SnapshotPoint(manifest.step(), manifest.generation(), 0, 1))
+              .anyMatch(stored -> NEWER.compare(stored, point) >= 0);
+    } catch (IOException unreadable) {
+      return false;
+    }
+  }
+}
