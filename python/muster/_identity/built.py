@@ -39,6 +39,7 @@ class Built:
         self._reads, self._inputs = reads, inputs
         code = b"\0".join(reads.contents.get(path) or _content(path) for path in inputs.code())
         words = {word.decode() for word in set(re.findall(rb"""["']([A-Za-z_]\w*)["']""", code))}
+        words = set() if is_started_by_shell() else words  # which may set other values for each of its commands
         variables = repr(sorted((name, os.environ[name]) for name in words & os.environ.keys() if not OF_THE_LAUNCH.search(name)))
         self.program = digest_of(code, os.fsencode(variables))
         self._paths = [path for path in inputs.read() if "/snapshots/" in path or not inputs.is_incidental(path)]  # also from the Hub's cache
@@ -66,6 +67,11 @@ class Built:
         saved = [path for path in newer if self._inputs.digest(path) not in known]
         has_tensors = any(path not in self._reads.contents for path in saved)
         return [WEIGHTS, DATA, CHOICE] if has_tensors else [DATA, CHOICE] if saved else []
+
+
+def is_started_by_shell() -> bool:
+    """Whether the rank may run other trainings before or after this process."""
+    return os.getsid(0) != os.getpid()
 
 
 def _content(path: str) -> bytes:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import os
+import sys
 import time
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
@@ -19,10 +20,9 @@ from .._recovery.run_note import RunNote
 from .._state.hyperparameters import revision
 from ..preload import muster_inputs, muster_reads
 from . import rule
-from .built import Built
+from .built import Built, is_started_by_shell
 from .rule import Record
 
-RECORD = "job-record"  # a note
 FLAG = "restart/accept-changes"  # as in the Java class JobInputs
 WITNESSES = 8  # at each end of the ranks, so on several nodes. The others read no file, however many they are
 OWN_NOTES_MAX = 16  # that are looked up for one comparison
@@ -108,7 +108,10 @@ class _Job:
         self._record = Record({}, {}, "")
         self._output, self.has_passed = "", False
         self._recorded: dict[str, str] = {}  # the record's names by path
+        line = "\0".join([os.path.basename(sys.argv[0]), *sys.argv[1:]]) if is_started_by_shell() else ""
+        self._record_note = self._note("record", line)
         reads.on_write = self._writes
+        reads.is_written_elsewhere = lambda path: self._note("own", self._inputs.name(path)).read()
 
     def check(self, step: int, training: Training) -> None:
         number, size = (dist.get_rank(), dist.get_world_size()) if dist.is_initialized() else (0, 1)
@@ -161,28 +164,26 @@ class _Job:
 
     # ---- notes
 
-    def _note(self, name: str) -> RunNote:
+    def _note(self, kind: str, subject: str) -> RunNote:
+        name = f"job-{kind}-{signing.mac(b'job note', os.fsencode(subject))[:12].hex()}"  # "job-" as in the Java class StoredNotes
         return RunNote(Path(self._reads.run_folder, "restart", name))
 
     def _fetch(self) -> Record | None:
         """The storage comes first, since rank 0 may have been on another node meanwhile."""
-        note = self._note(RECORD)
+        note = self._record_note
         fields = muster_inputs.unseal(signing.key(), note.fetch() or note.read(fetches=False) or b"")
         return Record(*fields[: len(Record._fields)]) if fields else None
 
     def _keep(self, record: Record) -> None:
         if record != self._record:
             self._record = record
-            self._note(RECORD).write(muster_inputs.seal(signing.key(), record))
-
-    def _own_note(self, name: str) -> RunNote:
-        return self._note(f"job-own-{signing.mac(b'own file', os.fsencode(name))[:12].hex()}")
+            self._record_note.write(muster_inputs.seal(signing.key(), record))
 
     def _noted_as_own(self, names: list[str]) -> set[str]:
         """Stops at the first few that are not, which are enough to refuse."""
         own: set[str] = set()
         for count, name in enumerate(names):
-            if count - len(own) < OWN_NOTES_MAX and self._own_note(name).read():
+            if count - len(own) < OWN_NOTES_MAX and self._note("own", name).read():
                 own.add(name)
         return own
 
@@ -192,7 +193,7 @@ class _Job:
         reads = self._reads
         if (path in self._recorded or path in reads.files or path in reads.folders) and not self._inputs.is_incidental(path):
             reads.written.add(path)
-            self._own_note(self._recorded.get(path) or self._inputs.name(path)).write(b"1", stores=os.getpid() == reads.process)
+            self._note("own", self._recorded.get(path) or self._inputs.name(path)).write(b"1", stores=os.getpid() == reads.process)
 
 
 def _refusal(changes: str, step: int) -> str:

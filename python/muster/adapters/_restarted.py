@@ -7,9 +7,10 @@ from collections.abc import Callable, Iterable, Iterator
 from typing import Any, TypeVar
 
 from .._agent import script
+from .._identity import check as identity
 from .._overhead.frame_stack import reserves_frame_stack
 from .._position.positions import DataPosition
-from .._recovery import levels, progress, stop
+from .._recovery import ending, levels, progress, stop
 from .._recovery.training import TrainingNotes
 from ._events import Events, models_in
 from ._snapshots import Snapshots, refuse_if_saved
@@ -67,7 +68,8 @@ class Restarted(Events):
             if script.session and reason and reason == levels.reason_against(levels.Level.IN_PLACE, training._all_obstacles()):
                 reason = "of the same obstacle"  # which the run has named when it gave up recovery in place
             self.obstacle = reason
-            self.snapshots = Snapshots.claim(training.name, training.device, reason, training.output_folder)
+            with identity.about(models_in(training.objects()).values(), training._data(), training.output_folder):
+                self.snapshots = Snapshots.claim(training.name, training.device, reason, training.output_folder)
         return self.snapshots
 
     def begin(self, step: int, total: int | None) -> int:
@@ -118,6 +120,7 @@ class Restarted(Events):
     def commit_step(self, step: int, loss: Any, samples: float, tail: bool) -> None:
         """loss: also a list of parts, whose sum it is"""
         self._step, self._is_new_step = step, True
+        identity.stepped()
         if self._reports:
             self.notes.stepped(step, loss if isinstance(loss, list) else [] if loss is None else [loss], samples, self.total)
         if tail:
@@ -129,6 +132,12 @@ class Restarted(Events):
     def script_saves(self) -> None:
         if self.snapshots:
             self.snapshots.script_saves()
+
+    def stop_early(self, step: int, reason: str) -> None:
+        if self.total is None or step < self.total:
+            if self.snapshots:
+                self.snapshots.save(step, self._training.save, last=True)
+            ending.plan_exit(reason, step)
 
     def iterate(self, loader: Iterable[Any], epoch: int) -> Iterator[Any]:
         return self._position.iterate(loader, epoch) if self.snapshots else iter(loader)

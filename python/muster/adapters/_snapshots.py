@@ -20,6 +20,7 @@ import torch
 
 from .._agent import script
 from .._groups.spread import gather
+from .._identity.check import check as check_job
 from .._launch import restarted_output
 from .._own_loops.updates import StepCounter
 from .._position.findings import Findings
@@ -137,7 +138,9 @@ class Snapshots:
         self._own_path: Any = None
         self._is_loading = False  # from `unpack` until `resumed`
         self._beginning: Callable[[], None] | None = None  # which waits for the end of the load
-        self._look(claimed.load())
+        saved = claimed.load()
+        check_job(saved.step if saved else max((each.step for each in claimed.choice.candidates), default=0))
+        self._look(saved)
 
     # ---- resuming
 

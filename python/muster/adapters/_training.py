@@ -122,6 +122,14 @@ class Training:
     def _gives(self, method: str) -> bool:
         return getattr(type(self), method) is not getattr(Training, method)
 
+    def _data(self) -> list[Any]:
+        """The datasets or loaders of the training, which a later start compares."""
+        return []
+
+    def _stop_early(self, step: int, reason: str) -> None:
+        """The framework exits with 0 after this step, and expects to be started again."""
+        self._events.stop_early(step, reason)
+
     def _has_snapshots(self) -> bool:
         return self._gives("save")
 

@@ -228,6 +228,8 @@ def leave_at_exit(reads: Any) -> None:
             return
         try:
             inputs = Inputs(reads)
+            edited = [path for path in list(reads.contents) if inputs.digest(path) != digest_of_path(path)]
+            reads.written.update(filter(reads.is_written_elsewhere, edited))
             code = inputs.digests([path for path in inputs.code() if path not in reads.written])
             with open(os.environ["MUSTER_KEY_FILE"], encoding="ascii") as file:
                 sealed = seal(bytes.fromhex(file.read()), {**inputs.given(), **code})

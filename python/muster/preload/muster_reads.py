@@ -65,6 +65,7 @@ class Reads:
     seeds: PyTorch's, at the times when parameters were created
     generators: the state of Python's and NumPy's generators when the first parameter was created
     on_write: called before a path is first added to `written`
+    is_written_elsewhere: whether another rank has written this path
     """
 
     is_installed = staticmethod(is_installed)
@@ -79,6 +80,7 @@ class Reads:
         self.seeds: set[int] = set()
         self.generators = ""
         self.on_write: Callable[[str], None] = lambda path: None
+        self.is_written_elsewhere: Callable[[str], object] = lambda path: False
         self._looks = 0
         self.began_ns = 0
         self.end_seeds: Callable[[], None] = lambda: None  # to be called once the model is built

@@ -72,6 +72,9 @@ class PlainLoops(Loops):
     def objects(self) -> dict[str, Any]:
         return {"model": self._tensors.model}
 
+    def _data(self) -> list[Any]:
+        return [*self._found.loaders.values(), *([self._items] if isinstance(self._items, DataLoader) else [])]
+
     def world_sizes(self) -> tuple[list[int], str]:
         return [self.snapshots.run.world_size], SAME_RANKS
 

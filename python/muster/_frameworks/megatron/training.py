@@ -190,7 +190,10 @@ class MegatronTraining(Training):
         before, self._samples = self._samples, self._counters["consumed_train_samples"]
         self._count(self._samples - before, flops)
         self.commit_step(step, self._loss, self._samples - before, tail=True)
-        return plain(model, optimizer, scheduler, step, flops, *more, **named)
+        exits = plain(model, optimizer, scheduler, step, flops, *more, **named)
+        if exits:
+            self._stop_early(step, f"Megatron has made its planned exit after iteration {step} of {self._settings.get('train_iters')}")
+        return exits
 
     def _count(self, samples: int, flops: float) -> None:
         """flops: Megatron's own count, of all ranks and all steps so far"""

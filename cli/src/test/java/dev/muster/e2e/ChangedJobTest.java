@@ -81,7 +81,7 @@ class ChangedJobTest {
   }
 
   @ParameterizedTest
-  @ValueSource(strings = {"train.py from_memory", "--elastic train.py in_place"})
+  @ValueSource(strings = {"--elastic train.py in_place", "train.py from_memory"})
   void givenStoppedRun_thenChangesAreRefusedAndWhatIsNoChangeContinues(String script)
       throws IOException {
     var line = "--nproc-per-node 2 " + script;
