@@ -151,7 +151,7 @@ public final class AgentMain {
             options.shipped());
     var runtime = new AgentRuntime(settings);
     runtime.belongsTo(HexFormat.of().formatHex(secret.derive("run")));
-    Stores.signWith(secret, options.folder());
+    runtime.checkpoints().signWith(secret);
     var stored = storedJob(options.folder());
     stored.ifPresent(job -> runtime.expect(options.run(), job, options.line()));
     if (options.masters() == null) {

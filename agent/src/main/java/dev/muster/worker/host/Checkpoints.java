@@ -14,8 +14,10 @@ import dev.muster.protocol.message.ToAgent;
 import dev.muster.protocol.message.ToMaster;
 import dev.muster.protocol.run.RunFiles;
 import dev.muster.protocol.run.RunFolder;
+import dev.muster.protocol.wire.Secret;
 import dev.muster.worker.agent.AgentAction;
 import dev.muster.worker.agent.AgentEvent;
+import dev.muster.worker.checkpoint.restore.CheckpointSource;
 import dev.muster.worker.checkpoint.restore.StorageRetries;
 import dev.muster.worker.checkpoint.snapshot.SnapshotCensus;
 import dev.muster.worker.checkpoint.snapshot.SnapshotPlaces;
@@ -495,6 +497,16 @@ final class Checkpoints implements AutoCloseable {
   /** Returns nothing unless the run is named. */
   Optional<StoredNotes> notes() {
     return stores.notes(storage());
+  }
+
+  /** Shards are signed with this secret from now on, and scripts get only signed ones. */
+  void signWith(Secret ofRun) {
+    stores.signWith(ofRun);
+  }
+
+  /** See {@link Stores.Opened#signed}. */
+  CheckpointSource signed(long step, long generation) throws IOException {
+    return stores.of(storage()).signed(step, generation, runFolder);
   }
 
   CheckpointStorage opened() throws IOException {

@@ -6,7 +6,6 @@ import dev.muster.protocol.local.LocalMessage;
 import dev.muster.protocol.local.RestoreProblem;
 import dev.muster.protocol.local.ToWorker;
 import dev.muster.worker.agent.AgentEvent;
-import dev.muster.worker.checkpoint.restore.CheckpointSource;
 import dev.muster.worker.checkpoint.restore.Restore;
 import dev.muster.worker.checkpoint.restore.StateSource;
 import dev.muster.worker.checkpoint.restore.StorageRetries;
@@ -323,9 +322,7 @@ final class StateDesk implements AutoCloseable {
   /** The agent's own client of a bucket has its connections open, and limits their number. */
   private StateSource open(FromWorker.Recall m) throws IOException {
     return ToWorker.Form.STORAGE.equals(m.restoreFrom())
-        ? Stores.signed(
-            CheckpointSource.open(checkpoints.opened(), m.startStep(), m.restoreGeneration()),
-            checkpoints.storage())
+        ? checkpoints.signed(m.startStep(), m.restoreGeneration())
         : new SavedStates(checkpoints.snapshots(), checkpoints.storage())
             .open(m.restoreFrom(), m.restoreGeneration(), m.startStep());
   }

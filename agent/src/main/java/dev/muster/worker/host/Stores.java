@@ -11,7 +11,6 @@ import dev.muster.worker.checkpoint.storage.History;
 import dev.muster.worker.checkpoint.storage.SmallFiles;
 import dev.muster.worker.checkpoint.storage.Storages;
 import java.io.IOException;
-import java.nio.file.Files;
 import java.util.Optional;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ConcurrentMap;
@@ -23,10 +22,7 @@ final class Stores {
   private final Histories histories = new Histories();
   private volatile Consumer<String> user = _ -> {};
   private volatile String runId; // null unless the run is named
-
-  // An agent's process serves one run. Both are null where all workers are threads of this JVM.
-  private static volatile Secret secret;
-  private static volatile RunFolder folder;
+  private volatile Secret secret; // null where all workers are threads of this JVM
 
   /** Opened at its first use, where the failure belongs. */
   final class Opened {
@@ -52,6 +48,19 @@ final class Stores {
     /** Returns the key that signs the run's checkpoints; null if there is no secret. */
     CheckpointKey key() {
       return secret == null ? null : new CheckpointKey(secret);
+    }
+
+    /**
+     * Opens a checkpoint for a script, which unpickles parts of it.
+     *
+     * @throws IOException it is not there, damaged, or not signed by this run
+     */
+    CheckpointSource signed(long step, long generation, RunFolder folder) throws IOException {
+      var source = CheckpointSource.open(get(), step, generation);
+      var run = runId == null ? folder.root().toString() : place;
+      return secret == null
+          ? source
+          : source.signedBy(key(), "muster checkpoints sign " + ShellLine.quoted(run));
     }
 
     /** See {@link Histories#of}. */
@@ -104,20 +113,8 @@ final class Stores {
     user = lines;
   }
 
-  /** Shards are signed with this secret from now on, and scripts get only signed ones. */
-  static void signWith(Secret ofRun, RunFolder ofAgent) {
-    folder = ofAgent;
+  void signWith(Secret ofRun) {
     secret = ofRun;
-  }
-
-  /** Returns a checkpoint for a script, which unpickles parts of it; throws unless it is signed. */
-  static CheckpointSource signed(CheckpointSource source, String place) throws IOException {
-    if (secret == null) {
-      return source;
-    }
-    var run = Files.exists(folder.runId()) ? place : folder.root().toString();
-    return source.signedBy(
-        new CheckpointKey(secret), "muster checkpoints sign " + ShellLine.quoted(run));
   }
 
   void belongTo(String namedRunId) {
