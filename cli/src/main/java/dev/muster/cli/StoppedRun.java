@@ -44,7 +44,7 @@ sealed interface StoppedRun {
     }
     var folder = new RunFolder(root);
     return Files.exists(folder.job())
-        ? new Unnamed(CheckpointFolder.find(root.toString()).place(), folder)
+        ? new Unnamed(CheckpointFolder.ofRun(folder), folder)
         : Named.at(root.toString());
   }
 
@@ -67,6 +67,11 @@ sealed interface StoppedRun {
         throw UserError.usage(
             "the run has several masters, whose journals on other hosts would bring its later steps"
                 + " back; only a run with a --name can be rewound then");
+      }
+      if (!Files.exists(folder.progress())) {
+        throw UserError.usage(
+            "nothing was changed, because %s is missing; begin a new run, or resume this one first"
+                .formatted(folder.progress()));
       }
       Preflight.noLivingMaster(folder);
       if (DeletedRun.hasAgent(folder)) {

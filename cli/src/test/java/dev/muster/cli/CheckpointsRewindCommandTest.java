@@ -6,6 +6,8 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import dev.muster.cli.rendezvous.RunPointer;
 import dev.muster.collectives.DType;
 import dev.muster.protocol.NodeId;
+import dev.muster.protocol.run.Progress;
+import dev.muster.protocol.run.RunFiles;
 import dev.muster.protocol.run.RunFolder;
 import dev.muster.worker.NamedTensor;
 import dev.muster.worker.checkpoint.storage.Catalog;
@@ -35,6 +37,7 @@ class CheckpointsRewindCommandTest {
   void threeCheckpoints() throws IOException {
     run = RunFolder.create(directory.resolve("r1"));
     Files.writeString(run.job(), "muster.job.workers = 1");
+    RunFiles.write(run.progress(), Progress.NONE);
     storage = new PosixStorage(run.checkpoints());
     for (long step : List.of(100L, 200L, 300L)) {
       write(step, 1);

@@ -12,7 +12,6 @@ import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
-import java.util.UUID;
 import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
@@ -29,9 +28,9 @@ public record Rewind(String place, long step, Optional<SetAside> returning) {
   /** Among the {@link SmallFiles} of a location in which a run has ever been rewound. */
   public static final String DONE = "rewound";
 
-  private static final String STARTS = "generations";
-  private static final String DOUBTS = "doubts";
-  private static final String NOTES = "notes";
+  private static final String STARTS = GenerationStarts.FILE;
+  private static final String DOUBTS = GenerationStarts.DOUBTS;
+  private static final String NOTES = StoredNotes.FOLDER;
   private static final Pattern STEP = Pattern.compile("steps? ([0-9]{1,18})");
 
   /**
@@ -138,17 +137,13 @@ public record Rewind(String place, long step, Optional<SetAside> returning) {
   /** Copies the notes that still hold to a named run's new id. */
   public void carryNotes(String formerId, String id) throws IOException {
     var files = Storages.smallFiles(place);
-    var former = prefixOfNotes(formerId);
+    var former = StoredNotes.prefixOf(formerId);
     for (var file : files.list(NOTES)) {
       var note = file.startsWith(former) ? file.substring(former.length()) : "";
       var content = keeps(note) ? files.read(NOTES + "/" + file) : Optional.<byte[]>empty();
       if (content.isPresent()) {
-        files.write(NOTES + "/" + prefixOfNotes(id) + note, content.get());
+        files.write(NOTES + "/" + StoredNotes.prefixOf(id) + note, content.get());
       }
     }
-  }
-
-  private static String prefixOfNotes(String runId) {
-    return UUID.nameUUIDFromBytes(runId.getBytes(StandardCharsets.UTF_8)) + ".";
   }
 }

@@ -19,18 +19,24 @@ import java.util.regex.Pattern;
  * @param sealing null where all workers are threads of this JVM
  */
 record StoredNotes(Stores.Opened storage, String runId, Sealing sealing) {
+  static final String FOLDER = "notes";
+
   private static final Pattern NAME = Pattern.compile("[a-z0-9-]{1,64}");
 
   /** These notes describe the job, so they outlast a rewind, which gives the run another id. */
   private static final String OF_JOB = "job-";
+
+  /** Returns how the files of a run's notes begin. */
+  static String prefixOf(String runId) {
+    return UUID.nameUUIDFromBytes(runId.getBytes(StandardCharsets.UTF_8)) + ".";
+  }
 
   /** Writes the note if the request has a text, and reads it otherwise. */
   ToWorker.Noted answer(FromWorker.Note request) {
     if (!NAME.matcher(request.name()).matches()) {
       return new ToWorker.Noted(null, "a note's name has only small letters, digits and hyphens");
     }
-    var run = UUID.nameUUIDFromBytes(runId.getBytes(StandardCharsets.UTF_8));
-    var path = (request.name().startsWith(OF_JOB) ? "job/" : "notes/" + run + ".") + request.name();
+    var path = FOLDER + "/" + prefixOf(runId) + request.name();
     try {
       if (request.text() == null) {
         var found = storage.smallFiles().read(path);

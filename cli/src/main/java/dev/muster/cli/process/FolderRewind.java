@@ -11,6 +11,7 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
+import java.util.Objects;
 
 /**
  * What a rewind changes in the folder of a run without a name. The next master has no journal, so
@@ -21,10 +22,11 @@ public final class FolderRewind {
 
   /** Rewinds a stopped run, and returns the steps that were set aside. */
   public static List<Long> apply(RunFolder folder, Rewind rewind) throws IOException {
-    var progress = RunFiles.read(folder.progress(), Progress.class);
+    var progress = RunFiles.read(folder.progress(), Progress.class).orElseThrow();
     // The file may lag behind a master that was killed while it formed a group.
-    long generation = progress.map(Progress::generation).orElse(0L) + 1;
-    final var steps = rewind.apply(generation, progress.map(Progress::inDoubt).orElse(List.of()));
+    long generation = progress.generation() + 1;
+    final var steps =
+        rewind.apply(generation, Objects.requireNonNullElse(progress.inDoubt(), List.of()));
     DeletedRun.removeSharedMemory(folder);
     var former = Files.createTempDirectory(folder.root(), "before-rewind-");
     var root = folder.root();
@@ -45,13 +47,11 @@ public final class FolderRewind {
     }
     RunFolder.complete(root);
     RunFiles.writeText(folder.samplesIncomplete(), "");
-    if (progress.isPresent()) {
-      var fields = RunFiles.read(folder.progress(), ObjectNode.class).orElseThrow();
-      fields.put("generation", generation).put("step", rewind.step());
-      fields.put("state", RunState.CANCELLED.name()).put("detail", "rewound");
-      fields.putArray("inDoubt");
-      RunFiles.write(folder.progress(), fields);
-    }
+    var fields = RunFiles.read(folder.progress(), ObjectNode.class).orElseThrow();
+    fields.put("generation", generation).put("step", rewind.step());
+    fields.put("state", RunState.CANCELLED.name()).put("detail", "rewound");
+    fields.putArray("inDoubt");
+    RunFiles.write(folder.progress(), fields);
     return steps;
   }
 

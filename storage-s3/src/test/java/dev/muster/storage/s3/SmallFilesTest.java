@@ -47,6 +47,7 @@ class SmallFilesTest {
     files.write("a/c", new byte[] {2});
     assertThat(files.read("a/c").orElseThrow()).containsExactly(2);
     assertThat(files.list("a")).containsExactly("b", "c");
+    assertThat(files.list("")).containsExactly("a");
     assertThat(Storages.open(place).steps()).isEmpty();
     files.delete("a/c");
     files.delete("a/c");
