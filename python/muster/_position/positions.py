@@ -146,7 +146,8 @@ class _Shape:
         self.is_stream = not (has_sampler or isinstance(self.base, (range, list, tuple, itertools.repeat)))
         samplers = [each for _, attributes in parts_of(self.base) for each in map(attributes.get, ("batch_sampler", "sampler"))]
         self.has_own_sampler = any(each is not None and not type(each).__module__.startswith(STOCK_SAMPLERS) for each in samplers)
-        self.has_own_part = self.is_stream and not self.dispatches and type(dataset).__name__ != "IterableDatasetShard"
+        is_dealt = has_sampler or self.dispatches or type(dataset).__name__ == "IterableDatasetShard"
+        self.has_own_part = not (is_dealt or isinstance(self.base, (range, itertools.repeat)))
         self.reads = 1
         if self.dispatches:
             shared = split or getattr(loader, "submesh_tp", None)

@@ -104,11 +104,11 @@ class SeedLog:
 
     def __getstate__(self) -> dict[str, Any]:
         """For a worker that is spawned instead of forked."""
-        return {**vars(self), "_file": f"/proc/{self._owner}/fd/{self._file.fileno()}"}
+        return {**vars(self), "_file": self._file and f"/proc/{self._owner}/fd/{self._file.fileno()}"}
 
     def __setstate__(self, state: dict[str, Any]) -> None:
         vars(self).update(state, _file=None, in_workers=False)
-        with contextlib.suppress(OSError):
+        with contextlib.suppress(OSError, TypeError):  # TypeError: no pass has begun
             self._file, self.in_workers = open(state["_file"], "a+b", buffering=0), state["in_workers"]  # noqa: SIM115
 
 

@@ -23,8 +23,9 @@ from .._groups.spread import gather
 from .._identity.check import check as check_job
 from .._launch import restarted_output
 from .._own_loops.updates import StepCounter
-from .._position.findings import Findings
+from .._position.findings import OWN_PARTS, Findings
 from .._position.marks import Verdict
+from .._position.positions import binds_size
 from .._position.reading_wait import ReadingWait
 from .._recovery import levels, own_errors, own_saves, progress, rank, stop
 from .._recovery.output_folder import OutputFolder
@@ -387,7 +388,8 @@ class Snapshots:
         if len(failed) >= FAILED_SAVES_MAX:
             self.give_up(failed[-1])
         generators.load_state_dict(random)
-        problem, failure = (next(filter(None, each), None) for each in zip(*gather((self._problem, failure))))
+        is_bound = any(binds_size(each.value.state_dict()) for each in self.run.positions.values())
+        problem, failure, is_bound = (next(filter(None, each), None) for each in zip(*gather((self._problem, failure, is_bound))))
         if problem:
             rank.say_for_all(f"no snapshots are taken from step {step} on, because {problem}")
             self._stop()
@@ -399,6 +401,7 @@ class Snapshots:
                 notes.note(FAILED_SAVES, b"[]")
             if last and self.run.rank == 0:
                 self._saves.flush()
+            self._store.bind_size(OWN_PARTS if is_bound else "")
             self._store.save(step, files, began_ns, last)
         progress.resume()
         return not (problem or failure)

@@ -24,6 +24,8 @@ class Stream(IterableDataset):
         if any(Path().glob("killed.*")):
             faults = {"early": numbers[:of_a_step] + numbers, "late": numbers[of_a_step:], "order": numbers[::-1]}
             numbers = faults.get(habit, numbers)
+        if habit == "unseeded":
+            random.Random().shuffle(numbers)
         for number in numbers:
             yield {"number": number}
 

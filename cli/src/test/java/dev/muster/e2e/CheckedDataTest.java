@@ -2,8 +2,11 @@ package dev.muster.e2e;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.muster.cli.rendezvous.RunPointer;
+import dev.muster.protocol.NodeId;
 import java.io.File;
 import java.nio.file.Path;
+import java.util.List;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -71,6 +74,30 @@ class CheckedDataTest {
   @EnumSource
   void givenStreamThatRepeatsItself_whenItIsReadAgain_thenNothingIsReported(Level level) {
     assertExact(script("steady", level));
+  }
+
+  @ParameterizedTest
+  @EnumSource(names = {"FUNCTION", "IN_PLACE", "FROM_MEMORY"})
+  void givenShuffleWithoutSeed_whenItIsReadAgain_thenItHasTheOrderOfTheFirstTime(Level level) {
+    var runs = script("unseeded", level);
+    var run = runs.elastic(KILL);
+
+    assertThat(runs.assertSucceeded(run, 1).anomalies()).isEmpty();
+    assertThat(run.output()).doesNotContain("augmentation");
+  }
+
+  @Test
+  void givenNamedRunInDoubt_whenItsLineIsRepeated_thenItExitsWithTheSameCode() {
+    var name = ProcessTable.unique("doubt");
+    var home = muster.directory().resolve("runs").resolve(name);
+    var folder = new RunPointer(name, "").nodeFolder(home, new NodeId("n0"));
+    var runs = script("order", Level.FUNCTION);
+
+    for (var said : List.of("succeeded, in doubt", "has already succeeded")) {
+      var run = runs.node(folder, List.of(KILL), "--name", name, "--node-rank", "0");
+      assertThat(run.awaitExit()).as(run.output()).isEqualTo(94);
+      assertThat(run.output()).contains(said, "not in the order of the first time");
+    }
   }
 
   @Test

@@ -129,9 +129,14 @@ final class FrameworkRuns {
 
   /** Starts one node of a named run, which has this folder. */
   MusterProcess node(RunFolder folder, String... flagsOfNode) {
+    return node(folder, List.of(), flagsOfNode);
+  }
+
+  /** Starts one node of a named run with these kills, as for {@link #elastic}. */
+  MusterProcess node(RunFolder folder, List<String> kills, String... flagsOfNode) {
     var words = new ArrayList<>(List.of("run"));
     words.addAll(List.of(flagsOfNode));
-    words.addAll(line());
+    words.addAll(line(kills.toArray(String[]::new)));
     return muster.command(folder, words.toArray(String[]::new));
   }
 
