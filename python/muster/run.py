@@ -17,6 +17,7 @@ from ._checks.skipping import Skipping
 from ._data.layout import BATCH_VARIABLE, VARIABLE, Batch, evenly, share, sizes
 from ._data.micro_batch import MicroBatch
 from ._groups import completion, store_client
+from ._identity import check as identity
 from ._overhead.budget import BOOKKEEPING, charged
 from ._position import registered_loader
 from ._position.findings import Findings
@@ -225,6 +226,8 @@ class Run:
         rank = self.rank if self.sharded else None
         self.state = State(given.shared, self._before_update, rank, given.trained, own_only + given.dropped, self._fresh)
         self._cached = given.cached
+        if self._agent:
+            identity.restores(self._agent, self.form, self.state.models().values(), objects.values())
         constructed = Hyperparameters(objects, self.world_size)
         self.state.constructed = constructed.saved
         if self._heap:
@@ -615,6 +618,7 @@ class Run:
             self.micro.after(self.step_ns / 1e9)
         self.state.begins(tail)
         if self._agent:
+            identity.stepped()
             self._reporter.committed(self._units)
             self._restorer.committed(jumped)
             if self._replicas.committed():
