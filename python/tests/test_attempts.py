@@ -65,6 +65,8 @@ def test_files_are_kept_from_before_the_newest_attempt_that_began_anew(outcomes:
         "os.truncate('out/ckpt-9/model', 0)",
         "shutil.copy(sys.executable, 'out/ckpt-9/model')",
         "shutil.rmtree('out')",
+        "pathlib.Path('out/ckpt-9/model').unlink()",
+        "os.open('out/ckpt-9/model', os.O_WRONLY | os.O_TRUNC)",
     ],
 )
 def test_a_file_is_kept_without_a_copy_before_it_is_destroyed(working: Path, links: str, destroys: str) -> None:
@@ -73,6 +75,11 @@ def test_a_file_is_kept_without_a_copy_before_it_is_destroyed(working: Path, lin
     assert kept(working) == {"before-generation-2/out/ckpt-9/model": b"trained"}
     assert (working / "run/kept/before-generation-2/out/ckpt-9/model").stat().st_ino == inode
     assert said.count(f"kept in {working}/run/kept/before-generation-2") == 1
+
+
+def test_the_wrapped_functions_behave_like_built_in_ones(working: Path) -> None:
+    code = "import pickle\nclass Data: opener = open\nassert pickle.loads(pickle.dumps(Data().opener)) is open and os.open in os.supports_dir_fd"
+    assert attempt(working, 2, code) == ""
 
 
 def test_a_file_is_kept_before_torch_saves_over_it(working: Path) -> None:

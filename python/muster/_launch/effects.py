@@ -12,8 +12,10 @@ from .files import RunFiles
 from .folders import Folders
 from .footprint import NO_FOOTPRINT, Footprint
 from .host import HostNotes
+from .native_writes import MAPPED, NativeFile, NativeWrites
 from .own_output import OwnOutput
 from .record import Record
+from .saved_files import SavedFiles
 from .sources import Sources
 
 LAST_START = "last start"
@@ -52,6 +54,7 @@ class Effects:
     record: of the ranks, if this process stands in
     resumes: the ranks run the script together, and then continue from a step
     first: of the run's first prelude, if this is a later one
+    step: after which training resumes; 0 in a spare
     """
 
     def __init__(
@@ -63,6 +66,7 @@ class Effects:
         resumes: bool,
         say: Callable[[str], None],
         first: Footprint = NO_FOOTPRINT,
+        step: int = 0,
     ) -> None:
         self._host, self._say = host, say
         noted = host.noted(LAST_START)
@@ -75,19 +79,28 @@ class Effects:
             host.note(LAST_START, json.dumps(self.start).encode())
         self._is_known_here = former is not None
         skips = self.start.skips and not host.has(NEEDS_EFFECTS)
+        native = [NativeFile(*each) for each in first.native] if step else []
+        self._saved = SavedFiles(native, step, say)
+        for file in native:
+            if file.kind == MAPPED:  # a mapping would stay with the stand-in that `RunFiles` gives the script
+                host.note(f"rewritten {file.path}")
         self.sources = Sources(host, self.start.repeats, record.sources if record else b"", say)
         self._folders, self.own_output = Folders(first, say), OwnOutput(host, first.absent, say)
         self.files = RunFiles(host, self.sources, self._folders, self.start.began if skips else None)
         self.children = Children(host, skips)
+        self.writes = None if record else NativeWrites()
         self._has_ended = False
 
     def end(self) -> None:
         """Training begins or resumes, or the script is restarted as a whole."""
         if not self._has_ended:
             self._has_ended = True
+            if self.writes:
+                self.writes.end()
             self.files.end()
             self.children.end()
             self.own_output.end()
+            self._saved.put_back()
             for folder in self.files.new_folders()[:1] if self._is_known_here else ():
                 self._say(f"a new process has made the folder {folder}, so the run's output may be in two places")
 

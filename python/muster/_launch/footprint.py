@@ -20,17 +20,21 @@ class Footprint(NamedTuple):
     absent: the checks that have found nothing, as `OwnOutput` names them
     made: folders
     dated: the folders that are named after the time, by what their names have in common in all processes
+    native: the fields of each `NativeFile`
     """
 
     absent: tuple[str, ...] = ()
     made: tuple[str, ...] = ()
     dated: tuple[tuple[str, str], ...] = ()
+    native: tuple[tuple[str, str, int], ...] = ()
 
     @staticmethod
     def merged(parts: Iterable[Footprint]) -> Footprint:
         """Where ranks have read the clock in different seconds, the folder of the first one counts."""
-        absent, made, dated = ([entry for each in field for entry in each] for field in zip(*parts))
-        return Footprint(tuple(sorted(set(absent))), tuple(sorted(set(made))), tuple(sorted(dict(reversed(dated)).items())))
+        absent, made, dated, native = ([entry for each in field for entry in each] for field in zip(*parts))
+        first_dated = tuple(sorted(dict(reversed(dated)).items()))
+        files = {file[0]: file for file in native}  # the newest description of each
+        return Footprint(tuple(sorted(set(absent))), tuple(sorted(set(made))), first_dated, tuple(sorted(files.values())))
 
     @staticmethod
     def noted() -> Footprint:
@@ -40,8 +44,8 @@ class Footprint(NamedTuple):
     @staticmethod
     def of(note: bytes | None) -> Footprint:
         """The inverse of `dumps`."""
-        absent, made, dated = json.loads(note)[:3] if note else NO_FOOTPRINT
-        return Footprint(tuple(absent), tuple(made), tuple(map(tuple, dated)))
+        absent, made, dated, native = [*json.loads(note), ()][:4] if note else NO_FOOTPRINT
+        return Footprint(tuple(absent), tuple(made), tuple(map(tuple, dated)), tuple(map(tuple, native)))
 
     def dumps(self) -> bytes:
         return json.dumps(self).encode()

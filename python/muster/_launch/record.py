@@ -11,6 +11,7 @@ from .._agent.torchrun import local_world_size
 from .._groups import signing
 from .._recovery import levels
 from .footprint import NO_FOOTPRINT, Footprint
+from .native_writes import Writes, judge
 
 
 class Tie(enum.Enum):
@@ -20,6 +21,7 @@ class Tie(enum.Enum):
     MAIN = "main"  # only on whether the rank, or the local rank, is 0
     SIZE = "size"
     GROUP = "group"  # on the process group itself, so that no process can bring it into another
+    WRITES = "writes"  # on running while no rank trains, because its effects cannot be left out
 
 
 class Place(NamedTuple):
@@ -50,6 +52,7 @@ class Outcome(NamedTuple):
     generators: bytes
     own_results: Sequence[tuple[str, bytes]] = ()
     footprint: Footprint = NO_FOOTPRINT
+    writes: Writes = Writes()
 
 
 class Record(NamedTuple):
@@ -83,17 +86,19 @@ class Record(NamedTuple):
         differing = next(filter(None, (_difference(inputs[0], other) for other in inputs)), None)
         if differing:
             ties.setdefault(Tie.RANK, f"the ranks differ in {differing}")
+        repeated, native = judge([outcome.writes for outcome in outcomes])
+        if repeated:
+            ties[Tie.WRITES] = repeated
         generators = [outcome.generators for outcome in outcomes]
         generators = generators[:1] if len(set(generators)) == 1 else generators
         record = Record(generation, place.size, place.local_size, ties, inputs if differing else inputs[:1], generators, collectives)
         own_results = [outcome.own_results for outcome in outcomes]
-        return record._replace(
-            own_results=own_results if any(own_results) else ((),), footprint=Footprint.merged(outcome.footprint for outcome in outcomes)
-        )
+        footprint = Footprint.merged([*(outcome.footprint for outcome in outcomes), Footprint(native=tuple(native))])
+        return record._replace(own_results=own_results if any(own_results) else ((),), footprint=footprint)
 
     def suits_spares(self) -> bool:
         """Whether a process can run the prelude before it knows its rank."""
-        return not {Tie.RANK, Tie.GROUP} & self.ties.keys()
+        return not {Tie.RANK, Tie.GROUP, Tie.WRITES} & self.ties.keys()
 
     def difference(self, outcome: Outcome, rank: int) -> str | None:
         """The name of an input that this rank had otherwise."""
@@ -110,14 +115,17 @@ class Record(NamedTuple):
             Tie.MAIN: (wanted.rank == 0, wanted.local_rank == 0) != (ran_as.rank == 0, ran_as.local_rank == 0),
             Tie.SIZE: resized,
             Tie.GROUP: True,
+            Tie.WRITES: False,
         }
         return next((reason for tie, reason in ties.items() if changed[tie]), None)
 
     def lines(self, is_sharded: bool) -> list[str]:
         """How the script recovers, and what the ties cost."""
         choice = levels.of_managed_script(self.ties.get(Tie.GROUP), is_sharded)
+        no_spares = "spares cannot load ahead, and a recovery waits until a new process has run the script up to training"
         consequences = {
-            Tie.RANK: "spares cannot load ahead, and a recovery waits until a new process has run the script up to training",
+            Tie.WRITES: no_spares,
+            Tie.RANK: no_spares,
             Tie.MAIN: "a recovery of rank 0 waits until a new process has run the script up to training",
         }
         costs = [f"{text}, because {self.ties[tie]}" for tie, text in consequences.items() if tie in self.ties]

@@ -21,12 +21,15 @@ from .._agent import torchrun
 from .._groups.groups import forget_groups
 from .._groups.spread import gather
 from .._recovery import run_note
+from ..preload import muster_launchers
+from ..preload.muster_hooks import when_imported
 from ..preload.muster_repairs import read_rank
 from ..run import GroupEnded
 from .blocked import BlockedWatch
 from .collectives import Recorder, Replayer
 from .effects import Effects
 from .footprint import NO_FOOTPRINT, Footprint
+from .native_writes import NativeWrites
 from .prelude import Prelude, can_stand_in
 from .record import Outcome, Place, Record, Tie
 from .roll_call import RollCall
@@ -76,7 +79,8 @@ class Start:
         self._first = record.footprint if record else Footprint.noted() if is_later else NO_FOOTPRINT
         if self.way is Way.TOGETHER:
             worker.begin_attempt(form)
-        self.effects = Effects(self._host, record, form["generation"], form["worldSize"], resumes, say, self._first)
+            muster_launchers.begin(when_imported)
+        self.effects = Effects(self._host, record, form["generation"], form["worldSize"], resumes, say, self._first, form.get("startStep", 0))
         if resumes and not self.effects.start.skips:
             self.prelude.patches.wrap(shutil, "rmtree", self._remove_tree)
         if self.way is Way.TOGETHER:
@@ -96,6 +100,7 @@ class Start:
         rank = min(1, record.size - 1)
         local_rank = min(1, record.local_size - 1)
         self._silence, self._outside, self._gpu = Silence(), OutsideGuard(self.give_up), GpuGuard(local_rank, self.give_up)
+        self._native = NativeWrites(self.give_up)
         host_of = [each // record.local_size for each in range(record.size)]
         return {"generation": record.generation, "rank": rank, "localRank": local_rank, "worldSize": record.size, "hostOf": host_of}
 
@@ -220,10 +225,13 @@ class Start:
             ties[Tie.GROUP] = "its objects belong to one process group"
         elif not can_stand_in():
             ties[Tie.GROUP] = f'PyTorch {torch.__version__} lacks the backend "fake"'
+        assert self.effects.writes
+        footprint = self.effects.footprint()
+        writes = self.effects.writes.seen(footprint.made)
         self._outcome = self.prelude.end(inputs, ties)
         self._worker.prepare(sharded)
         self._worker.connect()
-        outcomes = gather(self._outcome._replace(own_results=self._recorder.own_results, footprint=self.effects.footprint()))
+        outcomes = gather(self._outcome._replace(own_results=self._recorder.own_results, footprint=footprint, writes=writes))
         record = Record.of(self._worker.form["generation"], self.prelude.place, outcomes, self._recorder.results)
         seconds = time.monotonic() - self._began
         self.record = record._replace(began=self.effects.start.began, seconds=seconds, sources=self.effects.sources.packed())
@@ -239,6 +247,7 @@ class Start:
 
     def _end_ahead(self, sharded: bool) -> None:
         self._outside.end()
+        self._native.end()
         self._gpu.end()
         self._late.cancel()
         self._worker.warm_up()

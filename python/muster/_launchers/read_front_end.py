@@ -58,7 +58,14 @@ class Reader:
         self._answer(refusal=f"{name} {arguments[0]} ended without calling a launcher, so Muster started nothing; its output is above")
 
     def intercept_torchrun(self, module: ModuleType) -> None:
-        """TRL and Fabric call it as a function."""
+        """TRL and Fabric call it as a function. torchtune parses its flags itself, and then replaces the names of recipes with paths."""
+
+        def run(parsed: Any) -> NoReturn:
+            arguments = parsed.training_script_args
+            flags = sys.argv[2 : len(sys.argv) - len(arguments) - 1]
+            self._launches(TORCHRUN, [*flags, *(["--module"] if parsed.module else []), parsed.training_script, *arguments])
+
+        vars(module)["run"] = run
         vars(module)["main"] = lambda args=None: self._launches(TORCHRUN, sys.argv[1:] if args is None else args)
 
     def intercept_accelerate(self, module: ModuleType) -> None:

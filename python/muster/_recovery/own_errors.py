@@ -15,9 +15,9 @@ LOOKUPS = ("__getattr__", "__getattribute__")  # Muster has asked an object for 
 # These pass a call of the script on.
 RELAYS = (
     f"{PACKAGE}_patching/",
-    *(f"{PACKAGE}_launch/{name}.py" for name in ("callers", "files", "children", "spare", "own_output", "folders")),
+    *(f"{PACKAGE}_launch/{name}.py" for name in ("callers", "files", "children", "spare", "own_output", "folders", "native_writes")),
     *(f"{PACKAGE}_loggers/{name}.py" for name in ("tensorboard", "mlflow", "wandb")),
-    f"{PACKAGE}preload/muster_attempts.py",
+    *(f"{PACKAGE}preload/muster_{name}.py" for name in ("attempts", "launchers")),
 )
 # These compile and import the script's code.
 LOADERS = tuple(f"{PACKAGE}{name}.py" for name in ("_launch/program", "_launch/sources", "preload/muster_hooks"))

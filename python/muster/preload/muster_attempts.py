@@ -33,9 +33,6 @@ CACHES = (
 NOT_SAVED = ("/dev/shm/", "/.muster", "/.saves-", "/torchinductor_", "/.triton/", "/wandb/")  # parts of paths of Muster and libraries
 CHECKPOINT_WORDS = ("checkpoint", "ckpt")
 
-# These functions open a file in native code, without an audit event: the module, the function, and the keyword of its second argument.
-NATIVE_WRITERS = (("torch", "save", "f"), ("safetensors.torch", "serialize_file", "filename"))
-
 _keeper: Keeper | None = None
 
 
@@ -92,34 +89,43 @@ class Keeper:
         self._has_read_checkpoint = False
 
     def watch(self, when_imported: WhenImported) -> None:
-        """Python cannot remove the hook."""
-        handlers: dict[str, Callable[..., None]] = {
-            "open": self._opens,
-            "os.truncate": lambda path, _: self.keep(path, in_place=True),
-            "os.remove": lambda path, folder: self.keep(path, folder),
-            "os.rename": lambda _, target, __, folder: self.keep(target, folder),
-        }
-        sys.addaudithook(lambda event, arguments: handlers[event](*arguments) if event in handlers else None)
-        for module, name, keyword in NATIVE_WRITERS:
-            self._follow(when_imported, module, name, keyword)
+        """An audit hook would be simpler, but Python calls one for each hash of a tensor."""
 
-    def _follow(self, when_imported: WhenImported, module: str, name: str, keyword: str) -> None:
-        def wrap(owner: ModuleType) -> None:
-            plain = getattr(owner, name)
+        def removes(path: Any, *, dir_fd: int | None = None) -> None:
+            self.keep(path, dir_fd)
 
-            def write(*arguments: Any, **named: Any) -> Any:
-                self.keep(arguments[1] if len(arguments) > 1 else named.get(keyword), in_place=True)
-                return plain(*arguments, **named)
+        def replaces(src: Any, dst: Any, *, src_dir_fd: int | None = None, dst_dir_fd: int | None = None) -> None:
+            self.keep(dst, dst_dir_fd)
 
-            setattr(owner, name, __import__("functools").update_wrapper(write, plain))
+        def opens_descriptor(path: Any, flags: int, mode: int = 0, *, dir_fd: int | None = None) -> None:
+            self.keep(path if flags & os.O_TRUNC else None, dir_fd, in_place=True)
 
-        when_imported(module, wrap)
+        def saves(*arguments: Any, f: Any = None, filename: Any = None, **_: Any) -> None:
+            self.keep(arguments[1] if len(arguments) > 1 else f or filename, in_place=True)
 
-    def _opens(self, path: Any, _: Any, flags: int) -> None:
+        def follow_paths(module: ModuleType) -> None:
+            _precede(module.Path, "unlink", lambda path, *_, **__: removes(path))
+            for name in ("rename", "replace"):
+                _precede(module.Path, name, lambda path, target: replaces(path, target))
+
+        for name in ("remove", "unlink"):
+            _precede(os, name, removes)
+        for name in ("rename", "replace"):
+            _precede(os, name, replaces)
+        _precede(os, "open", opens_descriptor)
+        _precede(os, "truncate", lambda path, length: self.keep(None if length else path, in_place=True))
+        for module in ("builtins", "io"):
+            _precede(sys.modules[module], "open", self._opens)
+        when_imported("torch", lambda module: _precede(module, "save", saves))  # these two open their file in native code
+        when_imported("safetensors.torch", lambda module: _precede(module, "serialize_file", saves))
+        if sys.version_info < (3, 11):  # its `pathlib` has its own references to the functions of `os`
+            when_imported("pathlib", follow_paths)
+
+    def _opens(self, file: Any, mode: str = "r", *_: Any, **__: Any) -> None:
         """Without PyTorch no hook sees training begin, and only the reading of a checkpoint shows that the script resumes."""
-        if flags & os.O_TRUNC:
-            self.keep(path, in_place=True)
-        elif not (self._has_read_checkpoint or "torch" in sys.modules or flags & os.O_ACCMODE) and _is_saved_checkpoint(path):
+        if "w" in mode:
+            self.keep(file, in_place=True)
+        elif not (self._has_read_checkpoint or "torch" in sys.modules) and "r" in mode and _is_saved_checkpoint(file):
             self._has_read_checkpoint = True
             note_training(self.generation, resumes=True)
 
@@ -178,6 +184,41 @@ class Keeper:
             yield os.path.join(self._run_folder, "kept")
         for folder in outer[-1:]:
             yield os.path.join(folder, f".muster-kept-{os.getuid()}", os.environ.get("MUSTER_RUN_ID", "run"))
+
+
+def _precede(owner: Any, name: str, before: Callable[..., None]) -> None:
+    """Has `before` called with the arguments of each call of that function."""
+    plain = getattr(owner, name)
+
+    def call(*arguments: Any, **named: Any) -> Any:
+        try:
+            before(*arguments, **named)
+        except TypeError:
+            pass  # the function itself tells what is wrong with its arguments
+        return plain(*arguments, **named)
+
+    wrapper = _BuiltIn(call) if isinstance(plain, type(len)) else call
+    vars(wrapper).update(__wrapped__=plain)
+    for attribute in ("__name__", "__qualname__", "__doc__"):
+        setattr(wrapper, attribute, getattr(plain, attribute))
+    wrapper.__module__ = owner.__name__ if isinstance(owner, type(sys)) else plain.__module__  # where `pickle` finds it
+    for functions in (os.supports_dir_fd, os.supports_fd):  # `shutil` asks them
+        functions.update([wrapper] if plain in functions else [])
+    setattr(owner, name, wrapper)
+
+
+class _BuiltIn:
+    """Stands in for a built-in function, which does not become a method as the attribute of a class."""
+
+    def __init__(self, call: Callable[..., Any]) -> None:
+        self._call = call
+
+    def __call__(self, /, *arguments: Any, **named: Any) -> Any:
+        return self._call(*arguments, **named)
+
+    def __reduce__(self) -> str:
+        """A dataset may hold `open`, and is pickled for its loader's processes."""
+        return str(vars(self)["__name__"])
 
 
 def _link(path: str, target: str, in_place: bool) -> None:

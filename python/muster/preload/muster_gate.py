@@ -40,7 +40,9 @@ STATIC = tuple(
         "torch._dynamo torch._inductor torch._library torch.cuda torch.jit torch.library triton"
     ).split()
 )
-COMPUTING = ("torch", "numpy", "jax", "tensorflow")
+COMPUTING = ("torch", "numpy", "jax", "tensorflow", "ctypes", "cffi")
+# These packages reach files through calls that a profiler does not see.
+UNSEEN = ("h5py", "lmdb", "netCDF4", "tables")
 DEFINING = (_ast.FunctionDef, _ast.AsyncFunctionDef, _ast.ClassDef, _ast.For, _ast.While, _ast.With)
 
 
@@ -108,8 +110,9 @@ class Gate:
             self._native(frame, function.__module__ or "", function.__qualname__, function.__self__)
         elif event == "call":
             top = package(str(frame.f_globals.get("__name__")))
-            if top == "muster" or top in COMPUTING and not self._running:
-                self._stop(frame.f_back, f"{top}.{frame.f_code.co_name}", top == "muster")
+            always = top == "muster" or top in UNSEEN
+            if always or top in COMPUTING and not self._running:
+                self._stop(frame.f_back, f"{top}.{frame.f_code.co_name}", always)
 
     def _native(self, frame: FrameType, module: str, name: str, owner: object) -> None:
         if module in OUTSIDE and name not in INSIDE or name in WAITING or name.startswith(OUTSIDE_METHODS):

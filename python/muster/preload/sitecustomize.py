@@ -47,6 +47,7 @@ def begin_rank(standby: "muster_parent.Standby | None" = None) -> None:
 
 def begin_attempt() -> None:
     muster_attempts.begin(hooks.partition(":")[2], int(os.environ.get("MUSTER_GENERATION", "1")), muster_hooks.when_imported)
+    muster_launchers.begin(muster_hooks.when_imported)
     if resumes:
         add_resume_arguments()
 
@@ -64,6 +65,7 @@ hooks = os.environ.pop("MUSTER_HOOKS", "") if sys.version_info >= (3, 8) else ""
 if hooks:
     import muster_attempts
     import muster_hooks
+    import muster_launchers
 resumes = bool(hooks) and "MUSTER_RESUME_ARGS" in os.environ
 if resumes:
     import muster_resume

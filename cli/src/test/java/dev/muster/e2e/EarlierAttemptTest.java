@@ -2,6 +2,8 @@ package dev.muster.e2e;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import java.io.IOException;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
@@ -57,6 +59,26 @@ class EarlierAttemptTest {
     assertThat(run.awaitExit()).as(run.output()).isZero();
     assertThat(muster.directory().resolve("best.txt")).hasContent("7");
     assertThat(kept(run)).doesNotExist();
+  }
+
+  @Test
+  void givenSnapshot_whenTheScriptFails_thenItResumesFromMemory() throws IOException {
+    Files.writeString(
+        muster.directory().resolve("train.py"),
+        """
+        import os, muster, torch
+        torch.distributed.init_process_group("gloo")
+        model = torch.nn.Linear(2, 2)
+        optimizer = torch.optim.AdamW(model.parameters())
+        for batch in muster.resumable(torch.utils.data.DataLoader(torch.arange(20.0))):
+            if batch == 15 and os.environ["TORCHELASTIC_RESTART_COUNT"] == "0":
+                raise TimeoutError("a server has not answered")
+            model(batch.repeat(2)).sum().backward()
+            optimizer.step()
+        """);
+    var run = muster.run("--workers", "1", "-Dmuster.checkpoint.memory-every=2", "train.py");
+    assertThat(run.awaitExit()).as(run.output()).isZero();
+    assertThat(run.output()).contains("TimeoutError").doesNotContain("begins again at step 0");
   }
 
   @Test

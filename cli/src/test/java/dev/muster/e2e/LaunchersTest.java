@@ -128,4 +128,30 @@ class LaunchersTest {
     assertThat(run.awaitExit()).isZero();
     assertThat(run.folder().job()).content().contains(ScriptStart.IGNORES_SIGTERM);
   }
+
+  @Test
+  void givenLauncherInShellScript_whenEachRankStartsIt_thenTheRunIsRefused() throws IOException {
+    write("train.py", "open('trained', 'w')\n");
+    var python = Libraries.python("pytorch");
+    write("run.sh", python + " -m torch.distributed.run --standalone train.py\necho done\n");
+    var run = muster.run("--workers", "2", "--no-python", "sh", "run.sh");
+    assertThat(run.awaitExit()).as(run.output()).isEqualTo(2);
+    assertThat(run.awaitResult().reason()).contains("a launcher of its own (torchrun)", "shims");
+    assertThat(muster.directory().resolve("trained")).doesNotExist();
+  }
+
+  @Test
+  void givenLauncherInPythonWrapper_whenEachRankStartsIt_thenTheRunIsRefused() throws IOException {
+    write(
+        "wrapper.py",
+        """
+        import os, signal, subprocess
+        if os.environ["RANK"] == "0":
+            signal.pause()
+        subprocess.run(["torchrun", "train.py"])
+        """);
+    var run = muster.run("--workers", "2", "--no-preload", "wrapper.py");
+    assertThat(run.awaitExit()).as(run.output()).isEqualTo(2);
+    assertThat(run.awaitResult().reason()).contains("a launcher of its own (torchrun)");
+  }
 }

@@ -20,6 +20,7 @@ record FrontEndLine(List<String> program, CommandSpec run, Map<String, String> e
           "swift", List.of("sft", "pt", "rlhf"),
           "fabric", List.of("run"),
           "llamafactory-cli", List.of("train"),
+          "tune", List.of("run"),
           "lmf", List.of("train"));
 
   /** Front ends pass these even if the user has set none of them. */
@@ -51,6 +52,15 @@ record FrontEndLine(List<String> program, CommandSpec run, Map<String, String> e
 
   @Override
   public Launch read(Request request) {
+    if (trainsInOwnProcess(request.words())) {
+      var single = new Launch();
+      single.flags.put(Launch.RANKS, "1");
+      single.flags.put(Launch.NO_PYTHON, null);
+      single.ranksTyped = true;
+      single.command.addAll(program);
+      single.command.addAll(request.words());
+      return single;
+    }
     var answer =
         new PythonReader(program.getFirst(), "read_front_end.py", environment)
             .ask(request, program.toArray(String[]::new));
@@ -72,6 +82,11 @@ record FrontEndLine(List<String> program, CommandSpec run, Map<String, String> e
     }
     launch.flags.replace(Launch.RANKS, "0", "1"); // LLaMA-Factory has found no GPU
     return launch;
+  }
+
+  /** Without a flag of torchrun before its recipe, torchtune calls no launcher. */
+  private boolean trainsInOwnProcess(List<String> words) {
+    return program.getFirst().equals("tune") && !words.isEmpty() && !Flag.is(words.getFirst());
   }
 
   /** Otherwise the front end has only counted this machine's GPUs. */

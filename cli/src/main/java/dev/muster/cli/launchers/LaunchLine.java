@@ -20,6 +20,7 @@ import picocli.CommandLine.Model.OptionSpec;
  */
 public final class LaunchLine {
   private static final String WORKERS = "--workers";
+  private static final Set<String> MODULE = Set.of("-m", Launch.MODULE);
   private static final Set<String> OF_SCRIPT = Set.of("--deepspeed", "--deepspeed-config");
 
   private final CommandSpec run;
@@ -64,16 +65,55 @@ public final class LaunchLine {
     }
     var command = words.subList(words.get(next).equals("--") ? next + 1 : next, words.size());
     boolean module = find(own, "-m", Launch.MODULE).isPresent();
-    if (!module && TorchrunLine.isModule(command)) {
-      var python = environment.getOrDefault("PYTHON_EXEC", command.getFirst());
-      var theirs = command.subList(command.indexOf(TorchrunLine.MODULE) + 1, command.size());
-      return rewritten(new TorchrunLine(run, environment), python, perNode(own), theirs);
+    if (command.isEmpty()) {
+      return words;
     }
-    return Stream.concat(launchers.stream(), FrontEndLine.of(command, run, environment))
-        .filter(launcher -> !module && starts(launcher, command))
-        .findFirst()
-        .map(launcher -> nested(launcher, own, command))
-        .orElse(words);
+    return asModule(own, command, module)
+        .or(() ->
+            Stream.concat(launchers.stream(), FrontEndLine.of(command, run, environment))
+                .filter(launcher -> !module && starts(launcher, command))
+                .findFirst()
+                .map(launcher -> nested(launcher, own, command)))
+        .orElseGet(() -> module ? words : unlessOtherLauncher(words, own, command));
+  }
+
+  /**
+   * Reads {@code python -m torch.distributed.run} and its like.
+   *
+   * @param module whether Muster's own {@code -m} takes the place of {@code python -m}
+   */
+  private Optional<List<String>> asModule(List<Flag> own, List<String> command, boolean module) {
+    int name = module ? 0 : command.indexOf("-m") + 1;
+    var python = String.join(" ", command.subList(0, name));
+    if (!module && (name == command.size() || !python.matches("(.*/)?python[\\d.]* (-u )?-m"))) {
+      return Optional.empty();
+    }
+    var interpreter =
+        module
+            ? Interpreter.of(null, environment)
+            : environment.getOrDefault("PYTHON_EXEC", command.getFirst());
+    var others = perNode(own).stream().filter(flag -> !MODULE.contains(flag.name())).toList();
+    var theirs = command.subList(name + 1, command.size());
+    return TorchrunLine.ofModule(command.get(name), run, environment)
+        .map(launcher -> rewritten(launcher, interpreter, others, theirs));
+  }
+
+  /** A user who asks for a single rank in all gets one copy of any launcher. */
+  private static List<String> unlessOtherLauncher(
+      List<String> words, List<Flag> own, List<String> command) {
+    boolean single =
+        find(own, Launch.RANKS, WORKERS).filter(count -> "1".equals(count.value())).isPresent()
+            && find(own, Launch.NODES, Launch.HOSTS, "--hostfile").isEmpty();
+    var launcher = OtherLaunchers.in(command);
+    if (launcher.isPresent() && !single) {
+      throw UserError.usage(
+          ("%s starts ranks itself, and Muster would start it once for each rank; leave it and its"
+                  + " flags out: muster run --nproc-per-node N train.py ARGUMENTS. A line of"
+                  + " torchrun, accelerate launch or deepspeed may also follow muster run directly,"
+                  + " and srun goes before muster run")
+              .formatted(launcher.get()));
+    }
+    return words;
   }
 
   private Optional<Launcher> markedBy(String word) {

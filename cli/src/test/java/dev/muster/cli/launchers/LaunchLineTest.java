@@ -41,7 +41,9 @@ class LaunchLineTest {
   @ValueSource(
       strings = {
         "--nproc_per_node 2 train.py --deepspeed ds.json --num_gpus 2 --config_file x",
-        "--no-preload -Dmuster.job.seed=1 -t3 -- env torchrun train.py",
+        "--no-preload -Dmuster.job.seed=1 -t3 -- env A=1 train.py torchrun",
+        "--workers 1 mpirun -np 2 python train.py",
+        "python -m tool deepspeed",
         "--role deepspeed train.py",
         "-m deepspeed",
         "accelerate env",
@@ -119,6 +121,56 @@ class LaunchLineTest {
   void givenTorchrunAsModule_whenTranslated_thenItsPythonRunsTheScript() {
     assertThat(translated("--elastic /env/python3.11 -u -m torch.distributed.run --nproc 2 -m t"))
         .isEqualTo("--nproc-per-node=2 --module --interpreter=/env/python3.11 --elastic -- t");
+  }
+
+  @ParameterizedTest
+  @CsvSource({"--local-rank", "--local_rank"})
+  void givenLegacyLaunch_whenTranslated_thenRanksGetTheArgumentAsItsPyTorchSpellsIt(String flag)
+      throws IOException {
+    var torch = Files.createDirectories(temp.resolve("torch/distributed")).getParent();
+    Files.writeString(torch.resolve("__init__.py"), "");
+    Files.writeString(torch.resolve("distributed/run.py"), "f\"%s={rank}\"".formatted(flag));
+    environment.put("PYTHONPATH", temp.toString());
+    var start = "--nproc-per-node=2 --interpreter=python3 -- t.py ";
+    for (var launcher : List.of("python3 -m", "-m")) {
+      var line = launcher + " torch.distributed.launch --nproc_per_node=2 ";
+      assertThat(translated(line + "t.py a")).isEqualTo(start + flag + "=${local_rank} a");
+      assertThat(translated(line + "--use_env t.py a")).isEqualTo(start + "a");
+    }
+  }
+
+  @ParameterizedTest
+  @CsvSource({
+    "mpirun -np 2 python t.py,                          mpirun",
+    "--nproc-per-node 1 --nnodes 2 /bin/srun t.py,      srun",
+    "--workers 2 colossalai run t.py,                   colossalai run",
+    "env A=1 torchrun t.py,                             torchrun",
+    "uv run accelerate launch t.py,                     accelerate launch",
+    "python -W ignore -m torch.distributed.launch t.py, torch.distributed.launch",
+  })
+  void givenLauncherThatMusterCannotRead_whenTranslated_thenRefused(String line, String name) {
+    assertThatThrownBy(() -> translated(line))
+        .isInstanceOf(UserError.class)
+        .hasMessageStartingWith(name + " starts ranks itself")
+        .hasMessageContaining("muster run --nproc-per-node N");
+  }
+
+  @Test
+  void givenTorchtune_whenTranslated_thenItsRecipeRunsOnEachRankOrItRunsOnce() throws IOException {
+    install(
+        "tune",
+        """
+        from argparse import Namespace
+        from torch.distributed.run import run
+        run(Namespace(module=False, training_script="/r.py", training_script_args=["-c", "/c"]))
+        """);
+    var torch = Files.createDirectories(temp.resolve("torch/distributed"));
+    Files.writeString(torch.resolveSibling("__init__.py"), "");
+    Files.writeString(torch.resolve("run.py"), "");
+    assertThat(translated("tune run --nproc_per_node 2 r -c c"))
+        .isEqualTo("--nproc-per-node=2 --interpreter=python3 -- /r.py -c /c");
+    assertThat(translated("tune run r -c c"))
+        .isEqualTo("--nproc-per-node=1 --no-python -- tune run r -c c");
   }
 
   /** Installs a front end whose main function has these statements. */

@@ -93,6 +93,9 @@ public record RestartBudget(
    *     again; later the same words may tell of a disk that is away for a moment
    */
   public Verdict charge(Failure failure, boolean first) {
+    if (StartupError.isLauncher(failure)) {
+      return new Verdict.Refused(counted(failure), failure.error());
+    }
     if (first && !isSecondary(failure) && cannotBegin(failure)) {
       return new Verdict.Failed(
           counted(failure),

@@ -38,7 +38,15 @@ final class StartupError {
   /** {@code python -m} says it without a trace. */
   private static final Pattern NO_MODULE = Pattern.compile("^\\S*: No module named ");
 
+  /** As in {@code muster_launchers.py}. */
+  private static final String HIDDEN_LAUNCHER = "each rank starts a launcher of its own";
+
   private StartupError() {}
+
+  /** Whether the command has turned out to be a launcher, of which each rank runs a copy. */
+  static boolean isLauncher(Failure failure) {
+    return failure.error().startsWith(HIDDEN_LAUNCHER);
+  }
 
   static boolean is(Failure failure) {
     int code = failure.exit().code();

@@ -27,6 +27,14 @@ public sealed interface Verdict {
     }
   }
 
+  /** The job cannot run as its command line has set it up. */
+  record Refused(RestartBudget budget, String reason) implements End {
+    @Override
+    public int exitCode() {
+      return 2;
+    }
+  }
+
   /** The machines failed too often: the same job may succeed elsewhere. */
   record Requeue(RestartBudget budget, String reason) implements End {
     @Override
