@@ -19,7 +19,6 @@ import torch.distributed as dist
 from ._agent import nccl, script, torchrun
 from ._agent.agent import Agent, fence
 from ._agent.page import Phase
-from ._agent.signals import Signals
 from ._checks.collective_watch import CollectiveWatch, Membership
 from ._data import loader_tuning
 from ._data.micro_batch import TooLargeError
@@ -33,6 +32,7 @@ from ._overhead.frame_stack import reserves_frame_stack
 from ._private_names.torch import OF_WORKERS, RECOVERY
 from ._recovery import levels, own_errors
 from ._recovery.fallback import FALLBACK, exit_at_once, retire
+from ._recovery.own_end import OwnEnd
 from ._snapshots.saver import Saver
 from ._state import warmup
 from ._state.notes import Notes
@@ -147,6 +147,7 @@ class Worker:
         self._agent = Agent.connect(os.environ, self._ended)
         FALLBACK.page = self._agent.page
         self._saver = Saver(self._agent)
+        self.own_end = OwnEnd(self._agent, self._saver)
         self._notices = [feature.notice() for feature in OF_WORKERS if not feature.works]
         self._caches = CompileCaches(self._agent.folder, lambda line: self._say_once(line, anywhere=True))
         GRAPHS.watch(completion.called, self._captures_graphs)
@@ -171,7 +172,6 @@ class Worker:
 
     def work(self, train):
         self._announce()
-        signals = Signals(self._agent.outlives)
         loader_tuning.begin()
         self._rehearse()
         self._heap = Heap(self._agent.folder)
@@ -181,7 +181,11 @@ class Worker:
             if self._run and _obstacle():
                 self._hand_back(self._run)
             finished = self._enter(self._new_run(form), train)
-        signals.restore()
+            if self.own_end.has_concluded:
+                return
+        if not finished:
+            self.own_end.after_leaving(self._run)
+        self.own_end.signals.restore()
         if not finished:
             sys.exit(0)  # a spare, or told to stop before the end: nothing may come after it
 
@@ -237,19 +241,41 @@ class Worker:
         try:
             self._join(run)
             self._reset_generators(run)
-            train(run)
+            if self._ends_itself(train, run):
+                return True
             self._agent.link.send("finished", **self._result(run))
             finished = True
             self._calls.ends()
             self._agent.wait_for_end(run.generation, None)
         except (GroupEnded, Exception) as error:
-            if not self._survives(error, run):
+            if self.own_end.has_concluded or not self._survives(error, run):
                 raise
         self._leave(run)
         if _obstacle() and not (finished or self._agent.halts(run.generation) or self._agent.is_stopped()):
             self._hand_back(run)
         self._tell_left(run.generation, run.held, run.asked)
         return finished
+
+    def _ends_itself(self, train, run):
+        """Trains. Returns True if the run was stopped, and the script continues as it would without Muster."""
+        try:
+            train(run)
+        except BaseException as error:
+            self.ends_itself(error)
+            raise
+        if not self.ends_itself(None):
+            return False
+        if dist.is_initialized():
+            dist.destroy_process_group()
+        return True
+
+    def ends_itself(self, error):
+        """Training has ended. Returns True if the run was stopped, and the script has now been given its signal."""
+        if not self.own_end.concludes(error):
+            return False
+        self._stop_watching_calls()
+        self.own_end.hand_over()
+        return True
 
     def _survives(self, error, run):
         """Whether this process goes on in the next group. Otherwise the agent has been told that it fails."""
@@ -288,6 +314,7 @@ class Worker:
         return True
 
     def _leave(self, run):
+        self.own_end.follow()
         self._stop_watching_calls()
         held = run.leaves()
         kept = f"has the state of step {held}" if held >= 0 else "has no usable state"
@@ -296,8 +323,7 @@ class Worker:
         self._saver.finish()
 
     def _tell_left(self, generation, held, asked=None):
-        self._agent.left = generation
-        self._agent.link.send("left", generation=generation, appliedStep=held, askedStep=asked)
+        self._agent.tell_left(generation, held, asked)
 
     def _reset_generators(self, run):
         """What the training function draws before its steps, a split of the data say, is the same at each entry."""
@@ -309,6 +335,7 @@ class Worker:
     def _join(self, run):
         if self._agent.over(run.generation):
             raise GroupEnded()
+        self.own_end.follow(run, self._group)
         page = self._agent.page
         page.entered(run.generation, run.step)
         page.phase(Phase.JOINING)

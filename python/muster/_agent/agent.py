@@ -1,6 +1,7 @@
 """What a worker hears from its agent, and what makes it stop by itself: the end of the connection,
 and a lease that ran out (Gray and Cheriton, "Leases", 1989)."""
 
+import math
 import os
 import sys
 import threading
@@ -34,6 +35,7 @@ class Agent:
         self.samples = SampleLog(self.welcome["sampleLog"])
         self._on_revoke = on_revoke
         self.on_halt = lambda: None
+        self.own_end = None  # an `OwnEnd`, which sees each order first
         self._news = self.requests.news
         self._form = None  # newest that was not taken yet
         self._has_rank = threading.Event()  # or has had one
@@ -89,6 +91,8 @@ class Agent:
 
         hand_over: called on all ranks with those that leave, after the last step before a drain"""
         stands = False
+        if self.own_end and self._begun[0] != generation:
+            self.own_end.signals.take()  # the script has set its handlers by now
         while True:
             with self._news:
                 order = self._halt
@@ -101,12 +105,35 @@ class Agent:
             if _names_last_step(order) and not stands:
                 hand_over(order["leavingRanks"])
                 stands = True
-            self._tell_halted(generation, stands)
+            if order.get("stays"):
+                self.own_end.stands()
+                continue
+            self.tell_halted(generation, stands)
             with self._news:
                 while self._halt is order and not self.over(generation):
                     self._news.wait()
 
-    def _tell_halted(self, generation, stands=False):
+    def stand_after(self, generation, agree):
+        """Has `begins` call `OwnEnd.stands` after the last step. No step begins meanwhile. Returns whether the ranks have agreed.
+
+        agree: takes the newest step that this rank has begun, and returns the last step, or 0"""
+        with self._news:
+            of, step = self._begun
+            last = agree(step if of == generation else 0)
+            if last:
+                self._halt = {"generation": generation, "lastStep": last, "leavingRanks": [], "stays": True}
+                self._news.notify_all()
+            return bool(last)
+
+    def runs_free(self, generation):
+        """The job has ended, and the script makes as many further steps as it likes. None of them is saved."""
+        self._halt, self.save_every = {"generation": generation, "lastStep": math.inf}, 0
+
+    def tell_left(self, generation, held, asked=None):
+        self.left = generation
+        self.link.send("left", generation=generation, appliedStep=held, askedStep=asked)
+
+    def tell_halted(self, generation, stands=False):
         applied = self.page.step()  # first: what is begun meanwhile is not applied
         of, step = self._begun
         begun = step if of == generation else applied
@@ -137,13 +164,13 @@ class Agent:
         """Whether that group ends because the job does."""
         return self._halt["generation"] == generation and not self._halt.get("regroups")
 
-    def outlives(self, number):
+    def outlives(self, number, is_handled=False):
         """Whether this process may go on although it was asked to end: the agent decides."""
         if self._stopped is not None:
             return False
         self._signalled = True
         try:
-            self.link.send("signalled", signal=number)
+            self.link.send("signalled", signal=number, handled=is_handled)
         except OSError:
             return False
         return True
@@ -157,7 +184,7 @@ class Agent:
             self._begun = generation, self.page.step()  # so no rank commits the step in flight
             if self._halt["generation"] != generation:
                 self._halt = {"generation": generation}
-        self._tell_halted(generation)
+        self.tell_halted(generation)
         with self._news:  # the others would wait for this rank in a last step, so it then ends the group by leaving
             return self._news.wait_for(lambda: self.over(generation) or _names_last_step(self._halt))
 
@@ -165,8 +192,8 @@ class Agent:
         try:
             message = self.link.receive()
             while message is not None:
-                if not self.requests.takes(message):
-                    self._heard(message)
+                if not (self.requests.takes(message) or (self.own_end and self.own_end.takes(message))):
+                    self.obey(message)
                 message = self.link.receive()
             reason = "the agent closed the connection"
         except (OSError, ValueError) as broken:
@@ -175,7 +202,7 @@ class Agent:
             fence(reason)
         self.requests.close()
 
-    def _heard(self, message):
+    def obey(self, message):
         kind = message["type"]
         with self._news:
             if kind == "form":
@@ -194,7 +221,7 @@ class Agent:
                 self._stopped = message["reason"]
             self._news.notify_all()
         if kind == "halt" and not _names_last_step(message):
-            self._tell_halted(message["generation"])
+            self.tell_halted(message["generation"])
             self.on_halt()
         if kind in ("revoke", "stop"):
             self._on_revoke(self._revoked)

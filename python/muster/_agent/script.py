@@ -11,6 +11,7 @@ from collections.abc import Callable
 from typing import Any
 
 from ..preload import muster_ending, muster_stack
+from . import signals
 from .link import Link
 from .requests import Requests
 
@@ -59,6 +60,8 @@ class Script:
                 for message in iter(self.link.receive, None):
                     if message["type"] in ("halt", "revoke"):
                         self._orders.put(message["type"])
+                    elif message["type"] == "interrupt":
+                        signals.pass_on(message["signal"])
                     elif message["type"] == "saveEvery":
                         self.save_every = message["steps"]
                     else:

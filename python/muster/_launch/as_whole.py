@@ -8,7 +8,7 @@ import signal
 from collections.abc import Callable
 from typing import Any
 
-from .._agent import script
+from .._agent import script, signals
 from .._recovery import stop
 from ..preload import muster_hooks
 from .footprint import HOOKS_VARIABLE
@@ -20,7 +20,7 @@ class Unmanaged:
 
     def __init__(self, worker: ScriptWorker) -> None:
         self._worker = worker
-        self._told: Callable[[str], None] = lambda kind: None
+        self._told: Callable[[str], None] | None = None
         self.link = self
         self.welcome = worker.agent.welcome
         self.checks = worker.agent.checks
@@ -41,8 +41,10 @@ class Unmanaged:
         """As `Link.send`. Such a rank is ready after its first step."""
         if kind == "ready":
             self._worker.watch_for_hangs()
-        else:
-            self._worker.agent.link.send(kind, **fields)
+            return
+        self._worker.agent.link.send(kind, **fields)
+        if kind == "handling":  # Muster has saved what it can, so the master need not wait for the script's end to store that
+            self._worker.agent.tell_left(self.generation, -1)
 
     def listen(self, told: Callable[[str], None]) -> None:
         """As `Script.listen`."""
@@ -52,5 +54,10 @@ class Unmanaged:
         """On a thread of its own. Ranks that halt agree on their last step through the store at these variables."""
         host, port = self._worker.store_endpoint
         os.environ.update(MASTER_ADDR=host, MASTER_PORT=str(port))
-        os.kill(os.getpid(), signal.SIGTERM)
-        self._told("halt" if halts else "revoke")
+        number = self._worker.own_end.signal if self._worker.own_end.is_wanted() else signal.SIGTERM
+        if not self._told and signals.is_handled(number):
+            self.send("handling", signal=number)
+        self._worker.signals.release()
+        os.kill(os.getpid(), number)
+        if self._told:
+            self._told("halt" if halts else "revoke")

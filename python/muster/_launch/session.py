@@ -195,6 +195,7 @@ class Session:
                 worker.say("the script trains a second time; after a failure in that part, it continues from the end of its first training")
             yield Attempt()
             return
+        worker.exit_if_stopping()
         self._has_begun = True
         if not worker.backend:
             worker.use(backend or ("gloo" if cpu else default_backend()))
@@ -252,6 +253,8 @@ class Session:
 
     def _conclude(self, run: Run, error: BaseException | None) -> bool:
         """Whether the error is swallowed."""
+        if self._worker.ends_itself(error):
+            return False
         if error and not _is_success(error):
             return self._worker.survives(error, run)
         try:

@@ -6,6 +6,7 @@ import atexit
 import contextlib
 import enum
 import os
+import sys
 import threading
 import time
 from collections.abc import Callable, Iterator
@@ -18,7 +19,6 @@ import torch.distributed as dist
 from .._agent import nccl, torchrun
 from .._agent.agent import Agent, fence
 from .._agent.page import Phase
-from .._agent.signals import Signals
 from .._data import loader_tuning
 from .._groups import store_client
 from .._groups.groups import ProcessGroup
@@ -51,7 +51,7 @@ class Stage(enum.Enum):
     STANDING_IN = enum.auto()  # it runs the prelude in a stand-in group
     SCRIPT = enum.auto()  # it runs code that cannot be entered again, in a true group
     TRAINING = enum.auto()
-    STOPPING = enum.auto()  # the job ends, and a script that is restarted as a whole may still save
+    STOPPING = enum.auto()  # the job ends, and the script ends in its own way
     OVER = enum.auto()  # the script has ended or failed
 
 
@@ -73,7 +73,8 @@ class ScriptWorker(Worker):
         super().__init__(None, False)
         self.agent: Agent = self._agent
         self._heap = Heap(self.agent.folder)
-        self.signals = Signals(self.agent.outlives)
+        self.signals = self.own_end.signals
+        self.own_end.on_interrupt = self._interrupted
         self.agent.page.phase(Phase.RESTORING)
         threading.Thread(target=self._show_progress, daemon=True, name="muster-prelude").start()
 
@@ -116,10 +117,11 @@ class ScriptWorker(Worker):
             self.agent.link.send("tuned", text=line)
 
     def restart_as_whole(self, stop: Callable[[bool], None]) -> None:
-        """Leaves signals to the script.
+        """Leaves signals to the script. Its own handlers wait for the agent's word, or an early end could pass for a success.
 
         stop: called on a thread of its own when the job ends, with whether all ranks are told to halt"""
         self.signals.restore()
+        self.signals.take(only_own=True)
         self._stop = stop
         self.agent.on_halt = lambda: self._stops(halts=True)
 
@@ -133,6 +135,38 @@ class ScriptWorker(Worker):
             if self._stop and self.stage is Stage.SCRIPT:
                 self.stage = Stage.STOPPING
                 threading.Thread(target=self._stop, args=(halts,), daemon=True, name="muster-stop").start()
+
+    def _interrupted(self) -> None:
+        """On the thread of the orders. Outside of training Muster has nothing to save, so the script gets its signal at once. A
+        prelude whose state is yet to be restored does not: the script might save an untrained model."""
+        with self._stages:
+            if self.stage is not Stage.SCRIPT or self.as_whole or not self.own_end.is_wanted():
+                return
+            if self._run is None and self.form["startStep"]:
+                return
+            self.stage = Stage.STOPPING
+        self.own_end.hand_over()
+        self._tell_left_when_over()
+
+    def _tell_left_when_over(self) -> None:
+        def tell() -> None:
+            self.is_over(None)
+            self._tell_left(self.form["generation"], -1)
+
+        threading.Thread(target=tell, daemon=True, name="muster-stop").start()
+
+    def ends_itself(self, error: BaseException | None) -> bool:
+        """As `Worker.ends_itself`, which may raise what the script's handler raises."""
+        try:
+            return bool(super().ends_itself(error))
+        finally:
+            if self.own_end.has_concluded:
+                self.stage = Stage.STOPPING
+
+    def exit_if_stopping(self) -> None:
+        """Before training: the script's handler has let its prelude continue."""
+        if self.stage is Stage.STOPPING:
+            sys.exit(128 + self.own_end.signal)
 
     def watch_for_hangs(self) -> None:
         """From now on only the script's own progress counts."""
@@ -327,6 +361,7 @@ class ScriptWorker(Worker):
         """Returns the result. The group stays for the rest of the script."""
         result: dict[str, Any] = self._result(run)
         self.run_script()
+        self.own_end.follow()
         self.host.trains(False)
         run.leaves()
         if self._saver.lets_go(run):
@@ -364,6 +399,8 @@ class ScriptWorker(Worker):
         threading._shutdown()  # type: ignore[attr-defined]  # an asynchronous save may still need the group
         atexit._run_exitfuncs()
         muster_ending.begin()
+        if self.stage is Stage.STOPPING:
+            return
         if self._calls:
             self._calls.ends()
         if not nccl.backends() and not watched:  # a rank that still waits for this one gets an error, as if the process had ended
@@ -438,7 +475,7 @@ class ScriptWorker(Worker):
                     os._exit(0)
                 self._tell_left(generation, -1)
                 super()._ended(generation)
-            elif self.stage is Stage.SCRIPT and self.as_whole and self._agent.is_stopped():
+            elif self.stage is Stage.SCRIPT and self.as_whole and (self._agent.is_stopped() or self.own_end.is_wanted()):
                 self._stops(halts=False)
             elif self.stage is Stage.SCRIPT and self._agent.over(group.form["generation"]):
                 self.retire("its group has ended")
@@ -471,6 +508,8 @@ class ScriptWorker(Worker):
     def _exit_stopped(self) -> NoReturn:
         """A spare, or the job was stopped before its end. Loggers of a rank still get to close."""
         if self._run:
+            self.stage = Stage.STOPPING
+            self.own_end.after_leaving(self._run)
             self.signals.restore()
             with self.own_calls():
                 atexit._run_exitfuncs()

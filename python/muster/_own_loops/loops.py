@@ -9,6 +9,7 @@ from __future__ import annotations
 import atexit
 import contextlib
 import os
+import signal
 import sys
 import time
 import weakref
@@ -16,6 +17,7 @@ from collections.abc import Iterator
 from types import ModuleType
 from typing import Any, Callable
 
+from .._agent import signals
 from .._in_place.step_loss import StepLoss
 from .._own_checkpoints import lightning_saves, saves
 from .._own_checkpoints.saves import Save
@@ -108,7 +110,11 @@ class Loop:
 
     def _obstacle(self) -> str:
         wait, limit = self._saved_at + self._interval - time.monotonic(), rank.this().stop_seconds * SHARE_OF_GRACE
-        if self._muster_saves or self._saved or (self._interval and -self._interval < wait < limit):
+        if self._muster_saves:
+            return ""
+        if signals.has_own_handler(signal.SIGTERM):
+            return "the script handles SIGTERM itself, so saving is left to it"
+        if self._saved or (self._interval and -self._interval < wait < limit):
             return ""
         return (
             f"the script saves its own checkpoints, and none is due within {limit:.0f} s; it has made {self.step} steps."

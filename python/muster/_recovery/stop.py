@@ -4,32 +4,36 @@ Ranks count the points at which they could end, mostly the ends of steps. When t
 rank votes for the first point that its rank has not passed, and the highest vote wins. A rank waits at a point only for
 the votes, never for another rank's training thread, which may be blocked in a collective.
 
-A signal alone ends nothing, since it does not tell a stop from a restart. The agent does: after `revoke` the process
-exits at once, and it kills a rank that was the only one to get a signal.
+A signal alone ends nothing, since it does not tell a stop from a restart. The agent does: after `revoke` the signal has its
+usual effect at once, and a rank that was the only one to get a signal is killed, unless its script handles that signal.
+
+After Muster's save, a script that handles the signal gets it and continues, as it would under torchrun.
 """
 
 from __future__ import annotations
 
+import contextlib
 import os
 import signal
 import sys
 import threading
 import time
-from datetime import timedelta
-from typing import Any, Callable, NoReturn
+from typing import Callable, NoReturn
 
 import torch.distributed as dist
 
-from .._agent import script
-from .._agent.signals import ASK_FOR_THE_END, USUAL
+from .._agent import script, signals
 from .._snapshots import store
-from . import rank
+from . import ballot, rank
+from .ballot import REFUSED
 from .rank import tolerated
 
-VOTE_SECONDS = 5.0
 SIGNAL_SECONDS = 5.0  # for the main thread to handle the signal that follows `halt`
-PASSED_ON = (*ASK_FOR_THE_END, signal.SIGUSR1, signal.SIGUSR2)  # a stop may reach the ranks as any of these
-REFUSED = 0  # the vote of a rank that cannot end at a point
+LOOK_SECONDS = 0.01
+PASSED_ON = (*signals.ASK_FOR_THE_END, signal.SIGUSR1, signal.SIGUSR2)  # a stop may reach the ranks as any of these
+
+# Of the time for a stop, how long the script's signal waits for the next point. A handler may need the rest to save by itself.
+HANDLER_PATIENCE, INTERRUPT_PATIENCE = 0.25, 0.9
 
 _stop: Stop | None = None
 
@@ -44,30 +48,24 @@ class Stop:
         self._halted = False
         self._last: int | None = None  # the point that the ranks have agreed on
         self._obstacle: Callable[[], str] | None = None
-        self._former: dict[int, Any] = {}
-        self._heard = 0
-        self._passive = False  # signals do what they would without Muster
-        os.register_at_fork(after_in_child=self.leave)
+        self._signals = signals.Signals(self._ask, awaits_step=True)
+        self._is_saving = self._is_handed_over = False
+        self.is_over = False  # Muster has saved, and the script continues
+        os.register_at_fork(after_in_child=lambda: setattr(self, "_obstacle", None))
         self._agent.listen(self._told)
 
-    def enter(self, obstacle: Callable[[], str], framework_handler: bool = False) -> None:
-        """Takes over the signals that the script does not handle, until `leave`.
+    def enter(self, obstacle: Callable[[], str]) -> None:
+        """Holds back the signals, until `leave`.
 
         obstacle: says on another thread, at a stop, why this rank will not get to a saved point; empty if it will
-        framework_handler: whether the handler of SIGTERM is the framework's own, and is replaced too
         """
         self._obstacle = obstacle
-        if threading.current_thread() is threading.main_thread():
-            for number in ASK_FOR_THE_END:
-                if signal.getsignal(number) in USUAL or (framework_handler and number == signal.SIGTERM):
-                    self._former[number] = signal.signal(number, self._signalled)
+        self._signals.take()
 
     def leave(self) -> None:
         self._obstacle = None
-        for number, handler in self._former.items():
-            if self._handles(number):
-                signal.signal(number, handler)
-        self._former = {}
+        self._signals.restore()
+        self.postpone()
 
     @property
     def obstacle(self) -> Callable[[], str] | None:
@@ -75,42 +73,72 @@ class Stop:
         return self._obstacle
 
     def reached(self) -> bool:
-        """Passes a point. Returns True if all ranks end at this one."""
+        """Passes a point. Returns True if all ranks save at this one, and then call `end`."""
         with self._changed:
             self._changed.wait_for(lambda: not self._halted or self._last is not None)
             self._passed += 1
-            return self._last is not None and self._last != REFUSED and self._passed >= self._last
+            self._is_saving = self._last is not None and self._last != REFUSED and self._passed >= self._last and not self.is_over
+            return self._is_saving
 
-    def end(self, line: str) -> NoReturn:
-        """Exits as the signal would have, so that no code of the script takes the model for a finished one."""
+    def postpone(self) -> None:
+        """The ranks will save at a later point, for which the script's handler does not wait for long."""
+        with self._changed:
+            self._is_saving = False
+            self._changed.notify_all()
+
+    def end(self, line: str) -> None:
+        """Returns only to a script that handles the signal. Otherwise no code of the script may take the model for a finished one."""
+        if self.is_over:
+            return
+        self.is_over = True
         if _ranks() > 1:
             dist.barrier()  # the line says that every rank has written its part
         rank.say_for_all(line)
+        number = self._await_signal()
+        if signals.is_handled(number) if number else _has_handler_for_others():
+            self._hand_over()
+            return
         rank.this().at_stop.close()
+        error = signals.framework_error(number)
+        if error:
+            self._announce()
+            raise error
         sys.stdout.flush()
         self._exit()
 
+    def _await_signal(self) -> int:
+        """The agent sends it after `halt`. Returns 0 if it is none of those that are held back."""
+        deadline = time.monotonic() + SIGNAL_SECONDS / 5
+        while not self._signals.heard and time.monotonic() < deadline:
+            time.sleep(LOOK_SECONDS)
+        return self._signals.heard
+
     def _exit(self) -> NoReturn:
-        os._exit(128 + (self._heard or signal.SIGTERM))
+        os._exit(128 + (self._signals.heard or signal.SIGTERM))
 
-    def _handles(self, number: int) -> bool:
-        return bool(signal.getsignal(number) == self._signalled)
-
-    def _signalled(self, number: int, frame: Any) -> None:
-        """Runs between two instructions of the main thread, which may hold any lock."""
-        self._heard = number
-        if self._passive and number == signal.SIGINT:
-            raise KeyboardInterrupt
-        if self._passive:
-            self._exit()
-        if callable(signal.getsignal(signal.SIGCHLD)):  # a scheduler signals loader workers too, and PyTorch would raise at their end
-            signal.signal(signal.SIGCHLD, lambda *_: None)
-        threading.Thread(target=self._ask, daemon=True, name="muster-signal").start()
-
-    def _ask(self) -> None:
+    def _ask(self, number: int) -> bool:
         try:
-            self._agent.link.send("signalled", signal=self._heard)
+            self._agent.link.send("signalled", signal=number, handled=signals.is_handled(number))
         except OSError:
+            return False
+        return True
+
+    def _announce(self) -> int:
+        """The script's grace period begins. Returns the signal that was held back, or 0."""
+        with contextlib.suppress(OSError):
+            self._agent.link.send("handling", signal=self._signals.heard or signal.SIGTERM)
+        return self._signals.release()
+
+    def _hand_over(self) -> None:
+        """Lets the signal have its usual effect, once; any thread."""
+        with self._changed:
+            was_handed_over, self._is_handed_over = self._is_handed_over, True
+        if was_handed_over:
+            return
+        number = self._announce()
+        if number and signals.is_handled(number):
+            signals.pass_on(number)
+        elif number:
             self._exit()
 
     def _told(self, kind: str) -> None:
@@ -125,6 +153,7 @@ class Stop:
         with self._changed:
             self._halted = True
             point = self._passed + 1
+        threading.Thread(target=self._lose_patience, daemon=True, name="muster-patience").start()
         obstacle, last = "", REFUSED
         try:
             obstacle = self._find_obstacle()
@@ -139,12 +168,23 @@ class Stop:
         if last == REFUSED:
             self._stand_aside(SIGNAL_SECONDS)
 
+    def _lose_patience(self) -> None:
+        """Gives the script its signal within a long step or an evaluation. If it continues, Muster still saves at the point."""
+        seconds = rank.this().stop_seconds
+        time.sleep(seconds * HANDLER_PATIENCE)
+        if not signals.has_own_handler(self._signals.heard or signal.SIGTERM):
+            time.sleep(seconds * (INTERRUPT_PATIENCE - HANDLER_PATIENCE))
+        with self._changed:
+            self._changed.wait_for(lambda: not self._is_saving)
+            if signals.is_handled(self._signals.heard or signal.SIGTERM):
+                self._hand_over()
+
     def _find_obstacle(self) -> str:
         obstacle = self._obstacle
         if obstacle is None:
             return "training is not under way"
-        if not self._handles(signal.SIGTERM):
-            return "the script handles SIGTERM itself, so saving is left to it"
+        if not self._signals.holds(signal.SIGTERM):
+            return "the script has set its handler of SIGTERM during the training, so saving is left to it"
         return obstacle()
 
     def _stand_aside(self, seconds: float) -> None:
@@ -152,15 +192,16 @@ class Stop:
 
         seconds: how long to wait first; 0 at a restart, whose signal is always SIGTERM
         """
-        self._passive = True
-        if self._heard == signal.SIGINT and self._handles(signal.SIGINT):
-            os.kill(os.getpid(), signal.SIGINT)
-        elif self._heard:
-            self._exit()
+        self._hand_over()
         time.sleep(seconds)
-        theirs = seconds and any(not self._handles(number) and callable(signal.getsignal(number)) for number in PASSED_ON)
-        if self._heard != signal.SIGINT and self._handles(signal.SIGTERM) and not theirs:
+        is_fatal = self._signals.holds(signal.SIGTERM) and not signals.is_handled(signal.SIGTERM)
+        if is_fatal and self._signals.heard != signal.SIGINT and not (seconds and _has_handler_for_others()):
             self._exit()
+
+
+def _has_handler_for_others() -> bool:
+    """Whether a signal other than SIGTERM may have gone to a handler of the script."""
+    return any(signals.has_own_handler(number) for number in PASSED_ON if number != signal.SIGTERM)
 
 
 def _ranks() -> int:
@@ -168,17 +209,10 @@ def _ranks() -> int:
 
 
 def _agree(vote: int, generation: int) -> int:
-    """The highest vote of all ranks, or REFUSED if one has refused. It has its own connection to the store."""
     size = _ranks()
     if size == 1:
         return vote
-    ballot = dist.TCPStore(os.environ["MASTER_ADDR"], int(os.environ["MASTER_PORT"]), timeout=timedelta(seconds=VOTE_SECONDS))
-    key = f"muster/stop/{generation}/"
-    ballot.set(f"{key}{dist.get_rank()}", str(vote))
-    if ballot.add(key + "count", 1) == size:  # the last one to vote counts the votes
-        votes = [int(ballot.get(f"{key}{number}")) for number in range(size)]
-        ballot.set(key + "last", str(REFUSED if REFUSED in votes else max(votes)))
-    return REFUSED if vote == REFUSED else int(ballot.get(key + "last"))
+    return ballot.agree(vote, (os.environ["MASTER_ADDR"], int(os.environ["MASTER_PORT"])), generation, dist.get_rank(), size)
 
 
 def adopt(stop_seconds: float, run_folder: str) -> None:
@@ -189,11 +223,11 @@ def adopt(stop_seconds: float, run_folder: str) -> None:
 
 
 @tolerated("save at a stop")
-def enter(obstacle: Callable[[], str] = str, framework_handler: bool = False) -> None:
+def enter(obstacle: Callable[[], str] = str) -> None:
     """Training begins; see `Stop.enter`."""
     global _stop
     _stop = _stop or Stop()
-    _stop.enter(obstacle, framework_handler)
+    _stop.enter(obstacle)
 
 
 def leave() -> None:
@@ -212,9 +246,20 @@ def reached_by_default(obstacle: Callable[[], str]) -> bool:
     return _stop is not None and _stop.obstacle is obstacle and _stop.reached()
 
 
-def end(line: str) -> NoReturn:
+def postpone() -> None:
+    if _stop:
+        _stop.postpone()
+
+
+def end(line: str) -> None:
+    """See `Stop.end`."""
     assert _stop is not None
     _stop.end(line)
+
+
+def is_over() -> bool:
+    """Whether `end` has been called."""
+    return _stop is not None and _stop.is_over
 
 
 class SnapshotPoints:
@@ -223,7 +268,7 @@ class SnapshotPoints:
     def reached(self) -> bool:
         return rank.hooked() and reached_by_default(_no_obstacle)
 
-    def end(self, line: str) -> NoReturn:
+    def end(self, line: str) -> None:
         end(line)
 
     def leave(self) -> None:

@@ -50,7 +50,7 @@ class StopPoints(Protocol):
     def reached(self) -> bool:
         """Passes a point. Returns True if the ranks end at this one."""
 
-    def end(self, line: str) -> NoReturn:
+    def end(self, line: str) -> None:
         """Prints the line and exits."""
 
     def leave(self) -> None:

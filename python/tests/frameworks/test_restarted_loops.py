@@ -53,6 +53,8 @@ def rank(work: Callable[[], object], generation: int = 1) -> int:
                 del os.environ[name]  # the frameworks make no group
             work()
             os._exit(0)
+        except SystemExit as exit:
+            os._exit(int(exit.code or 0))
         finally:
             traceback.print_exc()
             os._exit(1)
@@ -107,10 +109,25 @@ def test_a_restart_ends_the_rank_at_once() -> None:
     assert not Path("out/checkpoints").exists()
 
 
-def test_a_handler_of_the_script_keeps_the_stop() -> None:
+def test_a_handler_of_the_script_runs_after_the_save() -> None:
     def work() -> None:
         signal.signal(signal.SIGTERM, lambda *_: os._exit(7))
         accelerate_loop("halt", counts=True)
+
+    assert rank(work) == 7
+    assert torch.load("out/checkpoints/checkpoint_0/custom_checkpoint_0.pkl") == {"step": 7}
+
+
+def test_a_handler_of_the_script_does_not_wait_for_a_step_that_takes_long() -> None:
+    class Stalls(TrainerCallback):
+        def on_step_begin(self, *_: object, **__: object) -> None:
+            hooks.rank.this().stop_seconds = 0.1
+            tell("halt")
+            threading.Event().wait()
+
+    def work() -> None:
+        signal.signal(signal.SIGTERM, lambda *_: os._exit(7))
+        trainer(Stalls()).train()
 
     assert rank(work) == 7
 

@@ -9,6 +9,7 @@ from typing import Any, Callable
 
 from ... import adapters
 from ..._patching import Patches
+from ..._recovery import rank
 from . import devices, events, loggers
 from .package import Package
 
@@ -29,6 +30,8 @@ class LightningAdapter(adapters.Adapter):
         is_known = not package.missing_name()
         if is_known and adapters.active():
             devices.follow_launch(package, adapters.first_world_size)
+            loggers.name_event_files(package)
+        if is_known:
             loggers.find_own_folders(package, self._continues_logs)
         # `_fit_impl` runs within Lightning's handler of exceptions, which would move the model to the CPU at each failure.
         Patches().wrap(package.root.Trainer, "_fit_impl" if is_known else "fit", self._fit)
@@ -44,4 +47,7 @@ class LightningAdapter(adapters.Adapter):
         return result
 
     def _continues_logs(self) -> bool:
-        return not self._has_trained and (adapters.ahead() or os.environ.get("TORCHELASTIC_RESTART_COUNT") != "0")
+        if self._has_trained or "MUSTER_RUN_ID" not in os.environ:
+            return False
+        is_resumed = rank.hooked() and (rank.this().restarted or rank.this().is_requeued)
+        return is_resumed or adapters.ahead() or os.environ.get("TORCHELASTIC_RESTART_COUNT") != "0"

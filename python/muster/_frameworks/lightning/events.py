@@ -3,14 +3,18 @@ checkpoint."""
 
 from __future__ import annotations
 
+import functools
 import importlib
 import math
 import os
 import signal
 import sys
 from collections.abc import Mapping
-from typing import Any, Callable, NoReturn
+from typing import Any, Callable
 
+import torch
+
+from ..._agent import signals
 from ..._own_checkpoints import lightning_saves, saves
 from ..._patching import Patches
 from ..._private_names import lightning as private
@@ -19,6 +23,9 @@ from ..._recovery.rank import tolerated
 from ...adapters._restarted import Restarted
 from . import own_checkpoints
 from .package import Package
+from .sigterm import Sigterm
+
+METRICS = "muster_metrics"  # in the checkpoint of a stop: the end of the epoch may read those of a validation that is not repeated
 
 
 def install(package: Package) -> None:
@@ -30,7 +37,8 @@ def install(package: Package) -> None:
 def attach(package: Package, trainer: Any, level: Restarted, open_snapshots: Callable[[], Any], patches: Patches) -> None:
     """open_snapshots: returns the `LightningSnapshots`, or None"""
     base = package.part("callbacks").Callback
-    trainer.callbacks.append(type("MusterCallback", (Events, base), {"__reduce__": lambda _: (base, ())})(package.name, level, open_snapshots))
+    kind = type("MusterCallback", (Events, base), {"__reduce__": lambda _: (base, ())})
+    trainer.callbacks.append(kind(package.name, level, open_snapshots, Sigterm(package.name, trainer, patches)))
     patches.callback(lambda: setattr(trainer, "callbacks", [each for each in trainer.callbacks if not isinstance(each, Events)]))
 
 
@@ -57,16 +65,17 @@ def _events(trainer: Any) -> list[Events]:
 class Events:
     """The methods of a `Callback`."""
 
-    def __init__(self, package: str, level: Restarted, open_snapshots: Callable[[], Any]) -> None:
-        self._package, self._level, self._open_snapshots = package, level, open_snapshots
+    def __init__(self, package: str, level: Restarted, open_snapshots: Callable[[], Any], sigterm: Sigterm) -> None:
+        self._package, self._level, self._open_snapshots, self._sigterm = package, level, open_snapshots, sigterm
         self._no_position = private.missing_in(package, private.POSITION)  # why this version cannot be resumed at its next batch
-        self._script_handles = signal.getsignal(signal.SIGTERM) != signal.SIG_DFL  # Lightning chains its own handler to it
         self._step = 0
         self._total: int | None = None
         self._samples = 0
         self._random: list[Any] | None = None
         self._resumed = False
         self._memory: Any = None
+        self._is_stopping = False
+        self._metrics: dict[str, Any] = {}  # of the checkpoint that is being resumed
 
     def setup(self, trainer: Any, module: Any, stage: str) -> None:
         if stage == "fit" and rank.hooked():
@@ -80,9 +89,12 @@ class Events:
     def on_save_checkpoint(self, trainer: Any, module: Any, checkpoint: dict[str, Any]) -> None:
         if self._random:
             checkpoint[own_checkpoints.KEY], self._random = self._random, None
+        if self._is_stopping:
+            checkpoint[METRICS] = {name: each.cpu() for name, each in trainer.callback_metrics.items() if torch.is_tensor(each)}
 
     def on_load_checkpoint(self, trainer: Any, module: Any, checkpoint: dict[str, Any]) -> None:
         self._random, self._resumed = checkpoint.get(own_checkpoints.KEY), not (self._memory and self._memory.snapshots.step)
+        self._metrics = checkpoint.get(METRICS, {})
 
     def reads(self, loop: Any, fetcher: Any) -> None:
         if self._resumed:
@@ -91,13 +103,13 @@ class Events:
             self._random, self._resumed = None, False
 
     def on_train_start(self, trainer: Any, module: Any) -> None:
-        """Lightning's handler is replaced: it starts a broadcast in the midst of a step, and saves nothing."""
         self._plan(trainer)
         self._step = self._level.begin(trainer.global_step, self._total)
         if self._resumed and self._no_position:
             rank.say_for_all(f"Lightning resumes as it does under torchrun, at the start of the epoch's data, because {self._no_position}")
-        is_lightnings = type(signal.getsignal(signal.SIGTERM)).__module__.startswith(f"{self._package}.")
-        stop.enter(framework_handler=is_lightnings and not self._script_handles)
+        trainer.callback_metrics.update({name: each.to(module.device) for name, each in self._metrics.items()})
+        self._sigterm.install()
+        stop.enter()
 
     @tolerated("show the total of steps")
     def _plan(self, trainer: Any) -> None:
@@ -117,8 +129,8 @@ class Events:
             parts = [] if loss is None else [loss] * trainer.accumulate_grad_batches  # Lightning has divided it
             self._level.commit_step(self._step, parts, self._samples, False)
             if stop.reached() and self._step != self._total:  # a finished training may export its model
-                module.on_train_batch_end(outputs, batch, index)  # it follows the callbacks, and may update an average
-                self._end(trainer, module)
+                once = Patches()  # the module's hook follows the callbacks, and may update an average
+                once.wrap(module, "on_train_batch_end", functools.partial(self._stop_after_hook, trainer, once))
         if trainer.is_last_batch:
             self._level.begin_tail()
 
@@ -132,18 +144,33 @@ class Events:
         self._level.begin_tail()
         stop.leave()
 
-    def _end(self, trainer: Any, module: Any) -> NoReturn:
+    def _stop_after_hook(self, trainer: Any, once: Patches, plain: Callable[..., Any], *arguments: Any, **named: Any) -> None:
+        """The checkpoint comes first, because a validation may precede the snapshot and outlast the grace period."""
+        once.close()
+        plain(*arguments, **named)
         try:
+            self._is_stopping = True
             line = f"stopped after step {self._step}, which is saved in {self._save(trainer)}"
-            exception = importlib.import_module(f"{self._package}.utilities.exceptions").SIGTERMException()
-            for callback in trainer.callbacks:  # as after Lightning's own handler
-                callback.on_exception(trainer, module, exception)
-            trainer.strategy.checkpoint_io.teardown()  # waits for an asynchronous save
+            self._is_stopping = False
             for logger in trainer.loggers:
                 logger.save()
-        except Exception as error:  # noqa: BLE001  # the script must not go on
+        except Exception as error:  # noqa: BLE001  # other ranks may be left in a collective
             rank.say(f"stopped after step {self._step}, but saving it failed: {error!r}")
             os._exit(128 + signal.SIGTERM)
+        if self._memory:
+            stop.postpone()
+            self._memory.before_next_batch = functools.partial(self._stop_at_snapshot, trainer, line)
+        else:
+            self._end(trainer, line)
+
+    def _stop_at_snapshot(self, trainer: Any, line: str) -> None:
+        stop.reached()
+        is_saved = self._memory.snapshots.save(self._step, self._memory.write, last=True)
+        self._end(trainer, f"{line}, with a snapshot" if is_saved else line)
+
+    def _end(self, trainer: Any, line: str) -> None:
+        if not signals.has_own_handler(signal.SIGTERM):  # otherwise the training may continue
+            trainer.strategy.checkpoint_io.teardown()  # waits for an asynchronous save
         stop.end(line)
 
     def _save(self, trainer: Any) -> str:
@@ -153,7 +180,10 @@ class Events:
         save = _save_beside_last if private.missing_in(self._package, private.SAVE_AT_STOP) else _save_as_usual
         path = ""
         for saver in [each for each in savers if each.save_last or (each.monitor is None and each.save_top_k)] or savers[:1]:
-            path = save(saver, trainer)
+            with Patches() as patches:
+                if saver.monitor is not None:  # a validation of this step still has to compete for the best model
+                    patches.keep(saver, "_last_global_step_saved")
+                path = save(saver, trainer)
         if not path:
             path = os.path.join(trainer.default_root_dir, f"stopped-step={self._step}.ckpt")
             trainer.save_checkpoint(path)

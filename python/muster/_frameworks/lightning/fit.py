@@ -26,6 +26,7 @@ from .loggers import Logs
 from .own_state import OwnState
 from .package import Package
 from .progress import Flags
+from .sigterm import Sigterm
 
 
 class Fit:
@@ -50,7 +51,12 @@ class Fit:
         sharded = support.is_sharded(self._package, trainer)
         if not sharded:  # `setup` may ask for the mesh
             self._hooks.set_up_ahead(adapters.ahead())
-        strategy = trainer.strategy
+        with Patches() as patches:
+            Sigterm(self._package.name, trainer, patches).install()
+            self._train(sharded)
+
+    def _train(self, sharded: bool) -> None:
+        trainer, strategy = self._trainer, self._trainer.strategy
         adapters.train(
             self._enter,
             self._plain,

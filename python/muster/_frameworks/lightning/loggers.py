@@ -6,6 +6,7 @@ were, and a recovery cuts off what follows, because those steps are computed and
 
 from __future__ import annotations
 
+import contextlib
 import csv
 import glob
 import os
@@ -33,6 +34,11 @@ def _is_marked(folder: str) -> bool:
         return False
 
 
+def _mark(folder: str) -> None:
+    if not _is_marked(folder):
+        Path(folder, MARKER).write_text(_run_id(), encoding="utf-8")
+
+
 def _marked_version(logger: Any) -> int | None:
     root = os.path.expanduser(os.path.expandvars(logger.root_dir))
     folders = glob.glob(os.path.join(glob.escape(root), "version_*"))
@@ -58,8 +64,12 @@ def find_own_folders(package: Package, continues: Callable[[], bool]) -> None:
         else:
             self.metrics_keys = next(iter(_rows(self.metrics_file_path)), [])
 
+
+def name_event_files(package: Package) -> None:
+    """For recovery in place."""
+
     @LASTING.around(package.part("trainer.connectors.logger_connector.logger_connector")._LoggerConnector, "configure_logger")
-    def name_event_files(configure: Callable[[Any, Any], None], self: Any, logger: Any) -> None:
+    def add_suffix(configure: Callable[[Any, Any], None], self: Any, logger: Any) -> None:
         """A new rank 0 repeats what the script logs before `fit`, and `Logs` has to recognize those files too."""
         configure(self, logger)
         for each in self.trainer.loggers:
@@ -157,8 +167,7 @@ class Logs:
             if kind and "://" not in logger.log_dir:
                 if run.rank == 0:
                     self._logs[f"{type(logger).__name__}{index}"] = kind(logger, patches)
-                    if not _is_marked(logger.log_dir):
-                        Path(logger.log_dir, MARKER).write_text(_run_id(), encoding="utf-8")
+                    _mark(logger.log_dir)
             elif not entered and not run.step and not isinstance(logger, _needing_no_help(stock)):
                 run.say(f"{type(logger).__name__} may get a step twice after a recovery, and start anew when rank 0 is replaced")
 
@@ -173,6 +182,27 @@ class Logs:
         if self.is_own(state):
             for name in self._logs.keys() & state["lengths"].keys():
                 self._logs[name].cut(state["lengths"][name])
+
+
+class RestartedLogs:
+    """The loggers of a Trainer that resumes from memory. Only a snapshot marks their folders, so a restart at step 0 gets new ones.
+    `muster._loggers` sees to the event files."""
+
+    def __init__(self, package: Package, trainer: Any, patches: Patches) -> None:
+        stock = package.root.loggers
+        own = [each for each in trainer.loggers if isinstance(each, (stock.TensorBoardLogger, stock.CSVLogger)) and trainer.is_global_zero]
+        self._folders = [each.log_dir for each in own if "://" not in each.log_dir]
+        self._tables = {each.log_dir: _Table(each, patches) for each in own if isinstance(each, stock.CSVLogger) and each.log_dir in self._folders}
+
+    def state(self) -> dict[str, int]:
+        for folder in self._folders:
+            with contextlib.suppress(OSError):  # a restart then logs into a new folder
+                _mark(folder)
+        return {folder: table.length() for folder, table in self._tables.items()}
+
+    def load(self, state: dict[str, int]) -> None:
+        for folder in filter(_is_marked, self._tables.keys() & state.keys()):
+            self._tables[folder].cut(state[folder])
 
 
 def _needing_no_help(stock: Any) -> tuple[type, ...]:

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import math
+import os
 import warnings
 from pathlib import Path
 from typing import Any, Callable
 
 import torch
 
+from ..._groups.spread import gather
 from ..._objects.packing import Packer
 from ..._patching import Patches
 from ..._recovery import rank
@@ -19,6 +21,7 @@ from ...adapters._snapshots import Snapshots
 from .. import shards, zero
 from . import support
 from .batches import Batches
+from .loggers import RestartedLogs
 from .metrics import Metrics
 from .own_state import OwnState
 from .package import Package
@@ -50,10 +53,12 @@ class LightningSnapshots:
         self._is_deepspeed = isinstance(trainer.strategy, package.root.strategies.DeepSpeedStrategy)
         self._is_ddp = isinstance(trainer.strategy, package.root.strategies.DDPStrategy) and not self._is_deepspeed
         self._has_shards = support.has_shards(package, trainer)
-        snapshots.prefer_newer(_step_of(asked) if snapshots.step else 0)
+        snapshots.prefer_newer(_step_of(asked), own_path=asked)
         if snapshots.step:
             self._folder = snapshots.unpack()
             patches.wrap(trainer._checkpoint_connector, "resume_start", self._read)
+        self.before_next_batch: Callable[[], None] | None = None  # called once, where a snapshot can be taken
+        self._logs = RestartedLogs(package, trainer, patches)
         self.batches = Batches(package, trainer)
         self.batches.install(snapshots.run, patches)  # type: ignore[arg-type]
         patches.wrap(trainer.fit_loop, "on_run_start", self._begin)
@@ -73,9 +78,17 @@ class LightningSnapshots:
             plain(self._folder.path / CHECKPOINT, **dict.fromkeys(named.keys() & {"weights_only"}, False))
         loaded = self._trainer._checkpoint_connector._loaded_checkpoint
         loaded["loops"]["fit_loop"]["state_dict"].pop("combined_loader", None)  # the record has the position
+        self._return_to_folders(loaded.get("callbacks", {}))
         if self._is_ddp:
             ddp_ignored.keep_own(self._trainer.lightning_module, loaded["state_dict"])
         warnings.filterwarnings("ignore", ".*resuming from a checkpoint that ended before the epoch ended")
+
+    def _return_to_folders(self, states: dict[str, Any]) -> None:
+        """`ModelCheckpoint` forgets its best models if its folder has another name, as that of a logger or of the time has."""
+        for saver in self._trainer.checkpoint_callbacks:
+            folder = states.get(saver.state_key, {}).get("dirpath")
+            if gather(bool(folder) and ("://" in folder or os.path.isdir(folder)))[0]:
+                saver.dirpath = folder
 
     def _read_shards(self, path: Path, **_: Any) -> Any:
         shards.load(self._trainer.strategy.model, self._trainer.optimizers, self._folder)
@@ -116,6 +129,9 @@ class LightningSnapshots:
         if self.snapshots.record:
             self._resume(self.snapshots.record)
         self._level.begin_step()
+        call, self.before_next_batch = self.before_next_batch, None
+        if call:
+            call()
         if not self._trainer.fit_loop.epoch_loop.batch_progress.current.ready:  # an epoch's first batch waits for the loader's workers
             self._level.begin_tail()
         plain(*arguments)
@@ -127,6 +143,7 @@ class LightningSnapshots:
         if self._is_deepspeed:
             self._trainer.strategy.deepspeed_engine.micro_steps = record["micro_steps"]
         self._ignored().load_state_dict(record.get("ignored", {}))
+        self._logs.load(record.get("logs", {}))
         self.snapshots.resume_position("data")
         self.batches.set_epoch()
         self.batches.resume(record["passes"], within_pass=True)
@@ -148,4 +165,4 @@ class LightningSnapshots:
             with self._own_files():
                 trainer.strategy.save_checkpoint(trainer._checkpoint_connector.dump_checkpoint(False), folder / CHECKPOINT)
         record = {"passes": self.batches.passes, "metrics": self._metrics.state(), "micro_steps": engine and engine.micro_steps}
-        return {**record, "ignored": self._ignored().state_dict()}
+        return {**record, "ignored": self._ignored().state_dict(), "logs": self._logs.state()}

@@ -6,7 +6,7 @@ It relies on public hooks, so it also serves releases and subclasses whose loop 
 from __future__ import annotations
 
 import os
-from typing import Any, NoReturn
+from typing import Any
 
 from transformers import TrainerCallback
 
@@ -81,7 +81,8 @@ class MusterCallback(TrainerCallback):
         if self._memory and not control.should_save:
             self._memory.avoid_gathering_save()
 
-    def _end(self, step: int) -> NoReturn:
-        if self._memory:
+    def _end(self, step: int) -> None:
+        self._stopping = False
+        if self._memory and not stop.is_over():
             self._memory.save(last=True)
         stop.end(f"stopped after step {step}, which is saved in {own_checkpoints.folder_of_step(self._trainer, self._trial)}")

@@ -57,8 +57,7 @@ class TrainerSnapshots(LoopHooks):
         trainer, snapshots, resuming = self._trainer, self.snapshots, self._resuming
         own_skip.note_source(self._position, trainer, own_step)
         is_resized = snapshots.world_size != trainer.args.world_size
-        if not (is_resized and self._can_convert()):
-            snapshots.prefer_newer(own_step)
+        snapshots.prefer_newer(own_step, reshards=is_resized and self._can_convert())
         if not snapshots.step:
             return None
         chosen, folder = snapshots.output, snapshots.unpack()
@@ -197,9 +196,10 @@ class TrainerSnapshots(LoopHooks):
             self._patches.wrap(self._trainer, "_save_checkpoint", self._stop_at_snapshot)
 
     def _stop_at_snapshot(self, plain: Method, *arguments: Any, **named: Any) -> Any:
-        if self.save(last=True):
-            stop.end(f"stopped after step {self._trainer.state.global_step}, which is saved in a snapshot")
-        return plain(*arguments, **named)
+        if stop.is_over() or not self.save(last=True):
+            return plain(*arguments, **named)
+        stop.end(f"stopped after step {self._trainer.state.global_step}, which is saved in a snapshot")
+        return None
 
     def save(self, last: bool = False) -> bool:
         return self.snapshots.save(self._trainer.state.global_step, self.write, last)

@@ -96,7 +96,7 @@ def main(habits):
     if "faulty-at-end" in habits and "muster.elastic" in sys.modules:
         sys.modules["muster.elastic"].Worker._tell_left = None
     if "deaf-at-end" in habits and "muster.elastic" in sys.modules:
-        sys.modules["muster._agent.agent"].Agent._heard = None
+        sys.modules["muster._agent.agent"].Agent.obey = None
 
 
 if __name__ == "__main__":

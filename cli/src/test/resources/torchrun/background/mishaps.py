@@ -52,7 +52,7 @@ if sys.argv[1:] == ["stop"]:
     save()
     save(stalls=True)
     Path("stalled").touch()
-    while not sys.modules["muster._recovery.stop"]._stop._heard:
+    while not sys.modules["muster._recovery.stop"]._stop._signals.heard:
         time.sleep(0.01)
     storage.set()
     threading.Event().wait()

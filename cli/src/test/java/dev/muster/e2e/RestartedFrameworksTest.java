@@ -39,7 +39,7 @@ class RestartedFrameworksTest {
     assertThat(progress.loss()).isPositive();
     ProcessTable.signal(run.pid(), "TERM");
     assertThat(run.awaitExit()).isEqualTo(143);
-    assertThat(run.output()).contains("restarts            1").doesNotContain("] exported");
+    assertThat(run.output()).contains("restarts            1");
     var stopped = STOPPED.matcher(run.output());
     assertThat(stopped.find()).as(run.output()).isTrue();
     long last = Long.parseLong(stopped.group(1));
@@ -60,7 +60,8 @@ class RestartedFrameworksTest {
     assertThat(run.output())
         .contains("same parameters: True", line)
         .contains("calm has no checkpoint to resume from yet")
-        .containsOnlyOnce("checkpoint-12 is torn");
+        .containsOnlyOnce("checkpoint-12 is torn")
+        .doesNotContain("] exported");
     assertThat(file(".killed.torn/checkpoint-12.torn/optimizer.pt")).exists();
     assertThat(file("stopped/checkpoint-" + last + "/trainer_state.json")).exists();
     assertThat(file("stopped/checkpoint-" + last + "/rng_state_1.pth")).exists();
@@ -78,6 +79,7 @@ class RestartedFrameworksTest {
         .contains("same parameters: True", line)
         .contains("rank 1 (worker n0/1) hangs in step 18")
         .containsOnlyOnce("last.ckpt is torn");
+    assertThat(run.output()).as("Lightning ends with an exception").contains("] exported");
     assertThat(file(".killed.torn/last.ckpt.torn")).hasSize(1000);
     assertThat(file("stopped/last.ckpt")).exists();
     assertThat(file("stopped")).isDirectoryContaining("glob:**step=" + last + ".ckpt");

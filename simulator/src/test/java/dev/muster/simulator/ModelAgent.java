@@ -129,6 +129,7 @@ final class ModelAgent {
           ToAgent.CheckStorage _,
           ToAgent.OfferPrelude _,
           ToAgent.OthersProgress _,
+          ToAgent.Interrupt _,
           ToAgent.Reload _,
           ToAgent.Persist _,
           ToAgent.Salvage _,

@@ -1,18 +1,22 @@
 package dev.muster.worker.agent;
 
 import dev.muster.collectives.flight.Diagnosis;
+import dev.muster.protocol.Exit;
 import dev.muster.protocol.Generation;
 import dev.muster.protocol.WorkerId;
 import dev.muster.protocol.core.Core;
 import dev.muster.protocol.core.Effects;
 import dev.muster.protocol.local.FromWorker;
+import dev.muster.protocol.local.ToWorker;
 import dev.muster.protocol.message.ToAgent;
 import dev.muster.protocol.message.ToMaster;
 import dev.muster.protocol.message.ToMaster.Milestone;
 import dev.muster.protocol.run.NodeOutcome;
 import dev.muster.worker.agent.AgentEvent.Timer;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
+import java.util.TreeMap;
 
 /**
  * The node agent: runs one host's workers for a master, and ends them when it may no longer. Pure.
@@ -65,6 +69,7 @@ public final class Agent implements Core<AgentEvent> {
   private final HistoryDuty history;
   private final NoticeDuty notice;
   private final AnomalyDuty anomalies;
+  private final Map<WorkerId, Integer> handledSignals = new TreeMap<>();
   private boolean sentHome; // by a master that needs nothing of this node's memory
   private boolean stopping;
   private int exitCode;
@@ -130,7 +135,7 @@ public final class Agent implements Core<AgentEvent> {
       case AgentEvent.WorkerStarted e -> started(e, fx);
       case AgentEvent.StartFailed e -> startFailed(e, fx);
       case AgentEvent.WorkerEnded e when stopping -> ended(e, fx);
-      case AgentEvent.WorkerEnded e -> cudaErrors.ended(e, fx);
+      case AgentEvent.WorkerEnded e -> cudaErrors.ended(unlessCutShort(e), fx);
       case AgentEvent.Connected e -> connected(e.worker(), fx);
       case AgentEvent.Said e -> said(e.worker(), e.message(), fx);
       case AgentEvent.Disconnected e -> disconnected(e, fx);
@@ -242,7 +247,7 @@ public final class Agent implements Core<AgentEvent> {
       case ToAgent.CheckStorage _ -> {} // StorageProbe answers it
       case ToAgent.Gang _ -> {} // the gangs have a core of their own
       case ToAgent.Lease o -> {
-        link.acknowledged(o.sequence(), fx);
+        link.acknowledged(o, fx);
         revoking.overtaken(o.generation(), fx);
         startAdmitted(fx); // a wait may have ended just before this renewal
       }
@@ -290,6 +295,7 @@ public final class Agent implements Core<AgentEvent> {
         pace.probesOthers();
         fx.perform(new AgentAction.Knock(o.number(), o.door()));
       }
+      case ToAgent.Interrupt o -> crew.interrupt(o.signal(), fx);
       case ToAgent.Kill o -> kill(o, fx);
       case ToAgent.BarGpus o -> gpus.bar(o.uuids(), fx);
       case ToAgent.DiscardStates _, ToAgent.RecordDoubts _ -> {} // the host records them
@@ -370,6 +376,16 @@ public final class Agent implements Core<AgentEvent> {
     exitIfDone(fx);
   }
 
+  /** A command that exits with 0 after a signal to its whole node has not finished its work. */
+  private AgentEvent.WorkerEnded unlessCutShort(AgentEvent.WorkerEnded end) {
+    if (!notice.bySignal() || !isCommand() || !end.exit().success()) {
+      return end;
+    }
+    var exit = Exit.signal(ToAgent.Shutdown.SIGTERM);
+    return new AgentEvent.WorkerEnded(
+        end.worker(), exit, end.noticedNs(), end.appliedStep(), end.evidence());
+  }
+
   private void ended(AgentEvent.WorkerEnded end, Effects<AgentEvent> fx) {
     if (!end.exit().success() || link.leaseExpired(fx)) {
       history.failed(end.worker());
@@ -433,6 +449,7 @@ public final class Agent implements Core<AgentEvent> {
       case FromWorker.Left m -> revoking.left(worker, m, fx);
       case FromWorker.Halted m -> revoking.halted(worker, m, fx);
       case FromWorker.Signalled m -> signalled(worker, m, fx);
+      case FromWorker.Handling _ -> crew.endsItself(worker, stopping, fx);
       case FromWorker.LastSaved m -> revoking.lastSaved(worker, m, fx);
       case FromWorker.Failed m -> {
         crew.update(worker, w -> w.failed(m.error()));
@@ -481,13 +498,22 @@ public final class Agent implements Core<AgentEvent> {
   /** Whoever signals all processes of a job reaches its agents as well, and this one soon. */
   private void signalled(WorkerId id, FromWorker.Signalled m, Effects<AgentEvent> fx) {
     fx.note("worker.signalled", "worker=" + id + " signal=" + m.signal());
+    if (Boolean.TRUE.equals(m.handled())) {
+      handledSignals.put(id, m.signal());
+    }
     var due = new AgentEvent.Due(Timer.ALONE, id);
     fx.timer(due.key(), ALONE_NS, due);
   }
 
   private void alone(WorkerId id, Effects<AgentEvent> fx) {
-    if (!stopping && !notice.given() && !revoking.jobEnds() && crew.find(id).isPresent()) {
+    Integer handled = handledSignals.remove(id);
+    if (stopping || notice.given() || revoking.jobEnds() || crew.find(id).isEmpty()) {
+      return;
+    }
+    if (handled == null) {
       kill(new ToAgent.Kill(id, 0, "it received a termination request"), fx);
+    } else if (!crew.wasAsked(id)) {
+      fx.perform(new AgentAction.Tell(id, new ToWorker.Interrupt(handled, true)));
     }
   }
 

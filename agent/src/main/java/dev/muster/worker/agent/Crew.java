@@ -10,6 +10,7 @@ import dev.muster.protocol.WorkerId;
 import dev.muster.protocol.core.Effects;
 import dev.muster.protocol.job.JobSpec;
 import dev.muster.protocol.job.Revision;
+import dev.muster.protocol.job.StopBudget;
 import dev.muster.protocol.local.ToWorker;
 import dev.muster.protocol.message.ToAgent;
 import dev.muster.protocol.message.ToMaster;
@@ -36,6 +37,8 @@ final class Crew {
   private final NavigableMap<WorkerId, LocalWorker> workers = new TreeMap<>();
   private final Set<Integer> used = new TreeSet<>();
   private final Set<WorkerId> dismissed = new TreeSet<>();
+  private final Set<WorkerId> asked = new TreeSet<>(); // by a signal, with a grace period
+  private final Set<WorkerId> endingItself = new TreeSet<>();
   private int askedBy = ToAgent.Shutdown.SIGTERM; // plain commands
   private Revision revision = Revision.NONE;
 
@@ -134,6 +137,8 @@ final class Crew {
       return Optional.empty();
     }
     dismissed.remove(worker.id());
+    asked.remove(worker.id());
+    endingItself.remove(worker.id());
     devices.ended(worker.id());
     fx.cancel(due(AgentEvent.Timer.TERM, worker.id()).key());
     fx.cancel(due(AgentEvent.Timer.KILL, worker.id()).key());
@@ -184,12 +189,47 @@ final class Crew {
         var revoke = new ToWorker.Revoke(worker.place().generation().number(), reason);
         fx.perform(new AgentAction.Tell(id, revoke));
       }
-      fx.perform(
-          worker.place() == null
-              ? new AgentAction.Signal(id, TERM)
-              : new AgentAction.Signal(id, TERM, askedBy));
-      fx.timer(due(AgentEvent.Timer.KILL, id).key(), graceNs, due(AgentEvent.Timer.KILL, id));
+      if (asked.add(id)) { // a second signal would interrupt the script's handler
+        fx.perform(
+            worker.place() == null && !dismissed(id)
+                ? new AgentAction.Signal(id, TERM)
+                : new AgentAction.Signal(id, TERM, askedBy));
+      }
+      killIn(id, graceNs, fx);
     }
+  }
+
+  private static void killIn(WorkerId id, long ns, Effects<AgentEvent> fx) {
+    fx.timer(due(AgentEvent.Timer.KILL, id).key(), ns, due(AgentEvent.Timer.KILL, id));
+  }
+
+  /**
+   * The script of this worker has been given the signal of a stop, and ends in its own way.
+   *
+   * @param stopping whether the workers have been told to end, so that its grace period begins
+   */
+  void endsItself(WorkerId id, boolean stopping, Effects<AgentEvent> fx) {
+    if (find(id).filter(LocalWorker::usable).isPresent() && endingItself.add(id) && stopping) {
+      fx.cancel(due(AgentEvent.Timer.TERM, id).key());
+      killIn(id, StopBudget.scriptNs(link.terms().job()), fx);
+    }
+  }
+
+  /** Whether it has been sent a signal, which it is given time to handle. */
+  boolean wasAsked(WorkerId id) {
+    return asked.contains(id);
+  }
+
+  boolean isEndingItself(WorkerId id) {
+    return endingItself.contains(id);
+  }
+
+  /** Tells all managed workers that the run is being stopped by this signal. */
+  void interrupt(int signal, Effects<AgentEvent> fx) {
+    all().stream()
+        .filter(LocalWorker::usable)
+        .forEach(
+            w -> fx.perform(new AgentAction.Tell(w.id(), new ToWorker.Interrupt(signal, false))));
   }
 
   /** What the user's launcher heard, which a script may have a handler for. */
@@ -215,20 +255,23 @@ final class Crew {
 
   /**
    * Asks a managed worker to leave, half of the grace later SIGTERM, at its end SIGKILL. Whoever
-   * does not listen, as plain commands, gets SIGTERM at once.
+   * does not listen, as plain commands, gets SIGTERM at once. A script that is past its training,
+   * or has its signal already, gets a script's whole grace period.
    */
   private void stop(LocalWorker worker, long graceNs, String reason, Effects<AgentEvent> fx) {
     boolean listens = worker.place() == null && worker.usable() && !dismissed(worker.id());
-    if (graceNs > 0 && listens) {
+    if (graceNs > 0 && listens && isEndingItself(worker.id())) {
+      fx.perform(new AgentAction.Tell(worker.id(), new ToWorker.Stop(reason)));
+      killIn(worker.id(), StopBudget.scriptNs(link.terms().job()), fx);
+    } else if (graceNs > 0 && dismissed(worker.id())) {
+      kill(worker.id(), StopBudget.scriptNs(link.terms().job()), reason, fx);
+    } else if (graceNs > 0 && listens) {
       fx.perform(new AgentAction.Tell(worker.id(), new ToWorker.Stop(reason)));
       fx.timer(
           due(AgentEvent.Timer.TERM, worker.id()).key(),
           graceNs / 2,
           due(AgentEvent.Timer.TERM, worker.id()));
-      fx.timer(
-          due(AgentEvent.Timer.KILL, worker.id()).key(),
-          graceNs,
-          due(AgentEvent.Timer.KILL, worker.id()));
+      killIn(worker.id(), graceNs, fx);
     } else {
       kill(worker.id(), graceNs, reason, fx);
     }
@@ -265,7 +308,7 @@ final class Crew {
   /** The process is of no use any more but may end by itself, which tells more than a SIGKILL. */
   void lose(WorkerId id, Effects<AgentEvent> fx) {
     update(id, LocalWorker::withLost);
-    fx.timer(due(AgentEvent.Timer.KILL, id).key(), LINGER_NS, due(AgentEvent.Timer.KILL, id));
+    killIn(id, LINGER_NS, fx);
   }
 
   void update(WorkerId id, UnaryOperator<LocalWorker> change) {

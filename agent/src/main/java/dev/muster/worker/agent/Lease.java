@@ -40,6 +40,10 @@ record Lease(long durationNs, long deadlineNs, NavigableMap<Long, Long> sentNs) 
         new TreeMap<>(sentNs.tailMap(sequence, false)));
   }
 
+  Lease postponed(long byNs) {
+    return new Lease(durationNs, deadlineNs + byNs, sentNs);
+  }
+
   boolean expired(long nowNs) {
     return nowNs - deadlineNs >= 0;
   }

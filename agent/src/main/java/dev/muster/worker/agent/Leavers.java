@@ -11,6 +11,7 @@ import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
+import java.util.stream.Stream;
 
 /**
  * Members that leave a group which they made themselves, such as one of PyTorch: only they know
@@ -103,13 +104,18 @@ final class Leavers {
   }
 
   void due(Effects<AgentEvent> fx) {
-    late().stream()
+    watched()
         .filter(worker -> stalledNs(worker, fx) >= patienceNs)
         .forEach(worker -> kill(worker, fx));
-    late().stream()
+    watched()
         .mapToLong(worker -> patienceNs - stalledNs(worker, fx))
         .min()
         .ifPresent(leftNs -> arm(leftNs, fx));
+  }
+
+  /** A script that ends in its own way has its grace period instead. */
+  private Stream<WorkerId> watched() {
+    return late().stream().filter(worker -> !crew.isEndingItself(worker));
   }
 
   private long stalledNs(WorkerId worker, Effects<AgentEvent> fx) {

@@ -8,6 +8,7 @@ import dev.muster.protocol.message.NodeHistory;
 import dev.muster.protocol.message.ToAgent;
 import dev.muster.protocol.message.ToMaster;
 import dev.muster.protocol.run.MasterAddresses;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
@@ -18,9 +19,19 @@ import java.util.Map;
  *
  * <p>What must not be lost (ends and results of workers) is kept while there is no master and told
  * after its welcome; everything else the master learns from the registration.
+ *
+ * <p>The only node of a run on loopback may be suspended together with its master, and no other
+ * node could take over its ranks. While its link is up, only this agent enforces the lease, and it
+ * does not count the time in which it was stopped itself.
  */
 final class MasterLink {
   private static final int MAX_KEPT = 1024;
+
+  /** The lease that workers and the warden are given when they are not to enforce one. */
+  static final long UNLIMITED_NS = Duration.ofDays(3650).toNanos();
+
+  /** A lease has at least so many heartbeats, so a longer gap is a pause of this process. */
+  private static final int GAPS_PER_LEASE = 5;
 
   private final AgentSettings settings;
   private final List<ToMaster> kept = new ArrayList<>();
@@ -30,6 +41,8 @@ final class MasterLink {
   private boolean welcomed;
   private Generation seen = Generation.NONE;
   private Lease lease; // null before the first welcome
+  private boolean onlyNode;
+  private long awakeNs; // when the lease was last looked at
   private long registeredAtNs;
   private long sequence;
 
@@ -47,6 +60,11 @@ final class MasterLink {
     up = false;
     welcomed = false;
     fx.cancel(AgentEvent.Timer.BEAT.name());
+    if (onlyNode) {
+      excusePause(fx);
+      onlyNode = false;
+      renew(lease, fx);
+    }
     awaitMaster(fx);
   }
 
@@ -125,23 +143,35 @@ final class MasterLink {
 
   void beat(ToMaster.NodeDigest digest, Effects<AgentEvent> fx) {
     if (welcomed) {
+      excusePause(fx);
       lease = lease.sent(digest.sequence(), fx.nowNs());
       fx.send(PeerId.MASTER, new ToMaster.Beat(List.of(digest)));
     }
   }
 
-  void acknowledged(long beatSequence, Effects<AgentEvent> fx) {
-    Lease longer = lease.acknowledged(beatSequence);
-    if (longer.deadlineNs() - lease.deadlineNs() > 0) {
+  void acknowledged(ToAgent.Lease answer, Effects<AgentEvent> fx) {
+    excusePause(fx);
+    boolean wasOnlyNode = onlyNode;
+    onlyNode = answer.onlyNode() && settings.door().startsWith("127.");
+    Lease longer = lease.acknowledged(answer.sequence());
+    if (longer.deadlineNs() - lease.deadlineNs() > 0 || onlyNode != wasOnlyNode) {
       renew(longer, fx);
     } else {
       lease = longer;
     }
   }
 
+  private void excusePause(Effects<AgentEvent> fx) {
+    if (onlyNode) {
+      long gapNsMax = Math.max(2 * welcome.beatNs(), welcome.leaseNs() / GAPS_PER_LEASE);
+      lease = lease.postponed(Math.max(0, fx.nowNs() - awakeNs - gapNsMax));
+    }
+    awakeNs = fx.nowNs();
+  }
+
   private void renew(Lease next, Effects<AgentEvent> fx) {
     lease = next;
-    fx.perform(new AgentAction.RenewLease(lease.deadlineNs()));
+    fx.perform(new AgentAction.RenewLease(lease.deadlineNs() + (onlyNode ? UNLIMITED_NS : 0)));
     armLease(fx);
   }
 
@@ -151,6 +181,7 @@ final class MasterLink {
   }
 
   boolean leaseExpired(Effects<AgentEvent> fx) {
+    excusePause(fx);
     return lease != null && lease.expired(fx.nowNs());
   }
 

@@ -13,6 +13,7 @@ final class NoticeDuty {
   private final MasterLink link;
   private String reason; // null without a notice
   private long deadlineNs;
+  private boolean bySignal;
 
   NoticeDuty(NodeId node, MasterLink link) {
     this.node = node;
@@ -23,8 +24,14 @@ final class NoticeDuty {
     return reason != null;
   }
 
+  /** Whether a signal gave the notice, which may have reached this node's ranks too. */
+  boolean bySignal() {
+    return bySignal;
+  }
+
   /** Takes a notice, once a master has welcomed this agent. The earliest deadline counts. */
   void take(AgentEvent.StopRequested notice, Effects<AgentEvent> fx) {
+    bySignal |= notice.withinNs() == ToMaster.Leaving.AS_A_STOP;
     long withinNs =
         notice.withinNs() == ToMaster.Leaving.AS_A_STOP
             ? link.terms().job().stopWithinNs()

@@ -93,6 +93,7 @@ final class WorkerActor {
   private final boolean hasFailed;
   private LocalConnection connection; // null: there is none
   private AgentAction.Signal pending; // until the process runs
+  private boolean hasFinished;
   private boolean speaks; // it has said hello and was not dismissed, so it reports its own errors
 
   private WorkerActor(
@@ -211,6 +212,9 @@ final class WorkerActor {
     if (message instanceof ToWorker.Form form) {
       process.buffers.expect(form);
     }
+    if (message instanceof ToWorker.Stop && !hasFinished) { // a spare, or its run was stopped
+      launcher.leavesNothing(process.pid);
+    }
     speaks &= !(message instanceof ToWorker.Stop);
     if (connection == null || !connection.send(message)) {
       LOG.info(
@@ -253,6 +257,7 @@ final class WorkerActor {
     if (message instanceof FromWorker.Ready) { // its life sign, if it has one, is in its page now
       DeathWatch.start(node.page(id), process.pid, (exit, ns) -> self.tell(new Dying(exit, ns)));
     }
+    hasFinished |= message instanceof FromWorker.Finished;
     node.heard(id, message);
   }
 

@@ -589,6 +589,11 @@ public final class PreloadingLauncher implements WorkerLauncher {
   }
 
   @Override
+  public void leavesNothing(long pid) {
+    processes.leavesNothing(pid);
+  }
+
+  @Override
   public void kill(long pid) {
     processes.kill(pid);
   }

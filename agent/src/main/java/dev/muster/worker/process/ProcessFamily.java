@@ -63,6 +63,11 @@ final class ProcessFamily {
     return living.isEmpty();
   }
 
+  /** Returns whether a process of the group lives; a daemon has left the group. */
+  boolean groupLives() {
+    return ProcessStat.all().stream().anyMatch(p -> !p.zombie() && p.group() == leader);
+  }
+
   private void askNext(List<ProcessStat> living) {
     var pids = living.stream().map(ProcessStat::pid).collect(Collectors.toSet());
     living.stream()

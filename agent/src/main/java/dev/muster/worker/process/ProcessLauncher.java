@@ -32,6 +32,7 @@ import java.util.concurrent.TimeoutException;
  * noticed by the operating system's exit notification, never by polling. What a process leaves
  * behind is killed at once when it failed: the next one needs its memory and devices. When it was
  * asked to end, or has done its work, the others are given time, and the end is told behind theirs.
+ * What is left of a process that has succeeded is not ended, as under torchrun.
  *
  * <p>The group comes from the {@code setsid} utility (util-linux, busybox), which replaces itself
  * by the command, so the pid is the group. Without it a process stays in the launcher's group; then
@@ -55,6 +56,7 @@ public final class ProcessLauncher implements WorkerLauncher {
     final long graceNs;
     volatile boolean asked; // by an order, whose giver has a limit
     volatile boolean killed;
+    volatile boolean leavesNothing;
     volatile Listener listener;
     boolean told; // of its end; guarded by this
 
@@ -210,11 +212,15 @@ public final class ProcessLauncher implements WorkerLauncher {
   }
 
   private void look(Started started, long noticedNs, CompletableFuture<Long> gone) {
-    if (started.family.gone()) {
+    long sinceNs = System.nanoTime() - noticedNs;
+    boolean succeeded = !started.asked && !started.killed && !started.leavesNothing;
+    // The output of processes in its group is still shown, for the grace period.
+    if (succeeded
+        ? sinceNs > started.graceNs || !started.family.groupLives()
+        : started.family.gone()) {
       gone.complete(noticedNs);
       return;
     }
-    long sinceNs = System.nanoTime() - noticedNs;
     if (!started.asked && sinceNs > started.graceNs + LAST_CALL_NS) {
       killNow(started);
     } else if (!started.family.asked() && sinceNs > started.graceNs) {
@@ -295,6 +301,14 @@ public final class ProcessLauncher implements WorkerLauncher {
       started.family.ask(signal);
     } else {
       signalTree(started.process.handle(), signal);
+    }
+  }
+
+  @Override
+  public void leavesNothing(long pid) {
+    Started started = running.get(pid);
+    if (started != null) {
+      started.leavesNothing = true;
     }
   }
 

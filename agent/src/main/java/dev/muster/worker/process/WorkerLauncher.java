@@ -56,6 +56,12 @@ public interface WorkerLauncher extends AutoCloseable {
    */
   void ask(long pid, int signal);
 
+  /**
+   * Has what this process leaves behind ended even if it exits with 0. Otherwise such processes
+   * outlive it, as an upload of its result must.
+   */
+  default void leavesNothing(long pid) {}
+
   /** Ends it with all that it has started. */
   void kill(long pid);
 

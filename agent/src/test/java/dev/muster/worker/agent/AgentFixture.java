@@ -12,6 +12,7 @@ import dev.muster.protocol.OverheadTime;
 import dev.muster.protocol.RunId;
 import dev.muster.protocol.WorkerId;
 import dev.muster.protocol.job.JobSpec;
+import dev.muster.protocol.job.NodeLine;
 import dev.muster.protocol.job.TrainingChecks;
 import dev.muster.protocol.local.ControlPage.Phase;
 import dev.muster.protocol.local.FromWorker;
@@ -34,7 +35,7 @@ final class AgentFixture {
   static final RunId RUN = new RunId("r1");
 
   final RecordedEffects<AgentEvent> fx = new RecordedEffects<>();
-  final Agent agent = new Agent(new AgentSettings(NODE, 7, "host", 8, RECONNECT_NS));
+  final Agent agent;
   final List<Reading> readings = new ArrayList<>();
   List<Long> arrivals = List.of();
   List<Standing> standings = List.of();
@@ -44,6 +45,18 @@ final class AgentFixture {
   JobSpec.Gpus gpus = JobSpec.Gpus.OFF;
   JobSpec.Groups groups = JobSpec.Groups.AGENT;
   private int answered;
+
+  AgentFixture() {
+    this("");
+  }
+
+  /** With the address at which other hosts probe this node. */
+  AgentFixture(String door) {
+    agent =
+        new Agent(
+            new AgentSettings(
+                NODE, 7, "host", 8, RECONNECT_NS, "", List.of(), "", door, NodeLine.NONE));
+  }
 
   static WorkerId worker(int number) {
     return new WorkerId(NODE, number);

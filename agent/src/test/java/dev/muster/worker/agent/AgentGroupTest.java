@@ -340,7 +340,7 @@ class AgentGroupTest {
     for (int second = 0; second < 360; second++) {
       a.page(0, 1, 0, Phase.RESTORING, second).advanceMs(1_000);
       var beat = a.sent(ToMaster.Beat.class).getLast().nodes().getFirst();
-      a.order(new ToAgent.Lease(beat.sequence(), new Generation(1)));
+      a.order(new ToAgent.Lease(beat.sequence(), new Generation(1), false));
     }
     assertThat(a.sent(ToMaster.WorkerHung.class)).isEmpty();
     assertThat(a.sent(ToMaster.Fetching.class))

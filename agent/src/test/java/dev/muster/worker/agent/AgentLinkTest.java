@@ -84,13 +84,13 @@ class AgentLinkTest {
     a.welcomed();
     long sentAt = a.fx.nowNs(); // the first beat goes out with the welcome
     a.advanceMs(300);
-    a.clear().order(new ToAgent.Lease(1, Generation.NONE));
+    a.clear().order(new ToAgent.Lease(1, Generation.NONE, false));
     assertThat(a.fx.performed(AgentAction.RenewLease.class))
         .isEmpty(); // it was sent when the welcome's lease began
     a.advanceMs(200);
     long secondAt = a.fx.nowNs();
     a.advanceMs(400);
-    a.order(new ToAgent.Lease(2, Generation.NONE));
+    a.order(new ToAgent.Lease(2, Generation.NONE, false));
     assertThat(a.fx.performed(AgentAction.RenewLease.class))
         .containsExactly(new AgentAction.RenewLease(secondAt + LEASE_NS));
     assertThat(secondAt - sentAt).isEqualTo(BEAT_NS);

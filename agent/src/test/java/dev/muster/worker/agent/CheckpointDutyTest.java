@@ -364,7 +364,7 @@ class CheckpointDutyTest {
     for (int second = 0; second < 90; second++) { // a start timeout is 60
       agent.advanceMs(1_000);
       var beat = agent.sent(ToMaster.Beat.class).getLast().nodes().getFirst();
-      agent.order(new ToAgent.Lease(beat.sequence(), new Generation(2)));
+      agent.order(new ToAgent.Lease(beat.sequence(), new Generation(2), false));
       agent.on(new AgentEvent.SnapshotsArriving(2));
       agent.on(new AgentEvent.SnapshotsArriving(1)); // of a group that is over
     }

@@ -111,7 +111,7 @@ class HangSimulationTest {
       var reports = a.sent(ToMaster.WorkerHung.class);
       a.clear();
       a.fx.sent.addAll(reports);
-      a.order(new ToAgent.Lease(sequence, new Generation(1)));
+      a.order(new ToAgent.Lease(sequence, new Generation(1), false));
     }
   }
 

@@ -86,6 +86,11 @@ public final class RecordedEffects<E> implements Effects<E> {
     }
   }
 
+  /** Lets time pass in which the process is stopped: its timers fire late. */
+  public void stall(long ns) {
+    nowNs += ns;
+  }
+
   public <M> List<M> sent(Class<M> type) {
     return sent.stream().filter(type::isInstance).map(type::cast).toList();
   }

@@ -38,7 +38,7 @@ class SlowRanksTest {
       each.accept(second);
       node.advanceMs(1_000);
       var beat = node.sent(ToMaster.Beat.class).getLast().nodes().getFirst();
-      node.order(new ToAgent.Lease(beat.sequence(), newest));
+      node.order(new ToAgent.Lease(beat.sequence(), newest, false));
     }
   }
 

@@ -6,6 +6,7 @@ import dev.muster.protocol.Exit;
 import dev.muster.worker.os.Gone;
 import dev.muster.worker.os.ProcessStat;
 import java.io.IOException;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.Map;
@@ -19,6 +20,8 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 
 /** Real processes, real signals; waits are for events, the time-outs only end a broken run. */
 @Timeout(60)
@@ -191,8 +194,33 @@ class ProcessLauncherTest {
     var uploads = start(launcher, 30_000, "sh", "-c", "(sleep 0.5; echo uploaded) &");
     assertThat(uploads.exit.get()).isEqualTo(Exit.code(0));
     assertThat(line()).isEqualTo("w: uploaded");
-    var serves = start(launcher, 100, "sh", "-c", "(trap '' TERM; echo; sleep 1000) & echo $!");
-    assertThat(serves.exit.get()).isEqualTo(Exit.code(0));
+  }
+
+  @ParameterizedTest
+  @CsvSource({"setsid, 1000000", "nohup, 100", "env, 100"})
+  void givenAnUpload_whenItsProcessExitsWithZero_thenItOutlivesTheLauncher(String way, long graceMs)
+      throws Exception {
+    var heard = start(launcher, graceMs, "sh", "-c", way + " sleep 1000 & echo $!");
+    var upload = ProcessHandle.of(Long.parseLong(line().substring(3))).orElseThrow();
+    try {
+      assertThat(heard.exit.get()).isEqualTo(Exit.code(0));
+      launcher.close();
+      assertThat(ProcessStat.of(upload.pid()).filter(stat -> !stat.zombie())).isPresent();
+    } finally {
+      upload.destroyForcibly();
+    }
+  }
+
+  @Test
+  void givenASpare_whenItExitsWithZero_thenWhatItHasStartedIsEnded() throws Exception {
+    var go = folder.resolve("go");
+    var script = "(trap '' TERM; exec setsid sleep 1000) & echo $!; until [ -e %s ]; do :; done";
+    var heard = start(launcher, 100, "sh", "-c", script.formatted(go));
+    final long daemon = Long.parseLong(line().substring(3));
+    launcher.leavesNothing(heard.pid.get());
+    Files.createFile(go);
+    assertThat(heard.exit.get()).isEqualTo(Exit.code(0));
+    Gone.await(daemon);
   }
 
   @Test

@@ -115,7 +115,7 @@ final class StandInAgent {
 
   void obey(ToAgent command) {
     switch (command) {
-      case ToAgent.Lease(var answered, _) -> {
+      case ToAgent.Lease(var answered, _, _) -> {
         renew(unansweredNs.getOrDefault(answered, leasedNs));
         unansweredNs.headMap(answered, true).clear();
       }

@@ -155,7 +155,7 @@ public final class HostRoster implements Core<HostRoster.Event> {
     switch (message) {
       case ToMaster.Beat(var nodes) ->
           nodes.forEach(
-              beat -> send(agent, new ToAgent.Lease(beat.sequence(), Generation.NONE), fx));
+              beat -> send(agent, new ToAgent.Lease(beat.sequence(), Generation.NONE, false), fx));
       case ToMaster.WorkerReady ready when agent.devices.containsKey(ready.worker()) -> {
         agent.devices.put(ready.worker(), ready.endpoint());
         if (!agent.isUp && !agent.devices.containsValue(null)) {

@@ -20,6 +20,7 @@ import org.apache.pekko.actor.typed.ActorSystem;
  */
 final class OutgoingConnection implements FrameSink {
   private static final int CONNECT_TIMEOUT_MS = 2_000;
+  private static final int WAITS_PER_SILENCE = 5;
 
   private final InetSocketAddress target;
   private final SSLContext tls; // null: no TLS
@@ -91,7 +92,7 @@ final class OutgoingConnection implements FrameSink {
   }
 
   private void serve(SelectionKey key) throws IOException {
-    long heardNs = System.nanoTime();
+    long silentNs = 0;
     for (boolean outputEnded = false; closesAtNs == null || closesAtNs - System.nanoTime() > 0; ) {
       outputEnded = outputEnded || frames.writeTo(socket);
       if (inputEnded && outputEnded) {
@@ -100,11 +101,14 @@ final class OutgoingConnection implements FrameSink {
       key.interestOps(
           (inputEnded ? 0 : SelectionKey.OP_READ)
               | (socket.hasUnsent() ? SelectionKey.OP_WRITE : 0));
-      boolean ready = await(closesAtNs == null ? heardNs + silence.toNanos() : closesAtNs);
-      // A process that was paused reads what has arrived before it judges the silence.
-      boolean overdue = System.nanoTime() - heardNs >= silence.toNanos();
+      long fromNs = System.nanoTime();
+      long waitNs = Math.min(silence.toNanos() - silentNs, silence.toNanos() / WAITS_PER_SILENCE);
+      boolean ready = await(closesAtNs == null ? fromNs + waitNs : closesAtNs);
+      // A pause of this process is no silence of the master, which may have been paused with it.
+      silentNs += Math.min(System.nanoTime() - fromNs, 2 * waitNs);
+      boolean overdue = silentNs >= silence.toNanos();
       if ((ready || overdue) && read()) {
-        heardNs = System.nanoTime();
+        silentNs = 0;
       } else if (overdue) {
         throw new SocketTimeoutException("nothing received: limitMs=" + silence.toMillis());
       }

@@ -187,7 +187,7 @@ class LinkTest {
     expect(agent.told, "up");
     agent.register(1);
     expect(links.atMaster, "n0 Register");
-    links.server.send(PeerId.agent(agent.node), new ToAgent.Lease(1, Generation.NONE));
+    links.server.send(PeerId.agent(agent.node), new ToAgent.Lease(1, Generation.NONE, false));
     expect(agent.told, "Lease");
 
     var unanswered = links.agent("n1", doubting); // it starts later, and has the same patience

@@ -134,7 +134,9 @@ final class EpochStart {
     if (message instanceof ToMaster.Beat beat) {
       beat.nodes()
           .forEach(digest ->
-              fx.send(PeerId.agent(node), new ToAgent.Lease(digest.sequence(), Generation.NONE)));
+              fx.send(
+                  PeerId.agent(node),
+                  new ToAgent.Lease(digest.sequence(), Generation.NONE, false)));
     } else if (message instanceof ToMaster.CheckpointsListed listed) {
       listed.stored().forEach(stored -> state.seen(stored.generation()));
       storageAwaited = false;

@@ -185,7 +185,7 @@ final class JobEventRouter {
         new NodeLiveness(
             state, steps, fleet, heartbeats, witnesses, ledger, exposure, workers, ending, closing);
     knocking = new HostProbes(state, fleet, orders, heartbeats, witnesses, nodes);
-    leasing = new LeaseRenewal(state, steps, orders, heartbeats, figures);
+    leasing = new LeaseRenewal(state, steps, fleet, orders, heartbeats, figures);
     preludes = new PreludeOffers(state, orders);
     slow = new SlowRanks(state, orders);
     departures = new LeavingNodes(state, fleet, orders, drain, nodes, groupLife, recoveries);

@@ -1,6 +1,7 @@
 package dev.muster.master.job;
 
 import dev.muster.master.job.fleet.AgentCommands;
+import dev.muster.master.job.fleet.Fleet;
 import dev.muster.master.job.fleet.Node;
 import dev.muster.master.job.state.Heartbeats;
 import dev.muster.master.job.state.JobEvent;
@@ -15,6 +16,7 @@ import dev.muster.protocol.message.ToMaster;
 final class LeaseRenewal {
   private final JobView job;
   private final StepProgress steps;
+  private final Fleet fleet;
   private final AgentCommands orders;
   private final Heartbeats heartbeats;
   private final TrainingFigures figures;
@@ -22,11 +24,13 @@ final class LeaseRenewal {
   LeaseRenewal(
       JobView job,
       StepProgress steps,
+      Fleet fleet,
       AgentCommands orders,
       Heartbeats heartbeats,
       TrainingFigures figures) {
     this.job = job;
     this.steps = steps;
+    this.fleet = fleet;
     this.orders = orders;
     this.heartbeats = heartbeats;
     this.figures = figures;
@@ -38,10 +42,11 @@ final class LeaseRenewal {
    * @param node that sent it, perhaps for others as well
    */
   void beat(Node node, ToMaster.Beat beat, Effects<JobEvent> fx) {
+    boolean onlyNode = job.config().agents() <= 1 && fleet.nodes().size() == 1;
     for (var digest : beat.nodes()) {
       boolean renewed = heartbeats.renews(digest.node());
       if (renewed) {
-        orders.send(node.id, new ToAgent.Lease(digest.sequence(), job.highest()), fx);
+        orders.send(node.id, new ToAgent.Lease(digest.sequence(), job.highest(), onlyNode), fx);
         heartbeats.health().leased(digest.node(), fx.nowNs());
       }
       heartbeats.beat(digest.node(), renewed, fx.nowNs());

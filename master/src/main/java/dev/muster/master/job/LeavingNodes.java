@@ -47,7 +47,12 @@ final class LeavingNodes {
   void wanted(Node node, ToMaster.Leaving notice, Effects<JobEvent> fx) {
     if (job.ending() && !job.saving()) {
       drain.gone(node.id, fx);
-      dismiss(node, notice.reason(), fx);
+      if (node.usable() && job.spec().worker().script() && !fleet.on(node).isEmpty()) {
+        // Its scripts may be saving, so the job still waits for them.
+        orders.send(node.id, new ToAgent.Shutdown(job.spec().graceNs(), notice.reason()), fx);
+      } else {
+        dismiss(node, notice.reason(), fx);
+      }
       return;
     }
     boolean asStop = notice.withinNs() == ToMaster.Leaving.AS_A_STOP;

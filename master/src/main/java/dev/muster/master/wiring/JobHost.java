@@ -2,6 +2,7 @@ package dev.muster.master.wiring;
 
 import dev.muster.master.job.Job;
 import dev.muster.master.job.PacedRegistrations;
+import dev.muster.master.job.PausedTimers;
 import dev.muster.master.job.state.JobAction;
 import dev.muster.master.job.state.JobConfig;
 import dev.muster.master.job.state.JobEvent;
@@ -114,7 +115,8 @@ record JobHost(
           balanced.on(event, fx);
         };
     return new Hosted<>(
-        CoreShell.of(new PacedRegistrations(watched), ports), first(job, entries > 0));
+        CoreShell.of(new PausedTimers(new PacedRegistrations(watched), config.beatNs()), ports),
+        first(job, entries > 0));
   }
 
   private List<JobEvent> first(Job job, boolean resumed) {

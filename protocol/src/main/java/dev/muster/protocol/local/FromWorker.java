@@ -307,8 +307,13 @@ public sealed interface FromWorker extends LocalMessage {
    * hears of it, too, and what this worker holds is saved; otherwise the agent ends it.
    *
    * @param signal its number
+   * @param handled true if its script handles the signal; the agent then answers with {@link
+   *     ToWorker.Interrupt} instead of ending the worker
    */
-  record Signalled(int signal) implements FromWorker {}
+  record Signalled(int signal, @Nullable Boolean handled) implements FromWorker {}
+
+  /** The script has been given the signal of a stop, and its grace period begins. */
+  record Handling(int signal) implements FromWorker {}
 
   /**
    * Unwound after a revoke.

@@ -367,6 +367,14 @@ public sealed interface ToWorker extends LocalMessage {
   /** For a device of gangs: messages of {@code worker.gang.line}, each in Base64. */
   record Gang(List<String> frames) implements ToWorker {}
 
+  /**
+   * Only to scripts.
+   *
+   * @param alone true: only this worker has got the signal, and its script is to handle it now;
+   *     false: the run is being stopped, and the script gets the signal after Muster's save
+   */
+  record Interrupt(int signal, boolean alone) implements ToWorker {}
+
   /** Leave at the next step boundary and exit with 0. */
   record Stop(String reason) implements ToWorker {}
 }

@@ -49,8 +49,16 @@ public sealed interface ToAgent extends Message {
    * agent's clock.
    *
    * @param generation the newest generation the master has formed or revoked
+   * @param onlyNode whether the run has had no other node, and expects none
    */
-  record Lease(long sequence, Generation generation) implements ToAgent {}
+  record Lease(long sequence, Generation generation, boolean onlyNode) implements ToAgent {}
+
+  /**
+   * A stop of the run was requested. It precedes the orders that save and end a managed script.
+   *
+   * @param signal that the script gets after Muster's save
+   */
+  record Interrupt(int signal) implements ToAgent {}
 
   /**
    * Start one worker process.

@@ -80,6 +80,7 @@ final class WireTypes {
           new Registration(ToMaster.Progressing.class, 184),
           new Registration(ToMaster.Starting.class, 185),
           new Registration(ToAgent.OthersProgress.class, 148),
+          new Registration(ToAgent.Interrupt.class, 146),
           new Registration(ToMaster.DatasetRequest.class, 72),
           new Registration(ToMaster.DatasetVerb.class, 73),
           new Registration(ToMaster.Salvaged.class, 74),

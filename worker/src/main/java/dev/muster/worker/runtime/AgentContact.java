@@ -41,7 +41,7 @@ record AgentContact(
       return false;
     }
     try {
-      sink.send(new FromWorker.Signalled(signal));
+      sink.send(new FromWorker.Signalled(signal, null));
       return true;
     } catch (IOException gone) {
       return false;

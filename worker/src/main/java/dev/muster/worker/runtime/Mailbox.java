@@ -36,6 +36,7 @@ final class Mailbox {
       case ToWorker.SaveLast order -> saveLast = order;
       case ToWorker.Halt order -> halt = order;
       case ToWorker.Welcome _,
+          ToWorker.Interrupt _,
           ToWorker.Kept _,
           ToWorker.Prepared _,
           ToWorker.Reserved _,

@@ -103,6 +103,7 @@ final class WorkerLoop {
               ToWorker.DatasetReply _,
               ToWorker.SaveEvery _,
               ToWorker.Halt _,
+              ToWorker.Interrupt _,
               ToWorker.Kept _,
               ToWorker.Prepared _,
               ToWorker.Reserved _,

@@ -221,7 +221,7 @@ public final class JobEndDecision {
     boolean first = stop == null;
     if (first) {
       stop = StopDeadline.of(state.spec(), fx.nowNs());
-      closing.within(stop);
+      closing.within(stop, fx);
     }
     if (leavers != null) { // what is being saved is as good
       leavers = null;

@@ -97,9 +97,12 @@ public final class JobShutdown {
     return outcome != null && outcome.success();
   }
 
-  /** Records the deadline of a stop request. */
-  void within(StopDeadline asked) {
+  /** Records the deadline of a stop request, and tells managed scripts of its signal. */
+  void within(StopDeadline asked, Effects<JobEvent> fx) {
     terms = asked;
+    if (state.spec().worker().ownGroups()) {
+      orders.sendAll(new ToAgent.Interrupt(signal), fx);
+    }
   }
 
   /** What the launcher has heard, the ranks hear when they are ended. */
@@ -187,7 +190,8 @@ public final class JobShutdown {
   }
 
   private void awaitWorkers(Effects<JobEvent> fx) {
-    fx.timer(SHUTDOWN, graceNs(fx) + 2_000_000_000L, new JobEvent.ShutdownOverdue());
+    long endNs = terms == null ? graceNs(fx) : terms.endNs(state.spec(), fx.nowNs());
+    fx.timer(SHUTDOWN, endNs + 2_000_000_000L, new JobEvent.ShutdownOverdue());
     workerGone(fx);
   }
 
@@ -207,7 +211,7 @@ public final class JobShutdown {
 
   private long graceNs(Effects<JobEvent> fx) {
     long graceNs = state.spec().graceNs();
-    return terms == null ? graceNs : terms.graceNs(graceNs, fx.nowNs());
+    return terms == null ? graceNs : terms.graceNs(state.spec(), fx.nowNs());
   }
 
   /** Whether ranks may still work behind their last step, for as long as they like. */

@@ -41,9 +41,19 @@ record StopDeadline(long askedNs, long withinNs) {
     return nowNs - askedNs >= savingNs();
   }
 
-  /** What is left for the workers between SIGTERM and SIGKILL. */
-  long graceNs(long wantedNs, long nowNs) {
+  /**
+   * Returns the time between SIGTERM and SIGKILL. A script gets all of it: it may be saving, and to
+   * kill it before a scheduler does gains nothing.
+   */
+  long graceNs(JobSpec job, long nowNs) {
     long leftNs = askedNs + withinNs - LAST_NS - nowNs;
-    return Math.min(wantedNs, Math.max(SHORTEST_GRACE_NS, leftNs));
+    return job.worker().script()
+        ? job.graceNs()
+        : Math.min(job.graceNs(), Math.max(SHORTEST_GRACE_NS, leftNs));
+  }
+
+  /** Returns when all workers have ended. A script's grace period follows Muster's save. */
+  long endNs(JobSpec job, long nowNs) {
+    return job.worker().script() ? withinNs + StopBudget.scriptNs(job) : graceNs(job, nowNs);
   }
 }
