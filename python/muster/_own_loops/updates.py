@@ -12,7 +12,7 @@ from typing import Any, Callable
 
 import torch
 
-from .._recovery import progress, rank
+from .._recovery import progress, rank, unused_state
 from .._recovery.rank import PATCHES, tolerated
 from .._recovery.training import TrainingNotes, how_to_resume
 from . import loops, origin, wrapped
@@ -142,6 +142,8 @@ class Updates:
             return
         origins, thread = origin.Origins(counter.training.file("origins")), threading.get_ident()
         counter.first = origins.find(optimizer, not rank.this().restarted)
+        if counter.first == 0:
+            unused_state.refuse_in_plain_loop()
         noted = 0
 
         @PATCHES.around(torch, "save")

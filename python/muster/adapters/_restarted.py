@@ -12,8 +12,9 @@ from .._overhead.frame_stack import reserves_frame_stack
 from .._position.positions import DataPosition
 from .._recovery import ending, levels, progress, stop
 from .._recovery.training import TrainingNotes
+from .._recovery.unused_state import refuse_if_saved
 from ._events import Events, models_in
-from ._snapshots import Snapshots, refuse_if_saved
+from ._snapshots import Snapshots
 
 _T = TypeVar("_T")
 

@@ -23,31 +23,28 @@ from .._groups.spread import gather
 from .._identity.check import check as check_job
 from .._launch import restarted_output
 from .._own_loops.updates import StepCounter
-from .._position.findings import OWN_PARTS, Findings
-from .._position.marks import Verdict
+from .._position.findings import OWN_PARTS
 from .._position.positions import binds_size
-from .._position.reading_wait import ReadingWait
 from .._recovery import levels, own_errors, own_saves, progress, rank, stop
 from .._recovery.output_folder import OutputFolder
-from .._recovery.run_note import RunNote
+from .._recovery.unused_state import SEVERAL, UNFINISHED, note
 from .._snapshots import store
 from .._snapshots.capture import Capture
 from .._snapshots.choice import HAS_OWN, MISMATCH, OUTAGE, RAISED, REFUSED, STATE
 from .._snapshots.folder import Folder
 from .._state import ddp_ignored
-from .._state.perrank import PerRank
 from .._state.rng import Defaults
 from .._tensors.memory import view_of
 from .._tensors.parts import stored
 from ..elastic import PEER_LOST, TRANSPORT, _mentions
 from . import _resuming
+from ._loader_run import LoaderRun, StrictFindings
 from ._script_objects import InexactError, ScriptObjects
 from ._which_training import Call, Evidence, Kinship, kinship
 
 VERSION = 1
 HEADER = "muster/training.json"
 ADAM_BYTES = 12  # of a trained element, with its two moments
-SEVERAL = "several-trainings"  # a note of the run
 FAILED_SAVES, FIXED_SIZE = "failed snapshots", "fixed size"  # subjects of the host's notes
 FAILED_SAVES_MAX = 2  # in a row. A rank that fails alone may leave the others in a collective, which costs a restart each time
 SAME_SIZE = "the snapshot fits no other number of ranks, and the script has no checkpoint of its own"
@@ -55,38 +52,6 @@ ENDED = "its training has ended"  # the text of a note
 SMALL_FILES_BYTES = 1 << 20  # that a framework writes past `torch.save`
 OF_AN_OUTAGE = ("timed out", "timeout", "connection", "out of memory", "no space left")
 UNCLEAR = "its training has ended, and Muster cannot tell whether the script now begins the same one or its next"
-
-
-class LoaderRun:
-    """What `DataPosition` needs of a `Run`. Without recovery in place, no batch is skipped, and none is kept to go back to."""
-
-    budget = 0
-    tail_pending = _in_step = goes_back = False
-
-    def __init__(self) -> None:
-        self.rank, self.world_size, self.step = rank.this().number, rank.this().world_size, 0
-        self.skipping, self.say = self, rank.say_for_all
-        self.positions: dict[str, PerRank] = {}
-        self.findings: Any = Findings(script.connected(), script.connected().generation)
-        self.reading_wait = ReadingWait(self.world_size, progress.connect_store, lambda: None)  # hang detection begins with a step
-
-    def register(self, **positions: PerRank) -> None:
-        self.positions.update(positions)
-
-
-class _StrictFindings:
-    """Stands in for `Findings` where other batches than the first time prove that the snapshot's position no longer applies."""
-
-    def __init__(self, findings: Findings, differs: Callable[[], None]) -> None:
-        self._findings, self._differs = findings, differs
-
-    def batches(self, verdict: Verdict, *arguments: Any, **named: Any) -> None:
-        if verdict is Verdict.DIFFERENT:
-            self._differs()
-        self._findings.batches(verdict, *arguments, **named)
-
-    def __getattr__(self, name: str) -> Any:
-        return getattr(self._findings, name)
 
 
 class Snapshots:
@@ -106,7 +71,7 @@ class Snapshots:
         output: the training's folder, if it is not the working folder"""
         Snapshots.trainings += 1
         if Snapshots.trainings == 2 or (Snapshots.trainings == 1 and StepCounter.current):
-            _note(SEVERAL, stores=rank.this().number == 0)
+            note(SEVERAL).write(b"noted", stores=rank.this().number == 0)
         if Snapshots.first:
             Snapshots.first.ends()
             restarted_output.will_not_resume()
@@ -195,7 +160,7 @@ class Snapshots:
         misfit = {Kinship.CHANGED: f"it belongs to the training `{self._name}`, and this one is `{self._identity}`", Kinship.UNCLEAR: UNCLEAR}
         cause = misfit.get(kin) if self.step else None
         if self.step and kin is Kinship.ANOTHER:
-            _note(SEVERAL, stores=self.run.rank == 0)
+            note(SEVERAL).write(b"noted", stores=self.run.rank == 0)
             choice.candidates.clear()
             self._drop(ENDED if self._evidence.has_ended else f"it belongs to another training: {self._name}")
         elif self.world_size != self.run.world_size and not (reshards or cause):
@@ -233,7 +198,7 @@ class Snapshots:
             self._own_step = self.step + 1
             self._follow_rule()
         else:
-            self.run.findings = _StrictFindings(self.run.findings, self._data_has_moved)
+            self.run.findings = StrictFindings(self.run.findings, self._data_has_moved)
 
     def _data_has_moved(self) -> None:
         self._store.choice.leave(f"{MISMATCH} {HAS_OWN} the script has moved on in its data after loading its own checkpoint")
@@ -322,6 +287,7 @@ class Snapshots:
         notes.note(_resuming.HAS_TRAINED)
         if not self.step and self.run.rank == 0:
             self._saves.begins(step, self._own_path)
+            note(UNFINISHED).write(b"noted")
         self._beginning = lambda: self._store.begins(step, sizes, reason, size)
         if not self._is_loading:
             self._begin_store()
@@ -436,19 +402,12 @@ class Snapshots:
         skips this training, and begins with another that looks the same."""
         if not self._has_ended:
             self._has_ended = True
-            _note(f"void-{self._token}", ENDED, stores=self.run.rank == 0)
+            if not stop.is_over():  # else the script's handler of a signal has cut the training short
+                note(f"void-{self._token}").write(ENDED.encode(), stores=self.run.rank == 0)
+                note(UNFINISHED).write(b"", stores=self.run.rank == 0)
             own_saves.current = None
             self._stop()
             self.release()
-
-
-def refuse_if_saved(reason: str | None) -> None:
-    """A training without snapshots is about to begin at step 0. That ends the run if the training has saved states."""
-    is_only_training = Snapshots.trainings <= 1 and Snapshots.first is None
-    choice = store.unclaimed() if is_only_training and rank.this().number == 0 else None
-    if choice and choice.candidates and not any(map(_local_note, (SEVERAL, "first-training"))):
-        choice.candidates[0].fails(MISMATCH, f"the script now runs without Muster's state{f', since {reason}' if reason else ''}")
-        choice.decide(0)
 
 
 def warn_of_ignored(model: torch.nn.Module) -> None:
@@ -473,16 +432,7 @@ def _is_outage(error: Exception) -> bool:
     return (isinstance(error, (OSError, MemoryError)) and not is_of_path) or any(sign in text for sign in OF_AN_OUTAGE)
 
 
-def _note(name: str, text: str = "noted", stores: bool = True) -> None:
-    RunNote(rank.this().run_folder / "restart" / name).write(text.encode(errors="replace"), stores)
-
-
-def _local_note(name: str) -> bytes | None:
-    """Called by one rank."""
-    return RunNote(rank.this().run_folder / "restart" / name).read()
-
-
 def _noted(name: str, fetches: bool) -> str | None:
     """On any node."""
-    reason = RunNote(rank.this().run_folder / "restart" / name).read(fetches)
+    reason = note(name).read(fetches)
     return next(filter(None, gather(reason and reason.decode())), None)

@@ -9,7 +9,9 @@ from pathlib import Path
 from typing import Any
 
 from ..._patching import Patches
+from ..._recovery import own_saves
 from ...run import Run
+from .own_checkpoints import count_in
 from .package import Package
 
 
@@ -44,6 +46,8 @@ class CheckpointFiles:
         plain(checkpoint, filepath, **named)
         self._written(str(filepath))
         self._run.script_saves()
+        if "lr_schedulers" in checkpoint:  # a checkpoint of the weights alone has none
+            own_saves.saved(filepath, count_in(checkpoint, not self._trainer.lightning_module.automatic_optimization))
 
     def _link(self, plain: Callable[..., None], trainer: Any, filepath: str, linkpath: str) -> None:
         self._note(linkpath)

@@ -18,7 +18,7 @@ from ..._agent import signals
 from ..._own_checkpoints import lightning_saves, saves
 from ..._patching import Patches
 from ..._private_names import lightning as private
-from ..._recovery import progress, rank, stop
+from ..._recovery import own_saves, progress, rank, stop
 from ..._recovery.rank import tolerated
 from ...adapters._restarted import Restarted
 from . import own_checkpoints
@@ -48,7 +48,10 @@ def _logged_save(plain: Callable[..., Any], trainer: Any, filepath: Any, *argume
         events.saves()
     weights_only = arguments[0] if arguments else named.get("weights_only")
     with saves.logged(lightning_saves.describe(trainer.strategy, filepath, None if weights_only else trainer.global_step)):
-        return plain(trainer, filepath, *arguments, **named)
+        result = plain(trainer, filepath, *arguments, **named)
+    if _events(trainer) and not weights_only:
+        own_saves.saved(filepath, trainer.global_step)
+    return result
 
 
 def _begin_epoch(plain: Callable[..., Any], loop: Any, data_fetcher: Any, *arguments: Any, **named: Any) -> None:

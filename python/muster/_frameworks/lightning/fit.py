@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import copy
 import functools
+import math
 import os
 from collections.abc import Callable
 from typing import Any
@@ -14,6 +15,7 @@ from torch.utils.data import Dataset
 from ... import adapters
 from ..._patching import Patches
 from ..._state import scalers
+from ...adapters._resuming import prefer_newer_in_place
 from ...run import Run
 from ..ddp import FormerWrappers
 from . import devices, support
@@ -23,6 +25,7 @@ from .entry import Entry
 from .first_start import FirstStart
 from .hooks import Hooks
 from .loggers import Logs
+from .own_checkpoints import step_of
 from .own_state import OwnState
 from .package import Package
 from .progress import Flags
@@ -94,17 +97,28 @@ class Fit:
             patches.wrap(trainer.strategy, "setup", lambda plain, _: self._wrap_module(plain, run))
             patches.wrap(trainer, "_run_sanity_check", lambda plain: self._check_sanity(plain, run))
             patches.wrap(trainer.fit_loop, "on_run_start", lambda plain: self._start_loop(plain, run, logs, start, patches))
+            patches.wrap(trainer._checkpoint_connector, "_select_ckpt_path", functools.partial(self._checkpoint, run, start))
             if start:
                 logs.load(start.recall("logs", logs.state))
-                patches.wrap(trainer._checkpoint_connector, "_select_ckpt_path", functools.partial(_first_checkpoint, start))
             else:
-                patches.skip(trainer._checkpoint_connector, "_select_ckpt_path")
                 patches.set(trainer, "enable_autolog_hparams", False)
             try:
                 self._plain()
             except BaseException:
                 self._leave()
                 raise
+
+    def _checkpoint(self, run: Run, start: FirstStart | None, plain: Callable[..., Any], *arguments: Any, **named: Any) -> str | None:
+        """Returns the script's checkpoint if training begins with it, and None if Muster restores the state."""
+        find = functools.partial(plain, *arguments, **named)
+        path = _first_checkpoint(start, find) if start else None
+
+        def own_step() -> int:
+            step = step_of(path if start else find(), not self._trainer.lightning_module.automatic_optimization)
+            return int(step) if math.isfinite(step) else 0
+
+        prefer_newer_in_place(run, own_step)
+        return path
 
     def _reset(self, run: Run, patches: Patches) -> None:
         """Makes the Trainer what it was when the script called `fit`, for this group."""
@@ -188,8 +202,8 @@ def _is_in_log_dir(trainer: Any, name: str) -> bool:
     return os.path.isfile(os.path.join(trainer.log_dir or "", name))
 
 
-def _first_checkpoint(start: FirstStart, plain: Callable[..., Any], *arguments: Any, **named: Any) -> str | None:
+def _first_checkpoint(start: FirstStart, find: Callable[[], Any]) -> str | None:
     """With `ckpt_path="last"`, a run that starts over would find a checkpoint of the steps that were rolled back."""
-    found = plain(*arguments, **named)
+    found = find()
     path: str | None = start.recall("ckpt_path", lambda: found and os.fspath(found))
     return path

@@ -8,9 +8,11 @@ from __future__ import annotations
 
 import functools
 import itertools
+import math
 import random
 import sys
 from collections.abc import Callable, Iterable, Iterator
+from pathlib import Path
 from typing import Any
 
 import torch
@@ -22,6 +24,23 @@ from ..._recovery.rank import tolerated
 
 KEY = "muster_random_states"  # in a checkpoint
 KNOWN = (DistributedSampler, SequentialSampler)  # their order depends on the epoch alone
+
+
+def count_in(checkpoint: dict[str, Any], counts_batches: bool = False) -> int:
+    """counts_batches: a batch with several updates of manual optimization is one step"""
+    return int(checkpoint["loops"]["fit_loop"]["epoch_loop.state_dict"]["_batches_that_stepped"] if counts_batches else checkpoint["global_step"])
+
+
+def step_of(checkpoint: Any, counts_batches: bool = False) -> float:
+    """Returns the step of the checkpoint at this path. One that cannot be read from here counts as newer than any snapshot."""
+    if not checkpoint:
+        return 0
+    path = Path(checkpoint)
+    files = [*path.glob("meta.pt"), *path.glob("checkpoint/*model_states.pt")] if path.is_dir() else [path]
+    try:
+        return count_in(torch.load(files[0], map_location="cpu", mmap=True, weights_only=not path.is_dir()), counts_batches)
+    except Exception:  # noqa: BLE001 - Lightning reports it
+        return math.inf
 
 
 def gather_random_states() -> list[Any]:

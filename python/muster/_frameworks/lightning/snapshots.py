@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import math
 import os
 import warnings
 from pathlib import Path
@@ -19,28 +18,17 @@ from ...adapters._restarted import Restarted
 from ...adapters._script_objects import ScriptObjects, other_models
 from ...adapters._snapshots import Snapshots
 from .. import shards, zero
-from . import support
+from . import hyperparameters, support
 from .batches import Batches
 from .loggers import RestartedLogs
 from .metrics import Metrics
 from .own_state import OwnState
+from .own_checkpoints import step_of
 from .package import Package
 
 Method = Callable[..., Any]
 
 CHECKPOINT = "last.ckpt"
-
-
-def _step_of(checkpoint: Any) -> float:
-    """The checkpoint's step. A checkpoint that cannot be read from here counts as newer than any snapshot."""
-    if not checkpoint:
-        return 0
-    path = Path(checkpoint)
-    files = [*path.glob("meta.pt"), *path.glob("checkpoint/*model_states.pt")] if path.is_dir() else [path]
-    try:
-        return int(torch.load(files[0], map_location="cpu", mmap=True, weights_only=not path.is_dir())["global_step"])
-    except Exception:  # noqa: BLE001 - Lightning reports it
-        return math.inf
 
 
 class LightningSnapshots:
@@ -53,7 +41,7 @@ class LightningSnapshots:
         self._is_deepspeed = isinstance(trainer.strategy, package.root.strategies.DeepSpeedStrategy)
         self._is_ddp = isinstance(trainer.strategy, package.root.strategies.DDPStrategy) and not self._is_deepspeed
         self._has_shards = support.has_shards(package, trainer)
-        snapshots.prefer_newer(_step_of(asked), own_path=asked)
+        snapshots.prefer_newer(step_of(asked), own_path=asked)
         if snapshots.step:
             self._folder = snapshots.unpack()
             patches.wrap(trainer._checkpoint_connector, "resume_start", self._read)
@@ -78,6 +66,7 @@ class LightningSnapshots:
             plain(self._folder.path / CHECKPOINT, **dict.fromkeys(named.keys() & {"weights_only"}, False))
         loaded = self._trainer._checkpoint_connector._loaded_checkpoint
         loaded["loops"]["fit_loop"]["state_dict"].pop("combined_loader", None)  # the record has the position
+        hyperparameters.reveal(self._trainer, loaded)
         self._return_to_folders(loaded.get("callbacks", {}))
         if self._is_ddp:
             ddp_ignored.keep_own(self._trainer.lightning_module, loaded["state_dict"])
@@ -100,7 +89,7 @@ class LightningSnapshots:
         with Patches() as patches:
             for name in ("lightning_module_state_dict", "optimizer_state"):
                 patches.set(trainer.strategy, name, lambda *_: {})
-            checkpoint = trainer._checkpoint_connector.dump_checkpoint(False)
+            checkpoint = hyperparameters.dump(trainer)
         shards.save(trainer.strategy.model, trainer.optimizers, folder)
         if trainer.is_global_zero:
             torch.save(checkpoint, folder / CHECKPOINT)
@@ -163,6 +152,6 @@ class LightningSnapshots:
             self._write_shards(folder)
         else:
             with self._own_files():
-                trainer.strategy.save_checkpoint(trainer._checkpoint_connector.dump_checkpoint(False), folder / CHECKPOINT)
+                trainer.strategy.save_checkpoint(hyperparameters.dump(trainer), folder / CHECKPOINT)
         record = {"passes": self.batches.passes, "metrics": self._metrics.state(), "micro_steps": engine and engine.micro_steps}
         return {**record, "ignored": self._ignored().state_dict(), "logs": self._logs.state()}

@@ -84,7 +84,7 @@ class Loop:
         """This object is a global of the script, which may delete its model after the nest."""
         yield from attempts
         if self._state:
-            self._state.framework.release()
+            self._state.release()
         self._state, self._scopes, self._restored, self._noted, self._ahead, self._updated = None, [], [], None, None, set()
 
     @contextlib.contextmanager

@@ -22,6 +22,10 @@ from ..._state.plain import PlainState
 from ..._state.validation import StateError
 from ..._tensors.memory import size_of
 from ..._tensors.readback import Contents
+from ..._own_loops.origin import count_in
+from ..._patching import Patches
+from ..._recovery import own_saves
+from ...adapters._resuming import prefer_newer_in_place
 from ...run import Run
 from .. import ddp
 from . import passes, update_code
@@ -60,6 +64,7 @@ class LoopState:
 
     def __init__(self, plan: Plan, scopes: list[dict[str, Any]], module: str) -> None:
         self._plan, self._module, self._script = plan, module, ScriptState()
+        self._patches = Patches()
         self.framework = _framework(scopes)
         objection = self.framework.objection()
         if objection:
@@ -83,8 +88,12 @@ class LoopState:
         scalars = {key: holder[name] for key, holder, name in settings(scopes, inventory)}
         self._own = Origin(plan.shape, int(os.environ["WORLD_SIZE"]), [plan.source, *map(stand_in, sys.argv[1:])], scalars, [])
         self._origin = b""
+        self._own_count = self._count()  # more than 0 if the script has loaded a checkpoint
         self._saved: Any = None
         self.follows_script = False
+
+    def _count(self) -> int:
+        return max(map(count_in, self.inventory.optimizers))
 
     def _check_models(self) -> None:
         inventory = self.inventory
@@ -138,6 +147,9 @@ class LoopState:
         current: returns a record once the loop runs, else None"""
         inventory = self.inventory
         self.framework.join(run)
+        prefer_newer_in_place(run, lambda: self._own_count, counts_from_own=True)
+        self._patches = Patches()
+        own_saves.watch_torch_save(self._patches, self._count)
         for parameter, flag in zip(inventory.parameters, self._trainable):
             parameter.requires_grad_(flag)
         for wrapper in self._wrappers:
@@ -228,8 +240,14 @@ class LoopState:
         if run.world_size != origin.world_size:
             raise UnkeepableError(f"with {run.world_size} ranks instead of {origin.world_size} its global batch would change")
 
+    def release(self) -> None:
+        """The loop has ended, and the script may delete its model."""
+        self._patches.close()
+        self.framework.release()
+
     def leave(self) -> None:
         """The group has ended."""
+        self._patches.close()
         self.framework.leave()
         for wrapper in self._wrappers:
             ddp.detach(wrapper)

@@ -1,9 +1,11 @@
-"""A wrapped loop or a Trainer whose mishaps are set by variables, so that each start of one run can have others.
+"""A loop or a framework's Trainer whose mishaps are set by variables, so that each start of one run can have others.
 
 MISHAP: words, of which `once-…` ones happen in one process only. HOLD: the step, or `after`, at which rank 0 waits for a stop.
 """
 
+import glob
 import os
+import re
 import sys
 import time
 
@@ -64,8 +66,9 @@ def loop(kind):
         weights, moments, done = torch.load(own[-1])
         net.load_state_dict(weights)
         optimizer.load_state_dict(moments)
-    for epoch in resumable(range(done, STEPS // EPOCH)):
-        for rows in resumable(loader):
+    wrap = iter if happens("unwrapped") else resumable
+    for epoch in wrap(range(done, STEPS // EPOCH)):
+        for rows in wrap(loader):
             optimizer.zero_grad()
             (model(rows) - rows).square().mean().backward()
             optimizer.step()
@@ -95,8 +98,38 @@ def trainer():
     return net
 
 
+def fit():
+    import lightning
+
+    class Module(lightning.LightningModule):
+        def __init__(self, token):
+            super().__init__()
+            self.save_hyperparameters()
+            self.net = torch.nn.Linear(8, 8)
+
+        def training_step(self, rows):
+            return (self.net(rows) - rows).square().mean()
+
+        def on_train_batch_end(self, *_):
+            stepped(self.global_step)
+
+        def on_load_checkpoint(self, checkpoint):
+            assert checkpoint["hyper_parameters"]["token"] == sys.argv[-1]
+
+        def configure_optimizers(self):
+            return torch.optim.AdamW(self.parameters())
+
+    module, loader = Module(sys.argv[-1]), torch.utils.data.DataLoader(torch.randn(8 * EPOCH, 8), batch_size=4)
+    saver = lightning.pytorch.callbacks.ModelCheckpoint("out", "checkpoint-{step}", auto_insert_metric_name=False, save_top_k=-1)
+    own = sorted(glob.glob("out/*.ckpt"), key=lambda path: int(re.search(r"\d+", path)[0]))
+    quiet = dict.fromkeys(("logger", "enable_progress_bar", "enable_model_summary"), False)
+    fitter = lightning.Trainer(accelerator="cpu", devices=2, max_epochs=STEPS // EPOCH, callbacks=[saver], **quiet)
+    fitter.fit(module, loader, ckpt_path=own[-1] if own else None)
+    return module.net
+
+
 torch.manual_seed(0)
-trained = trainer() if sys.argv[1] == "trainer" else loop(sys.argv[1])
+trained = trainer() if sys.argv[1] == "trainer" else fit() if sys.argv[1] == "lightning" else loop(sys.argv[1])
 stepped("after")
 if dist.get_rank() == 0:
     with open("result", "w") as file:

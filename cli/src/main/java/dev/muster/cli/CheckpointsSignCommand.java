@@ -27,8 +27,8 @@ import picocli.CommandLine.Spec;
 @Command(
     name = "sign",
     description =
-        "Sign the checkpoints and the record of a stopped run, to accept checkpoints that it has not"
-            + " signed, or to give it the token in $MUSTER_TOKEN.",
+        "Sign the checkpoints and the record of a stopped run, to accept checkpoints that it has"
+            + " not signed, or to give it the token in $MUSTER_TOKEN.",
     footer = {
       "",
       "Without --yes, only prints what the run would resume with.",

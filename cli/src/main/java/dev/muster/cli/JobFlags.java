@@ -127,8 +127,9 @@ final class JobFlags {
       names = "--max-restarts",
       paramLabel = "N",
       description =
-          "Maximum number of restarts after errors in your code. Infrastructure"
-              + " failures are counted separately. Default: 3 if the script has something to resume from, otherwise 0.")
+          "Maximum number of restarts after errors in your code. Infrastructure failures are"
+              + " counted separately. Default: 3 if the script has something to resume from,"
+              + " otherwise 0.")
   private Integer maxRestarts;
 
   @Option(

@@ -158,8 +158,8 @@ record RunToken(Token token, boolean shared) {
     if (!shared && hasForeignPickles(store, unsigned.record())) {
       throw UserError.usage(
           "nothing was started: this host lacks the token that has signed the run's checkpoints,"
-              + " which could run code; they are kept. If you trust them, create a token with muster"
-              + " token, set MUSTER_TOKEN to it for all later starts, and run "
+              + " which could run code; they are kept. If you trust them, create a token with"
+              + " muster token, set MUSTER_TOKEN to it for all later starts, and run "
               + ShellLine.muster("checkpoints", "sign", store.place()));
     }
     return unsigned;

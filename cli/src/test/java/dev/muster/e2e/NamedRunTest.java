@@ -179,9 +179,9 @@ class NamedRunTest {
     var first = node(0, "1:2", job);
     awaitTraining(first, 1, 0);
     final var hidden = muster.directory().resolve("saved/.muster");
-    reload(first, "0.0011");
+    reload(first, 1, "0.0011");
     final var older = store().kept("revision.json").orElseThrow();
-    reload(first, "0.0022");
+    reload(first, 2, "0.0022");
     first.await(
         "a recorded reload",
         () -> store().record().filter(record -> record.revision().number() == 2));
@@ -190,7 +190,7 @@ class NamedRunTest {
     var forged =
         Files.readString(hidden.resolve("record/" + version + ".json"))
             .replace("\"version\":" + version, "\"version\":" + (version + 1))
-            .replace("0.0022", "0.0099");
+            .replace("\"settings\":{}", "\"settings\":{\"learning-rate\":\"0.0099\"}");
     store().keep("record/" + (version + 1) + ".json", forged.getBytes(StandardCharsets.UTF_8));
     store()
         .keep(
@@ -209,6 +209,9 @@ class NamedRunTest {
     terminate(second);
     assertThat(second.awaitExit()).isEqualTo(143);
 
+    for (var file : List.of("revision.json", "events.jsonl", "report.html")) {
+      assertThat(hidden.resolve(file)).content().doesNotContain("=0.0022", "\"0.0022\"");
+    }
     store().keep("revision.json", older);
     var resumed = node(2, "1", job);
     assertThat(resumed.awaitEvent("reload.kept").text()).endsWith("learning-rate=0.0022");
@@ -217,7 +220,7 @@ class NamedRunTest {
     assertThat(resumed.awaitExit()).isEqualTo(143);
   }
 
-  private void reload(MusterProcess node, String rate) {
+  private void reload(MusterProcess node, int number, String rate) {
     var command =
         muster.command(
             node.folder(), "reload", name, "-Dmuster.worker.settings.learning-rate=" + rate);
@@ -227,7 +230,8 @@ class NamedRunTest {
         () ->
             store()
                 .kept("revision.json")
-                .filter(file -> new String(file, StandardCharsets.UTF_8).contains(rate)));
+                .filter(file ->
+                    new String(file, StandardCharsets.UTF_8).contains("\"number\":" + number)));
   }
 
   @Test

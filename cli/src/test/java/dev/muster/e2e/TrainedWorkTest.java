@@ -1,5 +1,6 @@
 package dev.muster.e2e;
 
+import static java.nio.charset.StandardCharsets.ISO_8859_1;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.muster.protocol.run.RunFolder;
@@ -23,6 +24,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 class TrainedWorkTest {
   private static final Path SCRIPT = Torch.script("resume_rule.py");
   private static final int STEPS = 24;
+  private static final String SECRET = "argument-that-is-a-secret";
 
   @RegisterExtension final MusterRuns muster = new MusterRuns();
 
@@ -36,7 +38,7 @@ class TrainedWorkTest {
   }
 
   private String python() {
-    return Libraries.python(kind.equals("trainer") ? "frameworks" : "pytorch");
+    return Libraries.python(kind.matches("trainer|lightning") ? "frameworks" : "pytorch");
   }
 
   private MusterProcess start(String mishap, String hold, String... flags) throws IOException {
@@ -48,7 +50,7 @@ class TrainedWorkTest {
     words.addAll(List.of("--nproc-per-node", "2", "--spares", "0"));
     words.add("-Dmuster.checkpoint.memory-every=4");
     words.addAll(List.of(flags));
-    words.addAll(List.of(SCRIPT.toString(), kind));
+    words.addAll(List.of(SCRIPT.toString(), kind, SECRET));
     host = new RunFolder(file(ProcessTable.unique("host")));
     words.addAll(1, List.of("--run-dir", host.root() + "/job"));
     return muster.command(host, words.toArray(String[]::new));
@@ -93,7 +95,8 @@ class TrainedWorkTest {
 
   private String torchrun(Path folder, int holdsAt) throws Exception {
     var words = new ArrayList<>(List.of(python(), "-m", "torch.distributed.run", "--standalone"));
-    words.addAll(List.of("--local-addr=127.0.0.1", "--nproc-per-node=2", "" + SCRIPT, kind));
+    words.addAll(
+        List.of("--local-addr=127.0.0.1", "--nproc-per-node=2", "" + SCRIPT, kind, SECRET));
     var builder = new ProcessBuilder(words).directory(Files.createDirectories(folder).toFile());
     builder.environment().put("PYTHONPATH", Path.of("../python").toAbsolutePath().toString());
     builder.environment().put("HOLD", "" + holdsAt);
@@ -155,6 +158,7 @@ class TrainedWorkTest {
   void givenEditOrMissingShards_thenTheRunRefuses_andResumesOnceThatIsUndone() throws Exception {
     int step = stopsAt("9");
     assertThat(assertRefuses(93, "added-module")).contains("LayerNorm", "rewind NAME --to 0");
+    assertThat(assertRefuses(93, "unwrapped")).contains("now runs without Muster's state");
 
     Path shard;
     try (var files = Files.newDirectoryStream(file("saved/step-" + step), "*.safetensors")) {
@@ -199,19 +203,34 @@ class TrainedWorkTest {
   }
 
   @ParameterizedTest
-  @ValueSource(strings = {"--nnodes=1", "--elastic"})
-  void givenTrainerThatWentOnUnderTorchrun_thenItsNewerCheckpointWins(String flag)
+  @CsvSource({
+    "trainer, --nnodes=1",
+    "trainer, --elastic",
+    "lightning, --nnodes=1",
+    "lightning, --elastic"
+  })
+  void givenTrainerThatWentOnUnderTorchrun_thenItsNewerCheckpointWins(String kind, String flag)
       throws Exception {
     this.flag = flag;
-    kind = "trainer";
+    this.kind = kind;
     stopsAt("5");
+    try (var files = Files.find(file("saved"), 4, (_, file) -> file.isRegularFile())) {
+      assertThat(files)
+          .allSatisfy(file -> assertThat(file).content(ISO_8859_1).doesNotContain(SECRET));
+    }
     torchrun(muster.directory(), 18);
 
     assertContinuesAfter(16, "");
   }
 
   @ParameterizedTest
-  @CsvSource({"adam-own, --nnodes=1", "trainer, --elastic", "trainer, --nnodes=1"})
+  @CsvSource({
+    "adam-own, --nnodes=1",
+    "trainer, --elastic",
+    "trainer, --nnodes=1",
+    "lightning, --elastic",
+    "lightning, --nnodes=1"
+  })
   void givenOwnCheckpointsThatWereSetBack_thenTheRunNamesBothWaysOn(String kind, String flag)
       throws Exception {
     this.kind = kind;
@@ -219,7 +238,8 @@ class TrainedWorkTest {
     int step = stopsAt("17");
     Files.deleteIfExists(file("epoch-2.pt"));
     IntStream.rangeClosed(9, STEPS)
-        .mapToObj(each -> file("out/checkpoint-" + each))
+        .mapToObj(
+            each -> file("out/checkpoint-" + each + (kind.equals("lightning") ? ".ckpt" : "")))
         .filter(Files::exists)
         .forEach(Folders::delete);
 

@@ -172,10 +172,13 @@ public final class RendezvousStore {
     }
     for (long version : versions) {
       var path = file(RECORD, version);
-      var content =
-          files
-              .read(path)
-              .orElseThrow(() -> new IOException("the run's record vanished while it was read"));
+      var content = files.read(path).orElse(null);
+      if (content == null) {
+        if (versions(files, RECORD).equals(versions)) {
+          throw new IOException("the run's record vanished while it was read");
+        }
+        return records(known); // Another node has replaced the records of an earlier release.
+      }
       if (accepts(path, content)) {
         isOfEarlierRelease = key != null && !StorageKey.isSealed(content);
         var whole = key == null ? content : key.open(content);

@@ -32,7 +32,8 @@ public final class OwnErrorRule {
           verdict.budget(),
           RestartBudget.describe(failure)
               + "; not restarted, because Muster knows of nothing to resume from, and the script"
-              + " would begin again over its own files; pass --max-restarts N to restart it anyway");
+              + " would begin again over its own files; pass --max-restarts N to restart it"
+              + " anyway");
     }
     return verdict;
   }
