@@ -225,7 +225,7 @@ class AgentLinkTest {
         .containsOnly(worker(1));
     a.clear().order(new ToAgent.Shutdown(1_000 * MS, "stopped", false, 10, null));
     assertThat(a.fx.performed(AgentAction.Signal.class))
-        .contains(new AgentAction.Signal(worker(0), AgentAction.Signal.Kind.TERM));
+        .contains(new AgentAction.Signal(worker(0), AgentAction.Signal.Kind.TERM, 10));
   }
 
   /** Which may save the last step, and take its time to answer. */

@@ -169,7 +169,10 @@ class AnomalyTest {
     job.trains(60);
     job.says(A, found);
     assertThat(job.sent(ToAgent.DiscardStates.class))
-        .containsExactly(new ToAgent.DiscardStates(new Generation(1), 44));
+        .as("the tainted states, and at the new group's first step all after its start")
+        .containsExactly(
+            new ToAgent.DiscardStates(new Generation(1), 44),
+            new ToAgent.DiscardStates(new Generation(1), 40));
     var result = finishes();
     assertThat(result.reason()).isEqualTo("committed 1000 steps");
     assertThat(result.generations()).isEqualTo(2);
