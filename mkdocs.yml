@@ -43,6 +43,7 @@ nav:
       - docs/guides/starting.md
       - docs/guides/preflight.md
       - docs/troubleshooting.md
+      - CHANGELOG.md
   - Frameworks:
       - docs/guides/hugging-face.md
       - docs/guides/lightning.md
