@@ -95,7 +95,7 @@ def tell(kind: str, /, **fields: Any) -> None:
 
 def outlives_hosts() -> bool:
     """Whether this is a named run. All ranks of an unmanaged command get the same answer."""
-    if "MUSTER_SOCKET" in os.environ:
+    if "MUSTER_SOCKET" in os.environ and not _managed:
         script.connected()
     return bool(_setting("stores-notes"))
 

@@ -41,7 +41,8 @@ WRITERS = {
 
 PACKAGE = os.path.dirname(os.path.dirname(os.path.abspath(__file__))) + os.sep
 STANDARD_LIBRARY = os.path.dirname(os.__file__) + os.sep
-GO_BETWEENS = (STANDARD_LIBRARY, "<", *(PACKAGE + each for each in ("_patching", "_launch/files.py", "_launch/own_output.py", "preload")))
+OWN_WRAPPERS = ("_patching", "_launch/files.py", "_launch/native_writes.py", "_launch/own_output.py", "preload")
+GO_BETWEENS = (STANDARD_LIBRARY, "<", *(PACKAGE + each for each in OWN_WRAPPERS))
 INSTANCE = "_muster_reads"  # in `sys`, because this module is loaded under two names
 
 

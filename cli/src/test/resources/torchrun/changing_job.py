@@ -26,6 +26,10 @@ def update(step: int, model: torch.nn.Module, optimizer: torch.optim.Optimizer) 
     optimizer.zero_grad()
     (model(rows) - config["target"]).square().mean().backward()
     optimizer.step()
+    stepped(step)
+
+
+def stepped(step: int) -> None:
     if dist.get_rank() == dist.get_world_size() - 1:
         Path("progress.json").write_text(str(step))
         print(f"trained step {step}.", flush=True)
@@ -48,4 +52,24 @@ def from_memory() -> None:
         dist.barrier()
 
 
-muster.elastic(in_place) if sys.argv[1] == "in_place" else from_memory()
+def trainer() -> None:
+    from transformers import Trainer, TrainerCallback, TrainingArguments
+
+    class Model(torch.nn.Linear):
+        def forward(self, x):
+            return {"loss": (super().forward(x) - config["target"]).square().mean()}
+
+    class Watch(TrainerCallback):
+        def on_step_end(self, args, state, control, **_):
+            stepped(state.global_step - 1)
+
+    torch.manual_seed(SEED)
+    model = Model(1, 1)
+    args = TrainingArguments("out", max_steps=200, save_strategy="no", use_cpu=True, disable_tqdm=True, report_to="none")
+    Trainer(model, args, train_dataset=[{"x": row} for row in rows] * 64, callbacks=[Watch]).train()
+
+
+if sys.argv[1] == "in_place":
+    muster.elastic(in_place)
+else:
+    trainer() if sys.argv[1] == "trainer" else from_memory()

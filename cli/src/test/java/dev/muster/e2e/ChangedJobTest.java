@@ -28,7 +28,7 @@ class ChangedJobTest {
 
   @BeforeEach
   void givenJob() throws IOException {
-    muster.environment("PYTHON_EXEC", Libraries.python("pytorch"));
+    muster.environment("PYTHON_EXEC", Libraries.python("frameworks"));
     checkOut("first");
   }
 
@@ -81,7 +81,12 @@ class ChangedJobTest {
   }
 
   @ParameterizedTest
-  @ValueSource(strings = {"--elastic train.py in_place", "train.py from_memory"})
+  @ValueSource(
+      strings = {
+        "--elastic train.py in_place",
+        "--elastic train.py trainer",
+        "train.py from_memory"
+      })
   void givenStoppedRun_thenChangesAreRefusedAndWhatIsNoChangeContinues(String script)
       throws IOException {
     var line = "--nproc-per-node 2 " + script;
@@ -91,7 +96,7 @@ class ChangedJobTest {
     write("data.txt", "1 2 4");
     assertThat(exits(2, line))
         .contains("Changed: config.json, data.txt.", "--accept-changes", name + " --to 0")
-        .doesNotContain("trained step");
+        .doesNotContain("trained step", "restarted");
 
     checkOut("second");
     edit("SEED = 7", "SEED = 8");
