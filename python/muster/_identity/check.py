@@ -89,6 +89,8 @@ def check(step: int, is_loaded: bool = True) -> None:
 
 def restores(agent: Any, form: Mapping[str, Any], models: Iterable[torch.nn.Module], objects: Iterable[Any]) -> None:
     """As `check`, for a group that recovers in place."""
+    if muster_reads.current() is None:
+        return
     run_note.use(agent)
     describe(models, [each for each in objects if isinstance(each, torch.utils.data.DataLoader)])
     check(form["startStep"], is_loaded=bool(form.get("restoreFrom")) or not form["startStep"])

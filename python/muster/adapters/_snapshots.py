@@ -354,8 +354,8 @@ class Snapshots:
         if len(failed) >= FAILED_SAVES_MAX:
             self.give_up(failed[-1])
         generators.load_state_dict(random)
-        is_bound = any(binds_size(each.value.state_dict()) for each in self.run.positions.values())
-        problem, failure, is_bound = (next(filter(None, each), None) for each in zip(*gather((self._problem, failure, is_bound))))
+        binds = any(binds_size(each.value.state_dict()) for each in self.run.positions.values())
+        problem, failure, is_bound = (next(filter(None, each), None) for each in zip(*gather((self._problem, failure, binds))))
         if problem:
             rank.say_for_all(f"no snapshots are taken from step {step} on, because {problem}")
             self._stop()

@@ -18,12 +18,12 @@ import torch
 from ..._groups.spread import gather
 from ..._position.positions import DataPosition
 from ..._recovery import rank
+from ..._recovery.unused_state import refuse_if_saved
 from ..._state.rng import Defaults
 from ...adapters import Training
 from ...adapters._restarted import Restarted
 from ...adapters._script_objects import InexactError
 from ...adapters._snapshots import Snapshots
-from ..._recovery.unused_state import refuse_if_saved
 
 NOT_OUTERMOST = "%s must come directly after `in`, or within enumerate; put tqdm, zip or islice inside it"
 UNWRAPPED_EPOCHS = "%s is called again after its loop has ended; wrap the loop over epochs in it too"

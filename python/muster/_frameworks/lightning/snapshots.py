@@ -22,8 +22,8 @@ from . import hyperparameters, support
 from .batches import Batches
 from .loggers import RestartedLogs
 from .metrics import Metrics
-from .own_state import OwnState
 from .own_checkpoints import step_of
+from .own_state import OwnState
 from .package import Package
 
 Method = Callable[..., Any]

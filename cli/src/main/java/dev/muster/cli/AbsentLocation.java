@@ -75,9 +75,9 @@ record AbsentLocation(RunPointer pointer, Path home) {
   }
 
   private String advice() {
-    return "this host has trained the run, whose location %s is empty or missing now. Mount it or put"
+    return "this host has trained the run, whose location %s is empty or missing now."
             .formatted(pointer.place())
-        + " it back; or, to start over, run: "
+        + " Mount it or put it back; or, to start over, run: "
         + CheckpointsRewindCommand.line(home.toString(), 0);
   }
 }

@@ -94,7 +94,8 @@ final class CheckpointsSignCommand implements Callable<Integer> {
         .filter(former -> former.founds().isPresent())
         .ifPresent(known::add);
     var signing = RunSigning.of(store, known.toArray(Token[]::new));
-    var checkpoints = RendezvousStore.adoption(store.place(), token.secretOfRun().orElseThrow());
+    final var checkpoints =
+        RendezvousStore.adoption(store.place(), token.secretOfRun().orElseThrow());
     var command = signing.record().job().getOrDefault("command", "");
     boolean isHidden = SealedRecord.isDigest(command);
     say("run               " + name);

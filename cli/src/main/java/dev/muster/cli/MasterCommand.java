@@ -10,6 +10,7 @@ import dev.muster.cli.process.MasterView;
 import dev.muster.cli.process.ServiceCommands;
 import dev.muster.cli.torchrun.PythonClient;
 import dev.muster.master.wiring.MasterGroup;
+import dev.muster.protocol.job.JobSpec;
 import dev.muster.protocol.job.UserPath;
 import dev.muster.protocol.run.MasterFile;
 import dev.muster.protocol.run.Result;
@@ -215,17 +216,29 @@ final class MasterCommand implements Callable<Integer> {
 
   /**
    * The same line is typed when a host is back; a former version may have read it otherwise. The
-   * stored job is rendered again, because this version may have more keys than its file.
+   * stored job is rendered again, because this version may have more keys than its file. It keeps
+   * its limit of restarts, whose default has changed.
    */
   private boolean isJobOf(RunFolder folder, Map<String, String> overrides) {
     var run = JobFile.started(folder);
-    return MeshSetting.asIn(run.spec(), job()).text().equals(run.text())
-        || MeshSetting.asIn(run.spec(), JobFile.of(config, overrides)).text().equals(run.text());
+    int restarts = run.spec().maxRestarts();
+    var kept =
+        Map.of(
+            "muster.job.max-restarts", restarts == JobSpec.AUTO_RESTARTS ? "auto" : "" + restarts);
+    var typed = new LinkedHashMap<>(kept);
+    typed.putAll(overrides);
+    return MeshSetting.asIn(run.spec(), job(kept)).text().equals(run.text())
+        || MeshSetting.asIn(run.spec(), JobFile.of(config, typed)).text().equals(run.text());
   }
 
   /** Scripts have what they need; agents know what is particular to their hosts. */
   JobFile job() {
+    return job(Map.of());
+  }
+
+  private JobFile job(Map<String, String> otherDefaults) {
     var defaults = new LinkedHashMap<>(flags.defaults(command, false));
+    defaults.putAll(otherDefaults);
     defaults.keySet().removeAll(PythonClient.OF_ONE_HOST);
     return auto.job(config, flags.overrides(command, false), defaults);
   }

@@ -80,8 +80,8 @@ class CheckpointTest {
             "0",
             "-Dmuster.checkpoint.memory-every=5",
             "-Dmuster.checkpoint.persist=100ms");
-    run.awaitEvent("checkpoint.committed");
-    run.awaitEvent("checkpoint.committed");
+    long first = number(run.awaitEvent("checkpoint.committed"), "step");
+    run.awaitEvent("checkpoint.committed", event -> number(event, "step") > first);
     killEverything(run);
     Folders.delete(run.folder().shared());
     var damaged = damageNewest(run);

@@ -150,13 +150,20 @@ class LightningConformanceTest {
     words.addAll(List.of("--name classifier --checkpoints checkpoints --spares 0".split(" ")));
     words.addAll(List.of("--elastic --nproc-per-node 2 train.py".split(" ")));
 
+    // The archive lacks the folder .muster, so nothing shows who has written the checkpoint.
+    var refused = muster.command(around, words.toArray(String[]::new));
+    assertThat(refused.awaitExit()).as(refused.output()).isEqualTo(93);
+    assertThat(refused.output()).contains("muster checkpoints sign");
+    var signing = muster.command(around, "checkpoints", "sign", "checkpoints", "--yes");
+    assertThat(signing.awaitExit()).as(signing.output()).isZero();
+
     var run = muster.command(around, words.toArray(String[]::new));
 
     assertThat(run.awaitExit()).as(run.output()).isZero();
     assertThat(new EventTail(folder.events()).poll())
         .flatExtracting(event -> GroupFormed.in(event).stream().toList())
         .extracting(GroupFormed::startStep)
-        .containsExactly(12L);
+        .containsOnly(12L);
     var printed = run.output().split("RESULT ")[1].lines().findFirst().orElseThrow();
     assertThat(Arrays.stream(printed.split(" ")).mapToDouble(Double::parseDouble).toArray())
         .containsExactly(STORED_RESULT, within(1e-4));

@@ -235,7 +235,7 @@ class TrainedWorkTest {
       throws Exception {
     this.kind = kind;
     this.flag = flag;
-    int step = stopsAt("17");
+    final int step = stopsAt("17");
     Files.deleteIfExists(file("epoch-2.pt"));
     IntStream.rangeClosed(9, STEPS)
         .mapToObj(

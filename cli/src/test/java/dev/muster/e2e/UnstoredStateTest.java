@@ -83,7 +83,7 @@ class UnstoredStateTest {
     var loop = new MarkedLoop(muster, true, OFTEN);
     stop(loop.trainTo(20));
     var run = loop.trainTo(45);
-    var away = Files.move(loop.place(), loop.place().resolveSibling("away"));
+    final var away = Files.move(loop.place(), loop.place().resolveSibling("away"));
     final long reached = steps(stop(run)).getLast() + 1;
     Folders.delete(loop.place());
 

@@ -83,9 +83,7 @@ final class Shards {
         a.worker(), a.generation(), a.step(), Medium.STORAGE, problem, passed);
   }
 
-  /**
-   * @return what was written; empty: the snapshot is gone
-   */
+  /** Returns what was written; empty: the snapshot is gone. */
   private static Optional<SnapshotPoint> write(
       SnapshotPlaces places,
       String name,

@@ -42,6 +42,8 @@ final class WorkerEnvironment {
   private int port;
 
   /**
+   * Creates the environment for a host's workers.
+   *
    * @param inherited what processes get from this one
    * @param python folder of the package that scripts import; null: none
    */

@@ -80,6 +80,8 @@ public final class ProcessLauncher implements WorkerLauncher {
       ConcurrentHashMap.newKeySet(); // ends the listener has not heard of
 
   /**
+   * Creates a launcher.
+   *
    * @param warden told of every group, closed with this; may be null
    */
   public ProcessLauncher(WardenLink warden) {

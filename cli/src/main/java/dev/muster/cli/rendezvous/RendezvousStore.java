@@ -35,7 +35,7 @@ import java.util.Set;
  * nodes/ROUND/NODE.json   each node's {@link Announcement}
  * names/NODE/VERSION.json the process that uses a node's name; the highest version counts
  * token                   only in a folder, and only without MUSTER_TOKEN
- * keys/                   only in an object store, and only without MUSTER_TOKEN: {@link BucketToken}
+ * keys/                   only in an object store without MUSTER_TOKEN: {@link BucketToken}
  * result.json, events.jsonl, report.html   of the attempt that ended last
  * began                   with --resume-args: when the run began, in epoch milliseconds
  * revision.json           the last reload, as a {@link SignedRevision}

@@ -113,7 +113,7 @@ class SealedRecordTest {
 
   @Test
   void givenALastingCredential_whenAnotherHostHasItToo_thenItFindsTheToken() throws IOException {
-    var record = store.record().orElseThrow();
+    final var record = store.record().orElseThrow();
     Files.delete(place.resolve(".muster/token"));
     bucket(new Credential("me", "my secret")).keep(token);
 
