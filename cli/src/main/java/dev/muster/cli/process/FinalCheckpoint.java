@@ -20,9 +20,10 @@ import java.nio.file.Path;
 import java.time.Instant;
 
 /**
- * Checks that the checkpoint which a result names still exists. Scripts may work for a long time
- * after their last step, and the master does not see the storage. After a success it is the only
- * one that stays, unless the user has asked for more.
+ * Checks that the checkpoint with the final state of managed workers still exists. Scripts may work
+ * for a long time after their last step, and the master does not see the storage. Any other
+ * checkpoint only served recoveries, so a success does not depend on it. After a success the newest
+ * checkpoint is the only one that stays, unless the user has asked for more.
  */
 final class FinalCheckpoint {
   private static final int DEFAULT_KEEP_LAST = 3;
@@ -30,9 +31,11 @@ final class FinalCheckpoint {
 
   private final RunFolder folder;
   private final JobSpec.Checkpoint settings;
+  private final boolean managed;
   private final String place;
 
-  FinalCheckpoint(RunFolder folder, JobSpec.Checkpoint settings) {
+  FinalCheckpoint(RunFolder folder, JobSpec.Checkpoint settings, boolean managed) {
+    this.managed = managed;
     this.folder = folder;
     this.settings = settings;
     this.place = settings.folder().isEmpty() ? folder.checkpoints().toString() : settings.folder();
@@ -81,7 +84,8 @@ final class FinalCheckpoint {
 
   /** The result as it is, or as a failure without that checkpoint, also in {@code result.json}. */
   private Result verify(Result result) throws IOException {
-    boolean promised = result.state() == RunState.SUCCEEDED && result.checkpointStep() > 0;
+    boolean isFinal = result.checkpointStep() > 0 && result.checkpointStep() >= result.steps();
+    boolean promised = managed && isFinal && result.state() == RunState.SUCCEEDED;
     if (!promised || !gone(result.checkpointStep())) {
       return result;
     }

@@ -203,8 +203,9 @@ public final class NodeSupervisor {
   }
 
   private Outcome outcomeOf(Result written, Membership place) throws IOException {
-    var result =
-        new FinalCheckpoint(files.folder(), files.job().job().checkpoint()).conclude(written);
+    var job = files.job().job();
+    var checkpoint = new FinalCheckpoint(files.folder(), job.checkpoint(), job.worker().managed());
+    var result = checkpoint.conclude(written);
     boolean deserted = phase == Phase.STOPPING || phase == Phase.LEAVING && !place.othersStay();
     boolean interrupted = deserted && result.state() == RunState.CANCELLED;
     return new Outcome(interrupted ? leftCode() : result.exitCode(), files.node().name(), result);

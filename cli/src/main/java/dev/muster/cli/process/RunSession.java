@@ -79,12 +79,12 @@ public final class RunSession {
   }
 
   /**
-   * A run counts as succeeded only if its last checkpoint is still where the job saves.
+   * A run counts as succeeded only if its final checkpoint is still where the job saves.
    *
    * @return this
    */
   public RunSession verifying(JobSpec.Checkpoint settings) {
-    checkpoint = new FinalCheckpoint(folder, settings);
+    checkpoint = new FinalCheckpoint(folder, settings, managed);
     return this;
   }
 

@@ -51,7 +51,7 @@ class FinalCheckpointTest {
     var result = new Result(state, 0, "done", 9, 1, 0, "", List.of(), null, null, List.of(), 9);
     var settings = settings(root.resolve(place).toString(), keepLast, keepEvery);
 
-    var checkpoint = new FinalCheckpoint(new RunFolder(root.resolve(run)), settings);
+    var checkpoint = new FinalCheckpoint(new RunFolder(root.resolve(run)), settings, true);
 
     assertThat(checkpoint.conclude(result)).isEqualTo(result);
     assertThat(storage.steps()).map(String::valueOf).containsExactly(left.split(" "));
@@ -65,9 +65,22 @@ class FinalCheckpointTest {
     Files.writeString(notes.resolve("0-values"), "[]");
     var result = new Result(state, 0, "done", 9, 1, 0, "", List.of(), null, null, List.of(), 0);
 
-    new FinalCheckpoint(new RunFolder(root), settings("", 3, 0)).conclude(result);
+    new FinalCheckpoint(new RunFolder(root), settings("", 3, 0), true).conclude(result);
 
     assertThat(Files.exists(notes.getParent())).isEqualTo(stay);
+  }
+
+  @ParameterizedTest
+  @CsvSource({"false, 9", "false, 4", "true, 4"})
+  void givenAbsentCheckpointThatIsNotTheResult_whenRunEnds_thenItHasSucceeded(
+      boolean managed, long step) throws IOException {
+    var result =
+        new Result(
+            RunState.SUCCEEDED, 0, "done", 9, 1, 0, "", List.of(), null, null, List.of(), step);
+
+    var checkpoint = new FinalCheckpoint(new RunFolder(root), settings("", 3, 0), managed);
+
+    assertThat(checkpoint.conclude(result)).isEqualTo(result);
   }
 
   @Test
@@ -75,7 +88,7 @@ class FinalCheckpointTest {
     var folder = new RunFolder(root);
     Path step = Files.createDirectories(folder.checkpoints().resolve("step-9"));
     Path manifest = Files.writeString(step.resolve("manifest.json"), "{}");
-    var checkpoint = new FinalCheckpoint(folder, settings("", 3, 0));
+    var checkpoint = new FinalCheckpoint(folder, settings("", 3, 0), true);
     assertThat(checkpoint.conclude(RESULT)).isEqualTo(RESULT);
 
     Files.delete(manifest);
