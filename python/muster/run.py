@@ -480,11 +480,12 @@ class Run:
         if completion.unchecked():
             completion.arrived()
         self._in_tail = False
-        if self.script_state:
-            self.script_state.tail_ends()
-        self.state.tail_ends()
-        if self.own:
-            self.own.tail_ends()
+        with self.state.advancing():
+            if self.script_state:
+                self.script_state.tail_ends()
+            self.state.tail_ends()
+            if self.own:
+                self.own.tail_ends()
         self._reporter.phase(Phase.COMPUTING)
 
     def guard_parameters(self) -> None:
@@ -616,7 +617,8 @@ class Run:
             self._heap.stepped()
         if self.micro:
             self.micro.after(self.step_ns / 1e9)
-        self.state.begins(tail)
+        with self.state.advancing():
+            self.state.begins(tail)
         if self._agent:
             identity.stepped()
             self._reporter.committed(self._units)

@@ -203,6 +203,21 @@ def test_weights_that_an_evaluation_has_swapped_are_not_taken_for_the_state(tmp_
     assert run.leaves() == -1
 
 
+@pytest.mark.parametrize("in_tail", [True, False])
+def test_a_rank_whose_state_dict_raises_between_two_points_holds_no_step(tmp_path: Path, in_tail: bool) -> None:
+    framework, run = Framework(), entered(tmp_path, 0)
+    schedule = torch.optim.lr_scheduler.ExponentialLR(framework.optimizer, 0.5)
+    run.restore(model=framework.model, optimizer=framework.optimizer, schedule=schedule)
+    run.begin_step()
+    if in_tail:
+        framework.optimizer.step()
+        run.commit_step(tail=True)
+    framework.optimizer.param_groups[0]["lr"] /= 2
+    with mock.patch.object(schedule, "state_dict", side_effect=CutShortError), pytest.raises(CutShortError):
+        run.end_tail() if in_tail else run.commit_step()
+    assert run.leaves() == -1
+
+
 def test_a_tail_that_cannot_be_undone_is_not_repeated() -> None:
     def record(rank: int, pending: bool) -> Record:
         return Record(rank, 2, 5, 1, True, {}, {}, pending)

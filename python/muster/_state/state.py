@@ -3,6 +3,7 @@ models, optimizers, schedulers and scalers."""
 
 from __future__ import annotations
 
+import contextlib
 import hashlib
 from collections.abc import Callable, Collection, Iterator
 from typing import Any
@@ -75,6 +76,7 @@ class State:
         self.plain = {name: o for name, o in objects.items() if isinstance(o, PlainCopy)}
         self._initial = {name: plain.value for name, plain in self.plain.items()}  # when this process first registered them
         self._has_warned = False
+        self._is_torn = False
         self._known: set[str] = set()  # of these, those from a former entry
         self.stage = Stage.DONE
         self._before_tail: tuple[dict[str, Any], dict[str, Any]] = {}, {}  # notes, and plain values
@@ -100,6 +102,14 @@ class State:
         self.stage = Stage.PENDING if tail else Stage.DONE
         self._rollback.take_settings()
         self._notes = {name: _note_of(other) for name, other in self._others.items()}
+
+    @contextlib.contextmanager
+    def advancing(self) -> Iterator[None]:
+        """Moves the point that an interruption goes back to. If a `state_dict` of the script raises meanwhile, some objects
+        would go back to the former point and some to the new one, so this rank holds no step."""
+        self._is_torn = True
+        yield
+        self._is_torn = False
 
     def begins(self, tail: bool = False) -> None:
         """A step, or the tail of the last one: what changes without an update, such as running means, can be put back."""
@@ -184,7 +194,7 @@ class State:
         has_updated = self._updates.begun or self._updates.unseen.has_happened()
         self._updates.close()
         scalers.abandon_step(self._others.values())
-        if has_updated or not self._rollback.put_back():
+        if has_updated or self._is_torn or not self._rollback.put_back():
             self._updates.begun = True
             return -1
         self._put_back_notes()
