@@ -75,6 +75,8 @@ public final class Agent implements Core<AgentEvent> {
   private int exitCode;
   private String exitReason = "";
   private NodeOutcome outcome; // null unless the run has ended, or its master rejects this node
+  private boolean isUnsettled; // the master has not yet seen how the ranks end their scripts
+  private NodeOutcome failureAfterLastStep; // null: no rank of this node has had one
   private boolean awaitsOutcome; // a rank of another node can still fail after its last step
 
   public Agent(AgentSettings settings) {
@@ -304,7 +306,8 @@ public final class Agent implements Core<AgentEvent> {
         crew.askBy(o.signal());
         if (o.end() != null) {
           outcome = new NodeOutcome(true, o.end().exitCode(), o.reason());
-          awaitsOutcome = !o.end().settled() && !notice.given();
+          isUnsettled = !o.end().settled();
+          awaitsOutcome = isUnsettled && !notice.given();
         }
         stop(o.graceNs(), 0, o.reason(), fx);
       }
@@ -396,6 +399,9 @@ public final class Agent implements Core<AgentEvent> {
           commands.ended(worker, fx);
           if (worker.finished() == null) {
             revoking.lost(worker.id(), end.exit().toString(), fx);
+          } else if (!end.exit().success()) {
+            var text = "worker %s failed after the last step: %s".formatted(worker.id(), end.exit());
+            failureAfterLastStep = new NodeOutcome(true, REQUEUE, text);
           }
           revoking.answerIfKnown(fx);
         });
@@ -696,6 +702,10 @@ public final class Agent implements Core<AgentEvent> {
 
   private void exitIfDone(Effects<AgentEvent> fx) {
     if (stopping && crew.isEmpty() && !awaitsOutcome) {
+      if (isUnsettled && failureAfterLastStep != null) {
+        outcome = failureAfterLastStep;
+        sentHome = false;
+      }
       boolean rejected = outcome != null && !outcome.runEnded(); // the right line may follow
       boolean keepsStates = (link.terms() != null || rejected) && !sentHome;
       fx.perform(

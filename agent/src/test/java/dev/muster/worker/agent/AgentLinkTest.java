@@ -255,6 +255,21 @@ class AgentLinkTest {
   }
 
   @Test
+  void givenAnOutcomeThatCanChange_whenARankAndTheMasterDie_thenThisAgentReportsNoSuccess() {
+    long grace = ToAgent.Shutdown.AS_LONG_AS_THEY_LIVE;
+    a.welcomed().ready(1).running(1);
+    a.on(new AgentEvent.Said(worker(0), new FromWorker.Finished(1, 100, null, "00", List.of())));
+    a.order(new ToAgent.Shutdown(grace, "done", false, 15, new ToAgent.RunEnd(0, false)));
+
+    a.on(new AgentEvent.LinkDown("reset"));
+    a.on(workerEnded(worker(0), Exit.signal(15), a.fx.nowNs(), 100));
+
+    assertThat(a.fx.performed(AgentAction.Exit.class))
+        .extracting(AgentAction.Exit::code)
+        .containsExactly(75);
+  }
+
+  @Test
   void givenNoticeWhileMastersElect_whenTheLeaderWelcomes_thenItHearsWhatTimeIsLeft() {
     a.welcomed().ready(2).running(2);
     a.on(new AgentEvent.LinkDown("reset")).on(new AgentEvent.StopRequested("spot", 9_000 * MS));
