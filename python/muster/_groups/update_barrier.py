@@ -4,6 +4,7 @@ peer dies in between."""
 from __future__ import annotations
 
 import fcntl
+import mmap
 import os
 import struct
 import time
@@ -12,6 +13,7 @@ import torch
 import torch.distributed as dist
 
 from .._agent.agent import Agent
+from .._tensors.host_memory import await_room
 from . import completion
 from .host_barrier import HostBarrier
 
@@ -38,7 +40,9 @@ class Agreement:
         self._agent = agent
         self._generation = generation
         self._path = os.path.join(agent.folder, f"updated-{generation}")
+        await_room(agent.folder, lambda: agent.over(generation))
         self._file = os.open(self._path, os.O_CREAT | os.O_RDWR, 0o600)
+        os.posix_fallocate(self._file, 0, mmap.PAGESIZE)  # so that no update depends on room in shared memory
         self._barrier = HostBarrier(self._file, BARRIER_OFFSET, local_ranks) if local_ranks else None
         self.asked = self._asked_before = 0
         self._is_voting = False

@@ -14,6 +14,7 @@ from typing import Any, NamedTuple
 
 import torch
 
+from .._tensors.host_memory import await_room
 from .._tensors.tensors import TensorFile, read, remove
 from .buffers import Buffer, Buffers
 from .preparation import Preparation
@@ -211,6 +212,7 @@ class Client:
 
         parts: tensors that say which shards are wanted
         names: `whole` or `prefixes`, as in the message `recall`"""
+        await_room(os.path.dirname(self._path), gives_up)  # or a sound state would count as one that does not load
         if parts:
             self.file.describe(parts)
         self.file = TensorFile(self._path, self._disk)  # the agent makes another one

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import contextlib
 import shutil
+import time
+from collections.abc import Callable
 from pathlib import Path
 
 # The mount, limit, usage and reclaimable cache of cgroup v2 and v1, by the controllers that /proc/self/cgroup names.
@@ -12,6 +14,23 @@ CGROUP_FILES = {
     "memory": ("sys/fs/cgroup/memory", "memory.limit_in_bytes", "memory.usage_in_bytes", "total_inactive_file"),
 }
 LOADER_BYTES_MIN, LOADER_BYTES_MAX = 512 << 20, 16 << 30  # as in the Java class LoaderRoom
+SMALL_FILES_BYTES = 64 << 10
+ROOM_SECONDS, ROOM_POLL_SECONDS = 30, 0.1
+
+
+def await_room(folder: str | Path, gives_up: Callable[[], bool]) -> None:
+    """Waits for a while if shared memory has no room for the small files without which a group cannot resume."""
+    deadline = time.monotonic() + ROOM_SECONDS
+    while not _has_room(folder) and time.monotonic() < deadline and not gives_up():
+        time.sleep(ROOM_POLL_SECONDS)
+
+
+def _has_room(folder: str | Path) -> bool:
+    try:
+        usage = shutil.disk_usage(folder)
+    except FileNotFoundError:  # the agent recreates a deleted folder
+        return False
+    return usage.free >= SMALL_FILES_BYTES or not usage.total  # a tmpfs without a limit reports no size
 
 
 def leaves_room_for_loaders(folder: str | Path, size: int) -> bool:

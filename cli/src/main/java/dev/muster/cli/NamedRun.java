@@ -96,6 +96,9 @@ record NamedRun(
             .forEach(screen::line);
         return exitCode;
       }
+      if (record.isPresent()) {
+        awaitRoom(pointer);
+      }
       supervisor = arrive(pointer, store, data);
     } catch (IOException e) {
       throw unusable(
@@ -106,6 +109,13 @@ record NamedRun(
       throw local ? UserError.requeue(e.getMessage()) : e;
     }
     return follow(supervisor, store, joined);
+  }
+
+  private void awaitRoom(RunPointer pointer) throws InterruptedException {
+    FullFileSystem.await(new RunFolder(home).shared().getParent(), screen::line);
+    if (!Storages.remote(pointer.place())) {
+      FullFileSystem.await(Path.of(pointer.place()), screen::line);
+    }
   }
 
   private int follow(NodeSupervisor supervisor, RendezvousStore store, Consumer<RunFolder> joined)

@@ -136,6 +136,11 @@ public final class Agent implements Core<AgentEvent> {
       case AgentEvent.Ordered e -> ordered(e.order(), fx);
       case AgentEvent.WorkerStarted e -> started(e, fx);
       case AgentEvent.StartFailed e -> startFailed(e, fx);
+      case AgentEvent.StartHindered(var launch, var reason) -> {
+        if (stopping || !crew.postpone(launch, reason, fx)) {
+          startFailed(new AgentEvent.StartFailed(launch.worker(), reason), fx);
+        }
+      }
       case AgentEvent.WorkerEnded e when stopping -> ended(e, fx);
       case AgentEvent.WorkerEnded e -> cudaErrors.ended(unlessCutShort(e), fx);
       case AgentEvent.Connected e -> connected(e.worker(), fx);
@@ -400,7 +405,8 @@ public final class Agent implements Core<AgentEvent> {
           if (worker.finished() == null) {
             revoking.lost(worker.id(), end.exit().toString(), fx);
           } else if (!end.exit().success()) {
-            var text = "worker %s failed after the last step: %s".formatted(worker.id(), end.exit());
+            var text =
+                "worker %s failed after the last step: %s".formatted(worker.id(), end.exit());
             failureAfterLastStep = new NodeOutcome(true, REQUEUE, text);
           }
           revoking.answerIfKnown(fx);
@@ -649,6 +655,7 @@ public final class Agent implements Core<AgentEvent> {
         handover.due(fx);
         startAdmitted(fx);
       }
+      case SHARED_MEMORY -> startAdmitted(fx);
       case CUDA_ERROR -> cudaErrors.due(fx);
       case TERM, KILL -> crew.signalDue(event, fx);
     }

@@ -16,7 +16,7 @@ import java.util.Optional;
 /** What the agent asks its shell to do; none blocks, answers come back as {@link AgentEvent}s. */
 public sealed interface AgentAction extends Effects.Action {
   /**
-   * Answered by WorkerStarted or StartFailed, later WorkerEnded.
+   * Answered by WorkerStarted, StartFailed or StartHindered, later WorkerEnded.
    *
    * @param place of a plain command, else null
    * @param gpus UUIDs of the only GPUs that it may see; empty if it is not restricted

@@ -48,6 +48,9 @@ public sealed interface AgentEvent {
   /** Nothing runs (definite). */
   record StartFailed(WorkerId worker, String reason) implements AgentEvent {}
 
+  /** Nothing runs, because the worker's files in shared memory cannot be written now. */
+  record StartHindered(AgentAction.LaunchProcess launch, String reason) implements AgentEvent {}
+
   /**
    * The operating system's exit notice.
    *
@@ -257,6 +260,8 @@ public sealed interface AgentEvent {
     ALONE,
     /** a rank waits for the memory of its GPU */
     GPU_MEMORY,
+    /** a start that a full or absent shared memory has hindered is tried again */
+    SHARED_MEMORY,
     /** the exit of a worker with a CUDA error waits for the health checks */
     CUDA_ERROR
   }

@@ -29,12 +29,18 @@ final class Crew {
   /** How long a process may outlive its socket, or its trainer's failure, before it is killed. */
   static final long LINGER_NS = 2_000_000_000L;
 
+  /** A moment without room in shared memory must not use up the run's restarts. */
+  static final long HINDERED_NS_MAX = 30_000_000_000L;
+
+  private static final long HINDERED_PAUSE_NS = 500_000_000L;
+
   private final AgentSettings settings;
   private final MasterLink link;
   private final Devices devices;
   private final GpuHandover handover;
-  private final NavigableMap<WorkerId, AgentAction.LaunchProcess> awaitingGpu = new TreeMap<>();
+  private final NavigableMap<WorkerId, AgentAction.LaunchProcess> unstarted = new TreeMap<>();
   private final NavigableMap<WorkerId, LocalWorker> workers = new TreeMap<>();
+  private final NavigableMap<WorkerId, Long> hinderedSinceNs = new TreeMap<>();
   private final Set<Integer> used = new TreeSet<>();
   private final Set<WorkerId> dismissed = new TreeSet<>();
   private final Set<WorkerId> asked = new TreeSet<>(); // by a signal, with a grace period
@@ -73,7 +79,7 @@ final class Crew {
       var gpus =
           devices.launched(
               id, place == null ? OptionalInt.empty() : OptionalInt.of(place.localRank()));
-      awaitingGpu.put(
+      unstarted.put(
           id, new AgentAction.LaunchProcess(id, place, link.terms().run(), job(order), gpus));
       launchAdmitted(fx);
     }
@@ -81,11 +87,29 @@ final class Crew {
 
   /** Starts the processes that have no GPU to wait for. */
   void launchAdmitted(Effects<AgentEvent> fx) {
-    for (var id : List.copyOf(awaitingGpu.keySet())) {
+    for (var id : List.copyOf(unstarted.keySet())) {
       if (handover.admits(id, fx)) {
-        fx.perform(awaitingGpu.remove(id));
+        fx.perform(unstarted.remove(id));
       }
     }
+  }
+
+  /** Returns whether the start is tried again later. */
+  boolean postpone(AgentAction.LaunchProcess launch, String reason, Effects<AgentEvent> fx) {
+    var id = launch.worker();
+    if (find(id).filter(worker -> !worker.lost()).isEmpty() || wasAsked(id)) {
+      return false;
+    }
+    if (hinderedSinceNs.putIfAbsent(id, fx.nowNs()) == null) {
+      fx.note("worker.start-postponed", "worker=" + id + ": " + reason);
+    }
+    if (fx.nowNs() - hinderedSinceNs.get(id) >= HINDERED_NS_MAX) {
+      return false;
+    }
+    unstarted.put(id, launch);
+    var due = new AgentEvent.Due(AgentEvent.Timer.SHARED_MEMORY);
+    fx.timer(due.key(), HINDERED_PAUSE_NS, due);
+    return true;
   }
 
   private JobSpec job(ToAgent.Launch order) {
@@ -113,6 +137,7 @@ final class Crew {
 
   void startFailed(WorkerId id, String reason, Effects<AgentEvent> fx) {
     LocalWorker worker = workers.remove(id);
+    hinderedSinceNs.remove(id);
     devices.ended(id);
     if (worker != null) {
       neverRan(id, generationOf(worker), reason, fx);
@@ -136,6 +161,7 @@ final class Crew {
     if (worker == null) {
       return Optional.empty();
     }
+    hinderedSinceNs.remove(worker.id());
     dismissed.remove(worker.id());
     asked.remove(worker.id());
     endingItself.remove(worker.id());
@@ -175,8 +201,8 @@ final class Crew {
     }
     fx.note(
         "worker.killed", "worker=" + id + " graceMs=" + graceNs / 1_000_000 + " reason=" + reason);
-    if (awaitingGpu.containsKey(id)) { // it never ran, so no exit notice will come
-      awaitingGpu.remove(id);
+    if (unstarted.containsKey(id)) { // it never ran, so no exit notice will come
+      unstarted.remove(id);
       var exit = Exit.signal(graceNs <= 0 ? 9 : askedBy);
       var end = new AgentEvent.WorkerEnded(id, exit, fx.nowNs(), 0, ExitEvidence.NONE);
       fx.timer("unstarted:" + id, 0, end);

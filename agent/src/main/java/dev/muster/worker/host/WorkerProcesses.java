@@ -246,15 +246,15 @@ final class WorkerProcesses implements AutoCloseable {
     try {
       spec = spec(a, token);
     } catch (IOException e) {
-      sink.accept(new AgentEvent.StartFailed(id, "cannot write the key or open the store: " + e));
+      sink.accept(new AgentEvent.StartHindered(a, "cannot write the key or open the store: " + e));
       return;
     }
     try {
       pages.create(id);
     } catch (IOException e) {
       sink.accept(
-          new AgentEvent.StartFailed(
-              id, "cannot make control page: file=" + pages.file(id) + " cause=" + e));
+          new AgentEvent.StartHindered(
+              a, "cannot make control page: file=" + pages.file(id) + " cause=" + e));
       return;
     }
     var worker =

@@ -9,6 +9,7 @@ import java.io.IOException;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
 import java.lang.invoke.VarHandle;
+import java.nio.ByteBuffer;
 import java.nio.ByteOrder;
 import java.nio.channels.FileChannel;
 import java.nio.file.Files;
@@ -109,6 +110,13 @@ public final class ControlPage implements AutoCloseable {
     var options =
         Set.of(StandardOpenOption.CREATE_NEW, StandardOpenOption.READ, StandardOpenOption.WRITE);
     try (var channel = FileChannel.open(file, options, mode)) {
+      try {
+        // Without room, the first write to a mapped page would raise SIGBUS.
+        channel.write(ByteBuffer.allocate((int) SIZE_BYTES));
+      } catch (IOException full) {
+        Files.deleteIfExists(file);
+        throw full;
+      }
       var page = map(channel);
       INT.set(page.page, 8L, VERSION);
       LONG.setRelease(page.page, 0L, MAGIC);
