@@ -15,7 +15,8 @@ import java.util.stream.Stream;
 
 /**
  * Puts the Python module {@code muster._launch} in front of a script that runs under {@code
- * --elastic} and may not call {@code muster.elastic}. That module makes it a managed worker.
+ * --elastic}. That module follows the files that the script reads, and makes the script a managed
+ * worker unless the script calls {@code muster.elastic} itself.
  */
 public final class ElasticCommand {
   private static final List<String> LAUNCHER = List.of("-m", "muster._launch");
@@ -25,20 +26,16 @@ public final class ElasticCommand {
   private static final Pattern SHEBANG =
       Pattern.compile("#! *(?:/usr/bin/env +)?(\\S*python[0-9.]*) *\\R");
 
-  // Where these leave a doubt the launcher decides, which parses the script and its modules.
   private static final Pattern IMPORTS_MUSTER =
       Pattern.compile("^[ \\t]*(import [\\w., ]*\\bmuster\\b|from muster\\b)", Pattern.MULTILINE);
   private static final Pattern CALLS_ELASTIC =
       Pattern.compile("^[ \\t]*(muster\\.)?elastic\\s*\\(", Pattern.MULTILINE);
-  private static final Pattern NAMES_FRAMEWORK =
-      Pattern.compile("Trainer|LightningCLI|Accelerator|Fabric|deepspeed");
 
   private ElasticCommand() {}
 
   /** Returns the command with the launcher; empty if it is to be started as it stands. */
   public static Optional<List<String>> launched(List<String> command) {
     return pythonLine(command)
-        .filter(line -> !onlyCallsElastic(source(line.program().getFirst())))
         .map(line ->
             Stream.of(line.interpreter(), LAUNCHER, line.program()).flatMap(List::stream).toList());
   }
@@ -105,10 +102,6 @@ public final class ElasticCommand {
       at++;
     }
     return at;
-  }
-
-  private static boolean onlyCallsElastic(String source) {
-    return callsElastic(source) && !NAMES_FRAMEWORK.matcher(source).find();
   }
 
   private static boolean callsElastic(String source) {

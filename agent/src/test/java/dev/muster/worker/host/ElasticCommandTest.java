@@ -46,18 +46,17 @@ class ElasticCommandTest {
   @ParameterizedTest
   @ValueSource(
       strings = {
+        "import transformers\nfrom muster import elastic\nelastic(f)\n",
         "import muster\n# muster run --elastic (see the README)\n",
         "import muster\nif own:\n    muster.elastic(train)\nelse:\n    Trainer(model).train()\n"
       })
-  void givenScriptThatMayNotCallElastic_whenLaunched_thenTheLauncherDecides(String source)
+  void givenScriptThatNamesElastic_whenLaunched_thenTheLauncherDecides(String source)
       throws IOException {
     assertThat(launched("python", file("train.py", source))).contains("muster._launch");
   }
 
   @Test
-  void givenScriptThatCallsElasticOrNoScript_whenLaunched_thenTheCommandStays() throws IOException {
-    var script = file("own.py", "import transformers\nfrom muster import elastic\nelastic(f)\n");
-    assertThat(launched("python", "-u", script)).isEmpty();
+  void givenNoScript_whenLaunched_thenTheCommandStays() throws IOException {
     assertThat(launched("python", "-c", "pass")).isEmpty();
     assertThat(launched(file("run.sh", "#!/bin/sh\nexec python own.py\n"))).isEmpty();
   }
