@@ -28,6 +28,7 @@ with _collector.while_importing():
     from ._tensors.parts import Part
     from ._frameworks.loops.explicit import stateless, training_loop
     from .elastic import elastic
+    from .elastic import follow_files_without_launcher as _follow_files
     from .run import GroupEnded, Run
     from .steps import step
 
@@ -47,4 +48,5 @@ def __getattr__(name: str) -> object:
 
 
 _aliases.install()
+_follow_files()
 _collector.begin_loading(_is_worker)

@@ -4,6 +4,7 @@ they form a new group with the one that replaces it and enter the training funct
 from __future__ import annotations
 
 import contextlib
+import gc
 import math
 import os
 import sys
@@ -119,6 +120,17 @@ def elastic(train: Callable[[Run], Any], backend: Optional[str] = None, sharded:
         _once(train, backend, sharded)
 
 
+def follow_files_without_launcher() -> None:
+    """When the package is imported by a worker that a shell has started, which `muster._launch` does not precede."""
+    is_preload_parent = not gc.isenabled()  # which must not read a rank's variables
+    if not is_preload_parent and sys.argv[:1] != ["-m"] and script.is_worker():
+        muster_hooks.follow_files(_run_folder())
+
+
+def _run_folder() -> str:
+    return os.environ.get("MUSTER_FALLBACK_HOOKS", "").partition(":")[2]
+
+
 def _once(train, backend, sharded):
     """Under torchrun, or by itself."""
     of = {name: int(os.environ.get(name, default)) for name, default in ALONE.items()}
@@ -194,7 +206,7 @@ class Worker:
 
     def begin_attempt(self, form):
         """From now on the files of earlier attempts are kept, until this one turns out to resume."""
-        run_folder = os.environ.get("MUSTER_FALLBACK_HOOKS", "").partition(":")[2]
+        run_folder = _run_folder()
         if run_folder:
             muster_attempts.begin(run_folder, form["generation"], muster_hooks.when_imported)
 

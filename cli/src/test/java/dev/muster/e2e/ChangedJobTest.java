@@ -37,6 +37,7 @@ class ChangedJobTest {
     checkout = Files.createDirectory(muster.directory().resolve(folder));
     muster.workIn(checkout);
     write("train.py", Files.readString(Torch.script("changing_job.py")));
+    write("train.sh", "exec \"$PYTHON_EXEC\" train.py in_place");
     write("config.json", "{\"target\": 1}");
     write("data.txt", "1 2 3");
     write("progress.json", "of " + folder);
@@ -84,6 +85,7 @@ class ChangedJobTest {
   @ValueSource(
       strings = {
         "--elastic train.py in_place",
+        "--elastic --no-python sh train.sh",
         "--elastic train.py trainer",
         "train.py from_memory"
       })
