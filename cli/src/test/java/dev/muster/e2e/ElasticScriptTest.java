@@ -208,6 +208,6 @@ class ElasticScriptTest {
   }
 
   private static boolean isScript(String[] arguments) {
-    return arguments.length > 1 && arguments[1].endsWith("exact.py");
+    return arguments.length > 3 && arguments[2].equals("muster._launch");
   }
 }
