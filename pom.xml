@@ -56,7 +56,6 @@
     <junit.version>6.1.3</junit.version>
     <assertj.version>3.27.6</assertj.version>
     <archunit.version>1.5.0</archunit.version>
-    <japicmp.version>0.27.0</japicmp.version>
     <checkstyle.version>14.4.0</checkstyle.version>
     <google.java.format.version>2.0.0</google.java.format.version>
     <native.classifier>linux-x86_64</native.classifier>
@@ -93,7 +92,6 @@
       <dependency><groupId>org.junit</groupId><artifactId>junit-bom</artifactId><version>${junit.version}</version><type>pom</type><scope>import</scope></dependency>
       <dependency><groupId>org.assertj</groupId><artifactId>assertj-core</artifactId><version>${assertj.version}</version></dependency>
       <dependency><groupId>com.tngtech.archunit</groupId><artifactId>archunit</artifactId><version>${archunit.version}</version></dependency>
-      <dependency><groupId>com.github.siom79.japicmp</groupId><artifactId>japicmp</artifactId><version>${japicmp.version}</version></dependency>
       <dependency><groupId>com.google.googlejavaformat</groupId><artifactId>google-java-format</artifactId><version>${google.java.format.version}</version></dependency>
       <dependency><groupId>org.apache.pekko</groupId><artifactId>pekko-actor-typed_${scala.binary}</artifactId><version>${pekko.version}</version></dependency>
       <dependency><groupId>org.apache.pekko</groupId><artifactId>pekko-cluster_${scala.binary}</artifactId><version>${pekko.version}</version></dependency>

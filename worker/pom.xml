@@ -10,8 +10,6 @@
     <dependency><groupId>dev.muster</groupId><artifactId>muster-protocol</artifactId></dependency>
     <dependency><groupId>dev.muster</groupId><artifactId>muster-collectives</artifactId></dependency>
     <dependency><groupId>dev.muster</groupId><artifactId>muster-link</artifactId></dependency>
-    <!-- not used here: programs written against a release find gangs through this artifact -->
-    <dependency><groupId>dev.muster</groupId><artifactId>muster-gangs</artifactId></dependency>
     <dependency><groupId>ch.qos.logback</groupId><artifactId>logback-classic</artifactId><scope>test</scope></dependency>
   </dependencies>
 

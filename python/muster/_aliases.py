@@ -1,4 +1,4 @@
-"""Module names that stored pickles and existing scripts use, and the modules that they stand for.
+"""Module names that stored pickles use, and the modules that they stand for.
 
 Checkpoints name the classes of `muster.skeleton`, `muster.records._tensor` and the builders of `muster.layouts`, and a script's own
 state may hold a `Part`, a `PerRank` or a `Batch`. Never remove an entry.
@@ -12,26 +12,12 @@ from importlib.machinery import ModuleSpec
 from types import ModuleType
 
 ALIASES = {
-    "agent": "_agent.agent",
-    "dataset": "_data.dataset",
-    "files": "_snapshots.files",
-    "groups": "_groups.groups",
-    "hoststates": "_snapshots.hoststates",
     "layout": "_data.layout",
     "layouts": "_tensors.layouts",
-    "link": "_agent.link",
-    "page": "_agent.page",
     "parts": "_tensors.parts",
     "perrank": "_state.perrank",
     "records": "_state.records",
-    "saver": "_snapshots.saver",
-    "script": "_agent.script",
     "skeleton": "_tensors.skeleton",
-    "spread": "_groups.spread",
-    "state": "_state.state",
-    "tensors": "_tensors.tensors",
-    "updates": "_state.updates",
-    "watch": "_agent.watch",
 }
 # The variables of a loop on Accelerate or Fabric name modules of this package. They are loaded on demand, as they import a framework.
 LOOPS, LOOPS_ALIAS = "muster._frameworks.loops", "muster.adapters._loops"

@@ -202,7 +202,7 @@ class ScriptWorker(Worker):
         """Whether the newest group's state consists of a framework's files, or why this node cannot tell."""
         form = self.form
         point = Point.of(form)
-        if point is None or "memory-every" not in self.agent.checks:  # an older agent keeps no files
+        if point is None:
             return False
         try:
             Snapshots(Client(self.agent), form["generation"], form["rank"], form["worldSize"]).read(point, [], [])

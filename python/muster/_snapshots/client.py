@@ -110,7 +110,7 @@ class Client:
         durable: whether the master times and stores them; it copies them to other hosts in any case"""
         Client.has_files = durable
         sizes = None if world_sizes is None else list(world_sizes)
-        self._link.send("savesFiles", generation=generation, step=number, worldSizes=sizes, reason=reason, durable=durable, paced=True)
+        self._link.send("savesFiles", generation=generation, step=number, worldSizes=sizes, reason=reason, durable=durable)
 
     def estimate(self, generation: int, blocked_ns: int, step_ns: int) -> None:
         """What the first snapshot will cost."""

@@ -115,8 +115,7 @@ def _this_member() -> Member | None:
     global _member
     if _member is None and script.started_by_muster() and not HostStates.in_use:
         agent = script.connected()
-        needed = "memory-every" if script.session else "paces-commands"  # which an older agent lacks
-        if agent.welcome.get("snapshots") and needed in agent.checks:
+        if agent.welcome.get("snapshots"):
             _member = Managed(agent.worker) if script.session else Plain(agent)
     return _member
 

@@ -15,9 +15,9 @@ from pathlib import Path
 from typing import Any
 
 import muster
-import muster.tensors
 import torch
 import torch.distributed as dist
+from muster._tensors import tensors
 from torch import nn
 from torch.distributed.algorithms._checkpoint.checkpoint_wrapper import (
     checkpoint_wrapper,
@@ -136,7 +136,7 @@ def read(file: Path) -> dict[str, torch.Tensor]:
     try:
         import safetensors
     except ImportError:
-        return muster.tensors.read(file)
+        return tensors.read(file)
     with safetensors.safe_open(file, "pt") as opened:
         assert opened.metadata()["format"] == "pt", "transformers refuses any other"
         names = opened.keys()

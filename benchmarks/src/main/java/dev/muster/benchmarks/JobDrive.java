@@ -13,6 +13,7 @@ import dev.muster.protocol.WorkerId;
 import dev.muster.protocol.core.Effects;
 import dev.muster.protocol.core.Observation;
 import dev.muster.protocol.job.JobSpec;
+import dev.muster.protocol.job.TrainingChecks;
 import dev.muster.protocol.message.Message;
 import dev.muster.protocol.message.ToAgent;
 import dev.muster.protocol.message.ToMaster;
@@ -71,9 +72,21 @@ final class JobDrive implements Effects<JobEvent> {
         SECOND,
         30 * SECOND,
         SECOND,
+        JobSpec.STOP_WITHIN_NS,
         new JobSpec.Hang(3, 2 * SECOND),
         List.of(),
-        new JobSpec.WorkerSpec(true, List.of("x"), Map.of(), Map.of(), 1 << 20));
+        JobSpec.Checkpoint.OFF,
+        JobSpec.Data.STEP,
+        new JobSpec.WorkerSpec(
+            true,
+            List.of("x"),
+            Map.of(),
+            Map.of(),
+            1 << 20,
+            JobSpec.Gpus.OFF,
+            JobSpec.Store.AGENT,
+            JobSpec.Groups.AGENT),
+        TrainingChecks.DEFAULT);
   }
 
   /** Until the first group trains. */

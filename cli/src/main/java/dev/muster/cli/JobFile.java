@@ -13,6 +13,7 @@ import dev.muster.protocol.run.StoredJob;
 import dev.muster.protocol.topology.Mesh;
 import dev.muster.protocol.topology.SmallerMeshes;
 import dev.muster.trainer.ReferenceTrainers;
+import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.LinkedHashMap;
@@ -33,6 +34,8 @@ record JobFile(Settings settings, boolean shipped) {
   private static final String DECAY_STEPS = SETTINGS + "decay-steps";
   private static final String MODEL = SETTINGS + "model";
   private static final String FEWEST_PARTS = SETTINGS + SmallerMeshes.SETTING;
+  private static final int TYPE_BITS = 0xF000; // S_IFMT
+  private static final int PIPE = 0x1000; // S_IFIFO
 
   /**
    * @param defaults of this kind of run, for what neither the file nor the command line names
@@ -65,9 +68,6 @@ record JobFile(Settings settings, boolean shipped) {
       var overrides = MeshSetting.completed(typed);
       var said = JobSpecReader.read(files, overrides);
       var worker = said.job().worker();
-      if (worker.managed() && !worker.ownGroups() && !worker.command().isEmpty()) {
-        return new JobFile(JobSpecReader.read(files, MeshSetting.forOwnTrainer(typed)), false);
-      }
       if (!worker.managed() || !worker.command().isEmpty()) {
         return new JobFile(said, false);
       }
@@ -130,10 +130,23 @@ record JobFile(Settings settings, boolean shipped) {
 
   /** Weakest first. */
   private static List<Path> files(Path named) {
+    if (named != null && isPipe(named)) {
+      throw UserError.usage(
+          "the configuration is a pipe, which can be read only once: file=%s; save it in a file"
+              .formatted(named));
+    }
     var ofUser = UserFolders.own().configuration().resolve("application.conf");
     return Stream.of(ofUser, named)
         .filter(file -> file != null && (file.equals(named) || Files.isReadable(file)))
         .toList();
+  }
+
+  private static boolean isPipe(Path file) {
+    try {
+      return ((int) Files.getAttribute(file, "unix:mode") & TYPE_BITS) == PIPE;
+    } catch (IOException absent) {
+      return false;
+    }
   }
 
   private static boolean names(List<Path> files, String key) {
@@ -147,6 +160,8 @@ record JobFile(Settings settings, boolean shipped) {
           .hasPath(key);
     } catch (ConfigException.NotResolved substituted) {
       return true;
+    } catch (ConfigException unreadable) {
+      return false; // The reader of the job reports the error.
     }
   }
 

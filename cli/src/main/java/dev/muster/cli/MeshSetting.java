@@ -23,16 +23,6 @@ final class MeshSetting {
 
   private MeshSetting() {}
 
-  /**
-   * Like {@link #completed}, for a user's Java trainer. It may be built against an earlier release,
-   * which cannot read the kinds of axes, so a mesh that such a release accepts stays as typed.
-   */
-  static Map<String, String> forOwnTrainer(Map<String, String> overrides) {
-    var all = completed(overrides);
-    var text = overrides.get(KEY);
-    return text != null && Mesh.isLiteral(text) && all.get(KEY).contains("(") ? overrides : all;
-  }
-
   /** Returns the keys of a command line, with its mesh as a new job stores it. */
   static Map<String, String> completed(Map<String, String> overrides) {
     var text = overrides.get(KEY);

@@ -82,9 +82,11 @@ class MeshSettingTest {
   }
 
   @Test
-  void givenOwnJavaTrainer_whenRun_thenItsMeshStaysReadableForEarlierReleases() throws Exception {
-    var line = line("--managed", "--mesh=dp,sp=2", "--workers=4");
-    assertThat(job(line)).isEqualTo(literal(line));
+  void givenOwnJavaTrainer_whenRun_thenItsMeshFollowsTheConventionsToo() throws Exception {
+    var settings =
+        job(line("--managed", "--mesh=dp,sp=2", "--workers=4")).spec().worker().settings();
+    assertThat(settings).containsEntry(Mesh.SETTING, MeshSetting.stored("dp,sp=2", 4));
+    assertThat(settings.get(Mesh.SETTING)).isNotEqualTo("dp,sp=2");
   }
 
   @Test

@@ -66,17 +66,7 @@ public final class MasterMain {
       InetSocketAddress listen,
       boolean attached,
       Token founding,
-      MasterGroup group) {
-    /** One master. */
-    public Options(RunFolder folder, InetSocketAddress listen, boolean attached, Token founding) {
-      this(folder, listen, attached, founding, null);
-    }
-
-    /** With an authority by chance, if it needs one. */
-    public Options(RunFolder folder, InetSocketAddress listen, boolean attached) {
-      this(folder, listen, attached, null);
-    }
-  }
+      MasterGroup group) {}
 
   private MasterMain() {}
 
@@ -91,7 +81,7 @@ public final class MasterMain {
         new InetSocketAddress(
             args[1].substring(0, colon), Integer.parseInt(args[1].substring(colon + 1)));
     boolean attached = args.length == 3 && args[2].equals("--attached");
-    System.exit(run(new Options(new RunFolder(Path.of(args[0])), listen, attached)));
+    System.exit(run(new Options(new RunFolder(Path.of(args[0])), listen, attached, null, null)));
   }
 
   /**

@@ -16,6 +16,7 @@ import dev.muster.protocol.core.Buggified;
 import dev.muster.protocol.core.CounterRandom;
 import dev.muster.protocol.core.Observation;
 import dev.muster.protocol.job.JobSpec;
+import dev.muster.protocol.job.TrainingChecks;
 import dev.muster.protocol.message.ToMaster;
 import dev.muster.protocol.run.Result;
 import java.io.IOException;
@@ -101,9 +102,21 @@ class IncidentsTest {
         SECOND,
         10 * SECOND,
         SECOND,
+        JobSpec.STOP_WITHIN_NS,
         new JobSpec.Hang(3, 2 * SECOND),
         List.of(),
-        new JobSpec.WorkerSpec(true, List.of("x"), Map.of(), Map.of(), 1 << 20));
+        JobSpec.Checkpoint.OFF,
+        JobSpec.Data.STEP,
+        new JobSpec.WorkerSpec(
+            true,
+            List.of("x"),
+            Map.of(),
+            Map.of(),
+            1 << 20,
+            JobSpec.Gpus.OFF,
+            JobSpec.Store.AGENT,
+            JobSpec.Groups.AGENT),
+        TrainingChecks.DEFAULT);
   }
 
   private JobConfig config() {

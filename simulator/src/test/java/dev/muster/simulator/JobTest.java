@@ -14,6 +14,7 @@ import dev.muster.protocol.RunId;
 import dev.muster.protocol.WorkerId;
 import dev.muster.protocol.core.CounterRandom;
 import dev.muster.protocol.job.JobSpec;
+import dev.muster.protocol.job.TrainingChecks;
 import dev.muster.protocol.message.ToMaster;
 import dev.muster.protocol.message.ToMaster.Milestone;
 import dev.muster.protocol.run.Recovery;
@@ -53,9 +54,21 @@ class JobTest {
         SECOND,
         10 * SECOND,
         SECOND,
+        JobSpec.STOP_WITHIN_NS,
         new JobSpec.Hang(3, 2 * SECOND),
         List.of(),
-        new JobSpec.WorkerSpec(true, List.of("x"), Map.of(), Map.of(), 1 << 20));
+        JobSpec.Checkpoint.OFF,
+        JobSpec.Data.STEP,
+        new JobSpec.WorkerSpec(
+            true,
+            List.of("x"),
+            Map.of(),
+            Map.of(),
+            1 << 20,
+            JobSpec.Gpus.OFF,
+            JobSpec.Store.AGENT,
+            JobSpec.Groups.AGENT),
+        TrainingChecks.DEFAULT);
   }
 
   private static JobSpec patient(JobSpec s) {
@@ -73,9 +86,13 @@ class JobTest {
         s.lastCallNs(),
         s.startTimeoutNs(),
         s.graceNs(),
+        JobSpec.STOP_WITHIN_NS,
         s.hang(),
         s.faults(),
-        s.worker());
+        JobSpec.Checkpoint.OFF,
+        JobSpec.Data.STEP,
+        s.worker(),
+        TrainingChecks.DEFAULT);
   }
 
   private void start(long seed, JobSpec spec, int nodes, int slots) {

@@ -66,7 +66,7 @@ final class CheckpointDuty {
             m.worldSizes(),
             m.reason(),
             m.durable(),
-            Boolean.TRUE.equals(m.paced()));
+            true);
     if (!report.equals(files) && (group == null || current(m.generation()))) {
       files = report;
       link.tell(report, fx);
@@ -333,7 +333,7 @@ final class CheckpointDuty {
 
   /** Returns whether the master has the files of the newest group copied, and stored if durable. */
   boolean isPaced() {
-    return files != null && files.paced();
+    return files != null;
   }
 
   /** The local members that save, in rank order. */

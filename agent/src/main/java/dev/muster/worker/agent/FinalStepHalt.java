@@ -47,7 +47,6 @@ final class FinalStepHalt {
   private ToMaster.Halted told; // newest; null: nothing yet
   private Generation wanted = Generation.NONE; // the end with which what members hold is saved
   private Stage stage = Stage.TRAINS;
-  private boolean regroups; // the newest order to halt is for a drain
 
   FinalStepHalt(NodeId node, MasterLink link, Crew crew, CheckpointDuty checkpoints) {
     this.node = node;
@@ -87,7 +86,6 @@ final class FinalStepHalt {
       return false;
     }
     stage = Stage.HALTING;
-    regroups = order.regroups();
     told = null; // a master that asks again may not have heard it
     members.forEach(worker -> fx.perform(new AgentAction.Tell(worker, forWorkers(order))));
     return true;
@@ -101,11 +99,6 @@ final class FinalStepHalt {
     return order.lastStep() == ToAgent.Halt.UNKNOWN
         ? new ToWorker.Halt(generation, true, null, null)
         : new ToWorker.Halt(generation, true, order.lastStep(), order.leavingRanks());
-  }
-
-  /** Whether the answer is that of an older worker, which would never complete a last step. */
-  boolean cannotFollow(FromWorker.Halted answer) {
-    return stage == Stage.HALTING && regroups && answer.stands() == null;
   }
 
   void halted(LocalGroup group, WorkerId worker, FromWorker.Halted answer, Effects<AgentEvent> fx) {

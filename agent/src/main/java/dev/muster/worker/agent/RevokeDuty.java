@@ -174,12 +174,7 @@ final class RevokeDuty {
   }
 
   void halted(WorkerId worker, FromWorker.Halted answer, Effects<AgentEvent> fx) {
-    if (!current.activeMember(worker, answer.generation())) {
-      return;
-    }
-    if (lastStep.cannotFollow(answer)) {
-      end("a node is drained, and an older worker cannot halt for that: worker=" + worker, fx);
-    } else {
+    if (current.activeMember(worker, answer.generation())) {
       lastStep.halted(current.get(), worker, answer, fx);
     }
   }

@@ -376,7 +376,6 @@ final class WorkerProcesses implements AutoCloseable {
     checks.put(TrainingChecks.HANG_FLOOR, Double.toString(job.hang().floorNs() / 1e9));
     checks.put("memory-every", Integer.toString(job.checkpoint().memoryEvery()));
     checks.put("persist-ns", Long.toString(job.checkpoint().persistNs()));
-    checks.put("paces-commands", "true");
     checks.put("working-folder", Path.of("").toAbsolutePath().toString());
     checkpoints.notes().ifPresent(_ -> checks.put("stores-notes", "true"));
     return checks;

@@ -106,7 +106,7 @@ class AgentCommandTest {
 
   private void savesFiles(boolean durable) {
     for (int rank = 0; rank < 2; rank++) {
-      says(rank, new FromWorker.SavesFiles(3, 0, List.of(), "", durable, durable));
+      says(rank, new FromWorker.SavesFiles(3, 0, List.of(), "", durable));
     }
   }
 
@@ -119,7 +119,7 @@ class AgentCommandTest {
   @Test
   void givenNewNode_whenItsRanksResumeFromFiles_thenOnlyLaterFaultsAreArmed() {
     for (int rank = 0; rank < 2; rank++) {
-      says(rank, new FromWorker.SavesFiles(3, 8, List.of(), "", true, true));
+      says(rank, new FromWorker.SavesFiles(3, 8, List.of(), "", true));
       tellsSteps(rank);
     }
     assertThat(agent.fx.performed(AgentAction.ArmFaults.class))
@@ -161,16 +161,6 @@ class AgentCommandTest {
     agent.order(new ToAgent.Persist(new Generation(3), 8));
 
     assertThat(agent.sent(ToMaster.ShardsWritten.class).getLast().newestSaved()).isEqualTo(9_000);
-  }
-
-  @Test
-  void givenRanksOfEarlierRelease_whenTheySaveFiles_thenTheyPaceThemselves() {
-    says(0, new FromWorker.SavesFiles(3, 0, List.of(), "", true, null));
-    bothSave(8);
-    bothSave(16);
-
-    assertThat(agent.sent(ToMaster.SavesFiles.class).getLast().paced()).isFalse();
-    assertThat(agent.sent(ToMaster.SaveCost.class)).isEmpty();
   }
 
   @Test

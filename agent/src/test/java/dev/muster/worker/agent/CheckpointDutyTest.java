@@ -453,8 +453,7 @@ class CheckpointDutyTest {
   void givenOrderBeforeRanksSayThatTheySaveFiles_whenTheySave_thenEachWritesItsShard() {
     agent.ready(2).running(2);
     agent.on(new AgentEvent.Ordered(new ToAgent.Persist(FIRST, 10)));
-    agent.on(
-        new AgentEvent.Said(worker(0), new FromWorker.SavesFiles(1, 0, List.of(), "", true, null)));
+    agent.on(new AgentEvent.Said(worker(0), new FromWorker.SavesFiles(1, 0, List.of(), "", true)));
     saved(0, 10);
     saved(1, 10);
     assertThat(persists())
@@ -468,7 +467,7 @@ class CheckpointDutyTest {
     for (int number = 0; number < 2; number++) {
       agent.on(
           new AgentEvent.Said(
-              worker(number), new FromWorker.SavesFiles(1, 0, List.of(), "", true, null)));
+              worker(number), new FromWorker.SavesFiles(1, 0, List.of(), "", true)));
       saved(number, 10);
     }
     agent.on(new AgentEvent.Ordered(new ToAgent.Persist(FIRST, 10)));

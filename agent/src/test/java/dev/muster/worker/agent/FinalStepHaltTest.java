@@ -95,15 +95,6 @@ class FinalStepHaltTest {
   }
 
   @Test
-  void givenWorkerOfAnOlderVersion_whenItAnswersTheHaltOfDrains_thenTheGroupEndsAtOnce() {
-    node.order(new ToAgent.Halt(ONE, true, ToAgent.Halt.UNKNOWN, List.of()));
-    says(0, new FromWorker.Halted(1, 8, 7, false));
-    assertThat(told(0)).noneMatch(ToWorker.Revoke.class::isInstance);
-    says(1, new FromWorker.Halted(1, 8, 7, null));
-    assertThat(told(0)).anyMatch(ToWorker.Revoke.class::isInstance);
-  }
-
-  @Test
   void givenAWorkerThatKnowsNoHalt_whenTheJobEnds_thenItIsStoppedWhereItIs() {
     node.launchReady(2);
     node.form(2, 8, 0, List.of(2), 0, 2).clear();

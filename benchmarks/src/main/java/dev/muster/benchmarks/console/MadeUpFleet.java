@@ -199,6 +199,13 @@ final class MadeUpFleet {
         0,
         recoveries,
         System.currentTimeMillis(),
-        ranks);
+        ranks,
+        List.of(),
+        0,
+        List.of(),
+        Map.of(),
+        List.of(),
+        null,
+        null);
   }
 }

@@ -7,9 +7,7 @@ import dev.muster.master.jmx.JobStatus;
 import dev.muster.master.jmx.MasterMXBean;
 import dev.muster.master.jmx.MasterRow;
 import dev.muster.master.jmx.MasterSnapshot;
-import java.lang.reflect.UndeclaredThrowableException;
 import java.util.List;
-import javax.management.AttributeNotFoundException;
 
 /**
  * All that {@code muster status} shows, read once; also the JSON of {@code --json}.
@@ -41,19 +39,7 @@ public record Status(
         master.getNodes(),
         job == null ? null : JobStatus.of(job),
         List.of(),
-        masters(master));
-  }
-
-  /** A run that an older release started has no such attribute. */
-  private static List<MasterRow> masters(MasterMXBean master) {
-    try {
-      return master.getMasters();
-    } catch (UndeclaredThrowableException failed) {
-      if (failed.getCause() instanceof AttributeNotFoundException) {
-        return List.of();
-      }
-      throw failed;
-    }
+        master.getMasters());
   }
 
   /** Returns the status of a master on another host. */

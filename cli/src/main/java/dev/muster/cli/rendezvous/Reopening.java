@@ -4,6 +4,7 @@ import dev.muster.protocol.run.Result;
 import dev.muster.protocol.run.RunState;
 import java.io.IOException;
 import java.util.List;
+import java.util.Map;
 
 /** Turns a named run that has succeeded into a stopped one, which the next node resumes. */
 public final class Reopening {
@@ -28,7 +29,12 @@ public final class Reopening {
             null,
             null,
             List.of(),
-            former.checkpointStep());
+            former.checkpointStep(),
+            List.of(),
+            List.of(),
+            Map.of(),
+            List.of(),
+            null);
     var outcome = new Outcome(STOPPED, record.outcome().node(), result);
     signed.propose(record.next(record.attempt(), record.round(), outcome));
   }

@@ -73,15 +73,10 @@ class ArchitectureTest {
 
   /** A constructor for each added component lets a caller drop that component unnoticed. */
   @Test
-  void givenRecords_thenOnlyReleasedOnesHaveSeveralShortConstructors() {
+  void givenRecords_thenOnlyThoseOfTheTrainerApiHaveSeveralShortConstructors() {
     assertThat(MUSTER.stream().filter(type -> type.isRecord() && type.getConstructors().size() > 2))
         .extracting(type -> type.getName())
-        .containsExactlyInAnyOrder(
-            "dev.muster.master.MasterMain$Options",
-            "dev.muster.protocol.run.Progress",
-            "dev.muster.protocol.run.Result",
-            "dev.muster.worker.NamedTensor",
-            "dev.muster.worker.Step");
+        .containsExactlyInAnyOrder("dev.muster.worker.NamedTensor", "dev.muster.worker.Step");
   }
 
   @Test
@@ -108,7 +103,6 @@ class ArchitectureTest {
     assertThat(MUSTER.that(inModule("agent"))).as("classes of the agent").isNotEmpty();
   }
 
-  /** The module brings both to the class path of released programs, but its code uses neither. */
   @Test
   void givenModuleWorker_thenItKnowsNoGangsAndNoPekko() {
     noClasses()

@@ -107,7 +107,13 @@ class ConsoleTest {
             List.of("held-out unigram 3.1, bigram 2.4"),
             new Result.Samples(300, 9600, 0, 0, true, 1),
             null,
-            recoveries);
+            recoveries,
+            0,
+            List.of(),
+            List.of(),
+            Map.of(),
+            List.of(),
+            null);
     assertThat(String.join("\n", Summary.lines(result, "runs/r1")))
         .isEqualTo(
             """
@@ -133,7 +139,24 @@ class ConsoleTest {
             new Recovery(2, "a", 1, 1, 1, 1, 1, 1, 6, 9, Recovery.Kind.RESTART),
             new Recovery(3, "b", 1, 1, 1, 1, 1, 1, 6, 0, Recovery.Kind.RESTART));
     var result =
-        new Result(RunState.SUCCEEDED, 0, "", 9, 3, 1, "ab", List.of(), null, null, recoveries);
+        new Result(
+            RunState.SUCCEEDED,
+            0,
+            "",
+            9,
+            3,
+            1,
+            "ab",
+            List.of(),
+            null,
+            null,
+            recoveries,
+            0,
+            List.of(),
+            List.of(),
+            Map.of(),
+            List.of(),
+            null);
     assertThat(String.join("\n", Summary.lines(result, "runs/r1")))
         .contains("kind       total", "2  rollback     6.0", "3  restart      6.0");
   }
@@ -141,7 +164,28 @@ class ConsoleTest {
   @Test
   void givenRestartedScript_whenItHasMadeNoStepYet_thenEarlierStepsAreNotDenied() {
     var progress =
-        new Progress(RunState.RUNNING, "", 2, 0, 0, Double.NaN, 0, "", 2, 2, 0, 0, 0, List.of());
+        new Progress(
+            RunState.RUNNING,
+            "",
+            2,
+            0,
+            0,
+            Double.NaN,
+            0,
+            "",
+            2,
+            2,
+            0,
+            0,
+            0,
+            List.of(),
+            List.of(),
+            0,
+            List.of(),
+            Map.of(),
+            List.of(),
+            null,
+            null);
     assertThat(ProgressLine.text(progress, 1, 0)).startsWith("no step seen since the restart");
   }
 
@@ -154,7 +198,23 @@ class ConsoleTest {
             .toList();
     var result =
         new Result(
-            RunState.SUCCEEDED, 0, "", 9, 10_001, 1, "ab", List.of(), null, null, recoveries);
+            RunState.SUCCEEDED,
+            0,
+            "",
+            9,
+            10_001,
+            1,
+            "ab",
+            List.of(),
+            null,
+            null,
+            recoveries,
+            0,
+            List.of(),
+            List.of(),
+            Map.of(),
+            List.of(),
+            null);
     assertThat(Summary.lines(result, "runs/r1"))
         .hasSizeLessThan(100)
         .anyMatch(line -> line.contains("10000 (times in ms); showing the last 50"))
@@ -184,7 +244,12 @@ class ConsoleTest {
             new Result.Samples(49, 1568, 2, 1, false, 3),
             cause,
             List.of(),
-            48);
+            48,
+            List.of(),
+            List.of(),
+            Map.of(),
+            List.of(),
+            null);
     assertThat(String.join("\n", Summary.lines(result, "runs/r1")))
         .isEqualTo(
             """
@@ -293,6 +358,7 @@ class ConsoleTest {
 
   private static Progress progress(RunState state, String detail) {
     return new Progress(
-        state, detail, 2, 120, 300, 2.31421, 52_123, "tokens", 4, 4, 1, 1, 0, List.of());
+        state, detail, 2, 120, 300, 2.31421, 52_123, "tokens", 4, 4, 1, 1, 0, List.of(), List.of(),
+        0, List.of(), Map.of(), List.of(), null, null);
   }
 }

@@ -99,13 +99,22 @@ public final class FakeMaster {
         0,
         0,
         0,
-        List.of(new Progress.Rank(0, "n0/0", "n0", 1, 7, Map.of())));
+        List.of(new Progress.Rank(0, "n0/0", "n0", 1, 7, Map.of())),
+        List.of(),
+        0,
+        List.of(),
+        Map.of(),
+        List.of(),
+        null,
+        null);
   }
 
   private static void write(RunFolder folder, RunState state, int exitCode, FirstCause cause)
       throws Exception {
     RunFiles.write(
         folder.result(),
-        new Result(state, exitCode, "because", 10, 1, 1.5, "", List.of(), null, cause, List.of()));
+        new Result(
+            state, exitCode, "because", 10, 1, 1.5, "", List.of(), null, cause, List.of(), 0,
+            List.of(), List.of(), Map.of(), List.of(), null));
   }
 }

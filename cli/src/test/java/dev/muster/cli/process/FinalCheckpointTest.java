@@ -14,6 +14,7 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
+import java.util.Map;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -21,7 +22,24 @@ import org.junit.jupiter.params.provider.CsvSource;
 
 class FinalCheckpointTest {
   private static final Result RESULT =
-      new Result(RunState.SUCCEEDED, 0, "done", 9, 1, 0, "", List.of(), null, null, List.of(), 9);
+      new Result(
+          RunState.SUCCEEDED,
+          0,
+          "done",
+          9,
+          1,
+          0,
+          "",
+          List.of(),
+          null,
+          null,
+          List.of(),
+          9,
+          List.of(),
+          List.of(),
+          Map.of(),
+          List.of(),
+          null);
 
   @TempDir Path root;
 
@@ -48,7 +66,10 @@ class FinalCheckpointTest {
       writer.commitParts("job", step, 1, 1);
     }
     writer.writeShard(11, 1, 0, List.of());
-    var result = new Result(state, 0, "done", 9, 1, 0, "", List.of(), null, null, List.of(), 9);
+    var result =
+        new Result(
+            state, 0, "done", 9, 1, 0, "", List.of(), null, null, List.of(), 9, List.of(),
+            List.of(), Map.of(), List.of(), null);
     var settings = settings(root.resolve(place).toString(), keepLast, keepEvery);
 
     var checkpoint = new FinalCheckpoint(new RunFolder(root.resolve(run)), settings, true);
@@ -63,7 +84,10 @@ class FinalCheckpointTest {
       throws IOException {
     var notes = Files.createDirectories(root.resolve(".muster-loggers/run"));
     Files.writeString(notes.resolve("0-values"), "[]");
-    var result = new Result(state, 0, "done", 9, 1, 0, "", List.of(), null, null, List.of(), 0);
+    var result =
+        new Result(
+            state, 0, "done", 9, 1, 0, "", List.of(), null, null, List.of(), 0, List.of(),
+            List.of(), Map.of(), List.of(), null);
 
     new FinalCheckpoint(new RunFolder(root), settings("", 3, 0), true).conclude(result);
 
@@ -76,7 +100,23 @@ class FinalCheckpointTest {
       boolean managed, long step) throws IOException {
     var result =
         new Result(
-            RunState.SUCCEEDED, 0, "done", 9, 1, 0, "", List.of(), null, null, List.of(), step);
+            RunState.SUCCEEDED,
+            0,
+            "done",
+            9,
+            1,
+            0,
+            "",
+            List.of(),
+            null,
+            null,
+            List.of(),
+            step,
+            List.of(),
+            List.of(),
+            Map.of(),
+            List.of(),
+            null);
 
     var checkpoint = new FinalCheckpoint(new RunFolder(root), settings("", 3, 0), managed);
 

@@ -226,7 +226,15 @@ class RunSessionTest {
         processes,
         interrupts,
         screen,
-        new JobSpec.WorkerSpec(reportsSteps, List.of("x"), Map.of(), Map.of(), 1 << 20),
+        new JobSpec.WorkerSpec(
+            reportsSteps,
+            List.of("x"),
+            Map.of(),
+            Map.of(),
+            1 << 20,
+            JobSpec.Gpus.OFF,
+            JobSpec.Store.AGENT,
+            JobSpec.Groups.AGENT),
         RankOutput.ALL,
         new AttemptFolders(folder, null));
   }

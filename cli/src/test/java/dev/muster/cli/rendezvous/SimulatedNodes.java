@@ -102,7 +102,24 @@ final class SimulatedNodes {
     /** Its master ends the run. */
     void finish(RunState state, int exitCode, int resultCode) {
       var result =
-          new Result(state, resultCode, "", 0, 1, Double.NaN, "", List.of(), null, null, List.of());
+          new Result(
+              state,
+              resultCode,
+              "",
+              0,
+              1,
+              Double.NaN,
+              "",
+              List.of(),
+              null,
+              null,
+              List.of(),
+              0,
+              List.of(),
+              List.of(),
+              Map.of(),
+              List.of(),
+              null);
       outcome = new Outcome(exitCode, own.node().name(), result);
     }
 

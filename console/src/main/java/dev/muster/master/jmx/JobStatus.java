@@ -3,10 +3,8 @@ package dev.muster.master.jmx;
 import dev.muster.protocol.run.Anomaly;
 import dev.muster.protocol.run.Overhead;
 import dev.muster.protocol.run.Utilization;
-import java.lang.reflect.UndeclaredThrowableException;
 import java.util.List;
 import java.util.Map;
-import java.util.function.Supplier;
 
 /**
  * A job as {@code muster status} and {@code muster top}, the page and the metrics show it: the
@@ -41,14 +39,7 @@ public record JobStatus(
     Overhead overhead,
     Utilization utilization) {
 
-  /** The JSON of an older master has no anomalies. */
-  public JobStatus {
-    anomalies = anomalies == null ? List.of() : anomalies;
-    anomalyCounts = anomalyCounts == null ? Map.of() : anomalyCounts;
-    inDoubt = inDoubt == null ? List.of() : inDoubt;
-  }
-
-  /** Reads the status from a bean, which may be that of an older master. */
+  /** Reads the status from a bean. */
   public static JobStatus of(JobMXBean job) {
     return new JobStatus(
         job.getState(),
@@ -69,28 +60,19 @@ public record JobStatus(
         job.getRestartsByCause(),
         job.getRestartsRemaining(),
         job.getLastFailure(),
-        orElse(job::getLastCheckpointStep, 0L),
-        orElse(job::getLastCheckpointAgeSeconds, Double.NaN),
-        orElse(job::getSlowRank, ""),
+        job.getLastCheckpointStep(),
+        job.getLastCheckpointAgeSeconds(),
+        job.getSlowRank(),
         job.getRanks(),
-        orElse(job::getAnomalies, List.of()),
-        orElse(job::getAnomaliesByKind, Map.of()),
-        orElse(job::getInDoubtReasons, List.of()),
-        orElse(job::getOverhead, null),
-        orElse(job::getUtilization, null));
+        job.getAnomalies(),
+        job.getAnomaliesByKind(),
+        job.getInDoubtReasons(),
+        job.getOverhead(),
+        job.getUtilization());
   }
 
   /** Returns the status of a job's snapshot, without a registered bean. */
   public static JobStatus of(JobSnapshot snapshot) {
     return of(new PublishedJob(snapshot, null));
-  }
-
-  /** Attributes that the master of an older version does not have. */
-  private static <T> T orElse(Supplier<T> attribute, T unknown) {
-    try {
-      return attribute.get();
-    } catch (UndeclaredThrowableException older) {
-      return unknown;
-    }
   }
 }

@@ -112,13 +112,36 @@ class ConsoleTest {
         0,
         2,
         System.currentTimeMillis(),
-        List.of(rank));
+        List.of(rank),
+        List.of(),
+        0,
+        List.of(),
+        Map.of(),
+        List.of(),
+        null,
+        null);
   }
 
   private static Result failed(String reason) {
     var cause = new FirstCause("n0/1", 0, 7, EVIL, "at <b>here</b>");
     return new Result(
-        RunState.FAILED, 1, reason, 7, 3, 1.5, "", List.of(), null, cause, List.of(), 0);
+        RunState.FAILED,
+        1,
+        reason,
+        7,
+        3,
+        1.5,
+        "",
+        List.of(),
+        null,
+        cause,
+        List.of(),
+        0,
+        List.of(),
+        List.of(),
+        Map.of(),
+        List.of(),
+        null);
   }
 
   @AfterEach

@@ -289,7 +289,27 @@ class MusterBeansTest {
             new Progress.Rank(1, "n0/1", "n0", 11, 42, Map.of()));
     var progress =
         new Progress(
-            RunState.RUNNING, "", generation, 40, 100, 2.5, 1000, "tokens", 2, 2, 1, 1, 9, ranks);
+            RunState.RUNNING,
+            "",
+            generation,
+            40,
+            100,
+            2.5,
+            1000,
+            "tokens",
+            2,
+            2,
+            1,
+            1,
+            9,
+            ranks,
+            List.of(),
+            0,
+            List.of(),
+            Map.of(),
+            List.of(),
+            null,
+            null);
     var recovery = new Recovery(7, "rank 1 lost", 1, 1, 1, 1, 1, 1, 6, 1, Recovery.Kind.SPARE);
     var failure =
         new JobSnapshot.Failure("infrastructure", "n0", "n0/1", 1, 39, 8, "rank 1 lost: SIGKILL");

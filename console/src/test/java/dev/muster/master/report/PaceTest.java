@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import dev.muster.protocol.run.Progress;
 import dev.muster.protocol.run.RunState;
 import java.util.List;
+import java.util.Map;
 import org.junit.jupiter.api.Test;
 
 class PaceTest {
@@ -13,7 +14,27 @@ class PaceTest {
   private void at(long millis, long step) {
     pace.progress(
         new Progress(
-            RunState.RUNNING, "", 1, step, 100, 1, 1, "tokens", 1, 1, 0, 0, millis, List.of()));
+            RunState.RUNNING,
+            "",
+            1,
+            step,
+            100,
+            1,
+            1,
+            "tokens",
+            1,
+            1,
+            0,
+            0,
+            millis,
+            List.of(),
+            List.of(),
+            0,
+            List.of(),
+            Map.of(),
+            List.of(),
+            null,
+            null));
   }
 
   @Test

@@ -29,12 +29,48 @@ class RunFolderOutletTest {
                 new Progress.Rank(rank, "n" + rank + "/0", "n" + rank, rank, step, Map.of()))
             .toList();
     return new Progress(
-        RunState.RUNNING, "", 1, step, 9, 1.5, 2, "tokens", ranks, ranks, 0, 0, 1, all);
+        RunState.RUNNING,
+        "",
+        1,
+        step,
+        9,
+        1.5,
+        2,
+        "tokens",
+        ranks,
+        ranks,
+        0,
+        0,
+        1,
+        all,
+        List.of(),
+        0,
+        List.of(),
+        Map.of(),
+        List.of(),
+        null,
+        null);
   }
 
   private static Result succeeded() {
     return new Result(
-        RunState.SUCCEEDED, 0, "done", 7, 1, 1.5, "", List.of(), null, null, List.of());
+        RunState.SUCCEEDED,
+        0,
+        "done",
+        7,
+        1,
+        1.5,
+        "",
+        List.of(),
+        null,
+        null,
+        List.of(),
+        0,
+        List.of(),
+        List.of(),
+        Map.of(),
+        List.of(),
+        null);
   }
 
   private long step(RunFolder folder) throws IOException {

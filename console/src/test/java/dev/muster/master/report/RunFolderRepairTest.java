@@ -22,7 +22,24 @@ import org.junit.jupiter.api.io.TempDir;
 /** The result is written, and the loss is reported, whatever became of the run folder. */
 class RunFolderRepairTest {
   private static final Result RESULT =
-      new Result(RunState.SUCCEEDED, 0, "", 1, 1, 0, "", List.of(), null, null, List.of());
+      new Result(
+          RunState.SUCCEEDED,
+          0,
+          "",
+          1,
+          1,
+          0,
+          "",
+          List.of(),
+          null,
+          null,
+          List.of(),
+          0,
+          List.of(),
+          List.of(),
+          Map.of(),
+          List.of(),
+          null);
 
   @TempDir Path runs;
   private RunFolder folder;

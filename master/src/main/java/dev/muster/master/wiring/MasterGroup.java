@@ -20,16 +20,6 @@ public record MasterGroup(String own, List<String> all, long round) {
     this(own, all, 0);
   }
 
-  /**
-   * Returns the round, under the name that a release gave it.
-   *
-   * @deprecated use {@link #round}
-   */
-  @Deprecated
-  public long epoch() {
-    return round;
-  }
-
   /** Returns whether the masters are known by seat, as those of a named run are. */
   public boolean isSeated() {
     return round > 0;

@@ -17,6 +17,7 @@ import dev.muster.protocol.WorkerId;
 import dev.muster.protocol.core.ForwardingEffects;
 import dev.muster.protocol.core.Observation;
 import dev.muster.protocol.job.JobSpec;
+import dev.muster.protocol.job.TrainingChecks;
 import dev.muster.protocol.message.Message;
 import dev.muster.protocol.message.NodeHistory;
 import dev.muster.protocol.message.ToAgent;
@@ -302,8 +303,11 @@ public final class DrivenJob {
         SECOND,
         60 * SECOND,
         SECOND,
+        JobSpec.STOP_WITHIN_NS,
         new JobSpec.Hang(3, 2 * SECOND),
         List.of(),
+        JobSpec.Checkpoint.OFF,
+        JobSpec.Data.STEP,
         new JobSpec.WorkerSpec(
             managed,
             List.of("x"),
@@ -312,7 +316,8 @@ public final class DrivenJob {
             1 << 20,
             JobSpec.Gpus.OFF,
             JobSpec.Store.AGENT,
-            groups));
+            groups),
+        TrainingChecks.DEFAULT);
   }
 
   /**

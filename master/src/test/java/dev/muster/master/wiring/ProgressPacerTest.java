@@ -17,7 +17,29 @@ class ProgressPacerTest {
   private void offerEverySecond(int ranks) {
     var all = Collections.nCopies(ranks, new Progress.Rank(0, "n/0", "n", 1, 1, Map.of()));
     for (long step = 0; step < 7; step++) {
-      var progress = new Progress(RunState.RUNNING, "", 1, step, 9, 1, 1, "", 1, 1, 0, 0, 0, all);
+      var progress =
+          new Progress(
+              RunState.RUNNING,
+              "",
+              1,
+              step,
+              9,
+              1,
+              1,
+              "",
+              1,
+              1,
+              0,
+              0,
+              0,
+              all,
+              List.of(),
+              0,
+              List.of(),
+              Map.of(),
+              List.of(),
+              null,
+              null);
       pacer.offer(RunState.RUNNING, () -> progress, step * 1_000_000_000L);
     }
   }
@@ -27,7 +49,28 @@ class ProgressPacerTest {
     var ofScript = new ProgressPacer(progress -> steps.add(progress.step()), true);
     for (long beat = 0; beat < 7; beat++) {
       var now =
-          new Progress(RunState.RUNNING, "", 1, beat / 6, 9, 1, 1, "", 1, 1, 0, 0, 0, List.of());
+          new Progress(
+              RunState.RUNNING,
+              "",
+              1,
+              beat / 6,
+              9,
+              1,
+              1,
+              "",
+              1,
+              1,
+              0,
+              0,
+              0,
+              List.of(),
+              List.of(),
+              0,
+              List.of(),
+              Map.of(),
+              List.of(),
+              null,
+              null);
       ofScript.news();
       ofScript.offer(RunState.RUNNING, () -> now, beat * 500_000_000L);
     }
@@ -38,7 +81,29 @@ class ProgressPacerTest {
   void givenAScript_whenNoEventHasCome_thenOnlyRepeatsAndTheLastSnapshotAreBuilt() {
     var ofScript = new ProgressPacer(progress -> steps.add(progress.step()), true);
     for (long beat = 0; beat < 7; beat++) {
-      var now = new Progress(RunState.RUNNING, "", 1, beat, 9, 1, 1, "", 1, 1, 0, 0, 0, List.of());
+      var now =
+          new Progress(
+              RunState.RUNNING,
+              "",
+              1,
+              beat,
+              9,
+              1,
+              1,
+              "",
+              1,
+              1,
+              0,
+              0,
+              0,
+              List.of(),
+              List.of(),
+              0,
+              List.of(),
+              Map.of(),
+              List.of(),
+              null,
+              null);
       ofScript.offer(RunState.RUNNING, () -> now, beat * 500_000_000L);
     }
     ofScript.flush();
@@ -55,7 +120,29 @@ class ProgressPacerTest {
   @Test
   void givenALargeJob_whenItsStateChanges_thenThatIsReportedAtOnce() {
     offerEverySecond(16_384);
-    var last = new Progress(RunState.DRAINING, "", 1, 7, 9, 1, 1, "", 1, 1, 0, 0, 0, List.of());
+    var last =
+        new Progress(
+            RunState.DRAINING,
+            "",
+            1,
+            7,
+            9,
+            1,
+            1,
+            "",
+            1,
+            1,
+            0,
+            0,
+            0,
+            List.of(),
+            List.of(),
+            0,
+            List.of(),
+            Map.of(),
+            List.of(),
+            null,
+            null);
     pacer.offer(last.state(), () -> last, 6_000_000_001L);
     assertThat(steps).containsExactly(0L, 4L, 7L);
   }

@@ -81,47 +81,6 @@ public record JobSpec(
     checks = checks == null ? TrainingChecks.DEFAULT : checks;
   }
 
-  /** Without checkpoints. */
-  public JobSpec(
-      String name,
-      long seed,
-      long steps,
-      int workers,
-      int minWorkers,
-      int spares,
-      boolean replace,
-      int maxRestarts,
-      int maxInfrastructureFailures,
-      long waitForWorkersNs,
-      long lastCallNs,
-      long startTimeoutNs,
-      long graceNs,
-      Hang hang,
-      List<Fault> faults,
-      WorkerSpec worker) {
-    this(
-        name,
-        seed,
-        steps,
-        workers,
-        minWorkers,
-        spares,
-        replace,
-        maxRestarts,
-        maxInfrastructureFailures,
-        waitForWorkersNs,
-        lastCallNs,
-        startTimeoutNs,
-        graceNs,
-        STOP_WITHIN_NS,
-        hang,
-        faults,
-        Checkpoint.OFF,
-        Data.STEP,
-        worker,
-        TrainingChecks.DEFAULT);
-  }
-
   /** Returns how many user errors are tolerated at most. */
   public int restartLimit() {
     return maxRestarts == AUTO_RESTARTS ? AUTO_RESTARTS_MAX : maxRestarts;
@@ -294,24 +253,6 @@ public record JobSpec(
       command = List.copyOf(command);
       environment = Map.copyOf(environment);
       settings = Map.copyOf(settings);
-    }
-
-    /** Whose tensors are moved by the CPU. */
-    public WorkerSpec(
-        boolean managed,
-        List<String> command,
-        Map<String, String> environment,
-        Map<String, String> settings,
-        long sharedBytesPerRank) {
-      this(
-          managed,
-          command,
-          environment,
-          settings,
-          sharedBytesPerRank,
-          Gpus.OFF,
-          Store.AGENT,
-          Groups.AGENT);
     }
 
     /** Managed workers that bring their own collectives, and say by themselves what they hold. */

@@ -32,29 +32,4 @@ public record MasterSettings(
     int queuedSpares) {
   /** The default of {@code muster.job.max-kills-without-progress}. */
   public static final int MAX_KILLS_WITHOUT_PROGRESS = 6;
-
-  /** For a run that requests no nodes. */
-  public MasterSettings(
-      String listen,
-      long leaseNs,
-      long beatNs,
-      LossRule lossRule,
-      boolean triesNodes,
-      boolean trainsMeanwhile,
-      String jmx,
-      String traces,
-      int maxKillsWithoutProgress) {
-    this(
-        listen,
-        leaseNs,
-        beatNs,
-        lossRule,
-        triesNodes,
-        trainsMeanwhile,
-        jmx,
-        traces,
-        maxKillsWithoutProgress,
-        0,
-        0);
-  }
 }

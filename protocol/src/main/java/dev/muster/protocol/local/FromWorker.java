@@ -205,18 +205,13 @@ public sealed interface FromWorker extends LocalMessage {
       @Nullable Long keepFreeBytes)
       implements FromWorker {}
 
-  /**
-   * The snapshots of this rank are its framework's files; see {@code ToMaster.SavesFiles}.
-   *
-   * @param paced null from a worker of an earlier release
-   */
+  /** The snapshots of this rank are its framework's files; see {@code ToMaster.SavesFiles}. */
   record SavesFiles(
       long generation,
       long step,
       @Nullable List<Integer> worldSizes,
       String reason,
-      boolean durable,
-      @Nullable Boolean paced)
+      boolean durable)
       implements FromWorker {}
 
   /** The reserved buffer holds the state. Otherwise like {@link Keep}. */

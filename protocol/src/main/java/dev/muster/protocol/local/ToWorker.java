@@ -174,7 +174,7 @@ public sealed interface ToWorker extends LocalMessage {
       return with(hosts, leaders, hostOf, gpu, skipped, mesh, checks);
     }
 
-    /** The same, without these batches; none: null, as older workers know it. */
+    /** The same, without these batches; none: null. */
     public Form without(List<Long> batches) {
       return with(hosts, leaders, hostOf, device, batches.isEmpty() ? null : batches, mesh, checks);
     }

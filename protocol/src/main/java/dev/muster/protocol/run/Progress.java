@@ -51,7 +51,27 @@ public record Progress(
 
   public static final Progress NONE =
       new Progress(
-          RunState.PENDING, "", 0, 0, 0, Double.NaN, Double.NaN, "units", 0, 0, 0, 0, 0, List.of());
+          RunState.PENDING,
+          "",
+          0,
+          0,
+          0,
+          Double.NaN,
+          Double.NaN,
+          "units",
+          0,
+          0,
+          0,
+          0,
+          0,
+          List.of(),
+          List.of(),
+          0,
+          List.of(),
+          Map.of(),
+          List.of(),
+          null,
+          null);
 
   public Progress {
     state = state == null ? RunState.PENDING : state;
@@ -65,91 +85,6 @@ public record Progress(
             ? Map.of()
             : Collections.unmodifiableMap(new TreeMap<>(anomalyCounts));
     inDoubt = inDoubt == null ? List.of() : List.copyOf(inDoubt);
-  }
-
-  /** With spares that are only counted. */
-  public Progress(
-      RunState state,
-      String detail,
-      long generation,
-      long step,
-      long steps,
-      double loss,
-      double unitsPerSecond,
-      String unit,
-      int workers,
-      int workersWanted,
-      int spares,
-      int recoveries,
-      long updatedEpochMillis,
-      List<Rank> ranks) {
-    this(
-        state,
-        detail,
-        generation,
-        step,
-        steps,
-        loss,
-        unitsPerSecond,
-        unit,
-        workers,
-        workersWanted,
-        spares,
-        recoveries,
-        updatedEpochMillis,
-        ranks,
-        List.of(),
-        0,
-        List.of(),
-        Map.of(),
-        List.of(),
-        null);
-  }
-
-  /** Without utilization. */
-  public Progress(
-      RunState state,
-      String detail,
-      long generation,
-      long step,
-      long steps,
-      double loss,
-      double unitsPerSecond,
-      String unit,
-      int workers,
-      int workersWanted,
-      int spares,
-      int recoveries,
-      long updatedEpochMillis,
-      List<Rank> ranks,
-      List<Rank> spareWorkers,
-      int places,
-      List<Anomaly> anomalies,
-      Map<String, Long> anomalyCounts,
-      List<String> inDoubt,
-      Overhead overhead) {
-    this(
-        state,
-        detail,
-        generation,
-        step,
-        steps,
-        loss,
-        unitsPerSecond,
-        unit,
-        workers,
-        workersWanted,
-        spares,
-        recoveries,
-        updatedEpochMillis,
-        ranks,
-        spareWorkers,
-        places,
-        anomalies,
-        anomalyCounts,
-        inDoubt,
-        overhead,
-        null);
   }
 
   /**

@@ -226,16 +226,6 @@ public record RunFolder(Path root) {
     return journal().resolve("epoch-" + round + ".mv");
   }
 
-  /**
-   * Returns the log of a round.
-   *
-   * @deprecated use {@link #journalOfRound}
-   */
-  @Deprecated
-  public Path journalOfEpoch(long round) {
-    return journalOfRound(round);
-  }
-
   /** Of a named run: its {@link MasterAddresses}. */
   public Path masterAddresses() {
     return root.resolve("master-addresses.json");

@@ -67,7 +67,9 @@ class JobSpecWriterTest {
               random.nextBoolean(),
               "",
               "",
-              MasterSettings.MAX_KILLS_WITHOUT_PROGRESS);
+              MasterSettings.MAX_KILLS_WITHOUT_PROGRESS,
+              0,
+              0);
       return new Settings(
           job(),
           master,

@@ -35,7 +35,14 @@ class RunFilesTest {
             1,
             2,
             1000,
-            List.of(new Progress.Rank(0, "n0/0", "n0", 77, 41, Map.of())));
+            List.of(new Progress.Rank(0, "n0/0", "n0", 77, 41, Map.of())),
+            List.of(),
+            0,
+            List.of(),
+            Map.of(),
+            List.of(),
+            null,
+            null);
     var file = temp.resolve("progress.json");
     RunFiles.write(file, Progress.NONE);
     RunFiles.write(file, progress);
@@ -63,7 +70,12 @@ class RunFilesTest {
             new Result.Samples(50, 800, 0, 0, true, 1),
             new FirstCause("n0/2", 2, 50, "boom", "trace"),
             List.of(recovery),
-            48);
+            48,
+            List.of(),
+            List.of(),
+            Map.of(),
+            List.of(),
+            null);
     var file = temp.resolve("result.json");
     RunFiles.write(file, result);
     assertThat(Files.readString(file))

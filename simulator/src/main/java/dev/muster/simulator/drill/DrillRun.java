@@ -5,6 +5,7 @@ import dev.muster.master.job.state.JobConfig;
 import dev.muster.protocol.RunId;
 import dev.muster.protocol.core.Observation;
 import dev.muster.protocol.job.JobSpec;
+import dev.muster.protocol.job.TrainingChecks;
 import dev.muster.simulator.Hosts;
 import dev.muster.simulator.World;
 import dev.muster.simulator.account.DrillLedger;
@@ -222,10 +223,21 @@ public final class DrillRun {
             drill.policy().lastCallNs(),
             drill.policy().startTimeoutNs(),
             SECOND,
+            JobSpec.STOP_WITHIN_NS,
             new JobSpec.Hang(drill.policy().hangFactor(), drill.policy().hangFloorNs()),
             List.of(),
+            JobSpec.Checkpoint.OFF,
+            JobSpec.Data.STEP,
             new JobSpec.WorkerSpec(
-                true, List.of("simulated"), Map.of(), drill.settings(drill.policy()), 1 << 20))
+                true,
+                List.of("simulated"),
+                Map.of(),
+                drill.settings(drill.policy()),
+                1 << 20,
+                JobSpec.Gpus.OFF,
+                JobSpec.Store.AGENT,
+                JobSpec.Groups.AGENT),
+            TrainingChecks.DEFAULT)
         .with(drill.saving().settings());
   }
 

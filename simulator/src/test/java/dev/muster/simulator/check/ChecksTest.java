@@ -14,6 +14,7 @@ import dev.muster.protocol.RunId;
 import dev.muster.protocol.WorkerId;
 import dev.muster.protocol.core.Observation;
 import dev.muster.protocol.job.JobSpec;
+import dev.muster.protocol.job.TrainingChecks;
 import dev.muster.protocol.message.ToAgent;
 import dev.muster.protocol.run.JobDetail;
 import dev.muster.protocol.run.JobDetail.Doing;
@@ -52,7 +53,16 @@ class ChecksTest {
   private final ClusterListener world = checks.listener();
 
   private static JobSpec spec() {
-    var worker = new JobSpec.WorkerSpec(true, List.of("x"), Map.of(), Map.of(), 1 << 20);
+    var worker =
+        new JobSpec.WorkerSpec(
+            true,
+            List.of("x"),
+            Map.of(),
+            Map.of(),
+            1 << 20,
+            JobSpec.Gpus.OFF,
+            JobSpec.Store.AGENT,
+            JobSpec.Groups.AGENT);
     var hang = new JobSpec.Hang(3, 2 * SECOND);
     return new JobSpec(
         "t",
@@ -68,9 +78,13 @@ class ChecksTest {
         SECOND,
         30 * SECOND,
         SECOND,
+        JobSpec.STOP_WITHIN_NS,
         hang,
         List.of(),
-        worker);
+        JobSpec.Checkpoint.OFF,
+        JobSpec.Data.STEP,
+        worker,
+        TrainingChecks.DEFAULT);
   }
 
   private static ToAgent.Form form(long generation, int workers, long startStep) {
@@ -276,7 +290,24 @@ class ChecksTest {
     trainTenSteps();
     world.finished(
         12 * SECOND,
-        new Result(RunState.FAILED, 1, "budget spent", 10, 1, 0, "", null, null, null, List.of()));
+        new Result(
+            RunState.FAILED,
+            1,
+            "budget spent",
+            10,
+            1,
+            0,
+            "",
+            null,
+            null,
+            null,
+            List.of(),
+            0,
+            List.of(),
+            List.of(),
+            Map.of(),
+            List.of(),
+            null));
     caught("trains-in-the-end");
   }
 

@@ -27,7 +27,24 @@ class ProvokedTest {
 
   private boolean ends(int exitCode) {
     var result =
-        new Result(RunState.FAILED, exitCode, "", 0, 1, 0, "", List.of(), null, null, List.of());
+        new Result(
+            RunState.FAILED,
+            exitCode,
+            "",
+            0,
+            1,
+            0,
+            "",
+            List.of(),
+            null,
+            null,
+            List.of(),
+            0,
+            List.of(),
+            List.of(),
+            Map.of(),
+            List.of(),
+            null);
     provoked.finished(0, result);
     return provoked.provoked();
   }

@@ -11,6 +11,7 @@ import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import java.util.stream.LongStream;
 import org.junit.jupiter.api.Test;
 
@@ -50,7 +51,27 @@ class StepTimesTest {
 
   private static Progress snapshot(long atMillis, long step, long generation) {
     return new Progress(
-        RunState.RUNNING, "", generation, step, 0, 0, 0, "", 4, 4, 2, 0, atMillis, List.of());
+        RunState.RUNNING,
+        "",
+        generation,
+        step,
+        0,
+        0,
+        0,
+        "",
+        4,
+        4,
+        2,
+        0,
+        atMillis,
+        List.of(),
+        List.of(),
+        0,
+        List.of(),
+        Map.of(),
+        List.of(),
+        null,
+        null);
   }
 
   /** Windows of half a second at this step time. */

@@ -116,7 +116,7 @@ final class Replica implements AutoCloseable {
     return trainer;
   }
 
-  /** The settings of the checks; an older agent sends none. */
+  /** The settings of the checks, which are optional in the worker protocol. */
   Map<String, String> checks() {
     return welcome.checks() == null ? Map.of() : welcome.checks();
   }
