@@ -9,7 +9,6 @@ by its path, so it imports nothing of Muster.
 
 from __future__ import annotations
 
-import codecs
 import json
 import os
 import sys
@@ -28,6 +27,7 @@ PREPARERS = {
     "deepspeed_launcher": "prepare_deepspeed_cmd_env",
 }
 NUMBERS = ("num_processes", "num_machines", "machine_rank", "main_process_port")
+CONFIG_CHARS_MAX = 65536  # `accelerate config` writes fewer than a thousand
 BY_HAND = "run the same line on every machine, each with its own --machine_rank"
 
 
@@ -44,11 +44,17 @@ def read_config(path: str) -> dict[str, Any]:
     import yaml
 
     try:
-        raw = Path(path).expanduser().read_bytes()
-        text = raw.decode("utf-16") if raw.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)) else raw.decode("utf-8-sig", "replace")
+        with open(os.path.expanduser(path), encoding="utf-8-sig") as file:
+            text = file.read(CONFIG_CHARS_MAX + 1)
+        if len(text) > CONFIG_CHARS_MAX:
+            refuse(f"the configuration of Accelerate is too large: file={path} limit={CONFIG_CHARS_MAX} characters")
         config = json.loads(text) if path.endswith(".json") else yaml.safe_load(text)
     except OSError as error:
         refuse(f"cannot read the configuration of Accelerate: file={os.path.abspath(path)} cause={error.strerror}")
+    except UnicodeDecodeError:
+        refuse(f"the configuration of Accelerate is not UTF-8 text: file={path}; save it as UTF-8")
+    except RecursionError:
+        refuse(f"the configuration of Accelerate is nested too deeply: file={path}")
     except (ValueError, yaml.YAMLError) as error:
         refuse(f"cannot parse the configuration of Accelerate: file={path} cause={' '.join(str(error).split())}")
     if not isinstance(config, dict) or config.get("distributed_type") is None:

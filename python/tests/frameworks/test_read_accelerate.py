@@ -79,10 +79,9 @@ def test_musters_flag_supplies_a_missing_number_of_ranks() -> None:
     assert taken({"distributed_type": "MULTI_GPU"}, ranks=3)["flags"] == {"--nproc-per-node": "3"}
 
 
-@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16"])
 @pytest.mark.parametrize("name, text", [("b.yaml", yaml.safe_dump(GPUS)), ("b.json", json.dumps(GPUS, indent="\t"))])
-def test_files_of_windows_mean_the_same(name: str, text: str, encoding: str) -> None:
-    assert taken(text.replace("\n", "\r\n").encode(encoding), name=name) == taken(GPUS)
+def test_files_of_windows_mean_the_same(name: str, text: str) -> None:
+    assert taken(text.replace("\n", "\r\n").encode("utf-8-sig"), name=name) == taken(GPUS)
 
 
 def test_words_that_yaml_reads_as_other_types() -> None:
@@ -96,6 +95,9 @@ def test_words_that_yaml_reads_as_other_types() -> None:
         (b"", "has no distributed_type"),
         (b"distributed_type:", "has no distributed_type"),
         (b"a: [", "cannot parse"),
+        ("distributed_type: NO".encode("utf-16"), "is not UTF-8 text"),
+        pytest.param(b"a: " + b"[" * 20000, "nested too deeply", id="deep"),
+        pytest.param(b"#" * 70000, "too large", id="large"),
         ({**GPUS, "num_proceses": 2}, "at a.yaml had unknown keys"),
         ({**GPUS, "num_processes": "auto"}, "expected=a whole number actual=auto"),
         ({**GPUS, "mixed_precision": "fp4"}, "Unknown mixed_precision"),

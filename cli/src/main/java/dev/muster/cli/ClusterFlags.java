@@ -3,7 +3,7 @@ package dev.muster.cli;
 import dev.muster.planner.Cluster;
 import dev.muster.planner.MeasuredCluster;
 import dev.muster.planner.SpecCatalog;
-import dev.muster.protocol.job.ConfigFile;
+import dev.muster.protocol.job.UserText;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -105,6 +105,6 @@ final class ClusterFlags {
     if (!Files.isRegularFile(file)) {
       throw UserError.usage("no such file: file=" + file + "; muster plan --measure writes one");
     }
-    return MeasuredCluster.read(file.toString(), ConfigFile.read(file));
+    return MeasuredCluster.read(file.toString(), UserText.read(file));
   }
 }

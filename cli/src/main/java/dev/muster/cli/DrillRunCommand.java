@@ -5,8 +5,8 @@ import dev.muster.cli.console.Screen;
 import dev.muster.cli.console.SeedsLine;
 import dev.muster.master.page.Percentiles;
 import dev.muster.master.page.Words;
-import dev.muster.protocol.job.ConfigFile;
 import dev.muster.protocol.job.ShellLine;
+import dev.muster.protocol.job.UserText;
 import dev.muster.simulator.cluster.ClusterListener;
 import dev.muster.simulator.drill.Catalogue;
 import dev.muster.simulator.drill.Drill;
@@ -183,7 +183,7 @@ final class DrillRunCommand implements Callable<Integer> {
         return ExitCodes.SUCCESS;
       }
       return dryRun ? show(drill, plans, out) : play(drill, plans, kind, out);
-    } catch (DrillException | IOException e) {
+    } catch (DrillException | IOException | UserText.UnreadableException e) {
       throw UserError.broken(String.valueOf(e.getMessage()));
     }
   }
@@ -361,9 +361,9 @@ final class DrillRunCommand implements Callable<Integer> {
     };
   }
 
-  private String about() throws IOException {
+  private String about() {
     var file = Path.of(name);
-    return Catalogue.about(Files.exists(file) ? ConfigFile.read(file) : Catalogue.text(name));
+    return Catalogue.about(Files.exists(file) ? UserText.read(file) : Catalogue.text(name));
   }
 
   private List<Judged> others(Drill drill, List<Plan> plans, HostKind kind, PrintWriter out) {

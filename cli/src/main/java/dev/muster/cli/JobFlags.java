@@ -31,7 +31,7 @@ final class JobFlags {
   @Option(
       names = "--data",
       paramLabel = "FILE",
-      description = "Text file to train on, of any size. Default: the built-in text.")
+      description = "UTF-8 text file to train on, of any size. Default: the built-in text.")
   private Path data;
 
   @Option(

@@ -8,6 +8,7 @@ import dev.muster.cli.process.SupervisorWatch;
 import dev.muster.cli.ssh.SshNode;
 import dev.muster.cli.torchrun.PetDefaults;
 import dev.muster.protocol.job.UserPath;
+import dev.muster.protocol.job.UserText;
 import dev.muster.protocol.tls.Token;
 import dev.muster.worker.link.OwnAddress;
 import dev.muster.worker.process.QuickExit;
@@ -237,6 +238,9 @@ public final class MusterCommand implements Runnable {
     if (error instanceof UserError user) {
       err.println("muster: " + Token.redact(user.getMessage()));
       return user.exitCode();
+    }
+    if (error instanceof UserText.UnreadableException) {
+      return report(UserError.usage("cannot read " + error.getMessage()), err, internalErrorCode);
     }
     err.println("muster: internal error, please report it");
     error.printStackTrace(err);

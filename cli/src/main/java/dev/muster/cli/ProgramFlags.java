@@ -11,7 +11,7 @@ import dev.muster.planner.MeasuredSteps.Step;
 import dev.muster.planner.ProgramTraits;
 import dev.muster.planner.Recipe;
 import dev.muster.planner.TransformerSpec;
-import dev.muster.protocol.job.ConfigFile;
+import dev.muster.protocol.job.UserText;
 import dev.muster.protocol.pipeline.Schedule;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -209,7 +209,7 @@ final class ProgramFlags {
     if (!Files.isRegularFile(timed) || Files.size(timed) > TABLE_BYTES_MAX) {
       throw UserError.usage("expected a file of 1 MiB at most: --timed " + timed);
     }
-    var text = ConfigFile.text(Files.readAllBytes(timed));
+    var text = UserText.read(timed);
     var steps = new StepTable(model, recompute()).read(timed.toString(), text).stream();
     return new MeasuredSteps(
         steps.map(step -> on.kind().processor() ? step : asPlanned(step)).toList(),

@@ -54,13 +54,13 @@ class PlanCommandTest {
     assertThat(plan(file.toString(), "8xA100")).isZero();
     var clean = out.toString();
     assertThat(clean).contains("on 8 A100");
-    for (var encoding :
-        List.of(StandardCharsets.UTF_8, StandardCharsets.UTF_16LE, StandardCharsets.UTF_16BE)) {
-      out.getBuffer().setLength(0);
-      Files.write(file, ("\uFEFF" + MODEL).getBytes(encoding));
-      assertThat(plan(file.toString(), "8xA100")).as("%s: %s", encoding, err).isZero();
-      assertThat(out.toString()).isEqualTo(clean);
-    }
+    out.getBuffer().setLength(0);
+    Files.writeString(file, "\uFEFF" + MODEL.replace("\n", "\r\n"));
+    assertThat(plan(file.toString(), "8xA100")).as("%s", err).isZero();
+    assertThat(out.toString()).isEqualTo(clean);
+    Files.writeString(file, MODEL, StandardCharsets.UTF_16);
+    assertThat(plan(file.toString(), "8xA100")).isEqualTo(ExitCodes.USAGE);
+    assertThat(err.toString()).contains(file + ":1: the file is not UTF-8 text");
   }
 
   @Test

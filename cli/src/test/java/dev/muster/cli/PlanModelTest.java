@@ -93,9 +93,9 @@ class PlanModelTest {
 
   @ParameterizedTest
   @CsvSource({
-    "config.json, 200000000, is too large for a config.json",
+    "config.json, 200000000, is too large (over 16 MiB)",
     "model.safetensors, 5000000000, is a file of weights",
-    "blob, 1000, is not a text file"
+    "blob, 1000, is not UTF-8 text"
   })
   void givenAnotherKindOfFile_whenPlanned_thenItIsRefused(String name, long bytes, String cause)
       throws IOException {

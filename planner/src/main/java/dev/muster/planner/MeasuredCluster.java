@@ -2,7 +2,7 @@ package dev.muster.planner;
 
 import com.typesafe.config.Config;
 import com.typesafe.config.ConfigException;
-import com.typesafe.config.ConfigFactory;
+import dev.muster.protocol.job.ConfigFile;
 import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.Locale;
@@ -135,7 +135,7 @@ public record MeasuredCluster(
    */
   public static MeasuredCluster read(String name, String text) {
     try {
-      return of(ClusterFile.normalized(ConfigFactory.parseString(text).resolve(), KEYS.keySet()));
+      return of(ClusterFile.normalized(ConfigFile.parse(text, name).resolve(), KEYS.keySet()));
     } catch (ConfigException wrong) {
       throw new IllegalArgumentException(
           "%s is not a cluster description as written by muster plan --measure: %s"

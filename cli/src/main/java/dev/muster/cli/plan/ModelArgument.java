@@ -7,7 +7,7 @@ import dev.muster.planner.HuggingFace;
 import dev.muster.planner.MetaDeviceCount;
 import dev.muster.planner.SpecCatalog;
 import dev.muster.planner.TransformerSpec;
-import dev.muster.protocol.job.ConfigFile;
+import dev.muster.protocol.job.UserText;
 import java.io.IOException;
 import java.lang.ProcessBuilder.Redirect;
 import java.nio.file.Files;
@@ -20,8 +20,6 @@ import java.util.function.Consumer;
 /** Finds the model that {@code --model} names: a config.json, a model's folder, or a known name. */
 public final class ModelArgument {
   /** Files with tens of thousands of labels or quantized modules have a few MiB. */
-  private static final int BYTES_MAX = 16 << 20;
-
   private static final String WEIGHTS = "(?i).*\\.(safetensors|bin|pt|pth|ckpt|gguf|onnx)";
 
   private final Map<String, String> environment;
@@ -83,20 +81,10 @@ public final class ModelArgument {
     if (file.toString().matches(WEIGHTS)) {
       throw UserError.usage(file + " is a file of weights" + instead);
     }
-    try (var in = Files.newInputStream(file)) {
-      byte[] bytes = in.readNBytes(BYTES_MAX + 1);
-      if (bytes.length > BYTES_MAX) {
-        throw UserError.usage(
-            "%s is too large for a config.json (over %d MiB)%s"
-                .formatted(file, BYTES_MAX >> 20, instead));
-      }
-      var text = ConfigFile.text(bytes);
-      if (text.indexOf(0) >= 0) {
-        throw UserError.usage(file + " is not a text file" + instead);
-      }
-      return text;
-    } catch (IOException e) {
-      throw UserError.failed("cannot read the model: file=" + file + " cause=" + e);
+    try {
+      return UserText.read(file);
+    } catch (UserText.UnreadableException e) {
+      throw UserError.usage(e.getMessage() + instead);
     }
   }
 

@@ -17,6 +17,7 @@ import java.util.regex.Pattern;
  */
 public record Host(String destination, int slots) {
   private static final String FORMS = "[USER@]HOST, HOST:N or HOST slots=N";
+  private static final int ENTRY_CHARS_MAX = 1_000;
 
   /** No name begins with a dash, which ssh would take for an option. */
   private static final Pattern ENTRY =
@@ -62,6 +63,9 @@ public record Host(String destination, int slots) {
   }
 
   private static Host entry(String text, String where) {
+    if (text.length() > ENTRY_CHARS_MAX) {
+      throw UserError.usage(where + " an entry has more than " + ENTRY_CHARS_MAX + " characters");
+    }
     var match = ENTRY.matcher(text);
     if (!match.matches()) {
       throw UserError.usage(where + " expected=" + FORMS + " actual=" + text);

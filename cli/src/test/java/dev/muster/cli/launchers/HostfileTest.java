@@ -5,7 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import dev.muster.cli.UserError;
 import java.io.IOException;
-import java.nio.charset.Charset;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
@@ -16,7 +16,6 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
-import org.junit.jupiter.params.provider.ValueSource;
 
 /** DeepSpeed's hostfiles, read on the machine "b". */
 class HostfileTest {
@@ -60,11 +59,10 @@ class HostfileTest {
                 Launch.RANKS, ranks, Launch.NODES, "2", "--node-rank", rank, "--master-addr", "a"));
   }
 
-  @ParameterizedTest
-  @ValueSource(strings = {"UTF-8", "UTF-16LE", "UTF-16BE"})
-  void givenTheFileOfWindows_whenRead_thenItMeansTheSame(String charset) throws IOException {
+  @Test
+  void givenTheFileOfWindows_whenRead_thenItMeansTheSame() throws IOException {
     var text = (char) 0xfeff + "a slots=4 # first\r\n\r\n# c slots=4\r\n  b\tslots=4";
-    assertThat(read(text.getBytes(Charset.forName(charset)), "").flags)
+    assertThat(read(text.getBytes(StandardCharsets.UTF_8), "").flags)
         .containsEntry(Launch.HOSTS, "a:4,b:4");
   }
 

@@ -43,7 +43,14 @@ class StepProfileReaderTest {
             0,
             0,
             1,
-            List.of(rank(0, 60), rank(1, 80)));
+            List.of(rank(0, 60), rank(1, 80)),
+            List.of(),
+            0,
+            List.of(),
+            Map.of(),
+            List.of(),
+            null,
+            null);
     var elsewhere =
         JobSpecReader.read(
             List.of(), Map.of("muster.job.workers", "2", "muster.agents.elsewhere", "true"));

@@ -6,6 +6,8 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import dev.muster.cli.UserError;
 import dev.muster.cli.ssh.NodeMessages.Facts;
 import java.io.IOException;
+import java.io.RandomAccessFile;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
@@ -89,6 +91,25 @@ class HostLinesTest {
             new Host("c", 2),
             new Host("fd00::1", 3),
             new Host("fd00::2", -1));
+  }
+
+  @Test
+  void givenHostfilePastLimits_whenRead_thenTheCauseIsNamed(@TempDir Path temp) throws IOException {
+    var file = temp.resolve("hosts");
+    try (var sparse = new RandomAccessFile(file.toFile(), "rw")) {
+      sparse.setLength(3L << 30);
+    }
+    assertRefused(file, file + ": the file is too large");
+    assertRefused(Files.writeString(file, "a\n" + "b".repeat(5000)), "line=2 an entry has more");
+    assertRefused(
+        Files.writeString(file, "a", StandardCharsets.UTF_16), ":1: the file is not UTF-8");
+    assertRefused(temp, "Is a directory");
+  }
+
+  private static void assertRefused(Path hostfile, String cause) {
+    assertThatThrownBy(() -> Host.read(hostfile))
+        .isInstanceOfSatisfying(UserError.class, e -> assertThat(e.exitCode()).isEqualTo(2))
+        .hasMessageContaining(cause);
   }
 
   @Test

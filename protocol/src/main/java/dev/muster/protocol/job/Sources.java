@@ -4,7 +4,6 @@ import com.typesafe.config.Config;
 import com.typesafe.config.ConfigException;
 import com.typesafe.config.ConfigFactory;
 import com.typesafe.config.ConfigOrigin;
-import com.typesafe.config.ConfigParseOptions;
 import com.typesafe.config.ConfigUtil;
 import com.typesafe.config.ConfigValue;
 import com.typesafe.config.ConfigValueFactory;
@@ -93,8 +92,7 @@ final class Sources {
   /** Lists and sections in HOCON; all else is taken as it stands. */
   private static ConfigValue parse(String key, String value) {
     if (Keys.structured(key) && (value.startsWith("[") || value.startsWith("{"))) {
-      var options = ConfigParseOptions.defaults().setOriginDescription(COMMAND_LINE);
-      return ConfigFactory.parseString("v = " + value, options).getValue("v");
+      return ConfigFile.parse("v = " + value, COMMAND_LINE).getValue("v");
     }
     return ConfigValueFactory.fromAnyRef(value, COMMAND_LINE);
   }
@@ -107,7 +105,7 @@ final class Sources {
 
   Resolved resolve(Config user) {
     try {
-      var all = user.withFallback(reference()).resolve();
+      var all = Substitutions.requireBounded(user).withFallback(reference()).resolve();
       return new Resolved(user.resolveWith(all), all);
     } catch (ConfigException e) {
       var origin = e.origin() == null ? "configuration" : origin(e.origin());
@@ -117,9 +115,7 @@ final class Sources {
   }
 
   static String origin(ConfigOrigin origin) {
-    return origin.filename() == null && origin.description().startsWith(COMMAND_LINE)
-        ? COMMAND_LINE
-        : ConfigFile.place(origin);
+    return origin.description().startsWith(COMMAND_LINE) ? COMMAND_LINE : ConfigFile.place(origin);
   }
 
   /** Without the origin that the library puts in front. */

@@ -53,7 +53,15 @@ class JobSpecReaderTest {
                     "",
                     BulkCarrier.AUTO),
                 JobSpec.Data.STEP,
-                new JobSpec.WorkerSpec(true, List.of(), Map.of(), Map.of(), 256L << 20),
+                new JobSpec.WorkerSpec(
+                    true,
+                    List.of(),
+                    Map.of(),
+                    Map.of(),
+                    256L << 20,
+                    JobSpec.Gpus.OFF,
+                    JobSpec.Store.AGENT,
+                    JobSpec.Groups.AGENT),
                 TrainingChecks.DEFAULT));
     assertThat(settings.master())
         .isEqualTo(
@@ -66,7 +74,9 @@ class JobSpecReaderTest {
                 false,
                 "",
                 "",
-                MasterSettings.MAX_KILLS_WITHOUT_PROGRESS));
+                MasterSettings.MAX_KILLS_WITHOUT_PROGRESS,
+                0,
+                0));
     assertThat(settings.agents()).isEqualTo(1);
   }
 
@@ -325,32 +335,31 @@ class JobSpecReaderTest {
     assertThat(place).isEqualTo(home + "/saved");
   }
 
-  @ParameterizedTest
-  @ValueSource(strings = {"UTF-8", "UTF-16", "UTF-16LE", "UTF-16BE"})
-  void givenAFileOfAnEditor_whenRead_thenAnyEncodingAndLineEndSaysTheSame(String encoding)
-      throws Exception {
+  @Test
+  void givenAFileOfAnEditor_whenRead_thenAnyMarkAndLineEndSaysTheSame() throws Exception {
     var text = "# größe\nmuster.job {\n  name = größe # of it\n  steps = 7\n}\n";
     var plain = JobSpecReader.read(List.of(file("plain.conf", text)), Map.of());
     for (var mark : List.of("", "\uFEFF")) {
       for (var lineEnd : List.of("\n", "\r\n", "\r")) {
-        var bytes = (mark + text.replace("\n", lineEnd)).getBytes(encoding);
+        var bytes = (mark + text.replace("\n", lineEnd)).getBytes(StandardCharsets.UTF_8);
         var saved = Files.write(folder.resolve("saved.conf"), bytes);
         assertThat(JobSpecReader.read(List.of(saved), Map.of())).isEqualTo(plain);
       }
     }
-    var wrong = text.replace("steps", "stesp").replace("\n", "\r").getBytes(encoding);
+    var wrong = text.replace("steps", "stesp").replace("\n", "\r").getBytes(StandardCharsets.UTF_8);
     Files.write(folder.resolve("wrong.conf"), wrong);
     assertThat(errors(List.of(folder.resolve("wrong.conf")), Map.of())).contains("wrong.conf:4: ");
   }
 
-  @Test
-  void givenTextInACodePage_whenRead_thenToldAndNotGuessed() throws Exception {
-    var bytes = "# größe\nmuster.job.name = größe".getBytes(StandardCharsets.ISO_8859_1);
-    var saved = Files.write(folder.resolve("latin.conf"), bytes);
+  @ParameterizedTest
+  @CsvSource({"ISO-8859-1, 2", "UTF-16, 1", "UTF-16LE, 1", "UTF-16BE, 1"})
+  void givenAnotherEncoding_whenRead_thenToldAndNotGuessed(String encoding, int line)
+      throws Exception {
+    var bytes = (line == 1 ? "# größe" : "# size\nmuster.job.name = größe").getBytes(encoding);
+    var saved = Files.write(folder.resolve("other.conf"), bytes);
     assertThat(errors(List.of(saved), Map.of()))
         .contains("1 error")
-        .contains("latin.conf:2: muster.job.name")
-        .contains("is not UTF-8");
+        .contains("other.conf:" + line + ": cannot be read: the file is not UTF-8");
   }
 
   @Test

@@ -5,8 +5,8 @@ import com.typesafe.config.ConfigException;
 import com.typesafe.config.ConfigFactory;
 import com.typesafe.config.ConfigList;
 import com.typesafe.config.ConfigObject;
-import com.typesafe.config.ConfigParseOptions;
 import com.typesafe.config.ConfigValue;
+import dev.muster.protocol.job.ConfigFile;
 import dev.muster.protocol.job.Key;
 import dev.muster.protocol.job.Parsers;
 import dev.muster.protocol.job.Problem;
@@ -81,8 +81,7 @@ final class ProfileReader {
    */
   static Profile read(String text, String origin) {
     try {
-      var options = ConfigParseOptions.defaults().setOriginDescription(origin);
-      var own = ConfigFactory.parseString(text, options).resolve();
+      var own = ConfigFile.parse(text, origin).resolve();
       return new ProfileReader(own.root()).profile();
     } catch (ConfigException e) {
       throw new DrillException("bad profile: " + e.getMessage());
@@ -92,8 +91,7 @@ final class ProfileReader {
   /** The same with other values; sections that have some say so instead of their source. */
   static Optional<Profile> changed(
       String text, String origin, Config changes, List<Problem> problems) {
-    var options = ConfigParseOptions.defaults().setOriginDescription(origin);
-    var original = ConfigFactory.parseString(text, options);
+    var original = ConfigFile.parse(text, origin);
     var told = ConfigFactory.parseMap(told(original, changes), "profile");
     var all = changes.withFallback(told).withFallback(original).resolve();
     var reader = new ProfileReader(all.root());

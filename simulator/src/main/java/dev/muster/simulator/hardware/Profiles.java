@@ -1,10 +1,10 @@
 package dev.muster.simulator.hardware;
 
 import com.typesafe.config.ConfigObject;
-import dev.muster.protocol.job.ConfigFile;
 import dev.muster.protocol.job.NearestKey;
 import dev.muster.protocol.job.Parsers;
 import dev.muster.protocol.job.Problem;
+import dev.muster.protocol.job.UserText;
 import dev.muster.simulator.hocon.DrillException;
 import java.io.IOException;
 import java.io.UncheckedIOException;
@@ -63,7 +63,7 @@ public final class Profiles {
         return new String(in.readAllBytes(), StandardCharsets.UTF_8);
       }
       if (name.endsWith(".conf") && Files.isRegularFile(Path.of(name))) {
-        return ConfigFile.read(Path.of(name));
+        return UserText.read(Path.of(name));
       }
       throw new DrillException(
           "no such hardware profile; nearest known: %s; there are %s, none, and files whose name ends in .conf"

@@ -4,6 +4,9 @@ import dev.muster.trainer.settings.InvalidSettingException;
 import java.io.IOException;
 import java.io.InputStream;
 import java.io.UncheckedIOException;
+import java.nio.ByteBuffer;
+import java.nio.CharBuffer;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.Optional;
@@ -18,6 +21,7 @@ import java.util.Optional;
  */
 public record Corpus(String name, Text training, Text heldOut, AutoCloseable file)
     implements AutoCloseable {
+  private static final int HEAD_BYTES = 4096;
   private static final String SHIPPED = "new-testament-kjv.txt";
   private static final int HELD_OUT_SHARE = 10;
 
@@ -101,7 +105,7 @@ public record Corpus(String name, Text training, Text heldOut, AutoCloseable fil
   /**
    * For a new run: what the models would learn nothing from is refused.
    *
-   * @throws InvalidSettingException it is packed, or in an encoding that bytes do not show
+   * @throws InvalidSettingException its beginning is not UTF-8 text
    */
   public static void requireText(String file) {
     var path = Path.of(file);
@@ -110,11 +114,12 @@ public record Corpus(String name, Text training, Text heldOut, AutoCloseable fil
       if (Files.size(path) == 0) {
         throw new InvalidSettingException("the data is empty: file=" + path);
       }
-      var quoted = "'" + file.replace("'", "'\\''") + "'";
-      UnsuitableText.reason(in.readNBytes(UnsuitableText.HEAD_BYTES), quoted)
-          .ifPresent(reason -> {
-            throw unusable(path, reason);
-          });
+      var head = ByteBuffer.wrap(in.readNBytes(HEAD_BYTES));
+      var text = CharBuffer.allocate(HEAD_BYTES);
+      if (StandardCharsets.UTF_8.newDecoder().decode(head, text, false).isError()
+          || text.flip().toString().indexOf(0) >= 0) {
+        throw unusable(path, "is not UTF-8 text; unpack it, or convert it with iconv");
+      }
     } catch (IOException e) {
       throw unusable(path, "cannot be read: " + e);
     }

@@ -121,33 +121,25 @@ class CorpusTest {
   @CsvSource({
     "1f8b0800, gzip",
     "28b52ffd00, zstd",
-    "504b0304, zip",
+    "504b03041400, zip",
     "fd377a585a00, xz",
-    "425a6839314159265359, bzip2",
+    "425a6839314159265359a9f1, bzip2",
     "fffe61000a00, UTF-16",
     "61006200630064006500660067006800690061006200630064006500660067006800, UTF-16LE",
     "00610062006300640065006600670068006900610062006300640065006600670068, UTF-16BE"
   })
-  void givenBytesThatShowNoText_whenAskedFor_thenTheMessageSaysWhatTheyAreAndWhatToDo(
-      String head, String name) throws Exception {
-    Path file = folder.resolve("it's.txt");
-    Files.write(file, HexFormat.of().parseHex(head));
+  void givenBytesThatAreNoUtf8Text_whenAskedFor_thenTheMessageSaysWhatToDo(String head, String kind)
+      throws Exception {
+    Path file = Files.write(folder.resolve(kind), HexFormat.of().parseHex(head));
     assertThatThrownBy(() -> Corpus.requireText(file.toString()))
         .isInstanceOf(InvalidSettingException.class)
-        .hasMessageContaining("file=" + file)
-        .hasMessageContaining(name)
-        .hasMessageContaining("first: ")
-        .hasMessageContaining("'" + file.toString().replace("'", "'\\''") + "' > text.txt");
+        .hasMessageContainingAll("file=" + file, "is not UTF-8 text; unpack it, or convert it");
   }
 
   @ParameterizedTest
-  @ValueSource(strings = {"BZh9 is a chemical", "PKZIP", "\u00ff\u00e9t\u00e9", "a\0b"})
-  void givenAnyOtherBytes_whenAskedFor_thenTheyAreAText(String text) throws Exception {
-    Path file = folder.resolve("text");
-    Files.writeString(file, text, StandardCharsets.ISO_8859_1);
-    Corpus.requireText(file.toString());
-    Files.write(file, new byte[5000]);
-    Corpus.requireText(file.toString());
+  @ValueSource(strings = {"BZh9 is a chemical", "PKZIP", "\u00ff\u00e9t\u00e9", "\u20ac"})
+  void givenUtf8_whenAskedFor_thenItIsATextWhereverItsCharactersEnd(String text) throws Exception {
+    Corpus.requireText(Files.writeString(folder.resolve("text"), text.repeat(5000)).toString());
   }
 
   @Test
