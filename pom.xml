@@ -38,6 +38,7 @@
     <h2.version>2.5.252</h2.version>
     <kryo.version>5.6.2</kryo.version>
     <config.version>1.4.9</config.version>
+    <commons-text.version>1.15.0</commons-text.version>
     <jackson.version>2.21.6</jackson.version>
     <aeron.version>1.51.0</aeron.version>
     <agrona.version>2.6.0</agrona.version>
@@ -102,6 +103,7 @@
       <dependency><groupId>org.apache.pekko</groupId><artifactId>pekko-slf4j_${scala.binary}</artifactId><version>${pekko.version}</version></dependency>
       <dependency><groupId>org.apache.pekko</groupId><artifactId>pekko-actor-testkit-typed_${scala.binary}</artifactId><version>${pekko.version}</version></dependency>
       <dependency><groupId>com.esotericsoftware</groupId><artifactId>kryo</artifactId><version>${kryo.version}</version></dependency>
+      <dependency><groupId>org.apache.commons</groupId><artifactId>commons-text</artifactId><version>${commons-text.version}</version></dependency>
       <dependency><groupId>com.typesafe</groupId><artifactId>config</artifactId><version>${config.version}</version></dependency>
       <dependency><groupId>com.fasterxml.jackson.core</groupId><artifactId>jackson-databind</artifactId><version>${jackson.version}</version></dependency>
       <dependency><groupId>com.fasterxml.jackson.dataformat</groupId><artifactId>jackson-dataformat-csv</artifactId><version>${jackson.version}</version></dependency>

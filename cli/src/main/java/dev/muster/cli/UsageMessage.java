@@ -1,5 +1,6 @@
 package dev.muster.cli;
 
+import dev.muster.protocol.job.NearestKey;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
@@ -47,26 +48,10 @@ final class UsageMessage {
   /** The known word with the fewest edits, unless even that one is mostly different. */
   static Optional<String> nearest(String word, List<String> known) {
     return known.stream()
-        .min(Comparator.comparingInt((String k) -> distance(word, k)).thenComparing(k -> k))
-        .filter(k -> distance(word, k) <= Math.max(2, word.length() / 2));
-  }
-
-  /** Levenshtein's: insertions, deletions and replacements that turn one word into the other. */
-  private static int distance(String a, String b) {
-    var row = new int[b.length() + 1];
-    for (int j = 0; j <= b.length(); j++) {
-      row[j] = j;
-    }
-    for (int i = 1; i <= a.length(); i++) {
-      int diagonal = row[0];
-      row[0] = i;
-      for (int j = 1; j <= b.length(); j++) {
-        int replaced = diagonal + (a.charAt(i - 1) == b.charAt(j - 1) ? 0 : 1);
-        diagonal = row[j];
-        row[j] = Math.min(replaced, Math.min(row[j], row[j - 1]) + 1);
-      }
-    }
-    return row[b.length()];
+        .min(
+            Comparator.comparingInt((String k) -> NearestKey.distance(word, k))
+                .thenComparing(k -> k))
+        .filter(k -> NearestKey.distance(word, k) <= Math.max(2, word.length() / 2));
   }
 
   private static String firstLine(String text) {

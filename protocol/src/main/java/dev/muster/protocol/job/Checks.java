@@ -72,7 +72,7 @@ final class Checks {
    */
   void unknown(Config user) {
     for (var element : user.root().keySet()) {
-      if (!element.equals("muster") && EditDistance.of(element, "muster") <= 2) {
+      if (!element.equals("muster") && NearestKey.distance(element, "muster") <= 2) {
         add(
             user.root().get(element),
             Sources.path("", element),

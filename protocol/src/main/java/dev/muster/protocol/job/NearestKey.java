@@ -2,6 +2,7 @@ package dev.muster.protocol.job;
 
 import java.util.Collection;
 import java.util.Comparator;
+import org.apache.commons.text.similarity.DamerauLevenshteinDistance;
 
 /** Helps a user who misspelled a key. */
 public final class NearestKey {
@@ -14,14 +15,17 @@ public final class NearestKey {
    */
   public static String of(String path, Collection<String> known) {
     return known.stream()
-        .min(
-            Comparator.comparingInt(
-                key -> key.endsWith("." + path) ? 0 : EditDistance.of(path, key)))
+        .min(Comparator.comparingInt(key -> key.endsWith("." + path) ? 0 : distance(path, key)))
         .orElseThrow();
   }
 
   /** Whether one slip of a finger makes the one of the other. */
   public static boolean misspelt(String word, String key) {
-    return Math.abs(word.length() - key.length()) <= 1 && EditDistance.of(word, key) == 1;
+    return Math.abs(word.length() - key.length()) <= 1 && distance(word, key) == 1;
+  }
+
+  /** Returns the fewest insertions, deletions, replacements and swaps of neighbors. */
+  public static int distance(String word, String key) {
+    return new DamerauLevenshteinDistance().apply(word, key);
   }
 }
