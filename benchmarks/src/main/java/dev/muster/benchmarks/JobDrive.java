@@ -13,7 +13,7 @@ import dev.muster.protocol.WorkerId;
 import dev.muster.protocol.core.Effects;
 import dev.muster.protocol.core.Observation;
 import dev.muster.protocol.job.JobSpec;
-import dev.muster.protocol.job.TrainingChecks;
+import dev.muster.protocol.job.SpecFixtures;
 import dev.muster.protocol.message.Message;
 import dev.muster.protocol.message.ToAgent;
 import dev.muster.protocol.message.ToMaster;
@@ -58,7 +58,7 @@ final class JobDrive implements Effects<JobEvent> {
   }
 
   private static JobSpec spec(int workers) {
-    return new JobSpec(
+    return SpecFixtures.unsavedJob(
         "scale",
         1,
         Integer.MAX_VALUE,
@@ -72,21 +72,9 @@ final class JobDrive implements Effects<JobEvent> {
         SECOND,
         30 * SECOND,
         SECOND,
-        JobSpec.STOP_WITHIN_NS,
         new JobSpec.Hang(3, 2 * SECOND),
         List.of(),
-        JobSpec.Checkpoint.OFF,
-        JobSpec.Data.STEP,
-        new JobSpec.WorkerSpec(
-            true,
-            List.of("x"),
-            Map.of(),
-            Map.of(),
-            1 << 20,
-            JobSpec.Gpus.OFF,
-            JobSpec.Store.AGENT,
-            JobSpec.Groups.AGENT),
-        TrainingChecks.DEFAULT);
+        SpecFixtures.cpuWorker(true, List.of("x"), Map.of(), Map.of(), 1 << 20));
   }
 
   /** Until the first group trains. */

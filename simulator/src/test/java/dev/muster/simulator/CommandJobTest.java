@@ -12,7 +12,7 @@ import dev.muster.protocol.PeerId;
 import dev.muster.protocol.RunId;
 import dev.muster.protocol.WorkerId;
 import dev.muster.protocol.job.JobSpec;
-import dev.muster.protocol.job.TrainingChecks;
+import dev.muster.protocol.job.SpecFixtures;
 import dev.muster.protocol.message.Message;
 import dev.muster.protocol.message.ToAgent;
 import dev.muster.protocol.message.ToMaster;
@@ -47,7 +47,7 @@ class CommandJobTest {
 
   private void start(int workers, int minWorkers, int slots, Function<ToAgent.Launch, Exit> ends) {
     var spec =
-        new JobSpec(
+        SpecFixtures.unsavedJob(
             "test",
             1,
             1,
@@ -61,11 +61,8 @@ class CommandJobTest {
             SECOND,
             10 * SECOND,
             SECOND,
-            JobSpec.STOP_WITHIN_NS,
             new JobSpec.Hang(3, 2 * SECOND),
             List.of(),
-            JobSpec.Checkpoint.OFF,
-            JobSpec.Data.STEP,
             new JobSpec.WorkerSpec(
                 false,
                 List.of("x"),
@@ -74,8 +71,7 @@ class CommandJobTest {
                 1 << 20,
                 JobSpec.Gpus.OFF,
                 store,
-                JobSpec.Groups.AGENT),
-            TrainingChecks.DEFAULT);
+                JobSpec.Groups.AGENT));
     var job = new Job(JobConfig.of(new RunId("test"), spec, 1, 3600 * SECOND, SECOND / 2));
     master =
         new CoreHost<>(

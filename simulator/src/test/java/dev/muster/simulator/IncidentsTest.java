@@ -16,7 +16,7 @@ import dev.muster.protocol.core.Buggified;
 import dev.muster.protocol.core.CounterRandom;
 import dev.muster.protocol.core.Observation;
 import dev.muster.protocol.job.JobSpec;
-import dev.muster.protocol.job.TrainingChecks;
+import dev.muster.protocol.job.SpecFixtures;
 import dev.muster.protocol.message.ToMaster;
 import dev.muster.protocol.run.Result;
 import java.io.IOException;
@@ -88,7 +88,7 @@ class IncidentsTest {
   }
 
   private static JobSpec spec(int spares, boolean replace) {
-    return new JobSpec(
+    return SpecFixtures.unsavedJob(
         "test",
         1,
         300,
@@ -102,21 +102,9 @@ class IncidentsTest {
         SECOND,
         10 * SECOND,
         SECOND,
-        JobSpec.STOP_WITHIN_NS,
         new JobSpec.Hang(3, 2 * SECOND),
         List.of(),
-        JobSpec.Checkpoint.OFF,
-        JobSpec.Data.STEP,
-        new JobSpec.WorkerSpec(
-            true,
-            List.of("x"),
-            Map.of(),
-            Map.of(),
-            1 << 20,
-            JobSpec.Gpus.OFF,
-            JobSpec.Store.AGENT,
-            JobSpec.Groups.AGENT),
-        TrainingChecks.DEFAULT);
+        SpecFixtures.cpuWorker(true, List.of("x"), Map.of(), Map.of(), 1 << 20));
   }
 
   private JobConfig config() {

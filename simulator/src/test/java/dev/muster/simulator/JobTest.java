@@ -14,7 +14,7 @@ import dev.muster.protocol.RunId;
 import dev.muster.protocol.WorkerId;
 import dev.muster.protocol.core.CounterRandom;
 import dev.muster.protocol.job.JobSpec;
-import dev.muster.protocol.job.TrainingChecks;
+import dev.muster.protocol.job.SpecFixtures;
 import dev.muster.protocol.message.ToMaster;
 import dev.muster.protocol.message.ToMaster.Milestone;
 import dev.muster.protocol.run.Recovery;
@@ -40,7 +40,7 @@ class JobTest {
   private Result result;
 
   private static JobSpec spec(int workers, int minWorkers, int spares, boolean replace, int steps) {
-    return new JobSpec(
+    return SpecFixtures.unsavedJob(
         "test",
         1,
         steps,
@@ -54,25 +54,13 @@ class JobTest {
         SECOND,
         10 * SECOND,
         SECOND,
-        JobSpec.STOP_WITHIN_NS,
         new JobSpec.Hang(3, 2 * SECOND),
         List.of(),
-        JobSpec.Checkpoint.OFF,
-        JobSpec.Data.STEP,
-        new JobSpec.WorkerSpec(
-            true,
-            List.of("x"),
-            Map.of(),
-            Map.of(),
-            1 << 20,
-            JobSpec.Gpus.OFF,
-            JobSpec.Store.AGENT,
-            JobSpec.Groups.AGENT),
-        TrainingChecks.DEFAULT);
+        SpecFixtures.cpuWorker(true, List.of("x"), Map.of(), Map.of(), 1 << 20));
   }
 
   private static JobSpec patient(JobSpec s) {
-    return new JobSpec(
+    return SpecFixtures.unsavedJob(
         s.name(),
         s.seed(),
         s.steps(),
@@ -86,13 +74,9 @@ class JobTest {
         s.lastCallNs(),
         s.startTimeoutNs(),
         s.graceNs(),
-        JobSpec.STOP_WITHIN_NS,
         s.hang(),
         s.faults(),
-        JobSpec.Checkpoint.OFF,
-        JobSpec.Data.STEP,
-        s.worker(),
-        TrainingChecks.DEFAULT);
+        s.worker());
   }
 
   private void start(long seed, JobSpec spec, int nodes, int slots) {

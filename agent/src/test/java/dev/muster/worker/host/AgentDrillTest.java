@@ -11,7 +11,7 @@ import dev.muster.protocol.NodeId;
 import dev.muster.protocol.RunId;
 import dev.muster.protocol.WorkerId;
 import dev.muster.protocol.job.JobSpec;
-import dev.muster.protocol.job.TrainingChecks;
+import dev.muster.protocol.job.SpecFixtures;
 import dev.muster.protocol.message.ToAgent;
 import dev.muster.protocol.message.ToMaster;
 import dev.muster.protocol.message.ToMaster.Milestone;
@@ -72,18 +72,9 @@ class AgentDrillTest {
             "-cp",
             System.getProperty("java.class.path"),
             "dev.muster.worker.runtime.ManagedProcess");
-    var spec =
-        new JobSpec.WorkerSpec(
-            true,
-            command,
-            Map.of(),
-            Map.of(),
-            32 << 20,
-            JobSpec.Gpus.OFF,
-            JobSpec.Store.AGENT,
-            JobSpec.Groups.AGENT);
+    var spec = SpecFixtures.cpuWorker(true, command, Map.of(), Map.of(), 32 << 20);
     var job =
-        new JobSpec(
+        SpecFixtures.unsavedJob(
             "drill",
             7,
             STEPS,
@@ -97,13 +88,9 @@ class AgentDrillTest {
             0,
             TimeUnit.MINUTES.toNanos(2),
             TimeUnit.SECONDS.toNanos(20),
-            JobSpec.STOP_WITHIN_NS,
             new JobSpec.Hang(3, TimeUnit.SECONDS.toNanos(2)),
             List.of(faults),
-            JobSpec.Checkpoint.OFF,
-            JobSpec.Data.STEP,
-            spec,
-            TrainingChecks.DEFAULT);
+            spec);
     agent.order(new ToAgent.Welcome(new RunId("r1"), 1, leaseNs, TimeUnit.SECONDS.toNanos(1), job));
   }
 

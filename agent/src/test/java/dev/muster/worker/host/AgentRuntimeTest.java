@@ -13,7 +13,7 @@ import dev.muster.protocol.NodeId;
 import dev.muster.protocol.RunId;
 import dev.muster.protocol.WorkerId;
 import dev.muster.protocol.job.JobSpec;
-import dev.muster.protocol.job.TrainingChecks;
+import dev.muster.protocol.job.SpecFixtures;
 import dev.muster.protocol.local.ControlPage;
 import dev.muster.protocol.local.FromWorker;
 import dev.muster.protocol.local.ToWorker;
@@ -139,36 +139,10 @@ class AgentRuntimeTest {
 
   private static JobSpec job(boolean managed, String... command) {
     var spec =
-        new JobSpec.WorkerSpec(
-            managed,
-            List.of(command),
-            Map.of("EXTRA", "x"),
-            Map.of("lr", "1"),
-            1 << 20,
-            JobSpec.Gpus.OFF,
-            JobSpec.Store.AGENT,
-            JobSpec.Groups.AGENT);
-    return new JobSpec(
-        "job",
-        9,
-        100,
-        2,
-        2,
-        0,
-        true,
-        3,
-        10,
-        0,
-        0,
-        1,
-        1,
-        JobSpec.STOP_WITHIN_NS,
-        new JobSpec.Hang(3, 1),
-        List.of(),
-        JobSpec.Checkpoint.OFF,
-        JobSpec.Data.STEP,
-        spec,
-        TrainingChecks.DEFAULT);
+        SpecFixtures.cpuWorker(
+            managed, List.of(command), Map.of("EXTRA", "x"), Map.of("lr", "1"), 1 << 20);
+    return SpecFixtures.unsavedJob(
+        "job", 9, 100, 2, 2, 0, true, 3, 10, 0, 0, 1, 1, new JobSpec.Hang(3, 1), List.of(), spec);
   }
 
   private long launched() {

@@ -8,7 +8,7 @@ import dev.muster.protocol.NodeId;
 import dev.muster.protocol.RunId;
 import dev.muster.protocol.WorkerId;
 import dev.muster.protocol.job.JobSpec;
-import dev.muster.protocol.job.TrainingChecks;
+import dev.muster.protocol.job.SpecFixtures;
 import dev.muster.protocol.local.ControlPage;
 import dev.muster.protocol.local.FromWorker;
 import dev.muster.protocol.local.ToWorker;
@@ -145,17 +145,10 @@ class EarlyDeathTest {
 
   private void launch(List<String> arguments) {
     var worker =
-        new JobSpec.WorkerSpec(
-            true,
-            ManagedProcess.command(arguments),
-            Map.of(),
-            Map.of(),
-            SHARED_BYTES_PER_RANK,
-            JobSpec.Gpus.OFF,
-            JobSpec.Store.AGENT,
-            JobSpec.Groups.AGENT);
+        SpecFixtures.cpuWorker(
+            true, ManagedProcess.command(arguments), Map.of(), Map.of(), SHARED_BYTES_PER_RANK);
     var job =
-        new JobSpec(
+        SpecFixtures.unsavedJob(
             "job",
             9,
             1L << 40,
@@ -169,13 +162,9 @@ class EarlyDeathTest {
             0,
             1,
             1,
-            JobSpec.STOP_WITHIN_NS,
             new JobSpec.Hang(3, 1),
             List.of(),
-            JobSpec.Checkpoint.OFF,
-            JobSpec.Data.STEP,
-            worker,
-            TrainingChecks.DEFAULT);
+            worker);
     runtime.perform(
         new AgentAction.LaunchProcess(WORKER, null, new RunId("r1"), job, Optional.empty()));
   }

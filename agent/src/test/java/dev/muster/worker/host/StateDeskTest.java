@@ -6,7 +6,7 @@ import dev.muster.protocol.NodeId;
 import dev.muster.protocol.WorkerId;
 import dev.muster.protocol.job.BulkCarrier;
 import dev.muster.protocol.job.JobSpec;
-import dev.muster.protocol.job.TrainingChecks;
+import dev.muster.protocol.job.SpecFixtures;
 import dev.muster.protocol.local.FromWorker;
 import dev.muster.protocol.local.LocalMessage;
 import dev.muster.protocol.local.ToWorker;
@@ -82,38 +82,10 @@ class StateDeskTest {
   }
 
   private static JobSpec job(JobSpec.Checkpoint checkpoint) {
-    var worker =
-        new JobSpec.WorkerSpec(
-            false,
-            List.of("x"),
-            Map.of(),
-            Map.of(),
-            1 << 20,
-            JobSpec.Gpus.OFF,
-            JobSpec.Store.AGENT,
-            JobSpec.Groups.AGENT);
+    var worker = SpecFixtures.cpuWorker(false, List.of("x"), Map.of(), Map.of(), 1 << 20);
     var hang = new JobSpec.Hang(3, 1);
-    return new JobSpec(
-            "job",
-            9,
-            100,
-            2,
-            2,
-            0,
-            true,
-            3,
-            10,
-            0,
-            0,
-            1,
-            1,
-            JobSpec.STOP_WITHIN_NS,
-            hang,
-            List.of(),
-            JobSpec.Checkpoint.OFF,
-            JobSpec.Data.STEP,
-            worker,
-            TrainingChecks.DEFAULT)
+    return SpecFixtures.unsavedJob(
+            "job", 9, 100, 2, 2, 0, true, 3, 10, 0, 0, 1, 1, hang, List.of(), worker)
         .with(checkpoint);
   }
 

@@ -3,7 +3,7 @@ package dev.muster.worker.host;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.muster.protocol.job.JobSpec;
-import dev.muster.protocol.job.TrainingChecks;
+import dev.muster.protocol.job.SpecFixtures;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -17,39 +17,11 @@ class StopForecastTest {
 
   /** A job of 100 steps, with 10 s between SIGTERM and SIGKILL, and 40 s for a stop. */
   private JobSpec job() {
-    var worker =
-        new JobSpec.WorkerSpec(
-            managed,
-            List.of("x"),
-            Map.of(),
-            Map.of(),
-            1 << 20,
-            JobSpec.Gpus.OFF,
-            JobSpec.Store.AGENT,
-            JobSpec.Groups.AGENT);
+    var worker = SpecFixtures.cpuWorker(managed, List.of("x"), Map.of(), Map.of(), 1 << 20);
     var hang = new JobSpec.Hang(3, 1);
     var job =
-        new JobSpec(
-            "job",
-            9,
-            100,
-            2,
-            2,
-            0,
-            true,
-            3,
-            10,
-            0,
-            0,
-            1,
-            1,
-            JobSpec.STOP_WITHIN_NS,
-            hang,
-            List.of(),
-            JobSpec.Checkpoint.OFF,
-            JobSpec.Data.STEP,
-            worker,
-            TrainingChecks.DEFAULT);
+        SpecFixtures.unsavedJob(
+            "job", 9, 100, 2, 2, 0, true, 3, 10, 0, 0, 1, 1, hang, List.of(), worker);
     return new JobSpec(
         "job",
         9,

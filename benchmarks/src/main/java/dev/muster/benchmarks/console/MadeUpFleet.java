@@ -5,6 +5,7 @@ import dev.muster.master.jmx.MasterSnapshot;
 import dev.muster.protocol.run.Event;
 import dev.muster.protocol.run.EventLog;
 import dev.muster.protocol.run.Progress;
+import dev.muster.protocol.run.RunFixtures;
 import dev.muster.protocol.run.RunFolder;
 import dev.muster.protocol.run.RunJson;
 import dev.muster.protocol.run.RunState;
@@ -185,7 +186,7 @@ final class MadeUpFleet {
         IntStream.range(0, nodes.size())
             .mapToObj(r -> new Progress.Rank(r, members.get(r), nodes.get(r), 1000 + r, step, STEP))
             .toList();
-    return new Progress(
+    return RunFixtures.calmProgress(
         RunState.RUNNING,
         "training",
         generation,
@@ -199,13 +200,6 @@ final class MadeUpFleet {
         0,
         recoveries,
         System.currentTimeMillis(),
-        ranks,
-        List.of(),
-        0,
-        List.of(),
-        Map.of(),
-        List.of(),
-        null,
-        null);
+        ranks);
   }
 }

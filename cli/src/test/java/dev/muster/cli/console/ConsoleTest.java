@@ -15,6 +15,7 @@ import dev.muster.protocol.run.FirstCause;
 import dev.muster.protocol.run.Progress;
 import dev.muster.protocol.run.Recovery;
 import dev.muster.protocol.run.Result;
+import dev.muster.protocol.run.RunFixtures;
 import dev.muster.protocol.run.RunState;
 import java.io.ByteArrayOutputStream;
 import java.io.PrintStream;
@@ -96,7 +97,7 @@ class ConsoleTest {
                 0,
                 Recovery.Kind.COLD));
     var result =
-        new Result(
+        RunFixtures.calmResult(
             RunState.SUCCEEDED,
             0,
             "all steps committed",
@@ -108,12 +109,7 @@ class ConsoleTest {
             new Result.Samples(300, 9600, 0, 0, true, 1),
             null,
             recoveries,
-            0,
-            List.of(),
-            List.of(),
-            Map.of(),
-            List.of(),
-            null);
+            0);
     assertThat(String.join("\n", Summary.lines(result, "runs/r1")))
         .isEqualTo(
             """
@@ -139,24 +135,8 @@ class ConsoleTest {
             new Recovery(2, "a", 1, 1, 1, 1, 1, 1, 6, 9, Recovery.Kind.RESTART),
             new Recovery(3, "b", 1, 1, 1, 1, 1, 1, 6, 0, Recovery.Kind.RESTART));
     var result =
-        new Result(
-            RunState.SUCCEEDED,
-            0,
-            "",
-            9,
-            3,
-            1,
-            "ab",
-            List.of(),
-            null,
-            null,
-            recoveries,
-            0,
-            List.of(),
-            List.of(),
-            Map.of(),
-            List.of(),
-            null);
+        RunFixtures.calmResult(
+            RunState.SUCCEEDED, 0, "", 9, 3, 1, "ab", List.of(), null, null, recoveries, 0);
     assertThat(String.join("\n", Summary.lines(result, "runs/r1")))
         .contains("kind       total", "2  rollback     6.0", "3  restart      6.0");
   }
@@ -164,28 +144,8 @@ class ConsoleTest {
   @Test
   void givenRestartedScript_whenItHasMadeNoStepYet_thenEarlierStepsAreNotDenied() {
     var progress =
-        new Progress(
-            RunState.RUNNING,
-            "",
-            2,
-            0,
-            0,
-            Double.NaN,
-            0,
-            "",
-            2,
-            2,
-            0,
-            0,
-            0,
-            List.of(),
-            List.of(),
-            0,
-            List.of(),
-            Map.of(),
-            List.of(),
-            null,
-            null);
+        RunFixtures.calmProgress(
+            RunState.RUNNING, "", 2, 0, 0, Double.NaN, 0, "", 2, 2, 0, 0, 0, List.of());
     assertThat(ProgressLine.text(progress, 1, 0)).startsWith("no step seen since the restart");
   }
 
@@ -197,24 +157,8 @@ class ConsoleTest {
                 n -> new Recovery(n + 1, "c" + n, 1, 1, 1, 1, 1, 1, 6, 0, Recovery.Kind.SPARE))
             .toList();
     var result =
-        new Result(
-            RunState.SUCCEEDED,
-            0,
-            "",
-            9,
-            10_001,
-            1,
-            "ab",
-            List.of(),
-            null,
-            null,
-            recoveries,
-            0,
-            List.of(),
-            List.of(),
-            Map.of(),
-            List.of(),
-            null);
+        RunFixtures.calmResult(
+            RunState.SUCCEEDED, 0, "", 9, 10_001, 1, "ab", List.of(), null, null, recoveries, 0);
     assertThat(Summary.lines(result, "runs/r1"))
         .hasSizeLessThan(100)
         .anyMatch(line -> line.contains("10000 (times in ms); showing the last 50"))
@@ -232,7 +176,7 @@ class ConsoleTest {
             "trainer threw IllegalStateException: loss is NaN",
             "java.lang.IllegalStateException: loss is NaN\n\tat x.Y.z(Y.java:1)");
     var result =
-        new Result(
+        RunFixtures.calmResult(
             RunState.FAILED,
             1,
             "more user errors than maxRestarts=3",
@@ -244,12 +188,7 @@ class ConsoleTest {
             new Result.Samples(49, 1568, 2, 1, false, 3),
             cause,
             List.of(),
-            48,
-            List.of(),
-            List.of(),
-            Map.of(),
-            List.of(),
-            null);
+            48);
     assertThat(String.join("\n", Summary.lines(result, "runs/r1")))
         .isEqualTo(
             """
@@ -357,8 +296,7 @@ class ConsoleTest {
   }
 
   private static Progress progress(RunState state, String detail) {
-    return new Progress(
-        state, detail, 2, 120, 300, 2.31421, 52_123, "tokens", 4, 4, 1, 1, 0, List.of(), List.of(),
-        0, List.of(), Map.of(), List.of(), null, null);
+    return RunFixtures.calmProgress(
+        state, detail, 2, 120, 300, 2.31421, 52_123, "tokens", 4, 4, 1, 1, 0, List.of());
   }
 }

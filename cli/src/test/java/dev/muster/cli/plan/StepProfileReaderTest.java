@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.within;
 
 import dev.muster.protocol.job.JobSpecReader;
 import dev.muster.protocol.run.Progress;
+import dev.muster.protocol.run.RunFixtures;
 import dev.muster.protocol.run.RunState;
 import dev.muster.protocol.run.Sample;
 import java.util.List;
@@ -29,7 +30,7 @@ class StepProfileReaderTest {
   @Test
   void givenRanksThatTellTheirSteps_whenRead_thenWaitingIsNobodysWork() throws Exception {
     var progress =
-        new Progress(
+        RunFixtures.calmProgress(
             RunState.RUNNING,
             "",
             1,
@@ -43,14 +44,7 @@ class StepProfileReaderTest {
             0,
             0,
             1,
-            List.of(rank(0, 60), rank(1, 80)),
-            List.of(),
-            0,
-            List.of(),
-            Map.of(),
-            List.of(),
-            null,
-            null);
+            List.of(rank(0, 60), rank(1, 80)));
     var elsewhere =
         JobSpecReader.read(
             List.of(), Map.of("muster.job.workers", "2", "muster.agents.elsewhere", "true"));

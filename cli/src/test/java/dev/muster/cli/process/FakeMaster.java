@@ -8,8 +8,8 @@ import dev.muster.protocol.run.EventLog;
 import dev.muster.protocol.run.FirstCause;
 import dev.muster.protocol.run.MasterFile;
 import dev.muster.protocol.run.Progress;
-import dev.muster.protocol.run.Result;
 import dev.muster.protocol.run.RunFiles;
+import dev.muster.protocol.run.RunFixtures;
 import dev.muster.protocol.run.RunFolder;
 import dev.muster.protocol.run.RunState;
 import java.io.IOException;
@@ -85,7 +85,7 @@ public final class FakeMaster {
   }
 
   private static Progress progress() {
-    return new Progress(
+    return RunFixtures.calmProgress(
         RunState.RUNNING,
         "",
         1,
@@ -99,22 +99,14 @@ public final class FakeMaster {
         0,
         0,
         0,
-        List.of(new Progress.Rank(0, "n0/0", "n0", 1, 7, Map.of())),
-        List.of(),
-        0,
-        List.of(),
-        Map.of(),
-        List.of(),
-        null,
-        null);
+        List.of(new Progress.Rank(0, "n0/0", "n0", 1, 7, Map.of())));
   }
 
   private static void write(RunFolder folder, RunState state, int exitCode, FirstCause cause)
       throws Exception {
     RunFiles.write(
         folder.result(),
-        new Result(
-            state, exitCode, "because", 10, 1, 1.5, "", List.of(), null, cause, List.of(), 0,
-            List.of(), List.of(), Map.of(), List.of(), null));
+        RunFixtures.calmResult(
+            state, exitCode, "because", 10, 1, 1.5, "", List.of(), null, cause, List.of(), 0));
   }
 }

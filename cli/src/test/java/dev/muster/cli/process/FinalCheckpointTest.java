@@ -6,6 +6,7 @@ import dev.muster.protocol.job.BulkCarrier;
 import dev.muster.protocol.job.JobSpec;
 import dev.muster.protocol.run.Result;
 import dev.muster.protocol.run.RunFiles;
+import dev.muster.protocol.run.RunFixtures;
 import dev.muster.protocol.run.RunFolder;
 import dev.muster.protocol.run.RunState;
 import dev.muster.worker.checkpoint.storage.CheckpointWriter;
@@ -14,7 +15,6 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
-import java.util.Map;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -22,24 +22,8 @@ import org.junit.jupiter.params.provider.CsvSource;
 
 class FinalCheckpointTest {
   private static final Result RESULT =
-      new Result(
-          RunState.SUCCEEDED,
-          0,
-          "done",
-          9,
-          1,
-          0,
-          "",
-          List.of(),
-          null,
-          null,
-          List.of(),
-          9,
-          List.of(),
-          List.of(),
-          Map.of(),
-          List.of(),
-          null);
+      RunFixtures.calmResult(
+          RunState.SUCCEEDED, 0, "done", 9, 1, 0, "", List.of(), null, null, List.of(), 9);
 
   @TempDir Path root;
 
@@ -67,9 +51,7 @@ class FinalCheckpointTest {
     }
     writer.writeShard(11, 1, 0, List.of());
     var result =
-        new Result(
-            state, 0, "done", 9, 1, 0, "", List.of(), null, null, List.of(), 9, List.of(),
-            List.of(), Map.of(), List.of(), null);
+        RunFixtures.calmResult(state, 0, "done", 9, 1, 0, "", List.of(), null, null, List.of(), 9);
     var settings = settings(root.resolve(place).toString(), keepLast, keepEvery);
 
     var checkpoint = new FinalCheckpoint(new RunFolder(root.resolve(run)), settings, true);
@@ -85,9 +67,7 @@ class FinalCheckpointTest {
     var notes = Files.createDirectories(root.resolve(".muster-loggers/run"));
     Files.writeString(notes.resolve("0-values"), "[]");
     var result =
-        new Result(
-            state, 0, "done", 9, 1, 0, "", List.of(), null, null, List.of(), 0, List.of(),
-            List.of(), Map.of(), List.of(), null);
+        RunFixtures.calmResult(state, 0, "done", 9, 1, 0, "", List.of(), null, null, List.of(), 0);
 
     new FinalCheckpoint(new RunFolder(root), settings("", 3, 0), true).conclude(result);
 
@@ -99,24 +79,8 @@ class FinalCheckpointTest {
   void givenAbsentCheckpointThatIsNotTheResult_whenRunEnds_thenItHasSucceeded(
       boolean managed, long step) throws IOException {
     var result =
-        new Result(
-            RunState.SUCCEEDED,
-            0,
-            "done",
-            9,
-            1,
-            0,
-            "",
-            List.of(),
-            null,
-            null,
-            List.of(),
-            step,
-            List.of(),
-            List.of(),
-            Map.of(),
-            List.of(),
-            null);
+        RunFixtures.calmResult(
+            RunState.SUCCEEDED, 0, "done", 9, 1, 0, "", List.of(), null, null, List.of(), step);
 
     var checkpoint = new FinalCheckpoint(new RunFolder(root), settings("", 3, 0), managed);
 

@@ -7,7 +7,7 @@ import dev.muster.cli.UserError;
 import dev.muster.cli.console.Screen;
 import dev.muster.cli.torchrun.RankOutput;
 import dev.muster.protocol.NodeId;
-import dev.muster.protocol.job.JobSpec;
+import dev.muster.protocol.job.SpecFixtures;
 import dev.muster.protocol.run.AgentFile;
 import dev.muster.protocol.run.MasterFile;
 import dev.muster.protocol.run.RunFiles;
@@ -226,15 +226,7 @@ class RunSessionTest {
         processes,
         interrupts,
         screen,
-        new JobSpec.WorkerSpec(
-            reportsSteps,
-            List.of("x"),
-            Map.of(),
-            Map.of(),
-            1 << 20,
-            JobSpec.Gpus.OFF,
-            JobSpec.Store.AGENT,
-            JobSpec.Groups.AGENT),
+        SpecFixtures.cpuWorker(reportsSteps, List.of("x"), Map.of(), Map.of(), 1 << 20),
         RankOutput.ALL,
         new AttemptFolders(folder, null));
   }

@@ -3,7 +3,7 @@ package dev.muster.cli.rendezvous;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.muster.cli.rendezvous.Announcement.Phase;
-import dev.muster.protocol.run.Result;
+import dev.muster.protocol.run.RunFixtures;
 import dev.muster.protocol.run.RunJson;
 import dev.muster.protocol.run.RunState;
 import dev.muster.protocol.tls.StorageKey;
@@ -102,24 +102,8 @@ final class SimulatedNodes {
     /** Its master ends the run. */
     void finish(RunState state, int exitCode, int resultCode) {
       var result =
-          new Result(
-              state,
-              resultCode,
-              "",
-              0,
-              1,
-              Double.NaN,
-              "",
-              List.of(),
-              null,
-              null,
-              List.of(),
-              0,
-              List.of(),
-              List.of(),
-              Map.of(),
-              List.of(),
-              null);
+          RunFixtures.calmResult(
+              state, resultCode, "", 0, 1, Double.NaN, "", List.of(), null, null, List.of(), 0);
       outcome = new Outcome(exitCode, own.node().name(), result);
     }
 

@@ -3,10 +3,9 @@ package dev.muster.cli.console;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.muster.protocol.run.Progress;
-import dev.muster.protocol.run.Result;
+import dev.muster.protocol.run.RunFixtures;
 import dev.muster.protocol.run.RunState;
 import java.util.List;
-import java.util.Map;
 import org.junit.jupiter.api.Test;
 
 class ProgressLineTest {
@@ -37,24 +36,8 @@ class ProgressLineTest {
   @Test
   void givenRestartedCommand_whenSummarised_thenItsRestartsAreCounted() {
     var result =
-        new Result(
-            RunState.SUCCEEDED,
-            0,
-            "",
-            0,
-            3,
-            Double.NaN,
-            "",
-            null,
-            null,
-            null,
-            List.of(),
-            0,
-            List.of(),
-            List.of(),
-            Map.of(),
-            List.of(),
-            null);
+        RunFixtures.calmResult(
+            RunState.SUCCEEDED, 0, "", 0, 3, Double.NaN, "", null, null, null, List.of(), 0);
     assertThat(Summary.lines(result, 0, "runs/r1", false))
         .containsExactly("succeeded", "  restarts            2", "  files               runs/r1");
   }
@@ -67,27 +50,7 @@ class ProgressLineTest {
   }
 
   private static Progress progress(RunState state, String detail) {
-    return new Progress(
-        state,
-        detail,
-        1,
-        0,
-        300,
-        Double.NaN,
-        0,
-        "samples",
-        2,
-        2,
-        0,
-        0,
-        0,
-        null,
-        List.of(),
-        0,
-        List.of(),
-        Map.of(),
-        List.of(),
-        null,
-        null);
+    return RunFixtures.calmProgress(
+        state, detail, 1, 0, 300, Double.NaN, 0, "samples", 2, 2, 0, 0, 0, null);
   }
 }

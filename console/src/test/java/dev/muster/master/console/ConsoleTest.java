@@ -14,6 +14,7 @@ import dev.muster.protocol.run.FirstCause;
 import dev.muster.protocol.run.Progress;
 import dev.muster.protocol.run.Result;
 import dev.muster.protocol.run.RunFiles;
+import dev.muster.protocol.run.RunFixtures;
 import dev.muster.protocol.run.RunFolder;
 import dev.muster.protocol.run.RunJson;
 import dev.muster.protocol.run.RunState;
@@ -98,7 +99,7 @@ class ConsoleTest {
 
   private static Progress progress(RunState state) {
     var rank = new Progress.Rank(0, "n0/1", "n0", 42, 7, Map.of());
-    return new Progress(
+    return RunFixtures.calmProgress(
         state,
         EVIL,
         3,
@@ -112,36 +113,13 @@ class ConsoleTest {
         0,
         2,
         System.currentTimeMillis(),
-        List.of(rank),
-        List.of(),
-        0,
-        List.of(),
-        Map.of(),
-        List.of(),
-        null,
-        null);
+        List.of(rank));
   }
 
   private static Result failed(String reason) {
     var cause = new FirstCause("n0/1", 0, 7, EVIL, "at <b>here</b>");
-    return new Result(
-        RunState.FAILED,
-        1,
-        reason,
-        7,
-        3,
-        1.5,
-        "",
-        List.of(),
-        null,
-        cause,
-        List.of(),
-        0,
-        List.of(),
-        List.of(),
-        Map.of(),
-        List.of(),
-        null);
+    return RunFixtures.calmResult(
+        RunState.FAILED, 1, reason, 7, 3, 1.5, "", List.of(), null, cause, List.of(), 0);
   }
 
   @AfterEach

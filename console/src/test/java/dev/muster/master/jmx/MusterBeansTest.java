@@ -9,6 +9,7 @@ import dev.muster.protocol.WorkerId;
 import dev.muster.protocol.run.Event;
 import dev.muster.protocol.run.Progress;
 import dev.muster.protocol.run.Recovery;
+import dev.muster.protocol.run.RunFixtures;
 import dev.muster.protocol.run.RunState;
 import java.util.ArrayList;
 import java.util.Arrays;
@@ -288,28 +289,8 @@ class MusterBeansTest {
             new Progress.Rank(0, "n0/0", "n0", 10, 40, Map.of()),
             new Progress.Rank(1, "n0/1", "n0", 11, 42, Map.of()));
     var progress =
-        new Progress(
-            RunState.RUNNING,
-            "",
-            generation,
-            40,
-            100,
-            2.5,
-            1000,
-            "tokens",
-            2,
-            2,
-            1,
-            1,
-            9,
-            ranks,
-            List.of(),
-            0,
-            List.of(),
-            Map.of(),
-            List.of(),
-            null,
-            null);
+        RunFixtures.calmProgress(
+            RunState.RUNNING, "", generation, 40, 100, 2.5, 1000, "tokens", 2, 2, 1, 1, 9, ranks);
     var recovery = new Recovery(7, "rank 1 lost", 1, 1, 1, 1, 1, 1, 6, 1, Recovery.Kind.SPARE);
     var failure =
         new JobSnapshot.Failure("infrastructure", "n0", "n0/1", 1, 39, 8, "rank 1 lost: SIGKILL");

@@ -2,10 +2,9 @@ package dev.muster.master.report;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import dev.muster.protocol.run.Progress;
+import dev.muster.protocol.run.RunFixtures;
 import dev.muster.protocol.run.RunState;
 import java.util.List;
-import java.util.Map;
 import java.util.stream.LongStream;
 import org.junit.jupiter.api.Test;
 
@@ -14,28 +13,8 @@ class CalmProgressTest {
 
   private boolean isDue(long beat, int spares) {
     var now =
-        new Progress(
-            RunState.RUNNING,
-            "",
-            1,
-            beat,
-            999,
-            1,
-            1,
-            "",
-            2,
-            2,
-            spares,
-            0,
-            0,
-            List.of(),
-            List.of(),
-            0,
-            List.of(),
-            Map.of(),
-            List.of(),
-            null,
-            null);
+        RunFixtures.calmProgress(
+            RunState.RUNNING, "", 1, beat, 999, 1, 1, "", 2, 2, spares, 0, 0, List.of());
     return calm.isDue(now, beat * 500_000_000L);
   }
 

@@ -2,10 +2,9 @@ package dev.muster.master.report;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import dev.muster.protocol.run.Progress;
+import dev.muster.protocol.run.RunFixtures;
 import dev.muster.protocol.run.RunState;
 import java.util.List;
-import java.util.Map;
 import org.junit.jupiter.api.Test;
 
 class PaceTest {
@@ -13,28 +12,8 @@ class PaceTest {
 
   private void at(long millis, long step) {
     pace.progress(
-        new Progress(
-            RunState.RUNNING,
-            "",
-            1,
-            step,
-            100,
-            1,
-            1,
-            "tokens",
-            1,
-            1,
-            0,
-            0,
-            millis,
-            List.of(),
-            List.of(),
-            0,
-            List.of(),
-            Map.of(),
-            List.of(),
-            null,
-            null));
+        RunFixtures.calmProgress(
+            RunState.RUNNING, "", 1, step, 100, 1, 1, "tokens", 1, 1, 0, 0, millis, List.of()));
   }
 
   @Test

@@ -6,6 +6,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import dev.muster.protocol.run.Progress;
 import dev.muster.protocol.run.Result;
 import dev.muster.protocol.run.RunFiles;
+import dev.muster.protocol.run.RunFixtures;
 import dev.muster.protocol.run.RunFolder;
 import dev.muster.protocol.run.RunState;
 import java.io.IOException;
@@ -28,49 +29,13 @@ class RunFolderOutletTest {
             .mapToObj(rank ->
                 new Progress.Rank(rank, "n" + rank + "/0", "n" + rank, rank, step, Map.of()))
             .toList();
-    return new Progress(
-        RunState.RUNNING,
-        "",
-        1,
-        step,
-        9,
-        1.5,
-        2,
-        "tokens",
-        ranks,
-        ranks,
-        0,
-        0,
-        1,
-        all,
-        List.of(),
-        0,
-        List.of(),
-        Map.of(),
-        List.of(),
-        null,
-        null);
+    return RunFixtures.calmProgress(
+        RunState.RUNNING, "", 1, step, 9, 1.5, 2, "tokens", ranks, ranks, 0, 0, 1, all);
   }
 
   private static Result succeeded() {
-    return new Result(
-        RunState.SUCCEEDED,
-        0,
-        "done",
-        7,
-        1,
-        1.5,
-        "",
-        List.of(),
-        null,
-        null,
-        List.of(),
-        0,
-        List.of(),
-        List.of(),
-        Map.of(),
-        List.of(),
-        null);
+    return RunFixtures.calmResult(
+        RunState.SUCCEEDED, 0, "done", 7, 1, 1.5, "", List.of(), null, null, List.of(), 0);
   }
 
   private long step(RunFolder folder) throws IOException {

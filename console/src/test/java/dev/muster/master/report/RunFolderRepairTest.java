@@ -6,6 +6,7 @@ import dev.muster.protocol.core.Observation;
 import dev.muster.protocol.run.Event;
 import dev.muster.protocol.run.EventTail;
 import dev.muster.protocol.run.Result;
+import dev.muster.protocol.run.RunFixtures;
 import dev.muster.protocol.run.RunFolder;
 import dev.muster.protocol.run.RunState;
 import java.io.IOException;
@@ -22,24 +23,8 @@ import org.junit.jupiter.api.io.TempDir;
 /** The result is written, and the loss is reported, whatever became of the run folder. */
 class RunFolderRepairTest {
   private static final Result RESULT =
-      new Result(
-          RunState.SUCCEEDED,
-          0,
-          "",
-          1,
-          1,
-          0,
-          "",
-          List.of(),
-          null,
-          null,
-          List.of(),
-          0,
-          List.of(),
-          List.of(),
-          Map.of(),
-          List.of(),
-          null);
+      RunFixtures.calmResult(
+          RunState.SUCCEEDED, 0, "", 1, 1, 0, "", List.of(), null, null, List.of(), 0);
 
   @TempDir Path runs;
   private RunFolder folder;

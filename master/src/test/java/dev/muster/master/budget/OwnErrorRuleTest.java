@@ -7,7 +7,7 @@ import dev.muster.protocol.Generation;
 import dev.muster.protocol.NodeId;
 import dev.muster.protocol.WorkerId;
 import dev.muster.protocol.job.JobSpec;
-import dev.muster.protocol.job.TrainingChecks;
+import dev.muster.protocol.job.SpecFixtures;
 import java.util.List;
 import java.util.Map;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -15,38 +15,10 @@ import org.junit.jupiter.params.provider.CsvSource;
 
 class OwnErrorRuleTest {
   private static JobSpec job(int maxRestarts, boolean javaTrainer) {
-    var worker =
-        new JobSpec.WorkerSpec(
-            javaTrainer,
-            List.of("train"),
-            Map.of(),
-            Map.of(),
-            4096,
-            JobSpec.Gpus.OFF,
-            JobSpec.Store.AGENT,
-            JobSpec.Groups.AGENT);
+    var worker = SpecFixtures.cpuWorker(javaTrainer, List.of("train"), Map.of(), Map.of(), 4096);
     var hang = new JobSpec.Hang(3, 1);
-    return new JobSpec(
-        "job",
-        0,
-        9,
-        2,
-        2,
-        0,
-        true,
-        maxRestarts,
-        9,
-        1,
-        1,
-        1,
-        1,
-        JobSpec.STOP_WITHIN_NS,
-        hang,
-        List.of(),
-        JobSpec.Checkpoint.OFF,
-        JobSpec.Data.STEP,
-        worker,
-        TrainingChecks.DEFAULT);
+    return SpecFixtures.unsavedJob(
+        "job", 0, 9, 2, 2, 0, true, maxRestarts, 9, 1, 1, 1, 1, hang, List.of(), worker);
   }
 
   /** A limit of -1 is the default, and a negative exit code stands for a signal. */

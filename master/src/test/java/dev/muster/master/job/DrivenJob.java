@@ -17,7 +17,7 @@ import dev.muster.protocol.WorkerId;
 import dev.muster.protocol.core.ForwardingEffects;
 import dev.muster.protocol.core.Observation;
 import dev.muster.protocol.job.JobSpec;
-import dev.muster.protocol.job.TrainingChecks;
+import dev.muster.protocol.job.SpecFixtures;
 import dev.muster.protocol.message.Message;
 import dev.muster.protocol.message.NodeHistory;
 import dev.muster.protocol.message.ToAgent;
@@ -289,7 +289,7 @@ public final class DrivenJob {
       JobSpec.Groups groups,
       boolean replace,
       Map<String, String> settings) {
-    return new JobSpec(
+    return SpecFixtures.unsavedJob(
         "driven",
         1,
         1_000,
@@ -303,11 +303,8 @@ public final class DrivenJob {
         SECOND,
         60 * SECOND,
         SECOND,
-        JobSpec.STOP_WITHIN_NS,
         new JobSpec.Hang(3, 2 * SECOND),
         List.of(),
-        JobSpec.Checkpoint.OFF,
-        JobSpec.Data.STEP,
         new JobSpec.WorkerSpec(
             managed,
             List.of("x"),
@@ -316,8 +313,7 @@ public final class DrivenJob {
             1 << 20,
             JobSpec.Gpus.OFF,
             JobSpec.Store.AGENT,
-            groups),
-        TrainingChecks.DEFAULT);
+            groups));
   }
 
   /**

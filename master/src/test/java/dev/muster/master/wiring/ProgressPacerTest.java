@@ -3,6 +3,7 @@ package dev.muster.master.wiring;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.muster.protocol.run.Progress;
+import dev.muster.protocol.run.RunFixtures;
 import dev.muster.protocol.run.RunState;
 import java.util.ArrayList;
 import java.util.Collections;
@@ -18,28 +19,7 @@ class ProgressPacerTest {
     var all = Collections.nCopies(ranks, new Progress.Rank(0, "n/0", "n", 1, 1, Map.of()));
     for (long step = 0; step < 7; step++) {
       var progress =
-          new Progress(
-              RunState.RUNNING,
-              "",
-              1,
-              step,
-              9,
-              1,
-              1,
-              "",
-              1,
-              1,
-              0,
-              0,
-              0,
-              all,
-              List.of(),
-              0,
-              List.of(),
-              Map.of(),
-              List.of(),
-              null,
-              null);
+          RunFixtures.calmProgress(RunState.RUNNING, "", 1, step, 9, 1, 1, "", 1, 1, 0, 0, 0, all);
       pacer.offer(RunState.RUNNING, () -> progress, step * 1_000_000_000L);
     }
   }
@@ -49,28 +29,8 @@ class ProgressPacerTest {
     var ofScript = new ProgressPacer(progress -> steps.add(progress.step()), true);
     for (long beat = 0; beat < 7; beat++) {
       var now =
-          new Progress(
-              RunState.RUNNING,
-              "",
-              1,
-              beat / 6,
-              9,
-              1,
-              1,
-              "",
-              1,
-              1,
-              0,
-              0,
-              0,
-              List.of(),
-              List.of(),
-              0,
-              List.of(),
-              Map.of(),
-              List.of(),
-              null,
-              null);
+          RunFixtures.calmProgress(
+              RunState.RUNNING, "", 1, beat / 6, 9, 1, 1, "", 1, 1, 0, 0, 0, List.of());
       ofScript.news();
       ofScript.offer(RunState.RUNNING, () -> now, beat * 500_000_000L);
     }
@@ -82,28 +42,8 @@ class ProgressPacerTest {
     var ofScript = new ProgressPacer(progress -> steps.add(progress.step()), true);
     for (long beat = 0; beat < 7; beat++) {
       var now =
-          new Progress(
-              RunState.RUNNING,
-              "",
-              1,
-              beat,
-              9,
-              1,
-              1,
-              "",
-              1,
-              1,
-              0,
-              0,
-              0,
-              List.of(),
-              List.of(),
-              0,
-              List.of(),
-              Map.of(),
-              List.of(),
-              null,
-              null);
+          RunFixtures.calmProgress(
+              RunState.RUNNING, "", 1, beat, 9, 1, 1, "", 1, 1, 0, 0, 0, List.of());
       ofScript.offer(RunState.RUNNING, () -> now, beat * 500_000_000L);
     }
     ofScript.flush();
@@ -121,28 +61,8 @@ class ProgressPacerTest {
   void givenALargeJob_whenItsStateChanges_thenThatIsReportedAtOnce() {
     offerEverySecond(16_384);
     var last =
-        new Progress(
-            RunState.DRAINING,
-            "",
-            1,
-            7,
-            9,
-            1,
-            1,
-            "",
-            1,
-            1,
-            0,
-            0,
-            0,
-            List.of(),
-            List.of(),
-            0,
-            List.of(),
-            Map.of(),
-            List.of(),
-            null,
-            null);
+        RunFixtures.calmProgress(
+            RunState.DRAINING, "", 1, 7, 9, 1, 1, "", 1, 1, 0, 0, 0, List.of());
     pacer.offer(last.state(), () -> last, 6_000_000_001L);
     assertThat(steps).containsExactly(0L, 4L, 7L);
   }

@@ -53,15 +53,7 @@ class JobSpecReaderTest {
                     "",
                     BulkCarrier.AUTO),
                 JobSpec.Data.STEP,
-                new JobSpec.WorkerSpec(
-                    true,
-                    List.of(),
-                    Map.of(),
-                    Map.of(),
-                    256L << 20,
-                    JobSpec.Gpus.OFF,
-                    JobSpec.Store.AGENT,
-                    JobSpec.Groups.AGENT),
+                SpecFixtures.cpuWorker(true, List.of(), Map.of(), Map.of(), 256L << 20),
                 TrainingChecks.DEFAULT));
     assertThat(settings.master())
         .isEqualTo(

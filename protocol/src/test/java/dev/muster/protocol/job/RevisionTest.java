@@ -13,15 +13,7 @@ class RevisionTest {
 
   private static JobSpec.WorkerSpec worker(String command) {
     var words = command.isEmpty() ? List.<String>of() : List.of(command.split(" "));
-    return new JobSpec.WorkerSpec(
-        true,
-        words,
-        Map.of(),
-        Map.of("mesh", "dp", "kept", "1"),
-        1,
-        JobSpec.Gpus.OFF,
-        JobSpec.Store.AGENT,
-        JobSpec.Groups.AGENT);
+    return SpecFixtures.cpuWorker(true, words, Map.of(), Map.of("mesh", "dp", "kept", "1"), 1);
   }
 
   private static JobSpec.WorkerSpec revised(Revision revision, String command)

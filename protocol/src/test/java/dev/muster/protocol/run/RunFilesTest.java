@@ -21,7 +21,7 @@ class RunFilesTest {
   @Test
   void givenProgress_whenWrittenAndRead_thenEqual() throws IOException {
     var progress =
-        new Progress(
+        RunFixtures.calmProgress(
             RunState.RUNNING,
             "",
             3,
@@ -35,14 +35,7 @@ class RunFilesTest {
             1,
             2,
             1000,
-            List.of(new Progress.Rank(0, "n0/0", "n0", 77, 41, Map.of())),
-            List.of(),
-            0,
-            List.of(),
-            Map.of(),
-            List.of(),
-            null,
-            null);
+            List.of(new Progress.Rank(0, "n0/0", "n0", 77, 41, Map.of())));
     var file = temp.resolve("progress.json");
     RunFiles.write(file, Progress.NONE);
     RunFiles.write(file, progress);
@@ -58,7 +51,7 @@ class RunFilesTest {
         new Recovery(
             2, "rank 2 (n0/2) lost: SIGKILL", 1, 2, 3, 4, 5, 6, Double.NaN, 1, Recovery.Kind.SPARE);
     var result =
-        new Result(
+        RunFixtures.calmResult(
             RunState.FAILED,
             1,
             "too many user errors",
@@ -70,12 +63,7 @@ class RunFilesTest {
             new Result.Samples(50, 800, 0, 0, true, 1),
             new FirstCause("n0/2", 2, 50, "boom", "trace"),
             List.of(recovery),
-            48,
-            List.of(),
-            List.of(),
-            Map.of(),
-            List.of(),
-            null);
+            48);
     var file = temp.resolve("result.json");
     RunFiles.write(file, result);
     assertThat(Files.readString(file))

@@ -14,11 +14,11 @@ import dev.muster.protocol.RunId;
 import dev.muster.protocol.WorkerId;
 import dev.muster.protocol.core.Observation;
 import dev.muster.protocol.job.JobSpec;
-import dev.muster.protocol.job.TrainingChecks;
+import dev.muster.protocol.job.SpecFixtures;
 import dev.muster.protocol.message.ToAgent;
 import dev.muster.protocol.run.JobDetail;
 import dev.muster.protocol.run.JobDetail.Doing;
-import dev.muster.protocol.run.Result;
+import dev.muster.protocol.run.RunFixtures;
 import dev.muster.protocol.run.RunState;
 import dev.muster.simulator.checkpoint.Part;
 import dev.muster.simulator.checkpoint.Saving;
@@ -53,18 +53,9 @@ class ChecksTest {
   private final ClusterListener world = checks.listener();
 
   private static JobSpec spec() {
-    var worker =
-        new JobSpec.WorkerSpec(
-            true,
-            List.of("x"),
-            Map.of(),
-            Map.of(),
-            1 << 20,
-            JobSpec.Gpus.OFF,
-            JobSpec.Store.AGENT,
-            JobSpec.Groups.AGENT);
+    var worker = SpecFixtures.cpuWorker(true, List.of("x"), Map.of(), Map.of(), 1 << 20);
     var hang = new JobSpec.Hang(3, 2 * SECOND);
-    return new JobSpec(
+    return SpecFixtures.unsavedJob(
         "t",
         1,
         1000,
@@ -78,13 +69,9 @@ class ChecksTest {
         SECOND,
         30 * SECOND,
         SECOND,
-        JobSpec.STOP_WITHIN_NS,
         hang,
         List.of(),
-        JobSpec.Checkpoint.OFF,
-        JobSpec.Data.STEP,
-        worker,
-        TrainingChecks.DEFAULT);
+        worker);
   }
 
   private static ToAgent.Form form(long generation, int workers, long startStep) {
@@ -290,24 +277,8 @@ class ChecksTest {
     trainTenSteps();
     world.finished(
         12 * SECOND,
-        new Result(
-            RunState.FAILED,
-            1,
-            "budget spent",
-            10,
-            1,
-            0,
-            "",
-            null,
-            null,
-            null,
-            List.of(),
-            0,
-            List.of(),
-            List.of(),
-            Map.of(),
-            List.of(),
-            null));
+        RunFixtures.calmResult(
+            RunState.FAILED, 1, "budget spent", 10, 1, 0, "", null, null, null, List.of(), 0));
     caught("trains-in-the-end");
   }
 

@@ -3,7 +3,7 @@ package dev.muster.simulator.drill;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.muster.protocol.core.Observation;
-import dev.muster.protocol.run.Result;
+import dev.muster.protocol.run.RunFixtures;
 import dev.muster.protocol.run.RunState;
 import java.util.List;
 import java.util.Map;
@@ -27,24 +27,8 @@ class ProvokedTest {
 
   private boolean ends(int exitCode) {
     var result =
-        new Result(
-            RunState.FAILED,
-            exitCode,
-            "",
-            0,
-            1,
-            0,
-            "",
-            List.of(),
-            null,
-            null,
-            List.of(),
-            0,
-            List.of(),
-            List.of(),
-            Map.of(),
-            List.of(),
-            null);
+        RunFixtures.calmResult(
+            RunState.FAILED, exitCode, "", 0, 1, 0, "", List.of(), null, null, List.of(), 0);
     provoked.finished(0, result);
     return provoked.provoked();
   }

@@ -5,13 +5,13 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.assertj.core.api.Assertions.within;
 
 import dev.muster.protocol.run.Progress;
+import dev.muster.protocol.run.RunFixtures;
 import dev.muster.protocol.run.RunState;
 import dev.muster.simulator.local.StepTimes.Window;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.Map;
 import java.util.stream.LongStream;
 import org.junit.jupiter.api.Test;
 
@@ -50,28 +50,8 @@ class StepTimesTest {
   }
 
   private static Progress snapshot(long atMillis, long step, long generation) {
-    return new Progress(
-        RunState.RUNNING,
-        "",
-        generation,
-        step,
-        0,
-        0,
-        0,
-        "",
-        4,
-        4,
-        2,
-        0,
-        atMillis,
-        List.of(),
-        List.of(),
-        0,
-        List.of(),
-        Map.of(),
-        List.of(),
-        null,
-        null);
+    return RunFixtures.calmProgress(
+        RunState.RUNNING, "", generation, step, 0, 0, 0, "", 4, 4, 2, 0, atMillis, List.of());
   }
 
   /** Windows of half a second at this step time. */

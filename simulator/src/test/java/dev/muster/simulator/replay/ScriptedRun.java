@@ -13,7 +13,7 @@ import dev.muster.protocol.WorkerId;
 import dev.muster.protocol.core.Effects;
 import dev.muster.protocol.core.Observation;
 import dev.muster.protocol.job.JobSpec;
-import dev.muster.protocol.job.TrainingChecks;
+import dev.muster.protocol.job.SpecFixtures;
 import dev.muster.protocol.message.Message;
 import dev.muster.protocol.message.ToMaster;
 import dev.muster.protocol.message.ToMaster.Milestone;
@@ -44,19 +44,10 @@ final class ScriptedRun implements Effects<JobEvent> {
   }
 
   private static JobSpec spec() {
-    var worker =
-        new JobSpec.WorkerSpec(
-            true,
-            List.of("x"),
-            Map.of(),
-            Map.of(),
-            1 << 20,
-            JobSpec.Gpus.OFF,
-            JobSpec.Store.AGENT,
-            JobSpec.Groups.AGENT);
+    var worker = SpecFixtures.cpuWorker(true, List.of("x"), Map.of(), Map.of(), 1 << 20);
     long second = 1_000_000_000L;
     var hang = new JobSpec.Hang(3, second);
-    return new JobSpec(
+    return SpecFixtures.unsavedJob(
         "test",
         1,
         100,
@@ -70,13 +61,9 @@ final class ScriptedRun implements Effects<JobEvent> {
         second,
         30 * second,
         second,
-        JobSpec.STOP_WITHIN_NS,
         hang,
         List.of(),
-        JobSpec.Checkpoint.OFF,
-        JobSpec.Data.STEP,
-        worker,
-        TrainingChecks.DEFAULT);
+        worker);
   }
 
   private void play() {
