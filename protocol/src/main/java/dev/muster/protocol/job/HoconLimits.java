@@ -53,7 +53,7 @@ final class HoconLimits {
     var previous = "";
     for (var token = TOKEN.matcher(text); token.find(); previous = token.group()) {
       var word = token.group();
-      boolean opens = word.equals("{") || word.equals("[") || word.equals("${");
+      final boolean opens = word.equals("{") || word.equals("[") || word.equals("${");
       boolean assigns = ASSIGNMENTS.contains(word);
       if (assigns || word.equals("{") && !level.isList && !ASSIGNMENTS.contains(previous)) {
         level.keys++;
