@@ -1,5 +1,6 @@
 """Each rank of a Lightning script shuffles its own part of a stream without a seed. The model counts how often it has seen each sample."""
 
+import os
 import random
 import time
 from pathlib import Path
@@ -43,6 +44,6 @@ class Counting(lightning.LightningModule):
 
 model = Counting()
 quiet = dict.fromkeys(("logger", "enable_checkpointing", "enable_progress_bar", "enable_model_summary"), False)
-lightning.Trainer(accelerator="cpu", devices=2, max_epochs=1, **quiet).fit(model)
+lightning.Trainer(accelerator="cpu", devices=int(os.environ["LOCAL_WORLD_SIZE"]), max_epochs=1, **quiet).fit(model)
 if model.global_rank == 0:
     Path("counts").write_text(f"{sorted(set(model.counts.tolist()))}\n")

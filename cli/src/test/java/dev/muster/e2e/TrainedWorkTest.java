@@ -58,11 +58,16 @@ class TrainedWorkTest {
 
   /** Returns the last step that was trained. */
   private int stopsAt(String hold) throws Exception {
+    return stopsAt(hold, flag.equals("--elastic") ? "job.draining" : "job.ending");
+  }
+
+  /** The step lasts until this event. */
+  private int stopsAt(String hold, String event) throws Exception {
     var run = start("", hold);
     Await.that(Await.LONG, () -> Files.exists(file("held")) || !run.alive());
     ProcessHandle.of(run.pid()).orElseThrow().destroy();
     if (!hold.equals("after")) {
-      Await.that(Await.LONG, () -> isStopping() || !run.alive());
+      Await.that(Await.LONG, () -> hasHappened(event) || !run.alive());
       Files.delete(file("held"));
     }
     assertThat(run.awaitExit()).as(run.output()).isEqualTo(143);
@@ -70,10 +75,10 @@ class TrainedWorkTest {
     return steps().getLast();
   }
 
-  private boolean isStopping() throws IOException {
+  private boolean hasHappened(String event) throws IOException {
     try (var paths = Files.find(host.root(), 6, (path, _) -> path.endsWith("events.jsonl"))) {
       for (var events : paths.toList()) {
-        if (Files.readString(events).contains("job.ending")) {
+        if (Files.readString(events).contains(event)) {
           return true;
         }
       }
@@ -99,6 +104,7 @@ class TrainedWorkTest {
         List.of("--local-addr=127.0.0.1", "--nproc-per-node=2", "" + SCRIPT, kind, SECRET));
     var builder = new ProcessBuilder(words).directory(Files.createDirectories(folder).toFile());
     builder.environment().put("PYTHONPATH", Path.of("../python").toAbsolutePath().toString());
+    builder.environment().put("PYTHON_EXEC", python());
     builder.environment().put("HOLD", "" + holdsAt);
     var log = folder.resolve("torchrun.log");
     var process = builder.redirectErrorStream(true).redirectOutput(log.toFile()).start();
@@ -178,6 +184,14 @@ class TrainedWorkTest {
     stopsAt("after");
 
     assertContinuesAfter(STEPS, "");
+  }
+
+  @Test
+  void givenStepThatOutlastsTheStop_thenTheSnapshotBeforeItIsStored() throws Exception {
+    flag = "--elastic";
+    stopsAt("5", "job.ending");
+
+    assertContinuesAfter(4, "");
   }
 
   @Test

@@ -60,6 +60,11 @@ final class FinalStepHalt {
     return stage != Stage.TRAINS || !wanted.equals(Generation.NONE);
   }
 
+  /** Whether the master waits for the last save. */
+  boolean isWanted() {
+    return !wanted.equals(Generation.NONE);
+  }
+
   void ready(WorkerId worker, FromWorker.Ready ready) {
     if (ready.savesAtEnd()) {
       able.add(worker);

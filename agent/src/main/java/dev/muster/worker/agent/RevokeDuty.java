@@ -20,6 +20,13 @@ import java.util.List;
  * soon as nothing can commit.
  */
 final class RevokeDuty {
+  /** The count of snapshots for a job that ends while a member is still in its step. */
+  private enum EarlyCount {
+    NOT_BEGUN,
+    UNDER_WAY,
+    DONE
+  }
+
   private final NodeId node;
   private final MasterLink link;
   private final Crew crew;
@@ -36,6 +43,7 @@ final class RevokeDuty {
   private boolean answerDue; // a revoke begun here, not answered yet
   private boolean lastCount; // of snapshots, since all have left a group of their own
   private boolean savedLate; // since this node's snapshots were counted for the answer
+  private EarlyCount early = EarlyCount.NOT_BEGUN;
   private int counts; // of snapshots, that are under way
 
   RevokeDuty(
@@ -81,6 +89,7 @@ final class RevokeDuty {
   void forget(Effects<AgentEvent> fx) {
     savedLate = false;
     lastCount = false;
+    early = EarlyCount.NOT_BEGUN;
     lastStep.forget();
     leavers.forget(fx);
   }
@@ -220,6 +229,11 @@ final class RevokeDuty {
       progress.leave(current.get().generation(), fx);
     }
     progress.saving(current.get().generation(), lastStep.unsaved(), readings, fx);
+    boolean waits = lastStep.isWanted() && current.is(Status.REVOKING) && !lastCount;
+    if (waits && early == EarlyCount.NOT_BEGUN && counts == 0) {
+      early = EarlyCount.UNDER_WAY;
+      count(fx);
+    }
   }
 
   void leaversDue(Effects<AgentEvent> fx) {
@@ -289,7 +303,10 @@ final class RevokeDuty {
 
   void counted(List<ToMaster.Snapshot> snapshots, Effects<AgentEvent> fx) {
     boolean newest = --counts == 0; // else an earlier one, which may lack the newest
-    if (lastCount && current.is(Status.REVOKING)) {
+    if (early == EarlyCount.UNDER_WAY) {
+      early = EarlyCount.DONE;
+      link.tell(new ToMaster.SnapshotsHeld(node, snapshots), fx);
+    } else if (lastCount && current.is(Status.REVOKING)) {
       allLeft(snapshots, fx);
     } else if (current.is(Status.REVOKED)) { // else the next one has been ordered
       var group = current.get();

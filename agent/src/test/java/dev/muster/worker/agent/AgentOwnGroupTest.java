@@ -94,6 +94,18 @@ class AgentOwnGroupTest {
   }
 
   @Test
+  void givenMemberStillInItsStep_whenTheJobEnds_thenTheMasterHearsOfTheSnapshotsMeanwhile() {
+    a.order(new ToAgent.SaveLast(new Generation(1), "the job ends"));
+    left(0, 5);
+    left(2, 5);
+    a.advanceMs(FLOOR_MS - 100);
+    assertThat(a.sent(ToMaster.SnapshotsHeld.class)).hasSize(1);
+    assertThat(a.lastRevoked()).isEmpty();
+    left(1, 5);
+    assertThat(a.lastRevoked().orElseThrow().survivors()).hasSize(3);
+  }
+
+  @Test
   void givenTheNextGroup_whenTheTimeToLeaveTheFormerIsOver_thenNobodyIsKilled() {
     ended(1);
     left(0, 5);

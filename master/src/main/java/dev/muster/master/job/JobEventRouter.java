@@ -537,6 +537,10 @@ final class JobEventRouter {
         salvage.halted(halted, fx);
         groupLife.halted(halted, fx);
       }
+      case ToMaster.SnapshotsHeld held -> {
+        ledger.holds(held.node(), held.snapshots());
+        salvage.goOn(fx);
+      }
       case ToMaster.LastSaved saved -> {
         salvage.lastSaved(saved, fx);
         groupLife.lastSaved(saved, fx);

@@ -95,6 +95,7 @@ final class JournaledEvents {
           ToMaster.Revoked _,
           ToMaster.Halted _,
           ToMaster.LastSaved _,
+          ToMaster.SnapshotsHeld _,
           ToMaster.GroupDiagnosed _,
           ToMaster.Reached _,
           ToMaster.WorkerFinished _,

@@ -287,6 +287,16 @@ public sealed interface ToMaster extends Message {
   record LastSaved(NodeId node, Generation generation) implements ToMaster {}
 
   /**
+   * The snapshots of a node that cannot answer {@link ToAgent.SaveLast} yet, because a member is
+   * still in its step. They are stored if the step outlasts the stop.
+   */
+  record SnapshotsHeld(NodeId node, List<Snapshot> snapshots) implements ToMaster {
+    public SnapshotsHeld {
+      snapshots = List.copyOf(snapshots);
+    }
+  }
+
+  /**
    * What the flight recorders of a group say of its end, told once they were read: after {@link
    * Revoked}, or before. Changes nothing but what people are told.
    *

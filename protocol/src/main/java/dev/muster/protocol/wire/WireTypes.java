@@ -95,6 +95,7 @@ final class WireTypes {
           new Registration(ToMaster.StepsPlanned.class, 81),
           new Registration(ToMaster.Halted.class, 82),
           new Registration(ToMaster.LastSaved.class, 83),
+          new Registration(ToMaster.SnapshotsHeld.class, 84),
           new Registration(ToMaster.Knocked.class, 89),
           new Registration(ToMaster.LossNotFinite.class, 90),
           new Registration(ToMaster.PartsHeld.class, 91),

@@ -188,7 +188,8 @@ public final class Salvage {
     goOn(fx);
   }
 
-  private void goOn(Effects<JobEvent> fx) {
+  /** Begins to write once all nodes have told what they hold, or that is overdue. */
+  public void goOn(Effects<JobEvent> fx) {
     if (asked != null && point == null && (censusOver || asked.answered())) {
       next(fx);
     }

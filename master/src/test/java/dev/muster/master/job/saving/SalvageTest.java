@@ -118,6 +118,21 @@ class SalvageTest {
         .isEqualTo(new ToAgent.Restore(ToAgent.Medium.STORAGE, ONE));
   }
 
+  @Test
+  void givenStepThatOutlastsTheStop_whenNoNodeAnswers_thenTheSnapshotsBeforeItAreStored() {
+    job.stopRequested();
+    job.passes(5 * SECOND);
+    job.says(A, new ToMaster.SnapshotsHeld(A, List.of(of(100, 0))));
+    job.says(B, new ToMaster.SnapshotsHeld(B, List.of(of(100, 1))));
+    assertThat(job.salvages()).as("the step may still end").isEmpty();
+    job.passes(10 * SECOND);
+    job.salvaged(A, "");
+    job.salvaged(B, "");
+    committed(A, 100, "");
+    job.passes(4 * SECOND);
+    ends(100);
+  }
+
   /** Programs that read the events of a run wait for this one. */
   @Test
   void givenTraining_whenSeveralAskForTheEndAtOnce_thenOneEventSaysThatItSavesFirst() {
