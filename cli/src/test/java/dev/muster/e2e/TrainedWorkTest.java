@@ -227,7 +227,9 @@ class TrainedWorkTest {
       throws Exception {
     this.flag = flag;
     this.kind = kind;
-    stopsAt("5");
+    int step = stopsAt("5");
+    // Under torchrun, Lightning would repeat the epoch's batches after a resume in mid-epoch.
+    Files.deleteIfExists(file("out/checkpoint-" + step + ".ckpt"));
     try (var files = Files.find(file("saved"), 4, (_, file) -> file.isRegularFile())) {
       assertThat(files)
           .allSatisfy(file -> assertThat(file).content(ISO_8859_1).doesNotContain(SECRET));
