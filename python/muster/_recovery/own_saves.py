@@ -52,13 +52,15 @@ class OwnSaves:
         self._write(stores=True)
 
     @tolerated("note a checkpoint of the script")
-    def saved(self, path: Any, step: int) -> None:
-        """After the save is complete."""
+    def saved(self, path: Any, step: int, may_wait: bool = False) -> None:
+        """After the save is complete.
+
+        may_wait: the script may save small files in every step, so the note reaches the storage only now and then"""
         series, name = self._noted["series"], _digest(re.sub(r"\d+", "", str(path)))
         if series.get(name) != [step, _digest(path)]:
             series.pop(name, None)
             self._noted["series"] = dict([*series.items(), (name, [step, _digest(path)])][-SERIES_MAX:])
-            self._write(stores=time.monotonic() - self._stored_at >= STORE_SECONDS)
+            self._write(stores=not may_wait or time.monotonic() - self._stored_at >= STORE_SECONDS)
 
     def accept(self) -> None:
         """The user keeps Muster's state, although the script's checkpoints were set back."""
@@ -84,10 +86,10 @@ class OwnSaves:
         return 0 if own_step == self.first_step or own_step in newest else max(newest, default=0)
 
 
-def saved(path: Any, step: int) -> None:
+def saved(path: Any, step: int, may_wait: bool = False) -> None:
     """Called by all ranks, or only by those that save."""
     if current and os.environ.get("RANK") == "0":
-        current.saved(path, step)
+        current.saved(path, step, may_wait)
 
 
 def watch_torch_save(patches: Patches, step: Callable[[], int | None]) -> None:
@@ -101,7 +103,7 @@ def watch_torch_save(patches: Patches, step: Callable[[], int | None]) -> None:
         path = target if isinstance(target, (str, os.PathLike)) else getattr(target, "name", None)
         count = step() if isinstance(path, (str, os.PathLike)) else None
         if count:
-            saved(path, count)
+            saved(path, count, may_wait=True)
         return result
 
     patches.wrap(torch, "save", save)
