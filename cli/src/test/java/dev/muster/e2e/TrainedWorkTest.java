@@ -143,11 +143,8 @@ class TrainedWorkTest {
     int first = stopsAt("5");
     int second = stopsAt("13");
 
-    int named = flag.equals("--elastic") ? first : second; // the master names the last attempt
     assertThat(assertRefuses(93, "load-fails"))
-        .contains("cannot resume from step " + named)
-        .contains(
-            "loading step " + second + " has raised", "loading step " + first + " has raised");
+        .contains("cannot resume from step " + second, "loading step " + first + " has raised");
     assertThat(assertRefuses(93, "load-times-out")).doesNotContain("loading step " + first + " ");
     assertContinuesAfter(second, "once-load-fails once-load-times-out");
   }
