@@ -294,7 +294,7 @@ class Session:
             if isinstance(problem, OSError):
                 worker.cannot_restore(str(problem))
             worker.refuse(f"the script cannot continue from step {committed}, because {reason}; undo the change, or start a new run")
-        FALLBACK.is_as_whole = True
+        FALLBACK.is_as_whole, worker.obstacle = True, reason
         worker.say(_restarts(reason))
         worker.host.restart_as_whole(reason)
         if self._has_begun:

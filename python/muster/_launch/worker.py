@@ -68,6 +68,7 @@ class ScriptWorker(Worker):
         self._calling = False
         self._missed_stores = 0  # of consecutive groups
         self.before_retiring = lambda: None
+        self.obstacle = ""  # why the script does not recover in place
         self.host = HostNotes(Path(os.environ["MUSTER_SOCKET"]))
         nccl.configure_watchdog()
         super().__init__(None, False)

@@ -108,7 +108,8 @@ class ScriptState:
         return bool(self._run.step_down) and not self._record.is_resumed
 
     def _consequence(self) -> str:
-        return "after a failure the script is restarted as a whole" if self.can_step_down() else "a recovery may not be exact"
+        stops = "after a failure the run stops, unless the script has a checkpoint of its own"
+        return stops if self.can_step_down() else "a recovery may not be exact"
 
     # ---- groups
 

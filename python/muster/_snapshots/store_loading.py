@@ -46,7 +46,8 @@ class Loader:
             try:
                 loaded = self._read(state.point)
             except NoFilesError:
-                state.fails(MISMATCH, OTHER_KIND)
+                remark = f" (the script cannot recover in place: {member.obstacle})" if member.obstacle else ""
+                state.fails(MISMATCH, OTHER_KIND + remark)
             except UnreadableError as error:
                 member.cannot_read(state.point, str(error), error.is_here, error.is_partial)
                 if error.is_partial:  # a kill has cut this snapshot short, or a host has taken a part with it

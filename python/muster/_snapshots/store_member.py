@@ -29,9 +29,11 @@ class Member(abc.ABC):
     start: the step that the master takes for the group's first
     whole: the newest snapshot that all ranks are known to have
     choice: the saved states, once `find_states` has run
+    obstacle: why a managed script does not recover in place
     """
 
     choice: Choice
+    obstacle = ""
 
     def __init__(self, agent: Any, generation: int, rank: int, world_size: int, local_rank: int) -> None:
         self.welcome, self._agent, self._link = agent.welcome, agent, agent.link
@@ -100,7 +102,7 @@ class Managed(Member):
     """worker: the `ScriptWorker` of this process"""
 
     def __init__(self, worker: Any) -> None:
-        form, self._worker = worker.form, worker
+        form, self._worker, self.obstacle = worker.form, worker, worker.obstacle
         super().__init__(worker.agent, form["generation"], form["rank"], form["worldSize"], form["localRank"])
         self.start, self.choice = form["startStep"], Choice(worker.agent, self.generation, worker.retire)
 

@@ -400,8 +400,13 @@ final class RevokeDuty {
 
   private void answer(Generation generation, Effects<AgentEvent> fx) {
     var group = current.get();
+    // The master hears of a lost member only at its exit, and must not plan with its state.
     var survivors =
-        current.survivors().stream().map(w -> new ToMaster.Survivor(w.id(), w.heldStep())).toList();
+        group.members().stream()
+            .flatMap(member -> crew.find(member.worker()).stream())
+            .filter(w -> w.usable() || w.lost() && ownGroups())
+            .map(w -> new ToMaster.Survivor(w.id(), w.usable() ? w.heldStep() : -1))
+            .toList();
     boolean inDoubt = group.inDoubt() && group.generation().equals(generation);
     link.tell(new ToMaster.Revoked(node, generation, survivors, group.snapshots(), inDoubt), fx);
   }

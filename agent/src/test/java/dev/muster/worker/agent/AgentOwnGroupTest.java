@@ -50,6 +50,15 @@ class AgentOwnGroupTest {
     assertThat(a.fx.performed(AgentAction.RevokeGroup.class)).isEmpty();
   }
 
+  @Test
+  void givenAMemberAboutToExit_whenTheMasterRevokes_thenItHoldsNoState() {
+    a.on(new AgentEvent.Said(worker(1), new FromWorker.Failed(1, 41, "KeyError")));
+    a.order(new ToAgent.Revoke(new Generation(1), "the saved state was not loaded"));
+    left(0, 41);
+    left(2, 41);
+    assertThat(a.lastRevoked().orElseThrow().survivors()).contains(new Survivor(worker(1), -1));
+  }
+
   /** Members wait for each other before each step. */
   @Test
   void givenAMemberForWhomNobodyHasGoneOn_thenMembersElsewhereHoldNoLaterStep() {
@@ -89,8 +98,8 @@ class AgentOwnGroupTest {
     assertThat(a.fx.performed(AgentAction.Signal.class))
         .containsExactly(new AgentAction.Signal(worker(1), AgentAction.Signal.Kind.KILL));
     assertThat(a.lastRevoked().orElseThrow().survivors())
-        .extracting(Survivor::worker)
-        .containsExactly(worker(0), worker(2));
+        .containsExactly(
+            new Survivor(worker(0), 5), new Survivor(worker(1), -1), new Survivor(worker(2), 5));
   }
 
   @Test

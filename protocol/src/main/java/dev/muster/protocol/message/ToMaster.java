@@ -238,7 +238,8 @@ public sealed interface ToMaster extends Message {
   /**
    * This node's members of {@code generation} can no longer commit.
    *
-   * @param survivors live local members with the last step they applied or will have applied
+   * @param survivors live local members with the last step they applied or will have applied; a
+   *     script's rank that is about to exit holds no state
    * @param snapshots in this node's memory, whoever made them
    * @param inDoubt this node's machine has voted for one step more than its survivors hold, and
    *     does not know what became of it: members on other machines may hold that step
