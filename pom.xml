@@ -52,6 +52,12 @@
     <slf4j.version>2.0.17</slf4j.version>
     <logback.version>1.5.38</logback.version>
     <picocli.version>4.7.7</picocli.version>
+    <jline.version>4.6.0</jline.version>
+    <prometheus.version>1.10.0</prometheus.version>
+    <opentelemetry.version>1.68.0</opentelemetry.version>
+    <opentelemetry.proto.version>1.11.0-alpha</opentelemetry.proto.version>
+    <google.auth.version>1.58.0</google.auth.version>
+    <pickle.version>1.5</pickle.version>
     <snakeyaml.version>2.7</snakeyaml.version>
     <jmh.version>1.37</jmh.version>
     <junit.version>6.1.3</junit.version>
@@ -70,7 +76,7 @@
     <!-- JUnit tags: tests in one JVM run unless they are "slow", tests of real runs only if they are "smoke"; see the profiles -->
     <test.units>!slow</test.units>
     <test.runs>smoke</test.runs>
-    <test.note>These were the quick Java tests. .ci/run all runs the whole suite, with the Python tests.</test.note>
+    <test.note>These were the quick Java tests. .ci/run all runs the slow ones and the Python tests too.</test.note>
   </properties>
 
   <dependencyManagement>
@@ -129,6 +135,24 @@
       <dependency><groupId>org.slf4j</groupId><artifactId>slf4j-api</artifactId><version>${slf4j.version}</version></dependency>
       <dependency><groupId>ch.qos.logback</groupId><artifactId>logback-classic</artifactId><version>${logback.version}</version></dependency>
       <dependency><groupId>info.picocli</groupId><artifactId>picocli</artifactId><version>${picocli.version}</version></dependency>
+      <dependency><groupId>org.jline</groupId><artifactId>jline-terminal-ffm</artifactId><version>${jline.version}</version></dependency>
+      <dependency><groupId>io.prometheus</groupId><artifactId>prometheus-metrics-exposition-textformats</artifactId><version>${prometheus.version}</version></dependency>
+      <dependency><!-- traces go through the JDK's HTTP client -->
+        <groupId>io.opentelemetry</groupId><artifactId>opentelemetry-exporter-otlp</artifactId><version>${opentelemetry.version}</version>
+        <exclusions>
+          <exclusion><groupId>io.opentelemetry</groupId><artifactId>opentelemetry-exporter-sender-okhttp</artifactId></exclusion>
+          <exclusion><groupId>io.opentelemetry</groupId><artifactId>opentelemetry-sdk-logs</artifactId></exclusion>
+        </exclusions>
+      </dependency>
+      <dependency><groupId>io.opentelemetry</groupId><artifactId>opentelemetry-exporter-sender-jdk</artifactId><version>${opentelemetry.version}</version></dependency>
+      <dependency><groupId>io.opentelemetry.proto</groupId><artifactId>opentelemetry-proto</artifactId><version>${opentelemetry.proto.version}</version></dependency>
+      <dependency><!-- requests go through the AWS SDK's HTTP client -->
+        <groupId>com.google.auth</groupId><artifactId>google-auth-library-oauth2-http</artifactId><version>${google.auth.version}</version>
+        <exclusions>
+          <exclusion><groupId>org.apache.httpcomponents</groupId><artifactId>*</artifactId></exclusion>
+        </exclusions>
+      </dependency>
+      <dependency><groupId>net.razorvine</groupId><artifactId>pickle</artifactId><version>${pickle.version}</version></dependency>
       <dependency><groupId>org.yaml</groupId><artifactId>snakeyaml</artifactId><version>${snakeyaml.version}</version></dependency>
       <dependency><groupId>org.openjdk.jmh</groupId><artifactId>jmh-core</artifactId><version>${jmh.version}</version></dependency>
       <dependency><groupId>org.openjdk.jmh</groupId><artifactId>jmh-generator-annprocess</artifactId><version>${jmh.version}</version></dependency>

@@ -10,6 +10,7 @@
     <dependency><groupId>dev.muster</groupId><artifactId>muster-protocol</artifactId></dependency>
     <dependency><groupId>dev.muster</groupId><artifactId>muster-collectives</artifactId></dependency>
     <dependency><groupId>dev.muster</groupId><artifactId>muster-link</artifactId></dependency>
+    <dependency><groupId>net.razorvine</groupId><artifactId>pickle</artifactId></dependency>
     <dependency><groupId>ch.qos.logback</groupId><artifactId>logback-classic</artifactId><scope>test</scope></dependency>
   </dependencies>
 

@@ -1,58 +1,63 @@
 package dev.muster.protocol.local;
 
-import com.fasterxml.jackson.core.JsonFactory;
-import com.fasterxml.jackson.core.JsonFactoryBuilder;
-import com.fasterxml.jackson.core.JsonParser;
+import static java.nio.charset.StandardCharsets.UTF_8;
+
 import com.fasterxml.jackson.core.JsonProcessingException;
-import com.fasterxml.jackson.core.JsonToken;
 import com.fasterxml.jackson.core.StreamReadConstraints;
-import com.fasterxml.jackson.core.StreamReadFeature;
+import com.fasterxml.jackson.databind.DeserializationFeature;
+import com.fasterxml.jackson.databind.JsonNode;
+import com.fasterxml.jackson.databind.MapperFeature;
+import com.fasterxml.jackson.databind.SerializationFeature;
+import com.fasterxml.jackson.databind.json.JsonMapper;
+import com.fasterxml.jackson.databind.node.ObjectNode;
+import dev.muster.protocol.Nullable;
+import dev.muster.protocol.StrictJson;
 import dev.muster.protocol.frame.MalformedFrameException;
-import java.io.ByteArrayOutputStream;
-import java.io.IOException;
-import java.io.UncheckedIOException;
+import java.lang.reflect.RecordComponent;
 import java.nio.ByteBuffer;
-import java.nio.CharBuffer;
 import java.nio.charset.CharacterCodingException;
-import java.nio.charset.StandardCharsets;
-import java.util.Arrays;
 import java.util.Map;
+import java.util.Optional;
 import java.util.TreeMap;
+import java.util.stream.Stream;
 
 /**
  * The worker protocol's messages to JSON and back, as docs/internals/worker-protocol.md says:
  * {@code type} is the record's name with a small first letter, the other keys are its components.
  * Strict where it is read: UTF-8, no conversion between types, every component there (only a {@link
- * dev.muster.protocol.Nullable} one may be null or absent), nothing after the object. Keys it does
- * not know are skipped unread. Any thread may call.
+ * Nullable} one may be null or absent), nothing after the object. Keys it does not know are
+ * skipped. Any thread may call.
  */
 public final class LocalCodec {
-  private static final int DEPTH_MAX = 16;
+  private static final String TYPE = "type";
 
-  private static final JsonFactory JSON =
-      new JsonFactoryBuilder()
-          .disable(
-              JsonFactory.Feature
-                  .CANONICALIZE_FIELD_NAMES) // a peer must not grow a shared table of names
-          .disable(StreamReadFeature.INCLUDE_SOURCE_IN_LOCATION) // it may hold the token
-          .streamReadConstraints(
+  private static final JsonMapper JSON =
+      StrictJson.mapper(
               StreamReadConstraints.builder()
-                  .maxNestingDepth(DEPTH_MAX)
+                  .maxNestingDepth(16)
                   .maxNumberLength(64)
                   .maxNameLength(1024)
-                  .maxStringLength(LocalMessage.MAX_FRAME_BYTES)
                   .build())
+          .disable(DeserializationFeature.FAIL_ON_UNKNOWN_PROPERTIES)
+          .disable(MapperFeature.AUTO_DETECT_IS_GETTERS)
+          .enable(SerializationFeature.ORDER_MAP_ENTRIES_BY_KEYS)
           .build();
 
-  private static final Map<String, JsonRecord> FROM_WORKER = records(FromWorker.class);
-  private static final Map<String, JsonRecord> TO_WORKER = records(ToWorker.class);
+  private static final Map<String, Class<?>> FROM_WORKER = types(FromWorker.class);
+  private static final Map<String, Class<?>> TO_WORKER = types(ToWorker.class);
 
-  private static Map<String, JsonRecord> records(Class<?> sealed) {
-    var records = new TreeMap<String, JsonRecord>();
-    Arrays.stream(sealed.getPermittedSubclasses())
-        .map(JsonRecord::new)
-        .forEach(r -> records.put(r.name(), r));
-    return records;
+  private static Map<String, Class<?>> types(Class<?> sealed) {
+    var types = new TreeMap<String, Class<?>>();
+    for (var type : sealed.getPermittedSubclasses()) {
+      types.put(name(type), type);
+    }
+    return types;
+  }
+
+  /** {@code Hello} becomes {@code hello}. */
+  private static String name(Class<?> type) {
+    var name = type.getSimpleName();
+    return Character.toLowerCase(name.charAt(0)) + name.substring(1);
   }
 
   /**
@@ -62,24 +67,22 @@ public final class LocalCodec {
    *     LocalMessage#MAX_FRAME_BYTES}
    */
   public byte[] encode(LocalMessage message) {
-    var name = JsonRecord.name(message.getClass());
-    var record = (message instanceof FromWorker ? FROM_WORKER : TO_WORKER).get(name);
-    var bytes = new ByteArrayOutputStream(256);
-    try (var out = JSON.createGenerator(bytes)) {
-      record.write(out, message);
-    } catch (IOException e) {
-      throw new UncheckedIOException("cannot write to memory", e);
-    }
-    if (bytes.size() > LocalMessage.MAX_FRAME_BYTES) {
+    var name = name(message.getClass());
+    ObjectNode fields = JSON.valueToTree(message);
+    missingField(message.getClass(), fields)
+        .ifPresent(field -> {
+          throw new IllegalArgumentException("null in a message: type=" + name + " field=" + field);
+        });
+    var object = JSON.createObjectNode().put(TYPE, name);
+    fields.forEachEntry((key, value) -> object.set(key, isNotFinite(value) ? null : value));
+    // Half a surrogate pair, with which a cut text may end, becomes a question mark.
+    var bytes = object.toString().getBytes(UTF_8);
+    if (bytes.length > LocalMessage.MAX_FRAME_BYTES) {
       throw new IllegalArgumentException(
-          "message too large: type="
-              + name
-              + " maxBytes="
-              + LocalMessage.MAX_FRAME_BYTES
-              + " actualBytes="
-              + bytes.size());
+          "message too large: type=%s maxBytes=%d actualBytes=%d"
+              .formatted(name, LocalMessage.MAX_FRAME_BYTES, bytes.length));
     }
-    return bytes.toByteArray();
+    return bytes;
   }
 
   /** What a worker said. */
@@ -92,75 +95,59 @@ public final class LocalCodec {
     return (ToWorker) decode(frame, TO_WORKER);
   }
 
-  /** Two passes, because the type may come last and unknown keys are to cost nothing. */
-  private static Object decode(byte[] frame, Map<String, JsonRecord> records)
+  private static Object decode(byte[] frame, Map<String, Class<?>> types)
       throws MalformedFrameException {
+    var object = object(frame);
+    var name = object.path(TYPE).asText();
+    var type = types.get(name);
+    if (type == null) {
+      throw new MalformedFrameException(
+          "unknown type: expected=" + types.keySet() + " actual=" + name);
+    }
+    var missing = missingField(type, object);
+    if (missing.isPresent()) {
+      throw new MalformedFrameException("missing field: type=" + name + " field=" + missing.get());
+    }
+    if (object.valueStream().anyMatch(LocalCodec::isNotFinite)) {
+      throw new MalformedFrameException("number out of range: type=" + name);
+    }
+    try {
+      return JSON.treeToValue(object, type);
+    } catch (JsonProcessingException e) {
+      throw new MalformedFrameException(
+          "wrong value: type=" + name + " " + StrictJson.problem(e), e);
+    }
+  }
+
+  private static JsonNode object(byte[] frame) throws MalformedFrameException {
     if (frame.length > LocalMessage.MAX_FRAME_BYTES) {
       throw new MalformedFrameException(
-          "frame too large: maxBytes="
-              + LocalMessage.MAX_FRAME_BYTES
-              + " actualBytes="
-              + frame.length);
+          "frame too large: maxBytes=%d actualBytes=%d"
+              .formatted(LocalMessage.MAX_FRAME_BYTES, frame.length));
     }
-    var text = text(frame);
     try {
-      var type = type(text);
-      var record = records.get(type);
-      if (record == null) {
-        throw new MalformedFrameException(
-            "unknown type: expected=" + records.keySet() + " actual=" + type);
+      if (JSON.readTree(UTF_8.newDecoder().decode(ByteBuffer.wrap(frame)).toString())
+          instanceof ObjectNode object) {
+        return object;
       }
-      try (var in = parser(text)) {
-        in.nextToken();
-        return record.read(in);
-      }
-    } catch (JsonProcessingException e) {
-      throw new MalformedFrameException("bad JSON: reason=" + e.getOriginalMessage(), e);
-    } catch (IOException e) {
-      throw new UncheckedIOException("cannot read from memory", e);
-    }
-  }
-
-  private static CharBuffer text(byte[] frame) throws MalformedFrameException {
-    try {
-      return StandardCharsets.UTF_8
-          .newDecoder()
-          .decode(ByteBuffer.wrap(frame)); // reports, never replaces
+      throw new MalformedFrameException("not a JSON object");
     } catch (CharacterCodingException e) {
       throw new MalformedFrameException("not UTF-8: bytes=" + frame.length, e);
+    } catch (JsonProcessingException e) {
+      throw new MalformedFrameException("bad JSON: " + StrictJson.problem(e), e);
     }
   }
 
-  private static JsonParser parser(CharBuffer text) throws IOException {
-    return JSON.createParser(text.array(), text.arrayOffset() + text.position(), text.remaining());
+  private static Optional<String> missingField(Class<?> type, JsonNode object) {
+    return Stream.of(type.getRecordComponents())
+        .filter(field -> !object.hasNonNull(field.getName()))
+        .filter(field -> !field.isAnnotationPresent(Nullable.class))
+        .map(RecordComponent::getName)
+        .findFirst();
   }
 
-  /**
-   * The top level's {@code type}; reads to the end, so that the second pass can stop at the last
-   * brace.
-   */
-  private static String type(CharBuffer text) throws IOException, MalformedFrameException {
-    String type = null;
-    try (var in = parser(text)) {
-      if (in.nextToken() != JsonToken.START_OBJECT) {
-        throw new MalformedFrameException("not a JSON object");
-      }
-      while (in.nextToken() == JsonToken.FIELD_NAME) {
-        boolean wanted = in.currentName().equals("type");
-        var value = in.nextToken();
-        if (wanted && (type != null || value != JsonToken.VALUE_STRING)) {
-          throw new MalformedFrameException("expected one type, a string");
-        }
-        type = wanted ? in.getText() : type;
-        in.skipChildren();
-      }
-      if (in.nextToken() != null) {
-        throw new MalformedFrameException("something follows the JSON object");
-      }
-    }
-    if (type == null) {
-      throw new MalformedFrameException("no type");
-    }
-    return type;
+  /** JSON has neither NaN nor infinities. */
+  private static boolean isNotFinite(JsonNode value) {
+    return value.isDouble() && !Double.isFinite(value.doubleValue());
   }
 }

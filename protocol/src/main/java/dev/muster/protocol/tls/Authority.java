@@ -21,6 +21,7 @@ import java.security.spec.X509EncodedKeySpec;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.Arrays;
+import java.util.HexFormat;
 import java.util.List;
 
 /**
@@ -56,16 +57,23 @@ public final class Authority {
   private static final byte[] SIGNS = Der.bits(7, new byte[] {(byte) 0x80});
   private static final String NAME = "muster authority";
 
+  private final Secret secret;
   private final KeyPair keys;
   private final SecureRandom random = new SecureRandom();
 
-  private Authority(KeyPair keys) {
-    this.keys = keys;
+  private Authority(Secret secret) {
+    this.secret = secret;
+    this.keys = pair(new Given(secret.bytes()));
   }
 
   /** The authority of that secret. */
   public static Authority of(Secret secret) {
-    return new Authority(pair(new Given(secret.bytes())));
+    return new Authority(secret);
+  }
+
+  /** Returns the bearer token of commands that reach a master's console from another host. */
+  public String consoleToken() {
+    return HexFormat.of().formatHex(secret.derive("remote console"));
   }
 
   static KeyPair freshKeys() {

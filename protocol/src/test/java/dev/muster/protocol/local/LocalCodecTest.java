@@ -71,27 +71,23 @@ class LocalCodecTest {
       value = {
         "``                                                        | not a JSON object",
         "[]                                                        | not a JSON object",
-        "{}                                                        | no type",
+        "{}                                                        | unknown type",
         "{\"type\":\"nope\"}                                       | unknown type",
         "{\"type\":\"form\"}                                       | unknown type",
-        "{\"type\":3}                                              | expected one type",
-        "{\"type\":\"ready\",\"type\":\"ready\"}                   | expected one type",
+        "{\"type\":3}                                              | unknown type",
+        "{\"type\":\"ready\",\"type\":\"ready\"}                   | Duplicate field",
         "{\"type\":\"ready\"                                       | bad JSON",
-        "{\"type\":\"ready\"} {}                                   | follows",
+        "{\"type\":\"ready\"} {}                                   | Trailing token",
         "{\"type\":\"ready\"} x                                    | bad JSON",
         "{\"type\":\"joined\"}                                     | missing field: type=joined"
             + " field=generation",
-        "{\"type\":\"joined\",\"generation\":null}                 | field=generation expected=LONG"
-            + " actual=VALUE_NULL",
-        "{\"type\":\"joined\",\"generation\":\"7\"}                | expected=LONG"
-            + " actual=VALUE_STRING",
-        "{\"type\":\"joined\",\"generation\":7.0}                  | expected=LONG"
-            + " actual=VALUE_NUMBER_FLOAT",
-        "{\"type\":\"joined\",\"generation\":true}                 | expected=LONG"
-            + " actual=VALUE_TRUE",
-        "{\"type\":\"joined\",\"generation\":9223372036854775808}  | bad JSON",
-        "{\"type\":\"joined\",\"generation\":7,\"generation\":7}   | field twice",
-        "{\"type\":\"failed\",\"generation\":7,\"step\":1,\"error\":5} | expected=STRING",
+        "{\"type\":\"joined\",\"generation\":null}                 | missing field",
+        "{\"type\":\"joined\",\"generation\":\"7\"}                | field=generation",
+        "{\"type\":\"joined\",\"generation\":7.0}                  | field=generation",
+        "{\"type\":\"joined\",\"generation\":true}                 | field=generation",
+        "{\"type\":\"joined\",\"generation\":9223372036854775808}  | out of range",
+        "{\"type\":\"joined\",\"generation\":7,\"generation\":7}   | Duplicate field",
+        "{\"type\":\"failed\",\"generation\":7,\"step\":1,\"error\":5} | field=error",
         "{\"type\":\"joined\",\"generation\":NaN}                  | bad JSON",
         "{\"type\":\"joined\",'generation':7}                      | bad JSON",
         "{\"type\":\"joined\",/**/\"generation\":7}                | bad JSON",
@@ -119,8 +115,7 @@ class LocalCodecTest {
   void givenInfiniteLoss_whenEncoded_thenNull_andWhenDecoded_thenRefused() throws Exception {
     var finished = new FromWorker.Finished(7, 1, Double.NaN, "", List.of());
     assertThat(new String(codec.encode(finished), UTF_8)).contains("\"loss\":null");
-    assertRefused(
-        golden(7).replace("1.875,", "1e999,").getBytes(UTF_8), "field=loss expected=DOUBLE");
+    assertRefused(golden(7).replace("1.875,", "1e999,").getBytes(UTF_8), "out of range");
   }
 
   @Test

@@ -72,14 +72,20 @@ final class StateDicts {
     return found.computeIfAbsent(name, any -> new StateDict());
   }
 
-  private void visitChildren(String prefix, Node node) {
-    node.items.forEach((key, value) -> visit(prefix + key, value));
-    for (int i = 0; i < node.elements.size(); i++) {
-      visit(prefix + i, node.elements.get(i));
+  private void visitChildren(String prefix, Object value) {
+    if (value instanceof Node node) {
+      node.items.forEach((key, item) -> visit(prefix + key, item));
+    }
+    var elements = Pickle.elements(value);
+    for (int i = 0; i < elements.size(); i++) {
+      visit(prefix + i, elements.get(i));
     }
   }
 
   private void visit(String name, Object value) {
+    if (value instanceof Object[] && !name.startsWith("muster.")) {
+      visitChildren(name + "/", value);
+    }
     if (!(value instanceof Node node) || name.startsWith("muster.") || !ancestors.add(node)) {
       return;
     }
@@ -100,9 +106,9 @@ final class StateDicts {
   private static void add(StateDict dict, Node node) {
     node.items.forEach((key, value) -> {
       if (isTensor(value)) {
-        dict.tensors.put(key.toString(), entry(((Node) value).attributes));
+        dict.tensors.put("" + key, entry(((Node) value).attributes));
       } else {
-        dict.others.add(key.toString());
+        dict.others.add("" + key);
       }
     });
     if (node.attributes.get("_metadata") instanceof Node metadata) {
@@ -115,10 +121,10 @@ final class StateDicts {
   }
 
   private static StateDict.Entry entry(Map<Object, Object> place) {
-    var sides = ((Node) place.get("shape")).elements;
+    var sides = Pickle.elements(place.get("shape"));
     return new StateDict.Entry(
         (String) place.get("name"),
-        sides.stream().map(Long.class::cast).toList(),
+        sides.stream().map(side -> ((Number) side).longValue()).toList(),
         ((Node) place.get("dtype")).type);
   }
 }

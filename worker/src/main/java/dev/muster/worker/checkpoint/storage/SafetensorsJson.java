@@ -1,9 +1,9 @@
 package dev.muster.worker.checkpoint.storage;
 
-import com.fasterxml.jackson.core.JsonFactory;
-import com.fasterxml.jackson.core.JsonFactoryBuilder;
 import com.fasterxml.jackson.core.JsonGenerator;
-import com.fasterxml.jackson.core.StreamReadFeature;
+import com.fasterxml.jackson.core.StreamReadConstraints;
+import com.fasterxml.jackson.databind.json.JsonMapper;
+import dev.muster.protocol.StrictJson;
 import java.io.ByteArrayOutputStream;
 import java.io.IOException;
 import java.io.UncheckedIOException;
@@ -26,13 +26,7 @@ final class SafetensorsJson {
   /** The format's own limit. */
   static final int JSON_BYTES_MAX = 100_000_000;
 
-  /** Names come from outside: no shared table of them, and no name twice. */
-  static final JsonFactory JSON =
-      new JsonFactoryBuilder()
-          .disable(JsonFactory.Feature.CANONICALIZE_FIELD_NAMES)
-          .enable(StreamReadFeature.STRICT_DUPLICATE_DETECTION)
-          .disable(StreamReadFeature.INCLUDE_SOURCE_IN_LOCATION)
-          .build();
+  static final JsonMapper JSON = StrictJson.mapper(StreamReadConstraints.defaults()).build();
 
   private SafetensorsJson() {}
 

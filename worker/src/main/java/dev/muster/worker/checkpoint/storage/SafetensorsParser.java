@@ -1,8 +1,9 @@
 package dev.muster.worker.checkpoint.storage;
 
-import com.fasterxml.jackson.core.JsonParser;
+import com.fasterxml.jackson.annotation.JsonAnySetter;
+import com.fasterxml.jackson.annotation.JsonProperty;
 import com.fasterxml.jackson.core.JsonProcessingException;
-import com.fasterxml.jackson.core.JsonToken;
+import dev.muster.protocol.StrictJson;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.Comparator;
@@ -12,136 +13,79 @@ import java.util.TreeMap;
 
 /**
  * Reads the JSON of one safetensors header. Strict: no unknown field, no field twice or missing, no
- * conversion between types, nothing but blanks after the object. One use.
+ * conversion between types, nothing but blanks after the object. Jackson fills an instance.
  */
 final class SafetensorsParser {
-  private final String file;
-  private final List<SafetensorsHeader.Placed> tensors = new ArrayList<>();
-  private final SortedMap<String, String> metadata = new TreeMap<>();
+  private record Entry(
+      ElementType dtype, List<Long> shape, @JsonProperty("data_offsets") List<Long> offsets) {}
 
-  private SafetensorsParser(String file) {
-    this.file = file;
-  }
+  private final List<SafetensorsHeader.Placed> tensors = new ArrayList<>();
+
+  @JsonProperty(SafetensorsJson.METADATA)
+  private SortedMap<String, String> metadata = new TreeMap<>();
+
+  private SafetensorsParser() {}
 
   /**
    * @param file its name, for messages
    */
   static SafetensorsHeader parse(String file, byte[] json) throws DamagedCheckpointException {
-    var parser = new SafetensorsParser(file);
-    try (var in = SafetensorsJson.JSON.createParser(json)) {
-      parser.header(in);
-    } catch (DamagedCheckpointException e) {
-      throw e;
+    var damaged = "not a safetensors header: file=" + file + " ";
+    SafetensorsParser header;
+    try {
+      header = SafetensorsJson.JSON.readValue(json, SafetensorsParser.class);
     } catch (JsonProcessingException e) {
-      throw parser.damaged(e.getOriginalMessage(), e);
+      throw new DamagedCheckpointException(damaged + StrictJson.problem(e), e);
     } catch (IOException e) { // among them: not UTF-8
-      throw parser.damaged(e.getMessage(), e);
+      throw new DamagedCheckpointException(damaged + "reason=" + e.getMessage(), e);
     }
-    parser.tensors.sort(
+    if (header == null || header.metadata == null) {
+      throw new DamagedCheckpointException(damaged + "reason=expected an object", null);
+    }
+    header.tensors.sort(
         Comparator.comparingLong(SafetensorsHeader.Placed::offset)
             .thenComparingLong(SafetensorsHeader.Placed::end));
     return new SafetensorsHeader(
-        parser.tensors, parser.metadata, SafetensorsJson.LENGTH_BYTES + (long) json.length);
+        header.tensors, header.metadata, SafetensorsJson.LENGTH_BYTES + (long) json.length);
   }
 
-  private void header(JsonParser in) throws IOException {
-    require(in.nextToken() == JsonToken.START_OBJECT, "expected an object");
-    while (in.nextToken() == JsonToken.FIELD_NAME) {
-      var name = in.currentName();
-      require(in.nextToken() == JsonToken.START_OBJECT, "expected an object: name=", name);
-      if (name.equals(SafetensorsJson.METADATA)) {
-        metadata(in);
-      } else {
-        tensor(in, name);
-      }
-    }
-    require(in.nextToken() == null, "something follows the object");
-  }
-
-  private void metadata(JsonParser in) throws IOException {
-    while (in.nextToken() == JsonToken.FIELD_NAME) {
-      var key = in.currentName();
-      require(in.nextToken() == JsonToken.VALUE_STRING, "metadata is text: key=", key);
-      metadata.put(key, in.getText());
-    }
-  }
-
-  private void tensor(JsonParser in, String name) throws IOException {
-    ElementType type = null;
-    List<Long> shape = null;
-    List<Long> offsets = null;
-    while (in.nextToken() == JsonToken.FIELD_NAME) {
-      var field = in.currentName();
-      in.nextToken();
-      switch (field) {
-        case "dtype" -> type = type(in, name);
-        case "shape" -> shape = numbers(in, name);
-        case "data_offsets" -> offsets = numbers(in, name);
-        default -> throw damaged("unknown field: tensor=" + name + " field=" + field, null);
-      }
-    }
+  @JsonAnySetter
+  private void add(String name, Entry entry) {
     require(
-        type != null && shape != null && offsets != null && offsets.size() == 2,
+        entry != null
+            && entry.dtype != null
+            && entry.shape != null
+            && entry.offsets != null
+            && entry.offsets.size() == 2,
         "expected dtype, shape and two data_offsets: tensor=",
         name);
-    tensors.add(placed(new TensorSpec(name, type, shape), offsets.get(0), offsets.get(1)));
+    long from = entry.offsets.getFirst();
+    long to = entry.offsets.getLast();
+    require(
+        from >= 0 && to >= 0 && entry.shape.stream().allMatch(side -> side >= 0),
+        "expected whole numbers from 0 on: tensor=",
+        name);
+    var spec = new TensorSpec(name, entry.dtype, entry.shape);
+    long bytes = sizeBytes(spec);
+    if (to - from != bytes) {
+      throw new IllegalArgumentException(
+          "data_offsets do not fit dtype and shape: tensor=%s expectedBytes=%d actualBytes=%d"
+              .formatted(spec, bytes, to - from));
+    }
+    tensors.add(new SafetensorsHeader.Placed(spec, from));
   }
 
-  private SafetensorsHeader.Placed placed(TensorSpec spec, long from, long to)
-      throws DamagedCheckpointException {
+  private static long sizeBytes(TensorSpec spec) {
     try {
-      long bytes = spec.sizeBytes();
-      if (to - from != bytes || Math.addExact(from, bytes) != to) {
-        throw damaged(
-            "data_offsets do not fit dtype and shape: tensor="
-                + spec
-                + " expectedBytes="
-                + bytes
-                + " actualBytes="
-                + (to - from),
-            null);
-      }
+      return spec.sizeBytes();
     } catch (ArithmeticException e) {
-      throw damaged("tensor is larger than any file: tensor=" + spec, e);
-    }
-    return new SafetensorsHeader.Placed(spec, from);
-  }
-
-  private ElementType type(JsonParser in, String name) throws IOException {
-    require(in.currentToken() == JsonToken.VALUE_STRING, "dtype is text: tensor=", name);
-    try {
-      return ElementType.valueOf(in.getText());
-    } catch (IllegalArgumentException e) {
-      throw damaged("unknown dtype: tensor=" + name + " dtype=" + in.getText(), e);
+      throw new IllegalArgumentException("tensor is larger than any file: tensor=" + spec);
     }
   }
 
-  private List<Long> numbers(JsonParser in, String name) throws IOException {
-    require(in.currentToken() == JsonToken.START_ARRAY, "expected numbers: tensor=", name);
-    var numbers = new ArrayList<Long>();
-    while (in.nextToken() != JsonToken.END_ARRAY) {
-      require(
-          in.currentToken() == JsonToken.VALUE_NUMBER_INT && in.getLongValue() >= 0,
-          "expected whole numbers from 0 on: tensor=",
-          name);
-      numbers.add(in.getLongValue());
-    }
-    return numbers;
-  }
-
-  private void require(boolean holds, String statement) throws DamagedCheckpointException {
-    require(holds, statement, "");
-  }
-
-  private void require(boolean holds, String statement, String subject)
-      throws DamagedCheckpointException {
+  private static void require(boolean holds, String statement, String subject) {
     if (!holds) {
-      throw damaged(statement + subject, null);
+      throw new IllegalArgumentException(statement + subject);
     }
-  }
-
-  private DamagedCheckpointException damaged(String statement, Throwable cause) {
-    return new DamagedCheckpointException(
-        "not a safetensors header: file=" + file + " reason=" + statement, cause);
   }
 }

@@ -102,19 +102,17 @@ class SafetensorsTest {
       quoteCharacter = '`',
       value = {
         "not JSON|{\"w\":|8|not a safetensors header",
-        "no object|[1]|0|expected an object",
+        "no object|[1]|0|from Array value",
         "no offsets|{\"w\":{\"dtype\":\"F32\",\"shape\":[2]}}|8|expected dtype, shape and two",
-        "unknown type|{\"w\":{\"dtype\":\"F5\",\"shape\":[2],\"data_offsets\":[0,8]}}|8|unknown"
-            + " dtype: tensor=w dtype=F5",
-        "unknown field|{\"w\":{\"dtype\":\"F32\",\"x\":1}}|8|unknown field: tensor=w field=x",
+        "unknown type|{\"w\":{\"dtype\":\"F5\",\"shape\":[2],\"data_offsets\":[0,8]}}|8|\"F5\"",
+        "unknown field|{\"w\":{\"dtype\":\"F32\",\"x\":1}}|8|Unrecognized field \"x\"",
         "wrong"
             + " size|{\"w\":{\"dtype\":\"F32\",\"shape\":[3],\"data_offsets\":[0,8]}}|8|expectedBytes=12"
             + " actualBytes=8",
         "negative|{\"w\":{\"dtype\":\"F32\",\"shape\":[-2],\"data_offsets\":[0,8]}}|8|whole"
             + " numbers",
-        "fraction|{\"w\":{\"dtype\":\"F32\",\"shape\":[2.0],\"data_offsets\":[0,8]}}|8|whole"
-            + " numbers",
-        "text|{\"w\":{\"dtype\":\"F32\",\"shape\":[\"2\"],\"data_offsets\":[0,8]}}|8|whole numbers",
+        "fraction|{\"w\":{\"dtype\":\"F32\",\"shape\":[2.0],\"data_offsets\":[0,8]}}|8|(2.0)",
+        "text|{\"w\":{\"dtype\":\"F32\",\"shape\":[\"2\"],\"data_offsets\":[0,8]}}|8|String value",
         "too large|{\"w\":{\"dtype\":\"F32\",\"shape\":[4294967296,4294967296],\"data_offsets\":[0,8]}}|8|larger"
             + " than any file",
         "beyond"
@@ -130,8 +128,8 @@ class SafetensorsTest {
             + " truncated",
         "too long|{\"w\":{\"dtype\":\"F32\",\"shape\":[2],\"data_offsets\":[0,8]}}|9|bytes follow"
             + " the last tensor",
-        "two objects|{}{}|0|something follows",
-        "metadata|{\"__metadata__\":{\"a\":1}}|0|metadata is text",
+        "two objects|{}{}|0|Trailing token",
+        "metadata|{\"__metadata__\":{\"a\":1}}|0|field=__metadata__",
       })
   void givenADamagedHeader_whenRead_thenRefusedWithTheReason(
       String name, String json, int data, String message) {
