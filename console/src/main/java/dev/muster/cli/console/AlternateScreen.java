@@ -1,13 +1,16 @@
 package dev.muster.cli.console;
 
-import java.io.File;
 import java.io.IOException;
-import java.io.InputStream;
-import java.io.PrintStream;
 import java.nio.charset.StandardCharsets;
-import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
+import org.jline.terminal.Terminal;
+import org.jline.terminal.TerminalBuilder;
+import org.jline.utils.Curses;
+import org.jline.utils.Display;
+import org.jline.utils.InfoCmp.Capability;
+import org.jline.utils.NonBlockingReader;
+import org.jline.utils.ShutdownHooks;
 
 /** A terminal that is ours alone until it is closed; what was on it comes back then. */
 public final class AlternateScreen implements AutoCloseable {
@@ -15,19 +18,25 @@ public final class AlternateScreen implements AutoCloseable {
   public static final Size PAPER = new Size(160, Integer.MAX_VALUE);
 
   private static final Size SMALLEST = new Size(80, 24);
-  private static final File TTY = new File("/dev/tty");
-  private static final long LOOK_MS = 20;
+  private static final char ESCAPE = '\u001b';
 
-  private final PrintStream out = new PrintStream(System.out, false, StandardCharsets.UTF_8);
-  private final InputStream in = System.in;
-  private final String former;
-  private final Thread restore = new Thread(this::restore);
+  /** The bytes of one key arrive within this time. */
+  private static final long SEQUENCE_MS = 50;
+
+  private final Terminal terminal;
+  private final Display display;
+  private final String restoring;
+  private final ShutdownHooks.Task restore = ShutdownHooks.add(this::restore);
 
   /** In characters. */
   public record Size(int columns, int rows) {}
 
-  private AlternateScreen(String former) {
-    this.former = former;
+  private AlternateScreen(Terminal terminal) {
+    this.terminal = terminal;
+    this.display = new Display(terminal, true);
+    this.restoring =
+        Curses.tputs(terminal.getStringCapability(Capability.cursor_normal))
+            + Curses.tputs(terminal.getStringCapability(Capability.exit_ca_mode));
   }
 
   /**
@@ -39,77 +48,65 @@ public final class AlternateScreen implements AutoCloseable {
     if (System.console() == null || !System.console().isTerminal()) {
       throw new IOException("no terminal; muster top --once prints to anything");
     }
-    var window = new AlternateScreen(stty("-g"));
-    Runtime.getRuntime().addShutdownHook(window.restore);
-    stty("-icanon", "-echo", "min", "0", "time", "0");
-    window.out.print("\u001b[?1049h\u001b[?25l"); // the other screen, no cursor
+    var terminal =
+        TerminalBuilder.builder()
+            .provider(TerminalBuilder.PROP_PROVIDER_FFM)
+            .type("xterm") // the library knows few of the names that TERM may have
+            .encoding(StandardCharsets.UTF_8)
+            .nativeSignals(false)
+            .graphemeCluster(false) // the library would wait for the terminal's answer
+            .build();
+    final var window = new AlternateScreen(terminal);
+    terminal.enterRawMode();
+    terminal.puts(Capability.enter_ca_mode);
+    terminal.puts(Capability.cursor_invisible);
     return window;
-  }
-
-  private static String stty(String... arguments) throws IOException {
-    var command = new ArrayList<>(List.of("stty"));
-    command.addAll(List.of(arguments));
-    var process =
-        new ProcessBuilder(command)
-            .redirectInput(TTY)
-            .redirectError(ProcessBuilder.Redirect.DISCARD)
-            .start();
-    return new String(process.getInputStream().readAllBytes(), StandardCharsets.US_ASCII).strip();
   }
 
   /** As it is now; people change it. */
   public Size size() {
-    try {
-      var words = stty("size").split(" ");
-      int rows = Integer.parseInt(words[0]);
-      int columns = Integer.parseInt(words[1]);
-      return rows > 0 && columns > 0 ? new Size(columns, rows) : SMALLEST;
-    } catch (IOException | RuntimeException unknown) {
-      return SMALLEST;
-    }
+    var size = terminal.getSize();
+    return size.getRows() > 0 && size.getColumns() > 0
+        ? new Size(size.getColumns(), size.getRows())
+        : SMALLEST;
   }
 
   /** Replaces all that is on it. */
   public void show(List<String> lines) {
-    var text = new StringBuilder("\u001b[H");
-    text.append(String.join("\u001b[K\r\n", lines)).append("\u001b[K\u001b[J");
-    out.print(text);
-    out.flush();
+    var size = size();
+    if (size.rows() != display.getRows() || size.columns() != display.getColumns()) {
+      display.resize(org.jline.terminal.Size.of(size.columns(), size.rows()));
+      display.clear();
+    }
+    display.updateAnsi(lines, 0);
   }
 
   /** The next key, {@link TopKeys#NONE} when there is none until then. */
-  public TopKeys key(long untilNs) throws IOException, InterruptedException {
-    while (in.available() == 0) {
-      if (System.nanoTime() - untilNs >= 0) {
-        return TopKeys.NONE;
-      }
-      TimeUnit.MILLISECONDS.sleep(LOOK_MS);
+  public TopKeys key(long untilNs) throws IOException {
+    var in = terminal.reader();
+    int next = in.read(Math.max(1, TimeUnit.NANOSECONDS.toMillis(untilNs - System.nanoTime())));
+    if (next < 0) {
+      return next == NonBlockingReader.EOF ? TopKeys.QUIT : TopKeys.NONE;
     }
-    var bytes = new StringBuilder().append((char) in.read());
-    if (bytes.charAt(0) == '\u001b') { // the rest of one key comes with it
-      while (in.available() > 0 && bytes.length() < 8) {
-        bytes.append((char) in.read());
-        if (bytes.length() > 2 && bytes.charAt(bytes.length() - 1) >= '@') {
-          break;
-        }
-      }
+    var bytes = new StringBuilder().append((char) next);
+    while (bytes.charAt(0) == ESCAPE
+        && (bytes.length() < 3 || next < '@')
+        && (next = in.read(SEQUENCE_MS)) >= 0) {
+      bytes.append((char) next);
     }
     return TopKeys.of(bytes.toString());
   }
 
+  /** At a signal, the library closes the terminal before this task runs. */
   private void restore() {
-    out.print("\u001b[?25h\u001b[?1049l");
-    out.flush();
-    try {
-      stty(former);
-    } catch (IOException gone) {
-      // with its terminal
-    }
+    System.out.print(restoring);
+    System.out.flush();
   }
 
   @Override
-  public void close() {
-    Runtime.getRuntime().removeShutdownHook(restore);
+  public void close() throws IOException {
+    ShutdownHooks.remove(restore);
     restore();
+    terminal.close();
   }
 }

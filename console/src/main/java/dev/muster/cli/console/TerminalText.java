@@ -2,6 +2,7 @@ package dev.muster.cli.console;
 
 import dev.muster.master.page.PlainText;
 import java.util.regex.Pattern;
+import org.jline.utils.WCWidth;
 
 /**
  * A line that a user's program printed, made fit for a terminal whose last lines are replaced in
@@ -83,21 +84,6 @@ record TerminalText(String text, String style) {
 
   /** Columns of a character: 2 for those of East Asia and for pictures, none for accents. */
   private static int width(int character) {
-    int type = Character.getType(character);
-    if (type == Character.NON_SPACING_MARK || type == Character.ENCLOSING_MARK) {
-      return 0;
-    }
-    boolean wide =
-        character >= 0x1100
-            && (character <= 0x115f
-                || (character >= 0x2e80 && character <= 0xa4cf)
-                || (character >= 0xac00 && character <= 0xd7a3)
-                || (character >= 0xf900 && character <= 0xfaff)
-                || (character >= 0xfe30 && character <= 0xfe6f)
-                || (character >= 0xff00 && character <= 0xff60)
-                || (character >= 0xffe0 && character <= 0xffe6)
-                || (character >= 0x1f300 && character <= 0x1faff)
-                || (character >= 0x20000 && character <= 0x3fffd));
-    return character == '\t' ? TAB : wide ? 2 : 1;
+    return character == '\t' ? TAB : Math.max(0, WCWidth.wcwidth(character));
   }
 }

@@ -14,6 +14,7 @@ import java.net.BindException;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
 import java.security.MessageDigest;
 import java.security.SecureRandom;
 import java.util.HashSet;
@@ -39,6 +40,7 @@ public final class Console implements AutoCloseable {
   private static final String HTML = "text/html; charset=utf-8";
   private static final String JSON = "application/json";
 
+  private final RunFolder folder;
   private final HttpServer server;
   private final ExecutorService threads = Executors.newVirtualThreadPerTaskExecutor();
   private final String token;
@@ -50,14 +52,15 @@ public final class Console implements AutoCloseable {
   private volatile Told told; // most readers of one state have the same parts of it already
 
   private Console(
-      HttpServer server, String token, Published published, Operator operator, OutputTail outputs) {
+      RunFolder folder, HttpServer server, String token, Published published, Operator operator) {
+    this.folder = folder;
     this.server = server;
     this.token = token;
     this.published = published;
     this.actions = new OperatorActions(published, operator);
     this.stacks = new LiveStack(operator);
     this.logs = new WorkerLogReader(operator);
-    this.outputs = outputs;
+    this.outputs = new OutputTail(folder);
   }
 
   /** What the master publishes, asked by any thread. */
@@ -97,7 +100,7 @@ public final class Console implements AutoCloseable {
     var former = RunFiles.read(folder.console(), ConsoleFile.class);
     var token = former.map(ConsoleFile::token).orElseGet(Console::token);
     var server = bind(former.map(ConsoleFile::port).orElse(0));
-    var console = new Console(server, token, published, operator, new OutputTail(folder));
+    var console = new Console(folder, server, token, published, operator);
     server.createContext("/", console::serve);
     server.setExecutor(console.threads);
     server.start();
@@ -167,7 +170,10 @@ public final class Console implements AutoCloseable {
 
   private Answer answer(HttpExchange exchange) throws IOException {
     var headers = exchange.getRequestHeaders();
-    if (!HostHeaderCheck.here(headers.getFirst("Host"), headers.getFirst("Origin"))) {
+    var authorization = headers.getFirst("Authorization");
+    boolean isHere = HostHeaderCheck.here(headers.getFirst("Host"), headers.getFirst("Origin"));
+    boolean may = isHere && shows(authorization, token) || isRemote(authorization);
+    if (!isHere && !may) {
       return Answer.plain(403, "the dashboard is served only as 127.0.0.1 or localhost");
     }
     var path = exchange.getRequestURI().getPath();
@@ -189,14 +195,21 @@ public final class Console implements AutoCloseable {
         return ready();
       }
       default -> {
-        return may(headers.getFirst("Authorization"))
+        return may
             ? told(path, exchange)
             : Answer.plain(401, "needs the token of console.json: Authorization: Bearer TOKEN");
       }
     }
   }
 
-  private boolean may(String authorization) {
+  /** Whether a command on another host asks, through the {@link RemoteConsole}. */
+  private boolean isRemote(String authorization) throws IOException {
+    return authorization != null
+        && Files.exists(folder.remoteConsole())
+        && shows(authorization, RemoteConsole.authority(folder).consoleToken());
+  }
+
+  private static boolean shows(String authorization, String token) {
     return authorization != null
         && MessageDigest.isEqual(
             authorization.getBytes(StandardCharsets.UTF_8),

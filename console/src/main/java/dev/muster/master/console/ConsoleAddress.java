@@ -40,7 +40,7 @@ public final class ConsoleAddress implements ConsoleRequests {
   public static ConsoleAddress remote(String address, Authority authority) {
     var own = authority.identity(Authority.Role.MASTER, Instant.now());
     var tls = Tls.towardsMaster(() -> own);
-    return new ConsoleAddress(address, null, tls.getSocketFactory());
+    return new ConsoleAddress(address, authority.consoleToken(), tls.getSocketFactory());
   }
 
   @Override
@@ -53,9 +53,9 @@ public final class ConsoleAddress implements ConsoleRequests {
       https.setSSLSocketFactory(tls);
       // The handshake has verified a master of this run. Its certificate names no host.
       https.setHostnameVerifier((_, _) -> true);
-    } else {
-      http.setRequestProperty("Authorization", "Bearer " + token);
+      https.setRequestProperty("Connection", "close"); // the relay has a limit of connections
     }
+    http.setRequestProperty("Authorization", "Bearer " + token);
     if (body != null) {
       http.setDoOutput(true);
       http.setFixedLengthStreamingMode(body.length); // otherwise the JDK may send it twice

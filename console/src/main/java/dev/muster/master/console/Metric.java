@@ -8,7 +8,6 @@ import dev.muster.protocol.run.RunState;
 import dev.muster.protocol.run.Utilization;
 import java.util.Arrays;
 import java.util.List;
-import java.util.Locale;
 import java.util.Map;
 import java.util.TreeMap;
 import java.util.function.Function;
@@ -312,33 +311,5 @@ record Metric(
     var values = new TreeMap<String, Double>();
     view.nodes().forEach(node -> values.put(node.node(), figure.of(node)));
     return values;
-  }
-
-  /** Its lines in the text format of Prometheus; each ends. */
-  String text(RunView view) {
-    var lines = new StringBuilder();
-    lines.append("# HELP ").append(name).append(' ').append(help).append('\n');
-    lines.append("# TYPE ").append(name).append(' ').append(type).append('\n');
-    new TreeMap<>(values.apply(view))
-        .forEach((value, figure) -> {
-          if (Double.isFinite(figure)) {
-            lines.append(name).append("{run=\"").append(escaped(view.run())).append('"');
-            if (!label.isEmpty()) {
-              lines.append(',').append(label).append("=\"").append(escaped(value)).append('"');
-            }
-            lines.append("} ").append(number(figure)).append('\n');
-          }
-        });
-    return lines.toString();
-  }
-
-  private static String escaped(String text) {
-    return text.replace("\\", "\\\\").replace("\"", "\\\"").replace("\n", "\\n");
-  }
-
-  private static String number(double value) {
-    return value == Math.rint(value) && Math.abs(value) < 1e15
-        ? Long.toString((long) value)
-        : String.format(Locale.ROOT, "%s", value);
   }
 }

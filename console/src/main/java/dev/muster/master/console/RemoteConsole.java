@@ -1,20 +1,15 @@
 package dev.muster.master.console;
 
-import static java.nio.charset.StandardCharsets.ISO_8859_1;
-
 import dev.muster.protocol.run.ConsoleFile;
 import dev.muster.protocol.run.RunFiles;
 import dev.muster.protocol.run.RunFolder;
 import dev.muster.protocol.tls.Authority;
 import dev.muster.protocol.tls.Tls;
 import dev.muster.protocol.wire.Secret;
-import java.io.BufferedReader;
 import java.io.IOException;
-import java.io.InputStreamReader;
 import java.net.InetAddress;
 import java.net.Socket;
 import java.nio.file.Files;
-import java.util.Locale;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.LockSupport;
@@ -26,8 +21,8 @@ import org.slf4j.LoggerFactory;
 
 /**
  * Lets commands on other hosts, such as a login node, use this master's {@link Console}. It listens
- * with mutual TLS and passes each request on to loopback. The caller must show a master's
- * certificate, which only the holder of the run's authority can make; an agent's is refused.
+ * with mutual TLS and relays the bytes to loopback. The caller must show a master's certificate,
+ * which only the holder of the run's authority can make; an agent's is refused.
  *
  * <p>The JDK's HTTPS server is not used because it looks up the name of every peer, which takes
  * seconds where reverse DNS does not answer.
@@ -36,7 +31,6 @@ public final class RemoteConsole implements AutoCloseable {
   private static final Logger LOG = LoggerFactory.getLogger(RemoteConsole.class);
   private static final int CONNECTIONS_MAX = 64;
   private static final int SILENCE_MS = 30_000;
-  private static final String LENGTH = "content-length:";
 
   private final RunFolder folder;
   private final SSLServerSocket server;
@@ -99,34 +93,25 @@ public final class RemoteConsole implements AutoCloseable {
       if (Tls.isMaster(socket.getSession().getPeerCertificates()[0]) && console.isPresent()) {
         try (var local = new Socket(console.get().host(), console.get().port())) {
           local.setSoTimeout(SILENCE_MS);
-          local.getOutputStream().write(request(socket, console.get()));
+          local.setTcpNoDelay(true);
+          Thread.ofVirtual().start(() -> passOn(socket, local));
           local.getInputStream().transferTo(socket.getOutputStream());
         }
       }
-    } catch (IOException | NumberFormatException e) {
+    } catch (IOException e) {
       LOG.debug("request not served: peer={} cause={}", socket.getInetAddress(), e.toString());
     } finally {
       places.release();
     }
   }
 
-  /** Reads one request and returns it with the headers that the console expects. */
-  private static byte[] request(Socket socket, ConsoleFile console) throws IOException {
-    var in = new BufferedReader(new InputStreamReader(socket.getInputStream(), ISO_8859_1));
-    var request = new StringBuilder().append(in.readLine());
-    int length = 0;
-    for (var header = in.readLine(); header != null && !header.isEmpty(); header = in.readLine()) {
-      if (header.toLowerCase(Locale.ROOT).startsWith(LENGTH)) {
-        length = Integer.parseInt(header.substring(LENGTH.length()).strip());
-      }
+  /** Closes the console's connection when the caller has gone, which also ends the answer. */
+  private static void passOn(Socket caller, Socket console) {
+    try (console) {
+      caller.getInputStream().transferTo(console.getOutputStream());
+    } catch (IOException closed) {
+      // The thread that relays the answer reports the failure.
     }
-    request.append(
-        "\r\nHost: %s\r\nAuthorization: Bearer %s\r\nConnection: close\r\n%s %s\r\n\r\n"
-            .formatted(console.host(), console.token(), LENGTH, length));
-    for (int next; length > 0 && (next = in.read()) >= 0; length--) {
-      request.append((char) next);
-    }
-    return request.toString().getBytes(ISO_8859_1);
   }
 
   @Override

@@ -106,9 +106,9 @@ class AnomaliesShownTest {
   void givenAnomalies_whenScraped_thenCountersByKindAndTheDoubtAsGauge() {
     assertThat(Metrics.text(view()).lines())
         .contains(
-            "muster_anomalies_total{run=\"r\",kind=\"batch-skipped\"} 7",
-            "muster_anomalies_total{run=\"r\",kind=\"device-wrong\"} 0",
-            "muster_in_doubt{run=\"r\"} 1");
+            "muster_anomalies_total{kind=\"batch-skipped\",run=\"r\"} 7.0",
+            "muster_anomalies_total{kind=\"device-wrong\",run=\"r\"} 0.0",
+            "muster_in_doubt{run=\"r\"} 1.0");
   }
 
   @Test

@@ -235,7 +235,7 @@ class ConsoleTest {
         .contains("&lt;script&gt;")
         .doesNotContain("<script>", "\\u001b", "[2J");
     for (var line : ask("GET", "/metrics", "", host(), token()).split("\r\n\r\n")[1].split("\n")) {
-      assertThat(line).matches("# (HELP|TYPE) .*|muster_[a-z_]+\\{run=\"run\".*} [-0-9.E]+");
+      assertThat(line).matches("# (HELP|TYPE) .*|muster_[a-z_]+\\{.*run=\"run\".*} [-0-9.E]+");
     }
   }
 

@@ -59,9 +59,9 @@ class OverheadShownTest {
         .anyMatch(part -> part.contains(FIGURES));
     assertThat(Metrics.text(view).lines())
         .contains(
-            "muster_overhead_ratio{run=\"r\",part=\"checks\"} 0.0025",
+            "muster_overhead_ratio{part=\"checks\",run=\"r\"} 0.0025",
             "muster_overhead_budget_ratio{run=\"r\"} 0.01",
-            "muster_goodput_ratio{run=\"r\"} 0");
+            "muster_goodput_ratio{run=\"r\"} 0.0");
     var server = MBeanServerFactory.newMBeanServer();
     try (var beans = new MusterBeans(server, new SameFiguresTest.Nobody())) {
       beans.publish(record.job());

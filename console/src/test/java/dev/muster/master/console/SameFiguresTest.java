@@ -37,7 +37,7 @@ import org.junit.jupiter.api.io.TempDir;
  */
 class SameFiguresTest {
   private static final Pattern CLASS =
-      Pattern.compile("muster_slot_seconds\\{run=\"five\",class=\"([a-z]+)\"} (\\S+)");
+      Pattern.compile("muster_slot_seconds\\{class=\"([a-z]+)\",run=\"five\"} (\\S+)");
 
   @TempDir private Path temp;
 

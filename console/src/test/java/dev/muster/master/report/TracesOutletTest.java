@@ -2,17 +2,16 @@ package dev.muster.master.report;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import com.fasterxml.jackson.databind.JsonNode;
-import com.fasterxml.jackson.databind.ObjectMapper;
 import com.sun.net.httpserver.HttpServer;
 import dev.muster.protocol.RunId;
 import dev.muster.protocol.run.Event;
+import io.opentelemetry.proto.collector.trace.v1.ExportTraceServiceRequest;
+import io.opentelemetry.proto.trace.v1.Span;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.util.Map;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.TimeUnit;
-import java.util.stream.StreamSupport;
 import org.junit.jupiter.api.Test;
 
 class TracesOutletTest {
@@ -22,13 +21,13 @@ class TracesOutletTest {
   @Test
   void givenACollector_whenTrainingGoesOn_thenItGetsATraceWhosePhasesFollowEachOther()
       throws Exception {
-    var got = new LinkedBlockingQueue<JsonNode>();
+    var got = new LinkedBlockingQueue<ExportTraceServiceRequest>();
     var collector =
         HttpServer.create(new InetSocketAddress(InetAddress.getLoopbackAddress(), 0), 0);
     collector.createContext(
         "/v1/traces",
         exchange -> {
-          got.add(new ObjectMapper().readTree(exchange.getRequestBody().readAllBytes()));
+          got.add(ExportTraceServiceRequest.parseFrom(exchange.getRequestBody().readAllBytes()));
           exchange.sendResponseHeaders(200, -1);
           exchange.close();
         });
@@ -38,24 +37,22 @@ class TracesOutletTest {
     try {
       outlet.event(new Event(AT_MILLIS, "job.detail", "training", Map.of()));
       outlet.event(recovery());
-      var sent = got.poll(60, TimeUnit.SECONDS).at("/resourceSpans/0");
-      assertThat(sent.at("/resource/attributes/0/value/stringValue").asText()).isEqualTo("muster");
-      var spans =
-          StreamSupport.stream(sent.at("/scopeSpans/0/spans").spliterator(), false).toList();
+      var sent = got.poll(60, TimeUnit.SECONDS).getResourceSpans(0);
+      assertThat(sent.getResource().getAttributesList())
+          .extracting(each -> each.getKey() + "=" + each.getValue().getStringValue())
+          .contains("service.name=muster", "muster.run=r1");
+      var spans = sent.getScopeSpans(0).getSpansList();
       assertThat(spans)
-          .extracting(span -> span.get("name").asText())
+          .extracting(Span::getName)
           .containsExactly(
               "recovery", "detect", "decide", "revoke", "regroup", "state", "firstStep");
-      assertThat(spans)
-          .extracting(span -> span.get("traceId").asText())
-          .containsOnly(spans.getFirst().get("traceId").asText());
-      assertThat(spans.getFirst().get("traceId").asText()).matches("[0-9a-f]{32}");
-      assertThat(spans.getFirst().get("endTimeUnixNano").asLong()).isEqualTo(AT_MILLIS * 1_000_000);
-      long atNs = spans.getFirst().get("startTimeUnixNano").asLong();
+      assertThat(spans).extracting(Span::getTraceId).containsOnly(spans.getFirst().getTraceId());
+      assertThat(spans.getFirst().getEndTimeUnixNano()).isEqualTo(AT_MILLIS * 1_000_000);
+      long atNs = spans.getFirst().getStartTimeUnixNano();
       for (var phase : spans.subList(1, spans.size())) {
-        assertThat(phase.get("parentSpanId")).isEqualTo(spans.getFirst().get("spanId"));
-        assertThat(phase.get("startTimeUnixNano").asLong()).isEqualTo(atNs);
-        atNs = phase.get("endTimeUnixNano").asLong();
+        assertThat(phase.getParentSpanId()).isEqualTo(spans.getFirst().getSpanId());
+        assertThat(phase.getStartTimeUnixNano()).isEqualTo(atNs);
+        atNs = phase.getEndTimeUnixNano();
       }
       assertThat(atNs).isEqualTo(AT_MILLIS * 1_000_000);
       assertThat(got).as("nothing else is a recovery").isEmpty();
