@@ -59,7 +59,7 @@ interface BucketPolicy {
   }
 
   /** Looks for soft delete and versioning, with the JSON API, which reports both at once. */
-  static BucketPolicy ofGoogle(S3Place place, GoogleCredentials credentials) {
+  static BucketPolicy ofGoogle(S3Place place, GoogleAccess credentials) {
     URI uri =
         place
             .endpoint()

@@ -16,7 +16,7 @@ import software.amazon.awssdk.http.SdkHttpRequest;
  * request that has any {@code x-amz-} header. So none is sent, and an OAuth token takes the place
  * of Amazon's signature.
  */
-record GcsHttpClient(SdkHttpClient http, GoogleCredentials credentials) implements SdkHttpClient {
+record GcsHttpClient(SdkHttpClient http, GoogleAccess credentials) implements SdkHttpClient {
   static final String PRECONDITION = "x-goog-if-generation-match";
 
   private static final String AMAZONS_METADATA = "x-amz-meta-";

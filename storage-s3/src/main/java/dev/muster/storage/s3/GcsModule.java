@@ -1,11 +1,11 @@
 package dev.muster.storage.s3;
 
+import com.google.auth.oauth2.GoogleCredentials;
 import dev.muster.worker.checkpoint.storage.CheckpointStorage;
 import dev.muster.worker.checkpoint.storage.SmallFiles;
 import dev.muster.worker.checkpoint.storage.StorageModule;
 import java.io.IOException;
 import java.net.URI;
-import java.time.InstantSource;
 
 /** {@code gs://bucket/prefix} in Google Cloud Storage, see docs/guides/storage.md. */
 public final class GcsModule implements StorageModule {
@@ -31,7 +31,7 @@ public final class GcsModule implements StorageModule {
     return new S3SmallFiles(place, S3Clients.openGoogle(place, credentials), credentials);
   }
 
-  private static GoogleCredentials credentials() {
-    return new GoogleCredentials(System.getenv(), InstantSource.system());
+  private static GoogleAccess credentials() {
+    return new GoogleAccess(GoogleCredentials::getApplicationDefault);
   }
 }

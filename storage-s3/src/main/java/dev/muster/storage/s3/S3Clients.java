@@ -56,7 +56,7 @@ final class S3Clients {
   /**
    * Opens a client of Google's XML API, which takes no credentials or endpoint from AWS's files.
    */
-  static S3Client openGoogle(S3Place place, GoogleCredentials credentials) {
+  static S3Client openGoogle(S3Place place, GoogleAccess credentials) {
     return plain(builder(), place)
         .httpClient(new GcsHttpClient(http(place).build(), credentials))
         .credentialsProvider(AnonymousCredentialsProvider.create())

@@ -31,14 +31,14 @@ final class S3SmallFiles implements SmallFiles {
   private final S3Place place;
   private final S3Client client;
   private final Requests requests;
-  private final GoogleCredentials google; // null: the client has the credentials
+  private final GoogleAccess google; // null: the client has the credentials
   private volatile boolean conditionsChecked;
 
   S3SmallFiles(S3Place place, S3Client client) {
     this(place, client, null);
   }
 
-  S3SmallFiles(S3Place place, S3Client client, GoogleCredentials google) {
+  S3SmallFiles(S3Place place, S3Client client, GoogleAccess google) {
     this.google = google;
     this.place = place;
     this.client = client;

@@ -3,16 +3,14 @@ package dev.muster.storage.s3;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import com.google.auth.oauth2.AccessToken;
+import com.google.auth.oauth2.GoogleCredentials;
 import dev.muster.storage.s3.Gateway.Reply;
 import java.io.IOException;
 import java.net.URI;
-import java.nio.file.Path;
-import java.time.InstantSource;
-import java.util.Map;
 import java.util.Optional;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.io.TempDir;
 import software.amazon.awssdk.auth.credentials.AnonymousCredentialsProvider;
 
 /** Mocks that report a bucket's policy. The token server is a mock too. */
@@ -20,22 +18,16 @@ import software.amazon.awssdk.auth.credentials.AnonymousCredentialsProvider;
 class BucketPolicyTest {
   private static final Reply NO_RULES = Reply.error(404, "NoSuchLifecycleConfiguration");
 
-  @TempDir private Path home;
-
   private Optional<String> ofGoogle(Reply policy) throws IOException {
     Gateway.Rules rules =
         request -> {
-          if (request.uri().getPath().startsWith("/computeMetadata/")) {
-            return Reply.of(200, "{\"access_token\": \"t\", \"expires_in\": 3600}");
-          }
           boolean asked =
               request.uri().getPath().equals("/storage/v1/b/" + Store.BUCKET)
                   && "Bearer t".equals(request.headers().getFirst("Authorization"));
           return asked ? policy : Reply.of(404, "");
         };
     try (var google = new Gateway(rules)) {
-      var variables = Map.of("GCE_METADATA_HOST", google.host(), "HOME", home.toString());
-      var credentials = new GoogleCredentials(variables, InstantSource.system());
+      var credentials = new GoogleAccess(_ -> GoogleCredentials.create(new AccessToken("t", null)));
       return BucketPolicy.ofGoogle(S3Place.parse(URI.create(google.uri("gs"))), credentials)
           .keepsDeleted();
     }
@@ -49,7 +41,7 @@ class BucketPolicyTest {
     assertThat(ofGoogle(Reply.of(200, week.replace("604800", "0")))).isEmpty();
     assertThat(ofGoogle(Reply.of(200, "{\"versioning\": {\"enabled\": true}}")).orElseThrow())
         .contains("has versioning");
-    assertThatThrownBy(() -> ofGoogle(Reply.of(403, ""))).hasMessageContaining("answered 403");
+    assertThatThrownBy(() -> ofGoogle(Reply.of(403, ""))).hasMessageContaining("403");
   }
 
   private static Optional<String> ofAmazon(String status, Reply lifecycle) throws IOException {

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.fasterxml.jackson.databind.ObjectMapper;
+import com.google.auth.oauth2.GoogleCredentials;
 import com.sun.net.httpserver.Headers;
 import dev.muster.storage.s3.Gateway.Reply;
 import dev.muster.storage.s3.Gateway.Request;
@@ -17,10 +18,10 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.security.KeyPairGenerator;
 import java.security.Signature;
-import java.time.Instant;
 import java.util.Base64;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Tag;
@@ -38,27 +39,30 @@ class GcsTest extends StorageContract {
   @RegisterExtension static final Store STORE = Store.anonymous();
 
   @TempDir Path home;
-  private volatile Instant now = Instant.ofEpochSecond(1_800_000_000);
-  private final Map<String, Instant> expiries = new ConcurrentHashMap<>();
+  private volatile int lifeSeconds = 3600;
+  private final Set<String> granted = ConcurrentHashMap.newKeySet();
   private Gateway google;
   private S3Place place;
   private S3Client client;
 
   private Reply grant() {
-    var token = "token" + expiries.size();
-    expiries.put("Bearer " + token, now.plusSeconds(3600));
-    return Reply.of(200, "{\"access_token\": \"" + token + "\", \"expires_in\": 3600}");
+    var token = "token" + granted.size();
+    granted.add("Bearer " + token);
+    return Reply.of(
+        200, "{\"access_token\": \"%s\", \"expires_in\": %d}".formatted(token, lifeSeconds));
   }
 
   private Reply answer(Request request) throws Exception {
     var headers = request.headers();
-    if (request
-        .uri()
-        .getPath()
-        .equals("/computeMetadata/v1/instance/service-accounts/default/token")) {
-      return "Google".equals(headers.getFirst("Metadata-Flavor")) ? grant() : Reply.of(403, "");
+    if ("Google".equals(headers.getFirst("Metadata-Flavor"))) {
+      var reply = request.uri().getPath().endsWith("/token") ? grant() : Reply.of(200, "");
+      reply.headers().set("Metadata-Flavor", "Google");
+      return reply;
     }
-    if (!now.isBefore(expiries.getOrDefault("" + headers.getFirst("Authorization"), now))) {
+    if (request.uri().getPath().equals("/token")) {
+      return grant();
+    }
+    if (!granted.contains("" + headers.getFirst("Authorization"))) {
       return Reply.error(401, "AuthenticationRequired");
     }
     // Refused beside x-goog headers, https://github.com/carrierwaveuploader/carrierwave/pull/2356,
@@ -94,16 +98,27 @@ class GcsTest extends StorageContract {
     }
   }
 
-  private GoogleCredentials credentials(String variable, Object value) {
-    return new GoogleCredentials(
-        Map.of("GCE_METADATA_HOST", google.host(), variable, value.toString()), () -> now);
+  private static GoogleAccess credentials(Path file) {
+    return new GoogleAccess(
+        transport -> GoogleCredentials.fromStream(Files.newInputStream(file), transport));
+  }
+
+  /** Returns the file of a login with gcloud. */
+  private Path login() throws IOException {
+    return Files.writeString(
+        home.resolve("login.json"),
+        """
+        {"type": "authorized_user", "client_id": "i", "client_secret": "s", "refresh_token": "r",
+         "token_uri": "%s/token"}
+        """
+            .formatted(google.url()));
   }
 
   @Override
   protected CheckpointStorage open() throws IOException {
     google = new Gateway(this::answer);
     place = S3Place.parse(URI.create(google.uri("gs")));
-    client = S3Clients.openGoogle(place, credentials("HOME", home));
+    client = S3Clients.openGoogle(place, credentials(login()));
     return new S3Storage(place, client);
   }
 
@@ -147,11 +162,20 @@ class GcsTest extends StorageContract {
 
   @Test
   void givenTokenThatExpires_thenItIsRenewedOnlyThen() throws IOException {
-    for (int halfHours = 0; halfHours < 4; halfHours++) {
-      storage.steps();
-      now = now.plusSeconds(1800);
-    }
-    assertThat(expiries).hasSize(2);
+    var access = credentials(login());
+    lifeSeconds = 1;
+    var expiring = access.token();
+    lifeSeconds = 3600;
+    var lasting = access.token();
+    assertThat(lasting).isNotEqualTo(expiring).isEqualTo(access.token());
+  }
+
+  @Test
+  void givenFileInTheEnvironment_thenCheckpointIsWrittenWithItsToken() throws Exception {
+    SavingProcess.assertSaves(
+        place.url(place.prefix()) + "?endpoint=" + google.url(),
+        home,
+        Map.of("GOOGLE_APPLICATION_CREDENTIALS", "" + login(), "NO_GCE_CHECK", "true"));
   }
 
   // The grants are those of google/oauth2/_client.py in google-auth-library-python.
@@ -178,7 +202,7 @@ class GcsTest extends StorageContract {
               .put("client_id", "i")
               .put("client_secret", "s")
               .put("refresh_token", "1//a+b"));
-      assertThat(credentials("CLOUDSDK_CONFIG", home).token()).isEqualTo("token0");
+      assertThat(credentials(file.toPath()).token()).isEqualTo("token0");
       assertThat(form)
           .containsEntry("grant_type", "refresh_token")
           .containsEntry("refresh_token", "1//a+b")
@@ -199,7 +223,8 @@ class GcsTest extends StorageContract {
               .put("client_email", "trainer")
               .put("private_key_id", "1")
               .put("private_key", pem));
-      assertThat(credentials("GOOGLE_APPLICATION_CREDENTIALS", file).token()).isEqualTo("token1");
+      assertThat(credentials(file.toPath()).token()).isEqualTo("token1");
+      assertThat(credentials(file.toPath()).lasting().orElseThrow().id()).isEqualTo("1");
       assertThat(form).containsEntry("grant_type", "urn:ietf:params:oauth:grant-type:jwt-bearer");
       var jwt = form.get("assertion").split("\\.");
       var verifier = Signature.getInstance("SHA256withRSA");
@@ -208,7 +233,7 @@ class GcsTest extends StorageContract {
       assertThat(verifier.verify(Base64.getUrlDecoder().decode(jwt[2]))).isTrue();
       assertThat(Base64.getUrlDecoder().decode(jwt[1]))
           .asString()
-          .contains("\"iss\":\"trainer\"", "\"exp\":1800003600");
+          .contains("\"iss\":\"trainer\"", "devstorage.read_write");
     }
   }
 
@@ -216,10 +241,9 @@ class GcsTest extends StorageContract {
   @ValueSource(strings = {"{\"type\": \"external_account\"}", "hunter2"})
   void givenUnusableCredentials_thenTheWaysAreNamedAndNoSecret(String content) throws IOException {
     var file = Files.writeString(home.resolve("key"), content);
-    try (var denied =
-        S3Clients.openGoogle(place, credentials("GOOGLE_APPLICATION_CREDENTIALS", file))) {
+    try (var denied = S3Clients.openGoogle(place, credentials(file))) {
       assertThatThrownBy(new S3Storage(place, denied)::steps)
-          .hasMessageContainingAll("place=gs://", "source=" + file, "application-default login")
+          .hasMessageContainingAll("place=gs://", "application-default login")
           .hasMessageNotContaining("hunter2");
     }
   }
