@@ -1,5 +1,6 @@
 package dev.muster.cli;
 
+import dev.muster.protocol.job.UserText;
 import dev.muster.protocol.tls.Token;
 import java.io.File;
 import java.io.IOException;
@@ -46,11 +47,11 @@ public final class Tokens {
       if (!word && Files.isRegularFile(file)) {
         warnIfExposed(file);
       }
-      return Token.parse(word ? text : Files.readString(file));
+      return Token.parse(word ? text : UserText.read(file));
+    } catch (UserText.UnreadableException unreadable) {
+      throw UserError.usage("cannot read " + from + ": " + unreadable.getMessage());
     } catch (IllegalArgumentException bad) {
       throw UserError.usage("bad " + from + ": " + bad.getMessage());
-    } catch (IOException unreadable) {
-      throw UserError.usage("cannot read " + from + ": file=" + text + " cause=" + unreadable);
     }
   }
 

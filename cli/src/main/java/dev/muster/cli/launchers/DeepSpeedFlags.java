@@ -5,8 +5,11 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
-import java.util.Set;
-import java.util.TreeSet;
+import java.util.stream.Stream;
+import picocli.CommandLine;
+import picocli.CommandLine.Model.CommandSpec;
+import picocli.CommandLine.Model.OptionSpec;
+import picocli.CommandLine.Model.PositionalParamSpec;
 
 /**
  * A parsed line of the {@code deepspeed} launcher.
@@ -15,49 +18,54 @@ import java.util.TreeSet;
  * @param command the script and its arguments
  */
 record DeepSpeedFlags(Map<String, String> values, List<String> command) {
-  private static final Map<String, String> ALIASES =
-      Map.of(
-          "-H", "--hostfile",
-          "-i", "--include",
-          "-e", "--exclude",
-          "-q", "--quiet",
-          "-m", "--module",
-          "-h", "--help",
-          "--num-accelerators", "--num-gpus");
+  /** Each word is a flag: its name, and after a comma its alias. */
+  private static final String SWITCHES =
+      "--help,-h --module,-m --quiet,-q --no-python --no-local-rank --no-ssh --no-ssh-check"
+          + " --force-multi --save-pid --elastic-training --bind-cores-to-rank";
 
-  private static final Set<String> SWITCHES =
-      names(
-          "help module no-python no-local-rank no-ssh no-ssh-check force-multi quiet save-pid"
-              + " elastic-training bind-cores-to-rank");
-
-  private static final Set<String> WITH_VALUE =
-      names(
-          "hostfile include exclude num-nodes num-gpus master-addr master-port node-rank launcher"
-              + " launcher-args ssh-port log-level enable-each-rank-log autotuning venv-script"
-              + " min-elastic-nodes max-elastic-nodes bind-core-list");
+  private static final String WITH_VALUE =
+      "--hostfile,-H --include,-i --exclude,-e --num-nodes --num-gpus,--num-accelerators"
+          + " --master-addr --master-port --node-rank --launcher --launcher-args --ssh-port"
+          + " --log-level --enable-each-rank-log --autotuning --venv-script --min-elastic-nodes"
+          + " --max-elastic-nodes --bind-core-list";
 
   static boolean has(String flag) {
-    return takesValue(flag) || SWITCHES.contains(ALIASES.getOrDefault(flag, flag));
+    return takesValue(flag) || List.of(SWITCHES.split("[ ,]")).contains(flag);
   }
 
   static boolean takesValue(String flag) {
-    return WITH_VALUE.contains(ALIASES.getOrDefault(flag, flag));
+    return List.of(WITH_VALUE.split("[ ,]")).contains(flag);
   }
 
   static DeepSpeedFlags parse(List<String> words) {
-    var values = new HashMap<String, String>();
-    int next = 0;
-    while (next < words.size() && Flag.is(words.get(next))) {
-      var name = longName(Flag.name(words.get(next)));
-      var flag = Flag.at(words, next, takesValue(name));
-      if (takesValue(name) && flag.value() == null) {
-        throw UserError.usage(spelled(name) + " needs a value");
+    var spec = CommandSpec.create();
+    Stream.of(SWITCHES.split(" ")).forEach(flag -> spec.addOption(option(flag, boolean.class)));
+    Stream.of(WITH_VALUE.split(" ")).forEach(flag -> spec.addOption(option(flag, String.class)));
+    spec.addPositional(PositionalParamSpec.builder().index("0..*").type(List.class).build());
+    spec.parser()
+        .abbreviatedOptionsAllowed(true) // as in DeepSpeed
+        .allowOptionsAsOptionParameters(true)
+        .overwrittenOptionsAllowed(true)
+        .expandAtFiles(false)
+        .stopAtPositional(true);
+    try {
+      var parsed = new CommandLine(spec).parseArgs(words.toArray(String[]::new));
+      var values = new HashMap<String, String>();
+      for (var flag : parsed.matchedOptions()) {
+        values.put(flag.names()[0], flag.getValue() instanceof String value ? value : "");
       }
-      values.put(name, takesValue(name) ? flag.value() : "");
-      next += flag.words().size();
+      return new DeepSpeedFlags(values, parsed.matchedPositionalValue(0, List.of()));
+    } catch (CommandLine.ParameterException e) {
+      throw UserError.usage(
+          "bad flag of the deepspeed launcher: "
+              + e.getMessage()
+              + "; arguments of the script go after its name, Muster's flags before deepspeed");
     }
-    boolean delimiter = next < words.size() && words.get(next).equals("--");
-    return new DeepSpeedFlags(values, words.subList(delimiter ? next + 1 : next, words.size()));
+  }
+
+  private static OptionSpec option(String flag, Class<?> type) {
+    var names = Stream.of(flag.split(",")).flatMap(name -> Stream.of(name, spelled(name)));
+    return OptionSpec.builder(names.distinct().toArray(String[]::new)).type(type).build();
   }
 
   /** Returns a name as DeepSpeed spells it. */
@@ -81,26 +89,5 @@ record DeepSpeedFlags(Map<String, String> values, List<String> command) {
       throw UserError.usage("bad " + spelled(name) + ": expected=a whole number actual=" + text);
     }
     return Integer.parseInt(text);
-  }
-
-  /** DeepSpeed takes any abbreviation that fits one flag only. */
-  private static String longName(String flag) {
-    if (has(flag)) {
-      return ALIASES.getOrDefault(flag, flag);
-    }
-    var fitting = new TreeSet<>(SWITCHES);
-    fitting.addAll(WITH_VALUE);
-    fitting.removeIf(name -> !name.startsWith(flag));
-    if (fitting.size() != 1) {
-      throw UserError.usage(
-          "unknown flag of the deepspeed launcher: "
-              + spelled(flag)
-              + "; arguments of the script go after its name, Muster's flags before deepspeed");
-    }
-    return fitting.first();
-  }
-
-  private static Set<String> names(String list) {
-    return Set.of(("--" + list.replace(" ", " --")).split(" "));
   }
 }

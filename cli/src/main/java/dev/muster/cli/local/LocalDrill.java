@@ -1,11 +1,15 @@
 package dev.muster.cli.local;
 
+import static java.nio.charset.StandardCharsets.UTF_8;
+
+import com.fasterxml.jackson.core.JsonProcessingException;
 import dev.muster.cli.UserError;
 import dev.muster.master.console.RunPage;
 import dev.muster.master.console.RunRecord;
 import dev.muster.master.jmx.MasterSnapshot;
 import dev.muster.master.job.state.JobConfig;
 import dev.muster.protocol.job.JobSpecException;
+import dev.muster.protocol.job.UserText;
 import dev.muster.protocol.run.Predicted;
 import dev.muster.protocol.run.RunFiles;
 import dev.muster.protocol.run.RunFolder;
@@ -145,9 +149,22 @@ public final class LocalDrill {
     }
   }
 
+  private static MeasuredCosts calibration(Path file) throws IOException {
+    try {
+      return RunJson.value(UserText.read(file).getBytes(UTF_8), MeasuredCosts.class);
+    } catch (JsonProcessingException e) {
+      throw UserError.usage(
+          "%s:%d: not the calibration.json of a drill: %s"
+              .formatted(
+                  file,
+                  e.getLocation() == null ? 1 : e.getLocation().getLineNr(),
+                  e.getOriginalMessage()));
+    }
+  }
+
   private MeasuredCosts costs() throws IOException, InterruptedException {
     if (terms.calibration != null) {
-      return RunJson.value(Files.readAllBytes(terms.calibration), MeasuredCosts.class);
+      return calibration(terms.calibration);
     }
     String busy = busy();
     say.accept("calibration: " + terms.kills + " kills, " + busy);

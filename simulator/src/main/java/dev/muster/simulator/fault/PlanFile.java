@@ -5,6 +5,7 @@ import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.ObjectMapper;
 import com.fasterxml.jackson.databind.node.ObjectNode;
 import dev.muster.protocol.core.Buggify;
+import dev.muster.protocol.job.UserText;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -79,7 +80,7 @@ public final class PlanFile {
     if (!Files.isRegularFile(file)) {
       throw new IOException("no such plan: file=" + file + "; --save-plan writes one");
     }
-    var lines = Files.readAllLines(file);
+    var lines = UserText.read(file).stripTrailing().lines().toList();
     if (lines.isEmpty()) {
       throw new IOException("an empty plan: file=" + file);
     }
