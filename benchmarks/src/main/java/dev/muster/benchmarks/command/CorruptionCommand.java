@@ -1,6 +1,7 @@
 package dev.muster.benchmarks.command;
 
 import dev.muster.benchmarks.corruption.CheckCost;
+import dev.muster.benchmarks.corruption.Fault;
 import dev.muster.benchmarks.corruption.Fault.Kind;
 import dev.muster.benchmarks.corruption.Fault.Target;
 import dev.muster.benchmarks.corruption.FaultCampaign;
@@ -31,6 +32,7 @@ import picocli.CommandLine.Option;
       "Parts:",
       "  faults     all kinds of faults, at default settings",
       "  recompute  a sixth as many, in gradients, with a recomputation every 4 steps",
+      "  norms      a sixth as many that make a gradient huge, with and without that check",
       "  paced      a fortieth as many, in 292 tensors, whose checks the budget paces",
       "  sound      false alarms, with dropout, BatchNorm, bf16 and uneven batches",
       "  cost       step times at 126 million parameters, with and without the checks",
@@ -79,6 +81,7 @@ final class CorruptionCommand extends BenchmarkCommand {
   private enum Part {
     FAULTS,
     RECOMPUTE,
+    NORMS,
     PACED,
     SOUND,
     COST;
@@ -117,6 +120,7 @@ final class CorruptionCommand extends BenchmarkCommand {
       case FAULTS -> inject(faults, setups, List.of(), runs, Target.values());
       case RECOMPUTE ->
           inject(Math.ceilDiv(faults, 6), cheap, List.of(RECOMPUTE), runs, Target.GRADIENT);
+      case NORMS -> injectHuge("true", cheap, runs) & injectHuge("false", cheap, runs);
       case PACED -> {
         say("flips in one of 292 tensors with 1.4 million parameters, at the default budget");
         yield PacedFaults.run(
@@ -131,6 +135,16 @@ final class CorruptionCommand extends BenchmarkCommand {
         yield CheckCost.compare(runs, costSteps, LAYERS, this::say);
       }
     };
+  }
+
+  private boolean injectHuge(String check, List<Setup> on, ScriptRuns runs)
+      throws IOException, InterruptedException {
+    var flag = "-Dmuster.checks.gradients=" + check;
+    say("flips of a gradient's highest exponent bit, with " + flag);
+    var kinds = Kind.of(List.of(Target.GRADIENT)).stream().filter(Kind::exponent).toList();
+    return new FaultCampaign(runs, List.of(flag), this::say)
+        .changing(Fault::inHighestBit)
+        .run(Math.ceilDiv(faults, 6), kinds, on, new Random(seed));
   }
 
   private boolean inject(

@@ -74,6 +74,11 @@ public record Fault(Kind kind, int bit, int rank, int delay, int seed) {
         random.nextInt(Integer.MAX_VALUE));
   }
 
+  /** Returns this fault in the highest bit of the exponent, which makes a gradient huge. */
+  public Fault inHighestBit() {
+    return new Fault(kind, MANTISSA_BITS + EXPONENT_BITS - 1, rank, delay, seed);
+  }
+
   /** Returns in how many steps, from the first flip on, it can recur. */
   int faultySteps() {
     if (!kind.recurring()) {

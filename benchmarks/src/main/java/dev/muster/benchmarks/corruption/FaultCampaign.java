@@ -7,6 +7,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Random;
 import java.util.function.Consumer;
+import java.util.function.UnaryOperator;
 
 /** Injects faults into runs of {@code faults.py}, and reports what became of them. */
 public final class FaultCampaign {
@@ -14,12 +15,19 @@ public final class FaultCampaign {
   private final List<String> flags;
   private final Consumer<String> say;
   private final List<String> remarks = new ArrayList<>();
+  private UnaryOperator<Fault> change = fault -> fault;
 
   /** Prepares one campaign, whose runs get these flags of {@code muster run}. */
   public FaultCampaign(ScriptRuns runs, List<String> flags, Consumer<String> say) {
     this.runs = runs;
     this.flags = flags;
     this.say = say;
+  }
+
+  /** Changes each fault before it is injected. */
+  public FaultCampaign changing(UnaryOperator<Fault> change) {
+    this.change = change;
+    return this;
   }
 
   /**
@@ -38,7 +46,7 @@ public final class FaultCampaign {
       weight += setup.weight();
       var faults = new ArrayList<Fault>();
       while (number < count * weight / weights) {
-        faults.add(Fault.numbered(number++, kinds, setup.ranks(), random));
+        faults.add(change.apply(Fault.numbered(number++, kinds, setup.ranks(), random)));
       }
       var verdicts = inject(faults, setup);
       if (!verdicts.isEmpty()) {

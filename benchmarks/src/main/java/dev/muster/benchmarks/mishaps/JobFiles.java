@@ -61,6 +61,7 @@ record JobFiles(Path folder, Setup setup) {
         }
       }
       case MISFITTING_EDIT -> replace("task.py", "WIDTH = 8", "WIDTH = 12");
+      case FAILING_LOADS -> replace("task.py", "KEYS_RENAMED = False", "KEYS_RENAMED = True");
       case CHANGED_CONFIG -> replace("config.json", "\"scale\": 1", "\"scale\": 2");
       case CHANGED_DATA -> replace("data.csv", "0\\.", "1.");
       default -> throw new IllegalArgumentException("not an edit: " + kind);

@@ -32,6 +32,8 @@ record Mishap(Kind kind, Phase phase, long step, int rank) {
     /** A comment in the script, and new time stamps on all files. */
     HARMLESS_EDIT,
     MISFITTING_EDIT,
+    /** An edit after which every load raises an error, as a new release of a library may. */
+    FAILING_LOADS,
     CHANGED_CONFIG,
     CHANGED_DATA,
     NEW_HOST;
@@ -42,7 +44,8 @@ record Mishap(Kind kind, Phase phase, long step, int rank) {
     static final Set<Kind> OF_SHM = EnumSet.of(SHM_FULL, SHM_ABSENT, SHM_EMPTIED);
 
     /** Each holds for one start, and is then undone. */
-    static final Set<Kind> CHANGES = EnumSet.of(MISFITTING_EDIT, CHANGED_CONFIG, CHANGED_DATA);
+    static final Set<Kind> CHANGES =
+        EnumSet.of(MISFITTING_EDIT, FAILING_LOADS, CHANGED_CONFIG, CHANGED_DATA);
   }
 
   /** Where the run is. The scripts report all but the last through {@code probe.py}. */

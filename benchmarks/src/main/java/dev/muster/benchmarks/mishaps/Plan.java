@@ -52,7 +52,7 @@ record Plan(long seed, Setup setup, List<Mishap> mishaps) {
       case SHM_FULL -> lacks(earlier, Kind.OF_SHM) ? lasting + 1 : 0;
       case SHM_ABSENT, SHM_EMPTIED -> lacks(earlier, Kind.OF_SHM) ? lasting : 0;
       case HARMLESS_EDIT -> isDown ? 12 : 1;
-      case MISFITTING_EDIT -> mayChange ? 16 : 0;
+      case MISFITTING_EDIT, FAILING_LOADS -> mayChange ? 8 : 0;
       // A script that loads its own checkpoint decides for itself what it continues.
       case CHANGED_CONFIG, CHANGED_DATA ->
           mayChange && setup.level != Setup.Level.OWN_CHECKPOINT ? 10 : 0;

@@ -219,7 +219,7 @@ final class Trial {
         host.emptyShm();
       }
       case HARMLESS_EDIT -> files.edit(kind);
-      case MISFITTING_EDIT, CHANGED_CONFIG, CHANGED_DATA -> {
+      case MISFITTING_EDIT, FAILING_LOADS, CHANGED_CONFIG, CHANGED_DATA -> {
         files.edit(kind);
         change = kind;
       }

@@ -11,6 +11,7 @@ import torch
 
 WIDTH = 8
 BATCH = 4
+KEYS_RENAMED = False  # an edit sets it, after which no state loads
 CONFIG = json.loads(Path("config.json").read_text())
 STEPS = CONFIG["steps"]
 SAVE_EVERY = 10  # no multiple of the snapshots' interval, so that either kind of state can be the newer one
@@ -36,7 +37,7 @@ class Optimizer(torch.optim.AdamW):
         return super().state_dict()
 
     def load_state_dict(self, state_dict: dict[str, Any]) -> None:
-        super().load_state_dict(state_dict)
+        super().load_state_dict({} if KEYS_RENAMED else state_dict)
         self._report("RESUME")
 
     def _report(self, phase: str) -> None:
@@ -53,7 +54,7 @@ class Schedule(torch.optim.lr_scheduler.ExponentialLR):
         return super().state_dict()
 
     def load_state_dict(self, state_dict: dict[str, Any]) -> None:
-        probe.at("RESUME", state_dict["last_epoch"])
+        probe.at("RESUME", state_dict["epoch" if KEYS_RENAMED else "last_epoch"])
         super().load_state_dict(state_dict)
 
 

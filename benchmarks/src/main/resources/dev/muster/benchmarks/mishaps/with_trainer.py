@@ -23,7 +23,7 @@ class Model(task.Model):
 class Probe(TrainerCallback):
     def on_train_begin(self, args: Any, state: Any, control: Any, **_: Any) -> None:
         if state.global_step:
-            probe.at("RESUME", state.global_step)
+            probe.at("RESUME", getattr(state, "updates" if task.KEYS_RENAMED else "global_step"))
 
     def on_step_begin(self, args: Any, state: Any, control: Any, **_: Any) -> None:
         probe.at("STEP", state.global_step)
