@@ -107,14 +107,14 @@ def test_two_resumes_in_a_row_continue_exactly(folder, report):  # noqa: F811
         assert verdicts(first) | verdicts(second) <= {Verdict.SAME}, step
 
 
-def test_shards_that_are_resampled_without_a_seed_are_reported(folder):  # noqa: F811
+def test_shards_that_are_resampled_without_a_seed_continue_exactly(folder):  # noqa: F811
     """webdataset#158"""
 
     def make():
         data = webdataset.WebDataset(f"{folder}/part{{0..1}}.tar", resampled=True, shardshuffle=False).map(number_of)
         return DataLoader(data.with_epoch(40 * SAMPLES), 2)
 
-    states = [state for _, state in itertools.islice(steps(built(make), DataPosition(), entered()), 200)]
+    used, states = zip(*itertools.islice(steps(built(make), DataPosition(), entered()), 240))
     run = entered()
-    next(steps(built(make), DataPosition(), run, states[-1]))
-    assert verdicts(run) == {Verdict.DIFFERENT}
+    assert tuple(each for each, _ in itertools.islice(steps(built(make), DataPosition(), run, states[199]), 40)) == used[200:]
+    assert verdicts(run) == {Verdict.SAME}

@@ -22,6 +22,7 @@ import torch._dynamo.repro.after_dynamo
 import torch._inductor.compile_fx
 import transformers.models.llama.modeling_llama
 import transformers.trainer
+from muster._agent import script
 from muster._agent.agent import FENCED
 from muster._frameworks import hooks
 from muster._frameworks.lightning import snapshots as lightning_snapshots
@@ -29,7 +30,6 @@ from muster._frameworks.trainer import snapshot_files
 from muster._recovery import progress, stop
 from muster._snapshots import choice, store
 from muster._snapshots.client import Point
-from muster.adapters import _snapshots as snapshots
 from muster.preload.muster_hooks import ADAPTERS
 from resumed_probe import KILLED
 
@@ -83,14 +83,17 @@ class FolderStore:
     def skip(self, step, problem):
         print(f"muster: skips step {step}: {problem}", flush=True)
 
+    def bind_size(self, reason):
+        pass
+
     def ends(self):
         pass
 
 
 class Job:
     def __init__(self, folder, line, with_muster=True):
-        script, *words = line.split()
-        self.folder, self._argv = folder, [str(Path(__file__).with_name(f"resumed_{script}.py")), *words]
+        name, *words = line.split()
+        self.folder, self._argv = folder, [str(Path(__file__).with_name(f"resumed_{name}.py")), *words]
         self._with_muster, self._generation = with_muster, 0
         folder.mkdir()
 
@@ -139,8 +142,8 @@ class Job:
         store.claim, stop.enter, progress.reporter = lambda owner: FolderStore(), mock.Mock(), mock.Mock()
         store.unclaimed = lambda: None
         agent = mock.Mock(generation=self._generation, welcome={"controlPage": os.path.abspath("page")})
-        agent.link.send = lambda kind_of_message, text, **_: print(f"muster: {kind_of_message}: {text}")
-        snapshots.script = mock.Mock(connected=lambda: agent)
+        agent.link.send = lambda kind_of_message, text="", **_: text and print(f"muster: {kind_of_message}: {text}")
+        script.connected = lambda: agent
         for module in (transformers.trainer, lightning.pytorch):
             hooks.imported(ADAPTERS[module.__name__], sys.modules[module.__name__], 25, os.getcwd())
 

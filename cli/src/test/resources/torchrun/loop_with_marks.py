@@ -1,9 +1,12 @@
-"""A resumable loop of 120 steps. The files `slow-from` and `fail-at` name the step from which it is slow, and the one that raises."""
+"""A resumable loop of 120 steps. The links `slow-from` and `fail-at` name the step from which it is slow, and the one that raises.
+
+They are no files, because a run refuses to continue after a change of a file that the script reads.
+"""
 
 from __future__ import annotations
 
+import os
 import time
-from pathlib import Path
 
 import torch
 import torch.distributed as dist
@@ -11,7 +14,7 @@ from muster import resumable
 
 
 def mark(name: str) -> int:
-    return int(Path(name).read_text()) if Path(name).exists() else 1000
+    return int(os.readlink(name)) if os.path.islink(name) else 1000
 
 
 dist.init_process_group("gloo")

@@ -1,6 +1,7 @@
 """A loop or a framework's Trainer whose mishaps are set by variables, so that each start of one run can have others.
 
 MISHAP: words, of which `once-…` ones happen in one process only. HOLD: the step, or `after`, at which rank 0 waits for a stop.
+DIE: the step at which rank 0 exits.
 """
 
 import glob
@@ -42,15 +43,24 @@ def loaded(step):
     return Mark(step)
 
 
-def stepped(step):
+def trains(step):
     if dist.get_rank() == 0:
-        if step != "after":
-            with open("steps", "a") as file:
-                print(step, file=file)
-        if os.environ.get("HOLD") == str(step):
-            open("held", "w").close()
-            while os.path.exists("held"):
-                time.sleep(0.02)
+        with open("steps", "a") as file:
+            print(step, file=file)
+
+
+def holds(step):
+    if dist.get_rank() == 0 and os.environ.get("DIE") == str(step):
+        os._exit(1)
+    if dist.get_rank() == 0 and os.environ.get("HOLD") == str(step):
+        open("held", "w").close()
+        while os.path.exists("held"):
+            time.sleep(0.02)
+
+
+def stepped(step):
+    trains(step)
+    holds(step)
 
 
 def loop(kind):
@@ -108,10 +118,11 @@ def fit():
             self.net = torch.nn.Linear(8, 8)
 
         def training_step(self, rows):
+            trains(self.global_step + 1)
             return (self.net(rows) - rows).square().mean()
 
         def on_train_batch_end(self, *_):
-            stepped(self.global_step)
+            holds(self.global_step)  # in the tail, which a resume in place repeats
 
         def on_load_checkpoint(self, checkpoint):
             assert checkpoint["hyper_parameters"]["token"] == sys.argv[-1]
@@ -130,7 +141,7 @@ def fit():
 
 torch.manual_seed(0)
 trained = trainer() if sys.argv[1] == "trainer" else fit() if sys.argv[1] == "lightning" else loop(sys.argv[1])
-stepped("after")
+holds("after")
 if dist.get_rank() == 0:
     with open("result", "w") as file:
         print(trained.weight.double().sum().item().hex(), file=file)

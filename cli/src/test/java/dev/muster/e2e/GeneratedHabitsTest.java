@@ -15,6 +15,8 @@ import java.util.stream.IntStream;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
+import org.junit.jupiter.api.parallel.Execution;
+import org.junit.jupiter.api.parallel.ExecutionMode;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.MethodSource;
@@ -22,7 +24,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 
 /** Seeded scripts on Trainer, Lightning and Accelerate, each with a few habits and three kills. */
 @Timeout(Await.TEST_SECONDS)
-@Tag("habits")
+@Execution(ExecutionMode.CONCURRENT)
 class GeneratedHabitsTest {
   private static final List<String> POINTS = List.of("forward", "update", "tail");
   private static final List<String> FRAMEWORKS = List.of("transformers", "lightning", "accelerate");
@@ -33,39 +35,64 @@ class GeneratedHabitsTest {
   private final String name = ProcessTable.unique("habits");
 
   static IntStream seeds() {
-    return IntStream.range(0, Integer.getInteger("muster.habits.seeds", 18));
+    return IntStream.range(3, Integer.getInteger("muster.habits.seeds", 18));
   }
 
   static IntStream streamSeeds() {
-    return IntStream.range(18, 18 + Integer.getInteger("muster.habits.seeds", 18) / 2);
+    return IntStream.range(20, 18 + Integer.getInteger("muster.habits.seeds", 18) / 2);
   }
 
   private static String kill(Random dice, int step) {
     return "%d@%s=%d".formatted(dice.nextInt(2), POINTS.get(dice.nextInt(POINTS.size())), step);
   }
 
+  /** The routine run has each framework and each shape. The part `campaigns` has further seeds. */
   @ParameterizedTest
+  @Tag("habits")
+  @CsvSource({"0, '', 3", "1, '', 3", "2, '', 3", "18, stream, 3", "19, stream, 3", "32, twice, 7"})
+  void givenEachShape_whenRanksAreKilled_thenTheResultIsTorchruns(
+      int seed, String shape, int stepsApart) {
+    assertExactAfterKills(script(seed, shape), seed, stepsApart);
+  }
+
+  @ParameterizedTest
+  @Tag("habits")
+  @CsvSource({"35, stream", "36, twice"})
+  void givenEachShape_whenItIsRequeued_thenTheResultIsTorchruns(int seed, String shape)
+      throws IOException {
+    assertExactAfterRequeue(seed, shape);
+  }
+
+  @ParameterizedTest
+  @Tag("campaigns")
   @MethodSource("seeds")
   void givenGeneratedScript_whenRanksAreKilled_thenTheResultIsTorchruns(int seed) {
     assertExactAfterKills(script(seed, ""), seed, 3);
   }
 
   @ParameterizedTest
+  @Tag("campaigns")
   @MethodSource("streamSeeds")
   void givenStream_whenRanksAreKilled_thenTheResultIsTorchruns(int seed) {
     assertExactAfterKills(script(seed, "stream"), seed, 3);
   }
 
   @ParameterizedTest
-  @ValueSource(ints = {30, 31, 32})
+  @Tag("campaigns")
+  @ValueSource(ints = {30, 31})
   void givenTwoTrainings_whenRanksAreKilledInBoth_thenTheResultIsTorchruns(int seed) {
     assertExactAfterKills(script(seed, "twice"), seed, 7);
   }
 
   @ParameterizedTest
-  @CsvSource({"33, stream", "34, stream", "35, stream", "36, twice", "37, twice"})
+  @Tag("campaigns")
+  @CsvSource({"33, stream", "34, stream", "37, twice"})
   void givenNamedRun_whenItIsRequeuedWithoutItsRunFolder_thenTheResultIsTorchruns(
       int seed, String shape) throws IOException {
+    assertExactAfterRequeue(seed, shape);
+  }
+
+  private void assertExactAfterRequeue(int seed, String shape) throws IOException {
     var runs = script(seed, shape + " requeued");
     var first = node(runs);
     var stopping = muster.directory().resolve("stopping");

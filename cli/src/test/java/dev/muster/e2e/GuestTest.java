@@ -45,7 +45,7 @@ class GuestTest {
   @ValueSource(strings = {PLAIN, ELASTIC})
   void givenADiskForTwoCheckpoints_whenTheScriptSaves_thenItHasRoom(String kind)
       throws IOException {
-    mount("150m", "runs");
+    mount(kind.equals(PLAIN) ? "150m" : "170m", "runs"); // the final checkpoint deletes no other
     assertThat(succeeds(kind + OFTEN, "needs_room.py"))
         .contains("room for the script's own saves", "saved the final model")
         .doesNotContain("No space left");

@@ -55,7 +55,9 @@ final class MarkedLoop {
   }
 
   void mark(String file, long step) throws IOException {
-    Files.writeString(muster.directory().resolve(file), "" + step);
+    var link = muster.directory().resolve(file);
+    Files.deleteIfExists(link);
+    Files.createSymbolicLink(link, Path.of("" + step));
   }
 
   MusterProcess start(String... arguments) {

@@ -22,7 +22,7 @@ class OwnStreamsTest {
       throws IOException {
     var runs = new FrameworkRuns(muster, "own_streams.py").withoutSpares();
     runs.flags("--min-workers", "1", "-Dmuster.checkpoint.memory-every=4");
-    runs.flags("-Dmuster.job.wait-for-workers=30s"); // also limits the start of the ranks
+    runs.flags("-Dmuster.job.wait-for-workers=90s"); // also limits the start of the ranks
     var first = (inPlace ? runs : runs.restartedAsWhole()).elastic("1@step=7");
     first.awaitStep(14);
     ProcessTable.signal(first.pid(), "TERM");

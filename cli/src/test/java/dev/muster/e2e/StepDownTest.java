@@ -73,30 +73,33 @@ class StepDownTest {
   }
 
   @Test
-  void givenStateThatCannotBeCarried_whenRankIsKilled_thenTheScriptRestartsAsAnnounced() {
+  void givenStateThatCannotBeCarried_whenRankIsKilled_thenTheRunStopsAsAnnouncedAndKeepsItsState() {
     var runs =
         new FrameworkRuns(muster, "lightning_habits.py")
             .environment("HAS_GENERATOR", "1")
             .withoutSpares();
     var run = runs.elastic("1@step=9");
-    runs.assertSucceeded(run, 1);
-    runs.assertSameAsTorchrun(run);
-    assertThat(run.output())
-        .containsPattern("restarted as a whole, because a recovery cannot restore `[\\w.]+decays`")
-        .contains("the script does not recover in place")
-        .doesNotContain("in doubt");
+    assertKeepsItsState(run, "a recovery cannot restore `Model.decays`");
+    assertThat(run.output()).contains("after a failure the run stops, unless the script has");
+  }
+
+  /** A restart at the lower level would begin at step 0. */
+  private static void assertKeepsItsState(MusterProcess run, String cause) {
+    var result = run.awaitResult();
+    assertThat(result.exitCode()).as(run.output()).isEqualTo(93);
+    assertThat(result.checkpointStep()).isBetween(8L, 9L);
+    assertThat(result.reason())
+        .contains("cannot resume from step " + result.checkpointStep(), cause);
   }
 
   @Test
-  void givenErrorThatOnlyFollowsRecoveries_whenItRecurs_thenTheScriptRestartsAsAWhole() {
+  void givenErrorThatOnlyFollowsRecoveries_whenItRecurs_thenTheRunStopsAndKeepsItsState() {
     var runs =
         new FrameworkRuns(muster, "lightning_habits.py")
             .environment("HAS_UNSEEN_STATE", "1")
             .withoutSpares();
     var run = runs.elastic("1@step=9");
-    runs.assertSucceeded(run, 1);
-    runs.assertSameAsTorchrun(run);
-    assertThat(run.output()).contains("because each recovery has ended with KeyError: 'SEEN'");
+    assertKeepsItsState(run, "each recovery has ended with KeyError: 'SEEN'");
   }
 
   @Test

@@ -8,12 +8,16 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
+import org.junit.jupiter.api.parallel.Execution;
+import org.junit.jupiter.api.parallel.ExecutionMode;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
@@ -21,10 +25,14 @@ import org.junit.jupiter.params.provider.ValueSource;
 /** The rule for resuming in real runs: the newest sound state wins, or the run keeps everything. */
 @Tag("resumes")
 @Timeout(Await.TEST_SECONDS)
+@Execution(ExecutionMode.CONCURRENT)
 class TrainedWorkTest {
   private static final Path SCRIPT = Torch.script("resume_rule.py");
   private static final int STEPS = 24;
   private static final String SECRET = "argument-that-is-a-secret";
+
+  /** The result of an undisturbed run of each kind of script. */
+  private static final Map<String, String> UNDISTURBED = new HashMap<>();
 
   @RegisterExtension final MusterRuns muster = new MusterRuns();
 
@@ -98,22 +106,21 @@ class TrainedWorkTest {
     }
   }
 
-  private String torchrun(Path folder, int holdsAt) throws Exception {
-    var words = new ArrayList<>(List.of(python(), "-m", "torch.distributed.run", "--standalone"));
-    words.addAll(
-        List.of("--local-addr=127.0.0.1", "--nproc-per-node=2", "" + SCRIPT, kind, SECRET));
-    var builder = new ProcessBuilder(words).directory(Files.createDirectories(folder).toFile());
-    builder.environment().put("PYTHONPATH", Path.of("../python").toAbsolutePath().toString());
-    builder.environment().put("PYTHON_EXEC", python());
-    builder.environment().put("HOLD", "" + holdsAt);
-    var log = folder.resolve("torchrun.log");
-    var process = builder.redirectErrorStream(true).redirectOutput(log.toFile()).start();
-    Await.that(Await.LONG, () -> Files.exists(folder.resolve("held")) || !process.isAlive());
-    process.destroy();
-    process.waitFor();
-    return Files.deleteIfExists(folder.resolve("held"))
-        ? ""
-        : Files.readString(folder.resolve("result"));
+  /** Trains as torchrun does, and returns whether the script has reached its end. */
+  private boolean withoutMuster(Path folder, int diesAt) throws IOException {
+    var command = List.of("" + SCRIPT, kind, SECRET);
+    var packages = Path.of("../python").toAbsolutePath().toString();
+    var variables = Map.of("PYTHON_EXEC", python(), "PYTHONPATH", packages, "DIE", "" + diesAt);
+    var log = Files.createDirectories(folder).resolve("torchrun.log");
+    return ForkedTorchrun.run(Imports.of(SCRIPT, command), variables, 2, command, log);
+  }
+
+  private String undisturbed() throws IOException {
+    if (!UNDISTURBED.containsKey(kind)) {
+      assertThat(withoutMuster(file("undisturbed"), 0)).isTrue();
+      UNDISTURBED.put(kind, Files.readString(file("undisturbed/result")));
+    }
+    return UNDISTURBED.get(kind);
   }
 
   private String assertContinuesAfter(int step, String mishap, String... flags) throws Exception {
@@ -122,7 +129,7 @@ class TrainedWorkTest {
     assertThat(steps())
         .as(run.output())
         .isEqualTo(IntStream.rangeClosed(step + 1, STEPS).boxed().toList());
-    assertThat(Files.readString(file("result"))).isEqualTo(torchrun(file("undisturbed"), 0));
+    assertThat(Files.readString(file("result"))).isEqualTo(undisturbed());
     return run.output();
   }
 
@@ -211,7 +218,7 @@ class TrainedWorkTest {
     int first = stopsAt("9");
     stopsAt("12");
     assertThat(steps().getFirst()).isEqualTo(first + 1);
-    torchrun(muster.directory(), 20);
+    assertThat(withoutMuster(muster.directory(), 20)).isFalse();
 
     assertThat(assertContinuesAfter(16, "")).contains("the script's own checkpoint is newer");
   }
@@ -234,7 +241,7 @@ class TrainedWorkTest {
       assertThat(files)
           .allSatisfy(file -> assertThat(file).content(ISO_8859_1).doesNotContain(SECRET));
     }
-    torchrun(muster.directory(), 18);
+    assertThat(withoutMuster(muster.directory(), 18)).isFalse();
 
     assertContinuesAfter(16, "");
   }
