@@ -40,14 +40,14 @@ version=$(sed -n 's:^  <version>\(.*\)</version>$:\1:p' "$home/pom.xml")
 commit=$(git -C "$home" describe --always --abbrev=12 --exclude='*' --dirty=+changes 2>/dev/null) || commit=unknown
 name=muster-$version-linux-$(uname -m)
 
-# The JDK modules that the jars name (the pool of database connections uses beans), and what is found only at run time: attaching to a master (status), its JMX, zip file
+# The JDK modules that the jars use, and what is found only at run time: attaching to a master (status), its JMX, zip file
 # systems, the Vector API. The rest is for trainers and for a look into a process: HTTP, logging, jcmd.
-modules=java.base,java.compiler,java.desktop,java.instrument,java.logging,java.management,java.management.rmi,java.naming,java.net.http,java.sql,java.xml
+# java.desktop would add 8 MiB to the wheel, and only the libraries' support for JavaBeans names it.
+modules=java.base,java.compiler,java.instrument,java.logging,java.management,java.management.rmi,java.naming,java.net.http,java.sql,java.xml
 modules=$modules,jdk.attach,jdk.charsets,jdk.httpserver,jdk.incubator.vector,jdk.jcmd,jdk.jfr,jdk.management,jdk.management.agent,jdk.net,jdk.unsupported,jdk.zipfs
 
-# What needs X11 or ALSA of the system, and the class archives for heaps over 32 GB and for compact object headers,
-# which only the simulator has, with a cache of its own.
-unused="libawt_xawt.so libjawt.so libsplashscreen.so libjsound.so server/classes_coh.jsa server/classes_nocoops.jsa server/classes_nocoops_coh.jsa"
+# The class archives for heaps over 32 GB and for compact object headers, which only the simulator has, with a cache of its own.
+unused="server/classes_coh.jsa server/classes_nocoops.jsa server/classes_nocoops_coh.jsa"
 
 # Made once for each JDK.
 runtime() {
