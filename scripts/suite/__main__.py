@@ -64,13 +64,14 @@ class Suite:
         jobs += [job for job in parts.jobs(self._build.methods(), chosen) if not pattern or fnmatchcase(job.name, f"*{pattern}*")]
         chosen = [part for part in chosen if not pattern or any(job.part == part for job in jobs)]
         pending = [job for job in jobs if job.key not in self._results]
+        seconds = table.read_times(HOME / ".ci/times.tsv") | self._memory.last_seconds()
         try:
-            Runner(self._start, REPORTS, self._ended).run(schedule.order(pending, chosen, self._memory.last_seconds()))
+            Runner(self._start, REPORTS, self._ended).run(schedule.order(pending, chosen, seconds))
         finally:
-            table.write_times(HOME / "target/test-times", jobs, self._results)
+            table.write_times(HOME / "target/test-times.tsv", jobs, self._results)
             what = "files that changed meanwhile" if self._has_changed else self._name
             print(
-                f"\nThe results for {what}; target/test-times has each class's time.", *table.lines(chosen, jobs, self._results), sep="\n"
+                f"\nThe results for {what}; target/test-times.tsv has each class's time.", *table.lines(chosen, jobs, self._results), sep="\n"
             )
         return bool(chosen) and all(table.state([job for job in jobs if job.part == part], self._results) == "green" for part in chosen)
 
@@ -104,8 +105,8 @@ class Suite:
 
 def main(jdk: str, cache: str, first: str, *rest: str) -> bool:
     suite, known = Suite(Path(jdk), Path(cache)), parts.names(HOME)
-    if first == "all":
-        return suite.run(known, resumes=not rest)
+    if first in ("all", "release"):
+        return suite.run(known if first == "release" else parts.routine(HOME), resumes=not rest)
     if first == "only":
         return suite.run([part for part in known if part in rest[1:] or not rest[1:]], resumes=False, pattern=rest[0])
     if first != "changed":
@@ -122,6 +123,6 @@ if __name__ == "__main__":
     try:
         sys.exit(0 if main(*sys.argv[1:]) else 1)
     except KeyboardInterrupt:
-        sys.exit("Interrupted. `.ci/run all` continues with the classes that are not green yet.")
+        sys.exit("Interrupted. `.ci/run all` or `release` continues with the classes that are not green yet.")
     except RuntimeError as error:
         sys.exit(f".ci/run: {error}")

@@ -7,7 +7,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from pathlib import Path
 
-GATE, NEWEST = "gate", "newest"
+GATE, NEWEST, FIRST_OF_RELEASE = "gate", "newest", "pythons"
 VERIFY = "./mvnw verify"  # runs the quick tests by itself, as the first job of the gate
 UNIT_TAGS = frozenset(("slow", GATE))
 
@@ -78,6 +78,12 @@ COMMANDS = (Job(GATE, "lint", command=".ci/lint"), Job(GATE, "site", command="sc
 def names(home: Path) -> list[str]:
     """The parts, in the order of `.ci/parts`."""
     return [line.split()[0] for line in (home / ".ci/parts").read_text().splitlines() if line and not line.startswith("#")]
+
+
+def routine(home: Path) -> list[str]:
+    """The parts of `.ci/run all`, which stand before those that only a release needs."""
+    known = names(home)
+    return known[: known.index(FIRST_OF_RELEASE)]
 
 
 def require_known(methods: Iterable[Method], known: Iterable[str]) -> None:

@@ -38,13 +38,16 @@ def _counts(results: Sequence[Result]) -> tuple[int, int, int]:
     return sum(each.passed for each in results), sum(len(each.failed) for each in results), sum(len(each.skipped) for each in results)
 
 
-def write_times(folder: Path, jobs: Sequence[Job], results: Mapping[str, Result]) -> None:
-    """Writes a file for each part, with the seconds and CPU seconds of its classes, the most expensive first."""
-    folder.mkdir(parents=True, exist_ok=True)
-    for part in {job.part for job in jobs}:
-        rows: list[tuple[float, float, str]] = []
-        for job, result in ((job, results[job.key]) for job in jobs if job.part == part and job.key in results):
-            rows.append((result.cpu_seconds, result.seconds, job.name))
-            rows += [(cpu, seconds, f"{job.name}: {name}") for name, (seconds, cpu) in result.classes.items() if job.command]
-        text = "".join(f"{name}\t{seconds:.1f}\t{cpu:.1f}\n" for cpu, seconds, name in sorted(rows, reverse=True))
-        (folder / f"{part}.tsv").write_text("class\tseconds\tCPU seconds\n" + text)
+def read_times(file: Path) -> dict[str, float]:
+    """The seconds of each job in a file that `write_times` has written."""
+    return {key: float(seconds) for key, seconds, _ in (line.split("\t") for line in file.read_text().splitlines()[1:])}
+
+
+def write_times(file: Path, jobs: Sequence[Job], results: Mapping[str, Result]) -> None:
+    """Writes the seconds and CPU seconds of each class, within each part the most expensive first."""
+    rows: list[tuple[str, float, float, str]] = []
+    for job, result in ((job, results[job.key]) for job in jobs if job.key in results):
+        rows.append((job.part, result.cpu_seconds, result.seconds, job.key))
+        rows += [(job.part, cpu, seconds, f"{job.key}: {name}") for name, (seconds, cpu) in result.classes.items() if job.command]
+    rows.sort(key=lambda row: (row[0], -row[1]))
+    file.write_text("class\tseconds\tCPU seconds\n" + "".join(f"{name}\t{seconds:.0f}\t{cpu:.0f}\n" for _, cpu, seconds, name in rows))

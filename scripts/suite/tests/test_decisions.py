@@ -37,6 +37,10 @@ def test_a_test_runs_in_one_part_and_perhaps_again_in_newest(module, tags, expec
     assert method("ATest", tags, module=module).parts == expected
 
 
+def test_only_a_release_needs_other_pythons_the_newest_libraries_clusters_and_campaigns():
+    assert set(NAMES) - set(parts.routine(HOME)) == {"pythons", "newest", "clusters", "replacements", "campaigns"}
+
+
 def test_a_tag_of_no_part_is_refused():
     parts.require_known([method("ATest"), method("ATest", "slow"), method("ATest", "habits,newest")], NAMES)
     with pytest.raises(RuntimeError, match="ATest.test has a tag that .ci/parts lacks: habit$"):
