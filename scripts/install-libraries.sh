@@ -66,3 +66,4 @@ mkdir -p "$cache"
 exec 9>"$cache/lock"
 flock 9
 for name; do install "$name"; done
+for site in "$cache"/*/lib/python*/site-packages; do cp -u "$sets/tests/rare_collections.pth" "$site"; done

@@ -68,6 +68,8 @@ class Build:
         environment = {**os.environ, "JAVA_HOME": str(self._jdk), "AWS_EC2_METADATA_DISABLED": "true"}
         if (self.home / module / "target/fake-gpus").is_dir():
             environment["LD_LIBRARY_PATH"] = str(self.home / module / "target/fake-gpus")
+        if job.is_real_run:
+            environment["SUITE_RARE_COLLECTIONS"] = "1"  # see scripts/libraries/tests/rare_collections.pth
         if job.part == NEWEST:
             environment |= dict.fromkeys(("PYTHON_EXEC", "MUSTER_FRAMEWORKS_PYTHON"), str(self._cache / NEWEST / "bin/python"))
         return [*self._java(module, job.is_real_run), "dev.muster.suite.TestServer"], self.home / module, environment

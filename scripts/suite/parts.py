@@ -9,6 +9,7 @@ from pathlib import Path
 
 GATE, NEWEST, FIRST_OF_RELEASE = "gate", "newest", "pythons"
 VERIFY = "./mvnw verify"  # runs the quick tests by itself, as the first job of the gate
+INSTEAD_TAGS = frozenset((GATE, "versions", "campaigns"))  # each takes a method out of the part of its class
 UNIT_TAGS = frozenset(("slow", GATE))
 
 
@@ -38,8 +39,8 @@ class Method:
         repeated = {NEWEST} & self.tags
         if "smoke" in self.tags or not (self.is_real_run or "slow" in self.tags):
             return {VERIFY} | repeated
-        if GATE in self.tags:
-            return {GATE} | repeated
+        if self.tags & INSTEAD_TAGS:
+            return set(self.tags & INSTEAD_TAGS) | repeated
         if self.is_real_run:
             return set(self.tags - UNIT_TAGS)
         return {"simulator" if self.module == "simulator" else "units"}

@@ -28,6 +28,7 @@ def method(name, tags="", rules="", module="cli", test="test"):
         ("simulator", "slow", {"simulator"}),
         ("simulator", "slow,gate", {"gate"}),
         ("cli", "habits", {"habits"}),
+        ("cli", "habits,campaigns", {"campaigns"}),
         ("cli", "scripts,smoke", {VERIFY}),
         ("cli", "frameworks,newest", {"frameworks", "newest"}),
         ("cli", "frameworks,gate,newest", {"gate", "newest"}),
@@ -37,8 +38,8 @@ def test_a_test_runs_in_one_part_and_perhaps_again_in_newest(module, tags, expec
     assert method("ATest", tags, module=module).parts == expected
 
 
-def test_only_a_release_needs_other_pythons_the_newest_libraries_clusters_and_campaigns():
-    assert set(NAMES) - set(parts.routine(HOME)) == {"pythons", "newest", "clusters", "replacements", "campaigns"}
+def test_only_a_release_needs_other_pythons_other_libraries_clusters_and_campaigns():
+    assert set(NAMES) - set(parts.routine(HOME)) == {"pythons", "versions", "newest", "clusters", "replacements", "campaigns"}
 
 
 def test_a_tag_of_no_part_is_refused():

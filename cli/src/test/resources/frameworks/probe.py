@@ -5,9 +5,7 @@ $PROBE_KILLS lists where a rank kills itself, once each, such as `1@step=13 0@ev
 
 from __future__ import annotations
 
-import atexit
 import ctypes
-import gc
 import hashlib
 import json
 import os
@@ -87,8 +85,6 @@ def done(model: Any, history: Any = None) -> None:
     """Leaves this rank's result: a digest of the model's state, and whatever else has to equal that under torchrun."""
     import torch
 
-    if os.environ.get("PROBE_ENDS_QUICKLY"):
-        atexit.unregister(gc.unfreeze)  # the last collection then skips the libraries, which saves two seconds
     hashed = hashlib.sha256()
     for tensor in model.state_dict().values():
         whole = tensor.full_tensor() if hasattr(tensor, "full_tensor") else tensor

@@ -14,6 +14,7 @@ import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.Arguments;
+import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.EnumSource;
 import org.junit.jupiter.params.provider.MethodSource;
 
@@ -57,9 +58,21 @@ class CheckedDataTest {
   }
 
   @ParameterizedTest
-  @MethodSource("faults")
+  @CsvSource({"FUNCTION, early", "IN_PLACE, late", "FROM_MEMORY, order", "FROM_CHECKPOINT, early"})
   void givenDataThatIsOffAfterRecovery_whenItIsReadAgain_thenTheResultIsInDoubt(
       Level level, String fault) {
+    assertInDoubt(level, fault);
+  }
+
+  @ParameterizedTest
+  @Tag("campaigns")
+  @MethodSource("faults")
+  void givenEachFaultAtEachLevel_whenTheDataIsReadAgain_thenTheResultIsInDoubt(
+      Level level, String fault) {
+    assertInDoubt(level, fault);
+  }
+
+  private void assertInDoubt(Level level, String fault) {
     var runs = script(fault, level);
 
     var result = runs.assertInDoubt(runs.elastic(KILL), 1);

@@ -47,7 +47,6 @@ final class FrameworkRuns {
     environment("HF_HUB_OFFLINE", "1");
     environment("HF_HUB_DISABLE_TELEMETRY", "1");
     environment("PROBE_AWAITS_SPARE", "1");
-    environment("PROBE_ENDS_QUICKLY", "1");
   }
 
   static String python() {
@@ -80,7 +79,8 @@ final class FrameworkRuns {
   /** Starts both launchers as a user does for the first time. Each framework has such a test. */
   FrameworkRuns cold() {
     muster.startsCold();
-    return realTorchrun().environment("PROBE_ENDS_QUICKLY", "");
+    environment.putAll(Libraries.STOCK_COLLECTIONS);
+    return realTorchrun();
   }
 
   /** Names libraries that the script imports in a function. */

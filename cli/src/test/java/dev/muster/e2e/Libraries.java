@@ -3,10 +3,14 @@ package dev.muster.e2e;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import java.nio.file.Path;
+import java.util.Map;
 import java.util.Objects;
 
 /** The sets of Python libraries in {@code scripts/libraries}, as installed in the user's cache. */
 public final class Libraries {
+  /** Undoes the variable with which {@code .ci/run} makes full garbage collections rare. */
+  static final Map<String, String> STOCK_COLLECTIONS = Map.of("SUITE_RARE_COLLECTIONS", "");
+
   private Libraries() {}
 
   /** Returns the Python of a set, and fails the test if the set is not installed. */

@@ -43,6 +43,7 @@ class LightningConformanceTest {
   @RegisterExtension final MusterRuns muster = new MusterRuns();
 
   @Test
+  @Tag("versions")
   void givenTheOldestLightning_whenKilledAndStopped_thenItEndsAsUnderTorchrun() {
     var runs = new FrameworkRuns(muster, SCRIPT).realTorchrun().libraries("oldest");
     assertResumes(runs, stoppedAfterKillsInPlace(runs));
@@ -86,6 +87,7 @@ class LightningConformanceTest {
 
   /** PyTorch stays the same, so that the results are equal bit for bit. */
   @Test
+  @Tag("versions")
   void givenPytorchLightning_whenUpgradedDuringTheStop_thenItEndsAsUnderTorchrun()
       throws IOException {
     var source = Files.readString(FrameworkRuns.SCRIPTS.resolve(SCRIPT));

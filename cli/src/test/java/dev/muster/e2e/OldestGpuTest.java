@@ -9,7 +9,7 @@ import org.junit.jupiter.api.io.TempDir;
 
 /** Recovery in place with PyTorch 2.14 and its ProcessGroupNCCL, on emulated GPUs. */
 @Timeout(Await.TEST_SECONDS)
-@Tag("gpus")
+@Tag("versions")
 class OldestGpuTest {
   @RegisterExtension final MusterRuns muster = new MusterRuns();
 

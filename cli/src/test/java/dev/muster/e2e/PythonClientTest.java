@@ -31,7 +31,7 @@ class PythonClientTest {
   @Tag("gate")
   @Tag("scripts")
   void givenThePackage_whenItsQuickTestsRun_thenAllPass() throws Exception {
-    pytest(Torch.python(), "tests", "-m", "not slow", report("quick"));
+    pytest(Libraries.STOCK_COLLECTIONS, Torch.python(), "tests", "-m", "not slow", report("quick"));
   }
 
   @Test
@@ -98,7 +98,7 @@ class PythonClientTest {
   }
 
   @Test
-  @Tag("scripts")
+  @Tag("versions")
   void givenTheOldestPyTorch_whenTheQuickTestsRun_thenAllPassThatItCanRun() throws Exception {
     // These two files use no PyTorch.
     pytest(

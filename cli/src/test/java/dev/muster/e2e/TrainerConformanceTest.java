@@ -30,21 +30,25 @@ class TrainerConformanceTest {
   @RegisterExtension final MusterRuns muster = new MusterRuns();
 
   @Test
+  @Tag("versions")
   void givenTheOldestTransformers_whenKilledAndStopped_thenItEndsAsUnderTorchrun() {
     assertConforms(Libraries.python("oldest"));
   }
 
   @Test
+  @Tag("versions")
   void givenTransformers5dot6_whenKilledAndStopped_thenItEndsAsUnderTorchrun() {
     assertConforms(Libraries.python("transformers-5.6"));
   }
 
   @Test
+  @Tag("versions")
   void givenTransformers5dot18_whenKilledAndStopped_thenItEndsAsUnderTorchrun() {
     assertConforms(Libraries.python("transformers-5.18"));
   }
 
   @Test
+  @Tag("versions")
   void givenTransformers5dot23_whenKilledAndStopped_thenItEndsAsUnderTorchrun() {
     assertConforms(Libraries.python("transformers-5.23"));
   }
