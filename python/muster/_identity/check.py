@@ -71,11 +71,12 @@ def about(models: Iterable[torch.nn.Module], data: Iterable[Any], output: Any) -
         _described = Training()
 
 
-def check(step: int, is_loaded: bool = True) -> None:
+def check(step: int, is_loaded: bool = True, is_next: bool = False) -> None:
     """All ranks, before they load a state. Ends the run if the job has changed, and does nothing once a rank has trained.
 
     step: of the saved state; 0 if there is none
-    is_loaded: false if the state comes from ranks that are running"""
+    is_loaded: false if the state comes from ranks that are running
+    is_next: the state is that of an earlier training of the script, which has built other objects"""
     global _described, _job
     training, _described, reads = _described, Training(), muster_reads.current()
     if reads is None:
@@ -83,7 +84,7 @@ def check(step: int, is_loaded: bool = True) -> None:
     _job = _job or _Job(reads)
     reads.end_seeds()
     if is_loaded and not any(gather(_job.has_passed)):
-        _job.check(step, training)
+        _job.check(step, training, is_next)
     _job.has_passed = True
 
 
@@ -115,14 +116,14 @@ class _Job:
         reads.on_write = self._writes
         reads.is_written_elsewhere = lambda path: self._note("own", self._inputs.name(path)).read()
 
-    def check(self, step: int, training: Training) -> None:
+    def check(self, step: int, training: Training, is_next: bool) -> None:
         number, size = (dist.get_rank(), dist.get_world_size()) if dist.is_initialized() else (0, 1)
         self._output = os.path.abspath(training.output) if training.output else ""
         record: Record | None = gather(self._fetch() if step and number == 0 else None)[0]
         self._recorded = {self._inputs.path(name): name for name in record.files} if record else {}
         is_witness = min(number, size - 1 - number) < WITNESSES
         sights = [each for each in gather(self._look(record, training, size) if is_witness else None) if each]
-        refusal = gather(self._decide(step, record, sights) if number == 0 and sights else None)[0]
+        refusal = gather(self._decide(step, record, sights, is_next) if number == 0 and sights else None)[0]
         if refusal:
             ending.refuse(_refusal(refusal, step), step)
 
@@ -136,7 +137,7 @@ class _Job:
         return Sight(found, own, built.parts, built.program, restored, os.path.exists(os.path.join(self._reads.run_folder, FLAG)))
 
     @rank.tolerated(PURPOSE)
-    def _decide(self, step: int, record: Record | None, sights: list[Sight]) -> str:
+    def _decide(self, step: int, record: Record | None, sights: list[Sight], is_next: bool) -> str:
         """On rank 0. Returns the changes for which the run is refused."""
         global _unfinished
         found, has_flag = [each.found for each in sights], any(each.has_flag for each in sights)
@@ -145,8 +146,10 @@ class _Job:
             suspects = [name for name in muster_inputs.changed(dict(record.files), found) if name not in own]
             own |= self._noted_as_own(suspects)
             restored = {name for each in sights for name in each.restored}
-            verdict = rule.judge(record, rule.Start(found, own, built, sights[0].program, restored, revision(), has_flag))
             self._record = record
+            if is_next:
+                record = record._replace(built=built, program=sights[0].program)
+            verdict = rule.judge(record, rule.Start(found, own, built, sights[0].program, restored, revision(), has_flag))
             if not verdict.changes:
                 files = {name: digest for name, digest in record.files.items() if name not in own}
                 self._keep(record._replace(files=files, revision=revision(), had_flag=has_flag, refused=""))

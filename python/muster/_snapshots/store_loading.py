@@ -18,6 +18,7 @@ from .store_snapshots import NoFilesError
 
 IMPORT_SECONDS = 600  # by which one rank may be behind another before they have a process group
 OTHER_KIND = "it was saved at another recovery level, or by another part of the script"
+SKIPS_FIRST = "it now skips its first training, and the saved state is that training's"  # a reason not to recover in place
 GONE = "not in the memory of this host"  # as in the Java class StateDesk
 
 
@@ -46,6 +47,9 @@ class Loader:
             try:
                 loaded = self._read(state.point)
             except NoFilesError:
+                if member.obstacle == SKIPS_FIRST:
+                    choice.candidates.remove(state)
+                    continue
                 remark = f" (the script cannot recover in place: {member.obstacle})" if member.obstacle else ""
                 state.fails(MISMATCH, OTHER_KIND + remark)
             except UnreadableError as error:

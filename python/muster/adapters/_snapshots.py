@@ -105,8 +105,9 @@ class Snapshots:
         self._is_loading = False  # from `unpack` until `resumed`
         self._beginning: Callable[[], None] | None = None  # which waits for the end of the load
         saved = claimed.load()
-        check_job(saved.step if saved else max((each.step for each in claimed.choice.candidates), default=0))
         self._look(saved)
+        is_next = kinship(self._evidence._replace(has_own_checkpoint=True)) is Kinship.ANOTHER
+        check_job(saved.step if saved else max((each.step for each in claimed.choice.candidates), default=0), is_next=is_next)
 
     # ---- resuming
 

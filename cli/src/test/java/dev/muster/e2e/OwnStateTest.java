@@ -65,20 +65,31 @@ class OwnStateTest {
   @CsvSource({"--nnodes=1, its training has ended", "--elastic, now skips its first training"})
   void givenSecondFold_whenRequeuedWithoutRunFolder_thenItGetsNoStateOfTheFirst(
       String flag, String line) {
-    var run = requeuedAt(21, flag, "-Dmuster.checkpoint.memory-every=2", "folds");
+    var snapshots = "-Dmuster.checkpoint.memory-every=2";
+    failsAt(21, flag, snapshots, "folds");
+    assertThat(failsAt(19, flag, snapshots, "folds")).contains(line);
 
-    assertThat(run.output()).contains(line);
+    assertThat(ends(flag, snapshots, "folds").output()).contains("resumed from the snapshot");
   }
 
   /** Returns the second start, which has ended with the results of torchrun. */
   private MusterProcess requeuedAt(int step, String flag, String snapshots, String... habits) {
-    final var runs = new FrameworkRuns(muster, SCRIPT, habits);
+    failsAt(step, flag, snapshots, habits);
+    return ends(flag, snapshots, habits);
+  }
+
+  /** The script names the variable, so each start counts as an edited one. Returns the output. */
+  private String failsAt(int step, String flag, String snapshots, String... habits) {
     muster.environment("PYTHON_EXEC", FrameworkRuns.python());
     muster.environment("PYTHONPATH", FrameworkRuns.SCRIPTS.toString());
     muster.environment("FAILS_AT", String.valueOf(step));
-    var stopped = onNewHost(flag, snapshots, habits);
-    assertThat(stopped.awaitExit()).as(stopped.output()).isNotZero();
+    var run = onNewHost(flag, snapshots, habits);
+    assertThat(run.awaitExit()).as(run.output()).isEqualTo(1);
+    return run.output();
+  }
 
+  private MusterProcess ends(String flag, String snapshots, String... habits) {
+    final var runs = new FrameworkRuns(muster, SCRIPT, habits);
     muster.environment("FAILS_AT", "never");
     var run = onNewHost(flag, snapshots, habits);
 
