@@ -233,6 +233,7 @@ def alone(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Iterator[None]:
     monkeypatch.setenv("RANK", "0")
     monkeypatch.setattr(script, "session", None)
     monkeypatch.setattr(Session, "_agent", mock.Mock(folder=str(tmp_path)), raising=False)
+    monkeypatch.setattr("muster._frameworks.loops.state.prefer_newer_in_place", mock.Mock())  # it would ask an agent
     dist.init_process_group("gloo", store=dist.HashStore(), rank=0, world_size=1)
     yield
     dist.destroy_process_group()

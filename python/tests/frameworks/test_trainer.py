@@ -33,6 +33,12 @@ from processes import ranks
 ROWS = torch.randint(32, (44, 8), generator=torch.Generator().manual_seed(0))  # 3 steps of an epoch, the last one short
 
 
+@pytest.fixture(autouse=True)
+def without_agent(monkeypatch: pytest.MonkeyPatch) -> None:
+    """`TrainedWorkTest` has the choice between Muster's state and the script's checkpoint."""
+    monkeypatch.setattr("muster._frameworks.trainer.call.prefer_newer_in_place", mock.Mock())
+
+
 class Killed(BaseException):
     pass
 

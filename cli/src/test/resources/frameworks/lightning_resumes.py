@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from typing import Any
 
 import lightning
@@ -16,8 +17,12 @@ class Regression(lightning.LightningModule):
         super().__init__()
         self.layers = torch.nn.Sequential(torch.nn.Linear(8, 16), torch.nn.Dropout(0.2), torch.nn.Linear(16, 1))
         self.register_buffer("losses", torch.zeros(20))
+        if os.environ.get("HAS_GENERATOR"):
+            self.calls = (number for number in range(1000))
 
     def training_step(self, batch: list[torch.Tensor]) -> torch.Tensor:
+        if hasattr(self, "calls"):
+            next(self.calls)
         loss = torch.nn.functional.mse_loss(self.layers(batch[0]), batch[1])
         self.losses[self.global_step] = self.all_gather(loss.detach()).mean()
         return loss

@@ -83,6 +83,18 @@ class StepDownTest {
     assertThat(run.output()).contains("after a failure the run stops, unless the script has");
   }
 
+  @Test
+  void givenStateThatCannotBeCarried_whenTheScriptHasCheckpoints_thenItEndsAsUnderTorchrun() {
+    var runs =
+        new FrameworkRuns(muster, "lightning_resumes.py")
+            .environment("HAS_GENERATOR", "1")
+            .withoutSpares();
+    var run = runs.elastic("1@step=16");
+    runs.assertSameAsTorchrun(run);
+    runs.assertSucceeded(run, 1);
+    assertThat(run.output()).contains("cannot restore `Regression.calls`", "resumes after step 14");
+  }
+
   /** A restart at the lower level would begin at step 0. */
   private static void assertKeepsItsState(MusterProcess run, String cause) {
     var result = run.awaitResult();
