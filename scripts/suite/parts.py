@@ -7,10 +7,14 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from pathlib import Path
 
-GATE, NEWEST, FIRST_OF_RELEASE = "gate", "newest", "pythons"
+GATE, NEWEST, CAMPAIGNS, FIRST_OF_RELEASE = "gate", "newest", "campaigns", "pythons"
 VERIFY = "./mvnw verify"  # runs the quick tests by itself, as the first job of the gate
-INSTEAD_TAGS = frozenset((GATE, "versions", "campaigns"))  # each takes a method out of the part of its class
+INSTEAD_TAGS = frozenset((GATE, "versions", CAMPAIGNS))  # each takes a method out of the part of its class
 UNIT_TAGS = frozenset(("slow", GATE))
+
+
+def _words(text: str) -> tuple[str, ...]:
+    return tuple(filter(None, text.split(",")))
 
 
 @dataclass(frozen=True)
@@ -23,11 +27,18 @@ class Method:
     tags: frozenset[str]
     rules: frozenset[str]
     id: str
+    routine_cases: tuple[str, ...] = ()  # empty: all
 
     @staticmethod
     def parse(module: str, line: str) -> Method:
-        type_, name, tags, rules, id_ = line.split("\t")
-        return Method(module, type_, name, frozenset(filter(None, tags.split(","))), frozenset(filter(None, rules.split(","))), id_)
+        type_, name, tags, rules, id_, cases = line.split("\t")
+        return Method(module, type_, name, frozenset(_words(tags)), frozenset(_words(rules)), id_, _words(cases))
+
+    def ids_in(self, part: str) -> list[str]:
+        """JUnit's identifiers of what this part runs of it."""
+        if part == CAMPAIGNS or not self.routine_cases:
+            return [self.id]
+        return [f"{self.id}/[test-template-invocation:#{number}]" for number in self.routine_cases]
 
     @property
     def is_real_run(self) -> bool:
@@ -42,7 +53,7 @@ class Method:
         if self.tags & INSTEAD_TAGS:
             return set(self.tags & INSTEAD_TAGS) | repeated
         if self.is_real_run:
-            return set(self.tags - UNIT_TAGS)
+            return set(self.tags - UNIT_TAGS) | ({CAMPAIGNS} if self.routine_cases else set())
         return {"simulator" if self.module == "simulator" else "units"}
 
 

@@ -60,7 +60,8 @@ class Worker:
         self._cgroup.weigh(LOCKED_WEIGHT if job.locks else 1)
         if job.methods:
             with contextlib.suppress(BrokenPipeError):  # `has_ended` reports it
-                os.write(self._requests, ("\t".join([str(reports), *(method.id for method in job.methods)]) + "\n").encode())
+                ids = [each for method in job.methods for each in method.ids_in(job.part)]
+                os.write(self._requests, ("\t".join([str(reports), *ids]) + "\n").encode())
 
     def measure(self) -> float:
         """Returns the CPU seconds since the last call, or 0 where they cannot be counted."""

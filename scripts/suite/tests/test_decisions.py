@@ -16,8 +16,8 @@ NAMES = parts.names(HOME)
 RULES = changes.rules((HOME / ".ci/paths").read_text())
 
 
-def method(name, tags="", rules="", module="cli", test="test"):
-    return Method.parse(module, f"dev.muster.{name}\t{test}\t{tags}\t{rules}\t{name}/{test}")
+def method(name, tags="", rules="", module="cli", test="test", cases=""):
+    return Method.parse(module, f"dev.muster.{name}\t{test}\t{tags}\t{rules}\t{name}/{test}\t{cases}")
 
 
 @pytest.mark.parametrize(
@@ -40,6 +40,13 @@ def test_a_test_runs_in_one_part_and_perhaps_again_in_newest(module, tags, expec
 
 def test_only_a_release_needs_other_pythons_other_libraries_clusters_and_campaigns():
     assert set(NAMES) - set(parts.routine(HOME)) == {"pythons", "versions", "newest", "clusters", "replacements", "campaigns"}
+
+
+def test_a_part_runs_the_routine_cases_of_a_method_and_the_campaigns_all():
+    sampled = method("ATest", "habits", cases="1,3")
+    assert sampled.parts == {"habits", "campaigns"}
+    assert sampled.ids_in("habits") == ["ATest/test/[test-template-invocation:#1]", "ATest/test/[test-template-invocation:#3]"]
+    assert sampled.ids_in("campaigns") == ["ATest/test"]
 
 
 def test_a_tag_of_no_part_is_refused():

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.muster.cli.rendezvous.RunPointer;
 import dev.muster.protocol.NodeId;
+import dev.muster.suite.RoutineCases;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
@@ -82,6 +83,7 @@ class ChangedJobTest {
   }
 
   @ParameterizedTest
+  @RoutineCases({3, 4})
   @ValueSource(
       strings = {
         "--elastic train.py in_place",

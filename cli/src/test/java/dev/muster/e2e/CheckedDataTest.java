@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.muster.cli.rendezvous.RunPointer;
 import dev.muster.protocol.NodeId;
+import dev.muster.suite.RoutineCases;
 import java.io.File;
 import java.nio.file.Path;
 import java.util.List;
@@ -14,7 +15,6 @@ import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.Arguments;
-import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.EnumSource;
 import org.junit.jupiter.params.provider.MethodSource;
 
@@ -58,21 +58,10 @@ class CheckedDataTest {
   }
 
   @ParameterizedTest
-  @CsvSource({"FUNCTION, early", "IN_PLACE, late", "FROM_MEMORY, order", "FROM_CHECKPOINT, early"})
+  @RoutineCases({1, 5, 9, 10})
+  @MethodSource("faults")
   void givenDataThatIsOffAfterRecovery_whenItIsReadAgain_thenTheResultIsInDoubt(
       Level level, String fault) {
-    assertInDoubt(level, fault);
-  }
-
-  @ParameterizedTest
-  @Tag("campaigns")
-  @MethodSource("faults")
-  void givenEachFaultAtEachLevel_whenTheDataIsReadAgain_thenTheResultIsInDoubt(
-      Level level, String fault) {
-    assertInDoubt(level, fault);
-  }
-
-  private void assertInDoubt(Level level, String fault) {
     var runs = script(fault, level);
 
     var result = runs.assertInDoubt(runs.elastic(KILL), 1);
@@ -84,12 +73,14 @@ class CheckedDataTest {
   }
 
   @ParameterizedTest
+  @RoutineCases({1, 3})
   @EnumSource
   void givenStreamThatRepeatsItself_whenItIsReadAgain_thenNothingIsReported(Level level) {
     assertExact(script("steady", level));
   }
 
   @ParameterizedTest
+  @RoutineCases({2, 3})
   @EnumSource(names = {"FUNCTION", "IN_PLACE", "FROM_MEMORY"})
   void givenShuffleWithoutSeed_whenItIsReadAgain_thenItHasTheOrderOfTheFirstTime(Level level) {
     var runs = script("unseeded", level);

@@ -2,6 +2,7 @@ package dev.muster.e2e;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.muster.suite.RoutineCases;
 import java.nio.file.Path;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Timeout;
@@ -21,6 +22,7 @@ class CompileCacheTest {
 
   /** With Trainer's {@code torch_compile}, all ranks restart. */
   @ParameterizedTest
+  @RoutineCases(2)
   @CsvSource({"script, 1", "trainer, 2"})
   void givenCompiledModel_whenRankIsKilled_thenItsReplacementCompilesNoGraph(
       String compiledBy, int processesOfRankZero) {

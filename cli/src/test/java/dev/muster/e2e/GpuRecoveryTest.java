@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.within;
 
 import dev.muster.protocol.run.Result;
+import dev.muster.suite.RoutineCases;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
@@ -173,6 +174,7 @@ class GpuRecoveryTest {
    * both spikes. The first spike is replayed; at the second the host lets the update through.
    */
   @ParameterizedTest
+  @RoutineCases({1, 4})
   @CsvSource({
     "--fused, --nnodes 1",
     "--fused, --nnodes 2 --apart",
@@ -193,6 +195,7 @@ class GpuRecoveryTest {
 
   /** A mesh and its sends have communicators of their own. */
   @ParameterizedTest
+  @RoutineCases({1, 3})
   @ValueSource(strings = {"--steps 100", "--steps 60 --sharded", "--steps 60 --sharded --fused"})
   void givenThreeRanks_whenOneDiesSixTimesAtAnyMoment_thenNoOtherDoes(String options) {
     var run =

@@ -4,6 +4,7 @@ import static dev.muster.e2e.GpuWaitsTest.onOneHost;
 import static dev.muster.e2e.GpuWaitsTest.onTwoHosts;
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.muster.suite.RoutineCases;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
@@ -32,6 +33,7 @@ class GpuStateRecoveryTest {
   }
 
   @ParameterizedTest
+  @RoutineCases(1)
   @ValueSource(strings = {"trainer", "lightning", "accelerate"})
   void givenBatchNorms_whenTheFirstRankIsKilled_thenItsSuccessorHasItsStatistics(String framework) {
     var runs = onOneHost(muster, framework, "norms", "uncounted");
@@ -41,6 +43,7 @@ class GpuStateRecoveryTest {
 
   /** The script first writes through {@code .data} after the backward pass of the kill's step. */
   @ParameterizedTest
+  @RoutineCases(2)
   @ValueSource(ints = {1, 2})
   void givenSumThatChangesAfterItWasRead_whenOneRankDiesInTheUpdate_thenItIsExact(int hosts) {
     var arguments = "accelerate sum unseen uncounted".split(" ");
@@ -61,6 +64,7 @@ class GpuStateRecoveryTest {
   }
 
   @ParameterizedTest
+  @RoutineCases(3)
   @CsvSource({"metrics, 1", "noise, 1", "metrics noise, 2"})
   void givenMetricsOrAGenerator_whenOneRankDiesInTheUpdate_thenNoSnapshotIsNeeded(
       String state, int hosts) {
@@ -71,6 +75,7 @@ class GpuStateRecoveryTest {
   }
 
   @ParameterizedTest
+  @RoutineCases({1, 3})
   @ValueSource(
       strings = {
         "lightning metrics late fp16",

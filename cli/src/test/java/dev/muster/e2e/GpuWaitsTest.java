@@ -2,6 +2,7 @@ package dev.muster.e2e;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.muster.suite.RoutineCases;
 import java.nio.file.Path;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -74,6 +75,7 @@ class GpuWaitsTest {
   }
 
   @ParameterizedTest
+  @RoutineCases(1)
   @CsvSource({"average, 2", "average strided, 2", "norms, 1", "meters, 2"})
   void givenManyTensorsOfTheRanksOwn_whenAStepIsMade_thenTheyShareTheirWaits(
       String state, int added) {
@@ -96,6 +98,7 @@ class GpuWaitsTest {
   }
 
   @ParameterizedTest
+  @RoutineCases(1)
   @ValueSource(strings = {"unfused", "single"})
   void givenAnUpdateThatCannotBeQueuedOnTwoHosts_whenAStepIsMade_thenAllChecksShareOneWait(
       String optimizer) {
@@ -104,6 +107,7 @@ class GpuWaitsTest {
 
   /** Under torchrun, Lightning waits twice for a broadcast that says whether SIGTERM has come. */
   @ParameterizedTest
+  @RoutineCases(1)
   @CsvSource({"fused, -2", "unfused, -1"})
   void givenLightning_whenAStepIsMade_thenItWaitsLess(String optimizer, int added) {
     assertAddedWaits(counting("lightning", optimizer), added);
@@ -111,12 +115,14 @@ class GpuWaitsTest {
 
   /** A record waits for what was logged, or returned by a manual step, after the update. */
   @ParameterizedTest
+  @RoutineCases(2)
   @CsvSource({"metrics, -2", "metrics late, -1", "metrics manual, -1"})
   void givenLightningWithMetrics_whenAStepIsMade_thenItWaitsLess(String logged, int added) {
     assertAddedWaits(counting(("lightning " + logged).split(" ")), added);
   }
 
   @ParameterizedTest
+  @RoutineCases(3)
   @CsvSource({"trainer, 0", "lightning, -2", "accelerate, 0"})
   void givenGradientScaler_whenAStepIsMade_thenItAddsNoWait(String framework, int added) {
     assertAddedWaits(counting(framework, "fp16"), added);

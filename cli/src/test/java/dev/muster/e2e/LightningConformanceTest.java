@@ -7,6 +7,7 @@ import dev.muster.cli.process.Programs;
 import dev.muster.protocol.run.EventTail;
 import dev.muster.protocol.run.GroupFormed;
 import dev.muster.protocol.run.RunFolder;
+import dev.muster.suite.RoutineCases;
 import java.io.File;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -65,6 +66,7 @@ class LightningConformanceTest {
 
   /** One snapshot is within an epoch in which the validation loss plateaus, and one after it. */
   @ParameterizedTest
+  @RoutineCases(2)
   @ValueSource(strings = {"ddp", "fsdp"})
   void givenBackgroundSaves_whenAllRanksResumeFromMemory_thenTheWeightsAreThoseUnderTorchrun(
       String strategy) {

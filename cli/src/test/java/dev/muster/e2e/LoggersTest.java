@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.muster.cli.rendezvous.RunPointer;
 import dev.muster.protocol.NodeId;
+import dev.muster.suite.RoutineCases;
 import java.io.File;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -25,6 +26,7 @@ class LoggersTest {
   @RegisterExtension final MusterRuns muster = new MusterRuns();
 
   @ParameterizedTest
+  @RoutineCases({1, 3})
   @ValueSource(strings = {"trainer", "lightning", "accelerate", "function"})
   void givenRecoveryInPlace_whenEachRankDies_thenThereIsOneRunWithEachStepOnce(String kind) {
     var runs = script(kind);
@@ -40,6 +42,7 @@ class LoggersTest {
    * Trainer resumes from memory, two others from checkpoints, and Accelerate's loop from step 0.
    */
   @ParameterizedTest
+  @RoutineCases({2, 4})
   @ValueSource(strings = {"trainer", "lightning", "accelerate", "plain"})
   void givenRestarts_whenEachRankDies_thenThereIsOneRunWithEachStepOnce(String kind) {
     var runs = script(kind).restartedAsWhole().flags("-Dmuster.checkpoint.memory-every=4");

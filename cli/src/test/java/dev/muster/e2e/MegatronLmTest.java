@@ -2,6 +2,7 @@ package dev.muster.e2e;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.muster.suite.RoutineCases;
 import java.nio.file.Files;
 import java.util.Map;
 import java.util.regex.Pattern;
@@ -46,6 +47,7 @@ class MegatronLmTest {
 
   /** These have no checkpoints of their own. Two of the kills are within a snapshot. */
   @ParameterizedTest
+  @RoutineCases(1)
   @CsvSource({"2, zero", "2, experts", "4, tp-pp"})
   void givenTwoHosts_whenKilledTenTimesAndOneIsLostAndStopped_thenItHasTheWeightsOfTorchrun(
       int worldSize, String setup) throws Exception {
@@ -62,6 +64,7 @@ class MegatronLmTest {
 
   /** Only its own saves make snapshots here. Megatron without Muster resumes from one of them. */
   @ParameterizedTest
+  @RoutineCases(2)
   @ValueSource(strings = {"0.17", "0.21"})
   void givenBackgroundSaves_whenKilledAndStopped_thenItAndItsCheckpointsAreThoseOfTorchrun(
       String release) throws Exception {
@@ -78,6 +81,7 @@ class MegatronLmTest {
 
   /** The last iteration is a multiple of the interval too, and that exit is the end. */
   @ParameterizedTest
+  @RoutineCases(1)
   @ValueSource(strings = {"", " --elastic --spares 0"})
   void givenExitIntervalWithoutSave_whenTheLineIsRepeated_thenItContinuesExactly(String flags)
       throws Exception {

@@ -3,6 +3,7 @@ package dev.muster.e2e;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.muster.protocol.run.RunState;
+import dev.muster.suite.RoutineCases;
 import java.util.ArrayList;
 import java.util.List;
 import org.junit.jupiter.api.Tag;
@@ -39,6 +40,7 @@ class OwnEndTest {
   }
 
   @ParameterizedTest
+  @RoutineCases({1, 4, 5, 8, 9, 11})
   @CsvSource({
     "trainer, true, true",
     "trainer, false, true",

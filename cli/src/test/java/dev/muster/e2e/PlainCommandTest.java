@@ -147,13 +147,4 @@ class PlainCommandTest {
     assertThat(run.awaitResult().generations()).isEqualTo(1);
     assertThat(run.awaitResult().firstCause().trace()).contains("no-such-trainer");
   }
-
-  @Test
-  void givenACommandThatIsNotThere_whenRun_thenOneMessageAndNothingIsWritten() {
-    var run = muster.run("--workers", "2", "--", "no-such-program", "-x");
-    assertThat(run.awaitExit()).isEqualTo(2);
-    assertThat(run.output())
-        .isEqualTo("muster: no such program: name=no-such-program; looked on the PATH\n");
-    assertThat(run.folder().root()).doesNotExist();
-  }
 }

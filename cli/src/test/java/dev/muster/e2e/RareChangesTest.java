@@ -2,6 +2,7 @@ package dev.muster.e2e;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.muster.suite.RoutineCases;
 import java.nio.file.Path;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -24,6 +25,7 @@ class RareChangesTest {
   }
 
   @ParameterizedTest
+  @RoutineCases({1, 3})
   @CsvSource({"hook, 0@updated=10", "hook, 0@step=10", "wrapper, 0@updated=10"})
   void givenAFirstChangeWithinAnUpdate_whenARankDiesInThatStep_thenItEndsAsUnderTorchrun(
       String way, String kill) {
@@ -38,6 +40,7 @@ class RareChangesTest {
   }
 
   @ParameterizedTest
+  @RoutineCases({1, 3, 4})
   @CsvSource({
     "either_loop.py, trainer, Export.on_step_end",
     "rare_export.py, subclass, Exporting.training_step",
@@ -57,6 +60,7 @@ class RareChangesTest {
   }
 
   @ParameterizedTest
+  @RoutineCases(1)
   @CsvSource({"rare_export_loop.py, loop, export", "rare_export.py, subclass, training_step"})
   void givenNoSnapshots_whenRankZeroDiesInItsExport_thenTheResultIsInDoubt(
       String script, String framework, String code) {

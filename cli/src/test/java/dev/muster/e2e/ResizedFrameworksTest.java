@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.within;
 
 import dev.muster.cli.rendezvous.RunPointer;
 import dev.muster.protocol.NodeId;
+import dev.muster.suite.RoutineCases;
 import java.io.File;
 import java.nio.file.Path;
 import java.util.Map;
@@ -29,6 +30,7 @@ class ResizedFrameworksTest {
   private final String name = ProcessTable.unique("resized");
 
   @ParameterizedTest
+  @RoutineCases(2)
   @ValueSource(strings = {"trainer", "lightning"})
   void givenNoReplacement_whenRankIsLost_thenTheOtherHasTheLossesOfTwo(String framework) {
     var runs = new FrameworkRuns(muster, "resized.py", framework).withoutSpares();
@@ -42,6 +44,7 @@ class ResizedFrameworksTest {
   }
 
   @ParameterizedTest
+  @RoutineCases({1, 3})
   @ValueSource(strings = {"trainer", "trainer zero2", "trainer zero3", "trainer fsdp2"})
   void givenTwoRanks_whenNodeJoinsAndLeaves_thenTheLossesStayTheSame(String line) {
     var runs = new FrameworkRuns(muster, "resized.py", line.split(" ")).withoutSpares();

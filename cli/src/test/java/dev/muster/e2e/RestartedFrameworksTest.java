@@ -2,6 +2,7 @@ package dev.muster.e2e;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.muster.suite.RoutineCases;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
@@ -48,6 +49,7 @@ class RestartedFrameworksTest {
   }
 
   @ParameterizedTest
+  @RoutineCases(1)
   @CsvSource({
     "0, 'checkpoint-8, the newest checkpoint of this run'",
     "100, resumed from the snapshot of step 8"
@@ -69,6 +71,7 @@ class RestartedFrameworksTest {
   }
 
   @ParameterizedTest
+  @RoutineCases(2)
   @CsvSource({"0, skipped the 4 batches", "100, resumed from the snapshot of step 14"})
   void givenLightning_whenOneRankHangsAndLaterStopped_thenItResumesWithinTheEpochAndSaves(
       int snapshotsEvery, String line) {

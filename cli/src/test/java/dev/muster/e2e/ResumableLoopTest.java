@@ -2,6 +2,7 @@ package dev.muster.e2e;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.muster.suite.RoutineCases;
 import java.nio.file.Path;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -36,6 +37,7 @@ class ResumableLoopTest {
   }
 
   @ParameterizedTest
+  @RoutineCases({1, 3, 4})
   @ValueSource(
       strings = {
         "epochs zero",

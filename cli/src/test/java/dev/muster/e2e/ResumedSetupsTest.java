@@ -2,6 +2,7 @@ package dev.muster.e2e;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.muster.suite.RoutineCases;
 import java.io.File;
 import java.nio.file.Path;
 import java.util.Arrays;
@@ -37,12 +38,14 @@ class ResumedSetupsTest {
   }
 
   @ParameterizedTest
+  @RoutineCases({1, 4})
   @ValueSource(strings = {"trainer zero1", "trainer qlora", "loop zero3", "loop pipeline"})
   void givenSetupOnCpus_whenRankIsKilled_thenItResumesAndEndsAsUnderTorchrun(String line) {
     assertResumes(script(line).environment("DS_ACCELERATOR", "cpu"));
   }
 
   @ParameterizedTest
+  @RoutineCases(3)
   @ValueSource(strings = {"lightning full", "lightning zero2", "lightning zero3"})
   void givenSetupOnGpus_whenRankIsKilled_thenItResumesAndEndsAsUnderTorchrun(String line) {
     assertResumes(script(line).onEmulatedGpus().environment("DS_ACCELERATOR", "cuda"));

@@ -2,9 +2,11 @@ package dev.muster.e2e;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.muster.suite.RoutineCases;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Set;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Supplier;
 import java.util.regex.Pattern;
 import org.junit.jupiter.api.extension.ExtensionContext;
@@ -14,11 +16,18 @@ public final class SupportClaims {
   private static final ExtensionContext.Namespace NAMESPACE =
       ExtensionContext.Namespace.create(SupportClaims.class);
 
-  /** The claims of a parameterized test whose case has not come yet. JUnit closes it at the end. */
-  private record Open(Set<SupportTable.Claim> claims) implements AutoCloseable {
+  /**
+   * The claims of a parameterized test whose case has not come yet. JUnit closes it at the end.
+   *
+   * @param routine the number of its {@link RoutineCases}; a run of only these leaves claims open
+   */
+  private record Open(Set<SupportTable.Claim> claims, AtomicInteger cases, int routine)
+      implements AutoCloseable {
     @Override
     public void close() {
-      assertThat(claims).as("docs/support.md names cases that the test lacks").isEmpty();
+      if (cases.get() > routine) {
+        assertThat(claims).as("docs/support.md names cases that the test lacks").isEmpty();
+      }
     }
   }
 
@@ -35,11 +44,17 @@ public final class SupportClaims {
     if (claims.isEmpty()) {
       return;
     }
+    var sample = test.getRequiredTestMethod().getAnnotation(RoutineCases.class);
+    int routine = sample == null ? 0 : sample.value().length;
     var open =
         test.getParent()
             .orElseThrow()
             .getStore(NAMESPACE)
-            .computeIfAbsent(method, _ -> new Open(new HashSet<>(claims)), Open.class);
+            .computeIfAbsent(
+                method,
+                _ -> new Open(new HashSet<>(claims), new AtomicInteger(), routine),
+                Open.class);
+    open.cases().incrementAndGet();
     var due = claims.stream().filter(claim -> isOfCase(claim, test.getDisplayName())).toList();
     due.forEach(open.claims()::remove);
     if (!due.isEmpty() && test.getExecutionException().isEmpty()) {

@@ -3,6 +3,7 @@ package dev.muster.e2e;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.muster.cli.process.Programs;
+import dev.muster.suite.RoutineCases;
 import java.util.List;
 import java.util.Map;
 import java.util.regex.Pattern;
@@ -78,6 +79,7 @@ class TorchtitanTest {
 
   /** These recipes have no checkpointer. */
   @ParameterizedTest
+  @RoutineCases(1)
   @CsvSource({"2, fsdp", "4, fsdp_tp"})
   void givenTwoHosts_whenKilledTenTimesAndOneIsLostAndStopped_thenItHasTheWeightsOfTorchrun(
       int worldSize, String recipe) throws Exception {

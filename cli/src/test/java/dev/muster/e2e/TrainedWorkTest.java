@@ -4,6 +4,7 @@ import static java.nio.charset.StandardCharsets.ISO_8859_1;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.muster.protocol.run.RunFolder;
+import dev.muster.suite.RoutineCases;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -224,6 +225,7 @@ class TrainedWorkTest {
   }
 
   @ParameterizedTest
+  @RoutineCases({1, 4})
   @CsvSource({
     "trainer, --nnodes=1",
     "trainer, --elastic",
@@ -247,6 +249,7 @@ class TrainedWorkTest {
   }
 
   @ParameterizedTest
+  @RoutineCases({1, 2, 5})
   @CsvSource({
     "adam-own, --nnodes=1",
     "trainer, --elastic",

@@ -2,6 +2,7 @@ package dev.muster.e2e;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.muster.suite.RoutineCases;
 import java.util.Arrays;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -33,6 +34,7 @@ class TrainerFsdpTest {
 
   /** The first kill comes before any snapshot, so training starts again at step 0. */
   @ParameterizedTest
+  @RoutineCases(1)
   @ValueSource(strings = {"whole", "efficient"})
   void givenBf16Model_whenRanksDie_thenNoRecoveryAllocatesMoreThanShards(String loading) {
     var runs =

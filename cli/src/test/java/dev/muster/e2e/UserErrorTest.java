@@ -5,18 +5,14 @@ import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
 import dev.muster.protocol.run.RunFolder;
 import java.io.IOException;
-import java.net.InetAddress;
-import java.net.ServerSocket;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
-import org.junit.jupiter.params.ParameterizedTest;
-import org.junit.jupiter.params.provider.CsvSource;
 
-/** What a person gets wrong: one clear message, an exit code, and nothing half-written. */
+/** A full disk gets one clear message, an exit code, and nothing half-written. */
 @Timeout(Await.TEST_SECONDS)
 @Tag("recovery")
 class UserErrorTest {
@@ -26,51 +22,6 @@ class UserErrorTest {
     assertThat(run.awaitExit()).as(run.output()).isEqualTo(exitCode);
     assertThat(run.output()).startsWith("muster: ").contains(message).doesNotContain("\tat ");
     assertThat(run.folder().root()).doesNotExist();
-  }
-
-  @ParameterizedTest
-  @CsvSource({
-    "2, --wrokers 3,                     unknown flag: --wrokers; did you mean --workers?",
-    "2, -Dmuster.job.wrokers=3,          nearest known key: muster.job.workers",
-    "2, --fail rank=7@step=3,            expects a rank below muster.job.workers = 4",
-    "2, --data no-such-file,             cannot read the data: file=",
-    "2, --data /dev/null,                cannot read the data: file=/dev/null",
-    "1, --workers 16384 --agents 0 --model mlp -Dmuster.worker.settings.hidden=8192"
-        + " -Dmuster.worker.settings.order=64,  not enough space: folder=/dev/shm",
-    "2, --workers 1 ./not-there,         no such program: name=./not-there; expected an executable"
-        + " file",
-  })
-  void givenAWrongCommandLine_whenRun_thenOneMessageAndNoFolder(
-      int exitCode, String flags, String message) {
-    assertRefused(muster.run(flags.split(" +")), exitCode, message);
-  }
-
-  @Test
-  void givenAnEmptyDataFile_whenRun_thenItIsSaid() throws IOException {
-    var empty = Files.createFile(muster.directory().resolve("empty.txt"));
-    assertRefused(muster.run("--data", empty.toString()), 2, "the data is empty: file=" + empty);
-  }
-
-  @Test
-  void givenCheckpointsOfAnotherRun_whenANewOneIsToKeepItsOwnThere_thenRefused()
-      throws IOException {
-    var place = muster.directory().resolve("kept");
-    Files.createDirectories(place.resolve("step-100"));
-    assertRefused(
-        muster.run("--model", "mlp", "--checkpoints", place.toString()),
-        2,
-        "checkpoints of another run are here: place=" + place + " newestStep=100");
-  }
-
-  @Test
-  void givenAPortInUse_whenListeningOnIt_thenItIsSaid() throws IOException {
-    try (var taken = new ServerSocket(0, 1, InetAddress.getLoopbackAddress())) {
-      var address = "127.0.0.1:" + taken.getLocalPort();
-      assertRefused(
-          muster.run("--model", "mlp", "--listen", address),
-          1,
-          "cannot listen: address=" + address);
-    }
   }
 
   @Test

@@ -8,6 +8,7 @@ import dev.muster.e2e.RunEvidence;
 import dev.muster.e2e.SupportClaims;
 import dev.muster.protocol.run.EventTail;
 import dev.muster.protocol.run.RunFolder;
+import dev.muster.suite.RoutineCases;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -35,6 +36,7 @@ class ResumeComparisonTest {
   final AfterEachCallback claims = test -> SupportClaims.check(test, () -> evidence);
 
   @ParameterizedTest
+  @RoutineCases({1, 5, 9})
   @EnumSource
   void givenSetup_whenKilledInStepAndSnapshot_thenItIsExactAndRedoesNoSavedStep(
       Setup setup, @TempDir(cleanup = CleanupMode.ON_SUCCESS) Path folder) throws IOException {
