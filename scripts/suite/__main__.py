@@ -33,13 +33,11 @@ class Suite:
         self._has_changed = False
 
     def changed_parts(self, commit: str) -> list[str]:
-        files = git(HOME, "diff", "--name-only", "--no-renames", "-z", commit, self._files).split("\0")[:-1]
+        files = results.differences(HOME, commit, self._files)
         if not files:
             return []
         self._build_once()
-        paths = git(HOME, "ls-files", "-coz", "--exclude-standard", *TEST_SOURCES).split("\0")
-        sources = {path: (HOME / path).read_text(errors="replace") for path in paths if (HOME / path).is_file()}
-        known = changes.Changes(changes.rules((HOME / ".ci/paths").read_text()), parts.names(HOME), self._build.methods(), sources)
+        known = self._changes()
         causes: dict[str, str] = {}
         for file in files:
             causes = dict.fromkeys(known.parts_of(file), file) | causes
@@ -50,7 +48,8 @@ class Suite:
     def run(self, chosen: list[str], resumes: bool, pattern: str = "") -> bool:
         """Returns whether all parts are green.
 
-        resumes: whether jobs that were green with the same files are left out; pattern: only the classes whose name contains it"""
+        resumes: whether jobs that are green, and that no change since concerns, are left out
+        pattern: only the classes whose name contains it"""
         jobs = [VERIFY_JOB] if GATE in chosen and not pattern else []
         if resumes:
             self._results = self._memory.green()
@@ -63,6 +62,8 @@ class Suite:
         parts.require_known(self._build.methods(), parts.names(HOME))
         jobs += [job for job in parts.jobs(self._build.methods(), chosen) if not pattern or fnmatchcase(job.name, f"*{pattern}*")]
         chosen = [part for part in chosen if not pattern or any(job.part == part for job in jobs)]
+        kept = self._still_green(jobs) if resumes else {}
+        self._results |= kept
         pending = [job for job in jobs if job.key not in self._results]
         seconds = table.read_times(HOME / ".ci/times.tsv") | self._memory.last_seconds()
         try:
@@ -70,10 +71,24 @@ class Suite:
         finally:
             table.write_times(HOME / "target/test-times.tsv", jobs, self._results)
             what = "files that changed meanwhile" if self._has_changed else self._name
+            what += f", {len(kept)} of them from runs before changes that do not concern them" if kept else ""
             print(
                 f"\nThe results for {what}; target/test-times.tsv has each class's time.", *table.lines(chosen, jobs, self._results), sep="\n"
             )
         return bool(chosen) and all(table.state([job for job in jobs if job.part == part], self._results) == "green" for part in chosen)
+
+    def _changes(self) -> changes.Changes:
+        paths = git(HOME, "ls-files", "-coz", "--exclude-standard", *TEST_SOURCES).split("\0")
+        sources = {path: (HOME / path).read_text(errors="replace") for path in paths if (HOME / path).is_file()}
+        return changes.Changes(changes.rules((HOME / ".ci/paths").read_text()), parts.names(HOME), self._build.methods(), sources)
+
+    def _still_green(self, jobs: list[Job]) -> dict[str, Result]:
+        """The results of earlier runs that no later change concerns, so that mending one test does not repeat all others."""
+        earlier, known = self._memory.green_earlier(), self._changes()
+        hashes = {files for files, _ in earlier.values()}
+        changed = {files: results.differences(HOME, files, self._files) for files in hashes if results.is_known(HOME, files)}
+        found = [(job, *earlier[job.key]) for job in jobs if job.key in earlier and job.key not in self._results]
+        return {job.key: result for job, files, result in found if files in changed and not any(known.concerns(f, job) for f in changed[files])}
 
     def _start(self, job: Job) -> tuple[list[str], Path, dict[str, str]]:
         command = f"{job.command} {MAVEN_FLAGS}" if job == VERIFY_JOB else job.command

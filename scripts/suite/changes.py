@@ -1,4 +1,4 @@
-"""Finds the parts that changed files belong to, by the rules in `.ci/paths`."""
+"""Finds the parts and the jobs that changed files belong to, by the rules in `.ci/paths`."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from fnmatch import fnmatchcase
 from pathlib import PurePosixPath
 
-from .parts import GATE, VERIFY, Method
+from .parts import GATE, VERIFY, Job, Method
 
 USERS, ALL = "users", "all"
 
@@ -28,28 +28,41 @@ class Changes:
         self._table, self._parts, self._sources = table, parts, sources
         self._of_class: dict[str, set[str]] = defaultdict(set)
         for method in methods:
-            file = f"{method.module}/src/test/java/{method.type.replace('.', '/')}.java"
-            self._of_class[file] |= method.parts - {VERIFY}
+            self._of_class[_source(method)] |= method.parts - {VERIFY}
+        self._users: dict[str, set[str]] = {}
 
     def parts_of(self, file: str) -> set[str]:
         """A file that no rule names belongs to all parts. Every file belongs to the gate, which builds and lints it."""
-        named = next((parts for pattern, parts in self._table if fnmatchcase(file, pattern)), [ALL])
-        if ALL in named:
-            return set(self._parts)
-        return {GATE} | (set(named) - {USERS}) | (self._of_users(file) if USERS in named else set())
+        whole, classes = self._dependents(file)
+        return whole.union(*(self._of_class[path] for path in classes))
 
-    def _of_users(self, file: str) -> set[str]:
-        """The parts of the test classes that are this file or name it, also through other files of tests."""
-        reached, waiting = {file}, [file]
-        while waiting:
-            mention = _mention(PurePosixPath(waiting.pop()))
-            users = {path for path, text in self._sources.items() if path not in reached and mention.search(text)}
-            reached |= users
-            waiting += users
-        classes = reached & self._of_class.keys()
-        if not classes and "/src/test/" in file and not file.endswith("Test.java"):  # a test may name only its folder
-            return set(self._parts)
-        return set().union(*(self._of_class[path] for path in classes))
+    def concerns(self, file: str, job: Job) -> bool:
+        """Whether a change to the file may change the job's result."""
+        whole, classes = self._dependents(file)
+        return job.part in whole or any(_source(method) in classes for method in job.methods)
+
+    def _dependents(self, file: str) -> tuple[set[str], set[str]]:
+        """Whole parts, and the files of further test classes."""
+        named = next((parts for pattern, parts in self._table if fnmatchcase(file, pattern)), [ALL])
+        classes = self._users_of(file) if USERS in named else set()
+        is_unnamed = USERS in named and not classes and "/src/test/" in file and not file.endswith("Test.java")  # a test may name its folder
+        return set(self._parts) if ALL in named or is_unnamed else {GATE, *named} - {USERS}, classes
+
+    def _users_of(self, file: str) -> set[str]:
+        """The test classes that are this file or name it, also through other files of tests."""
+        if file not in self._users:
+            reached, waiting = {file}, [file]
+            while waiting:
+                mention = _mention(PurePosixPath(waiting.pop()))
+                users = {path for path, text in self._sources.items() if path not in reached and mention.search(text)}
+                reached |= users
+                waiting += users
+            self._users[file] = reached & self._of_class.keys()
+        return self._users[file]
+
+
+def _source(method: Method) -> str:
+    return f"{method.module}/src/test/java/{method.type.replace('.', '/')}.java"
 
 
 def _mention(file: PurePosixPath) -> re.Pattern[str]:

@@ -68,6 +68,16 @@ def tree(home: Path) -> str:
         return git(home, "write-tree", environment=environment)
 
 
+def differences(home: Path, before: str, after: str) -> list[str]:
+    """The paths that differ between two commits or hashes of the files."""
+    return git(home, "diff", "--name-only", "--no-renames", "-z", before, after).split("\0")[:-1]
+
+
+def is_known(home: Path, files: str) -> bool:
+    """Another clone may have made the hash."""
+    return subprocess.run(["git", "cat-file", "-e", files], cwd=home, capture_output=True, check=False).returncode == 0
+
+
 def describe(home: Path, files: str) -> str:
     commit = git(home, "rev-parse", "--short=8", "HEAD")
     return commit if git(home, "rev-parse", "HEAD^{tree}") == files else f"{commit} with changes"
@@ -94,6 +104,11 @@ class Memory:
         partial = self._file.with_suffix(f".{os.getpid()}")
         partial.write_text(json.dumps({key: asdict(each) for key, each in self._results.items()}))
         partial.replace(self._file)
+
+    def green_earlier(self) -> dict[str, tuple[str, Result]]:
+        """Each job that has not run with these files and was green when it last ran, with the hash of the files of that run."""
+        newest = {key: (file.stem, result) for file in self._others for key, result in _read(file).items()}
+        return {key: last for key, last in newest.items() if key not in self._results and not last[1].problems}
 
     def last_seconds(self) -> dict[str, float]:
         """The newest time of each job, also with other files."""

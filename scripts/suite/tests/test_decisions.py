@@ -122,6 +122,24 @@ def test_a_changed_file_belongs_to_the_gate_and_to_the_parts_that_use_it(file, e
     assert known.parts_of(file) == {"gate", *expected}
 
 
+@pytest.mark.parametrize(
+    ("file", "expected"),
+    [
+        ("README.md", ""),
+        ("cli/src/test/java/dev/muster/ATest.java", "A"),
+        ("cli/src/test/resources/train.py", "B"),
+        ("cli/src/test/resources/errors/sitecustomize.py", "AB"),
+        ("python/muster/run.py", "AB"),
+        ("master/src/main/java/Job.java", "AB"),
+    ],
+)
+def test_a_change_concerns_the_gate_and_only_the_classes_that_use_the_file(file, expected):
+    methods = [method("ATest", "habits"), method("BTest", "habits")]
+    known = changes.Changes(RULES, NAMES, methods, {"cli/src/test/java/dev/muster/BTest.java": 'new Runs("train.py")'})
+    assert "".join(job.methods[0].type[-5] for job in parts.jobs(methods, ["habits"]) if known.concerns(file, job)) == expected
+    assert known.concerns(file, parts.VERIFY_JOB)
+
+
 def test_each_rule_names_parts_and_is_the_first_to_match_some_file():
     files = subprocess.run(
         ["git", "ls-files", "-co", "--exclude-standard"], cwd=HOME, capture_output=True, text=True, check=True

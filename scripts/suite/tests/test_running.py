@@ -91,6 +91,16 @@ def test_only_a_green_result_of_the_same_files_is_remembered_and_a_red_attempt_s
     assert lines[-3].split()[:2] == ["total", "green"]
 
 
+def test_only_the_last_result_of_a_job_counts_for_other_files(tmp_path):
+    jobs = [Job("hosts", name) for name in ("kept", "red later", "red now")]
+    for job in jobs:
+        Memory(tmp_path, "first").add(job, Result(passed=1))
+    os.utime(tmp_path / "first.json", (1, 1))
+    Memory(tmp_path, "second").add(jobs[1], Result(failed=["timeout"]))
+    Memory(tmp_path, "third").add(jobs[2], Result(failed=["timeout"]))
+    assert Memory(tmp_path, "third").green_earlier() == {"hosts/kept": ("first", Result(passed=1))}
+
+
 @pytest.mark.parametrize("text", ["", "{", '{"hosts/a": {"of another version": 1}}'])
 def test_a_damaged_memory_counts_as_empty(tmp_path, text):
     (tmp_path / "one.json").write_text(text)
