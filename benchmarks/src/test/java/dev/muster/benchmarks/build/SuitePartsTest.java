@@ -30,6 +30,16 @@ class SuitePartsTest {
   /** Parts that select tests of other parts, or unit tests. */
   private static final Set<String> NOT_OF_ONE_RUN = Set.of("gate", "units", "simulator", "newest");
 
+  /** Parts that may take a method out of the part of its class. */
+  private static final Set<String> INSTEAD = Set.of("versions", "campaigns");
+
+  private static List<String> partsOf(Set<String> tags, Set<String> parts) {
+    var named =
+        tags.stream().filter(parts::contains).filter(tag -> !NOT_OF_ONE_RUN.contains(tag)).toList();
+    var instead = named.stream().filter(INSTEAD::contains).toList();
+    return instead.isEmpty() ? named : instead;
+  }
+
   @Test
   void givenRealRuns_whenTheirTagsAreRead_thenEachHasOnePartAndNoPartIsEmpty() throws Exception {
     var parts = new TreeSet<String>();
@@ -40,9 +50,8 @@ class SuitePartsTest {
 
     assertThat(runs)
         .allSatisfy((test, tags) ->
-            assertThat(tags)
+            assertThat(partsOf(tags, parts))
                 .as("%s needs the tag of one part of .ci/parts", test)
-                .filteredOn(tag -> parts.contains(tag) && !NOT_OF_ONE_RUN.contains(tag))
                 .hasSize(1));
     parts.removeAll(Set.of("units", "simulator"));
     parts.add("smoke");
