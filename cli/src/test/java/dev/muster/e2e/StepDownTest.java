@@ -2,6 +2,8 @@ package dev.muster.e2e;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import java.util.List;
+import java.util.Map;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
@@ -83,16 +85,24 @@ class StepDownTest {
     assertThat(run.output()).contains("after a failure the run stops, unless the script has");
   }
 
+  /** As after a restart by torchrun, Lightning then reads the epoch's data from its start. */
   @Test
-  void givenStateThatCannotBeCarried_whenTheScriptHasCheckpoints_thenItEndsAsUnderTorchrun() {
+  void givenStateThatCannotBeCarried_whenTheScriptHasCheckpoints_thenItResumesFromTheNewest() {
     var runs =
         new FrameworkRuns(muster, "lightning_resumes.py")
             .environment("HAS_GENERATOR", "1")
             .withoutSpares();
     var run = runs.elastic("1@step=16");
-    runs.assertSameAsTorchrun(run);
-    runs.assertSucceeded(run, 1);
-    assertThat(run.output()).contains("cannot restore `Regression.calls`", "resumes after step 14");
+    assertThat(runs.assertSucceeded(run, 1).steps()).isEqualTo(20);
+    assertThat(losses(runs.results(), 14)).isEqualTo(losses(runs.underTorchrun(), 14));
+    assertThat(run.output())
+        .contains("cannot restore `Regression.calls`", "resumes from its own checkpoint")
+        .contains("2 steps are redone", "reads this epoch's data from its start again");
+  }
+
+  /** The script keeps its losses in a buffer of the model, so they show what was restored. */
+  private static List<String> losses(Map<String, String> results, int steps) {
+    return List.of(results.get("result.0").split(" ")).subList(1, 1 + steps);
   }
 
   /** A restart at the lower level would begin at step 0. */
