@@ -46,11 +46,13 @@ class Choice:
 
     retire: ends a managed worker without a failure
     candidates: the best first
+    skipped: the states of a training that the script now skips
     """
 
     def __init__(self, agent: Any, generation: int, retire: Callable[[str], NoReturn] | None = None) -> None:
         self._agent, self._generation, self._retire = agent, generation, retire
         self.candidates: list[Candidate] = []
+        self.skipped: list[Candidate] = []
         self.storage_problem = ""
 
     def ask(self, own_step: float = 0, former_own_step: int = 0) -> Decision:

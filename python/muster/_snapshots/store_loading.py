@@ -49,6 +49,7 @@ class Loader:
             except NoFilesError:
                 if member.obstacle == SKIPS_FIRST:
                     choice.candidates.remove(state)
+                    choice.skipped.append(state)
                     continue
                 remark = f" (the script cannot recover in place: {member.obstacle})" if member.obstacle else ""
                 state.fails(MISMATCH, OTHER_KIND + remark)

@@ -106,8 +106,9 @@ class Snapshots:
         self._beginning: Callable[[], None] | None = None  # which waits for the end of the load
         saved = claimed.load()
         self._look(saved)
-        is_next = kinship(self._evidence._replace(has_own_checkpoint=True)) is Kinship.ANOTHER
-        check_job(saved.step if saved else max((each.step for each in claimed.choice.candidates), default=0), is_next=is_next)
+        skipped = [] if saved else claimed.choice.skipped  # changed data looks like a skipped training, so the files are still compared
+        is_next = bool(skipped) or kinship(self._evidence._replace(has_own_checkpoint=True)) is Kinship.ANOTHER
+        check_job(saved.step if saved else max((each.step for each in claimed.choice.candidates + skipped), default=0), is_next=is_next)
 
     # ---- resuming
 
