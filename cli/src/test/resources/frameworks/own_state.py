@@ -3,6 +3,7 @@
 import os
 import sys
 import time
+from pathlib import Path
 
 import probe
 import torch
@@ -34,7 +35,7 @@ class Steps(TrainerCallback):
 def train(fold, folder):
     torch.manual_seed(fold)
     args = TrainingArguments(folder, max_steps=12, save_steps=4, learning_rate=0.01, use_cpu=True, disable_tqdm=True, report_to=[])
-    rows = torch.tensor(64)
+    rows = torch.tensor(int(Path("rows.txt").read_text()) if "reads" in WORDS else 64)
     if "gathers" in WORDS:
         offers = [rows.clone(), rows.clone()]
         dist.gather(rows - args.process_index, None if args.process_index else offers)

@@ -3,6 +3,7 @@ package dev.muster.e2e;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.muster.protocol.run.RunFolder;
+import java.nio.file.Files;
 import java.util.ArrayList;
 import java.util.List;
 import org.junit.jupiter.api.Tag;
@@ -70,6 +71,21 @@ class OwnStateTest {
     assertThat(failsAt(19, flag, snapshots, "folds")).contains(line);
 
     assertThat(ends(flag, snapshots, "folds").output()).contains("resumed from the snapshot");
+  }
+
+  /** Other data also make the first fold look like a later one, which would begin at step 0. */
+  @Test
+  void givenTwoFoldsInPlace_whenTheirDataFileHasChanged_thenTheResumeIsRefused() throws Exception {
+    var snapshots = "-Dmuster.checkpoint.memory-every=2";
+    var rows = Files.writeString(muster.directory().resolve("rows.txt"), "64");
+    failsAt(21, "--elastic", snapshots, "folds", "reads");
+    Files.delete(muster.directory().resolve("finished0"));
+    Files.writeString(rows, "48");
+
+    var run = onNewHost("--elastic", snapshots, "folds", "reads");
+
+    assertThat(run.awaitExit()).as(run.output()).isEqualTo(2);
+    assertThat(run.output()).contains("the job has changed", "rows.txt");
   }
 
   /** Returns the second start, which has ended with the results of torchrun. */

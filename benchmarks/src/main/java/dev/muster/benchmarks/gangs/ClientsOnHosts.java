@@ -31,7 +31,7 @@ public final class ClientsOnHosts {
   static final String ASK = "! ";
   static final int DEVICES = 6;
   private static final int STEPS = 10;
-  private static final int SHARED_PROGRAMS = 240;
+  private static final int SHARED_PROGRAMS = 480;
   private static final Duration STAGE = Duration.ofMillis(10);
 
   private final Islands.Client trainer;
@@ -85,17 +85,21 @@ public final class ClientsOnHosts {
             new Program.Stage("second", Dispatch.ISLAND, devices, "first")));
   }
 
-  /** Both clients always have programs waiting, whose stages all take equally long. */
+  /**
+   * Both clients always have programs waiting, which all take equally long. A second stage would
+   * not: it occupies its devices while its input travels, and the larger share waits more often.
+   */
   private void share() {
+    var stage = new Program("one", List.of(new Program.Stage("only", Dispatch.ISLAND, DEVICES)));
     var ofTrainer = new AtomicInteger();
     var ofOther = new AtomicInteger();
     var all = new ArrayList<CompletableFuture<?>>();
     var counts = new CompletableFuture<Integer>();
     for (int program = 0; program < SHARED_PROGRAMS; program++) {
-      all.add(other.run(chain(DEVICES), ClientsOnHosts::occupy).thenRun(ofOther::incrementAndGet));
+      all.add(other.run(stage, ClientsOnHosts::occupy).thenRun(ofOther::incrementAndGet));
       all.add(
           trainer
-              .run(chain(DEVICES), ClientsOnHosts::occupy)
+              .run(stage, ClientsOnHosts::occupy)
               .thenRun(() -> {
                 if (ofTrainer.incrementAndGet() == SHARED_PROGRAMS) {
                   counts.complete(ofOther.get());
