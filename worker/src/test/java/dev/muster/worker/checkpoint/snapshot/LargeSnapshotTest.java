@@ -15,9 +15,11 @@ import java.util.List;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.api.parallel.Isolated;
 
 /** A state whose offsets do not fit into an int: 3 GiB, zeros but for some marks. */
 @Tag("slow")
+@Isolated("it needs 12 GiB of free memory")
 class LargeSnapshotTest {
   private static final long GIB = 1L << 30;
   private static final long LARGE_BYTES = 5 * GIB / 2 + 13;
