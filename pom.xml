@@ -11,6 +11,7 @@
     <module>protocol</module>
     <module>collectives</module>
     <module>link</module>
+    <module>state</module>
     <module>gangs</module>
     <module>worker</module>
     <module>agent</module>
@@ -84,6 +85,7 @@
       <dependency><groupId>dev.muster</groupId><artifactId>muster-protocol</artifactId><version>${project.version}</version></dependency>
       <dependency><groupId>dev.muster</groupId><artifactId>muster-collectives</artifactId><version>${project.version}</version></dependency>
       <dependency><groupId>dev.muster</groupId><artifactId>muster-link</artifactId><version>${project.version}</version></dependency>
+      <dependency><groupId>dev.muster</groupId><artifactId>muster-state</artifactId><version>${project.version}</version></dependency>
       <dependency><groupId>dev.muster</groupId><artifactId>muster-gangs</artifactId><version>${project.version}</version></dependency>
       <dependency><groupId>dev.muster</groupId><artifactId>muster-worker</artifactId><version>${project.version}</version></dependency>
       <dependency><groupId>dev.muster</groupId><artifactId>muster-agent</artifactId><version>${project.version}</version></dependency>

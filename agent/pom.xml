@@ -9,6 +9,7 @@
   <dependencies>
     <dependency><groupId>dev.muster</groupId><artifactId>muster-gangs</artifactId></dependency>
     <dependency><groupId>dev.muster</groupId><artifactId>muster-link</artifactId></dependency>
+    <dependency><groupId>dev.muster</groupId><artifactId>muster-state</artifactId></dependency>
     <dependency><groupId>dev.muster</groupId><artifactId>muster-worker</artifactId></dependency>
     <dependency><groupId>org.apache.pekko</groupId><artifactId>pekko-actor-testkit-typed_${scala.binary}</artifactId><scope>test</scope></dependency>
     <dependency><groupId>ch.qos.logback</groupId><artifactId>logback-classic</artifactId><scope>test</scope></dependency>
@@ -19,6 +20,7 @@
       <id>tests</id>
       <activation><property><name>maven.test.skip</name><value>!true</value></property></activation>
       <dependencies>
+        <dependency><groupId>dev.muster</groupId><artifactId>muster-state</artifactId><version>${project.version}</version><type>test-jar</type><scope>test</scope></dependency>
         <dependency><groupId>dev.muster</groupId><artifactId>muster-worker</artifactId><version>${project.version}</version><type>test-jar</type><scope>test</scope></dependency>
         <dependency><groupId>dev.muster</groupId><artifactId>muster-protocol</artifactId><version>${project.version}</version><type>test-jar</type><scope>test</scope></dependency>
       </dependencies>

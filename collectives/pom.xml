@@ -13,8 +13,6 @@
   <dependencies>
     <!-- only for protocol.auth; ArchitectureTest checks that -->
     <dependency><groupId>dev.muster</groupId><artifactId>muster-protocol</artifactId></dependency>
-    <dependency><groupId>io.aeron</groupId><artifactId>aeron-client</artifactId></dependency>
-    <dependency><groupId>io.aeron</groupId><artifactId>aeron-driver</artifactId></dependency>
     <dependency><groupId>org.agrona</groupId><artifactId>agrona</artifactId></dependency>
     <dependency><groupId>org.bytedeco</groupId><artifactId>cuda</artifactId></dependency>
     <dependency><groupId>org.bytedeco</groupId><artifactId>cuda</artifactId><version>${cuda.version}</version><classifier>${native.classifier}</classifier></dependency>

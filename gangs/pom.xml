@@ -9,6 +9,7 @@
   <dependencies>
     <dependency><groupId>dev.muster</groupId><artifactId>muster-collectives</artifactId></dependency>
     <dependency><groupId>dev.muster</groupId><artifactId>muster-link</artifactId></dependency>
+    <dependency><groupId>dev.muster</groupId><artifactId>muster-state</artifactId></dependency>
     <dependency><groupId>ch.qos.logback</groupId><artifactId>logback-classic</artifactId><scope>test</scope></dependency>
   </dependencies>
 </project>

@@ -7,7 +7,7 @@
   <description>Checkpoints in an S3-compatible object store or Google Cloud Storage; see docs/guides/storage.md</description>
 
   <dependencies>
-    <dependency><groupId>dev.muster</groupId><artifactId>muster-worker</artifactId><scope>provided</scope></dependency>
+    <dependency><groupId>dev.muster</groupId><artifactId>muster-state</artifactId><scope>provided</scope></dependency>
     <dependency>
       <groupId>software.amazon.awssdk</groupId><artifactId>s3</artifactId>
       <exclusions><!-- one HTTP client is enough -->
@@ -78,11 +78,11 @@
   </build>
 
   <profiles>
-    <profile><!-- a build without tests, as the muster command makes it, has no jar of the worker's tests -->
+    <profile><!-- a build without tests, as the muster command makes it, has no jar of StorageContract -->
       <id>tests</id>
       <activation><property><name>maven.test.skip</name><value>!true</value></property></activation>
       <dependencies>
-        <dependency><groupId>dev.muster</groupId><artifactId>muster-worker</artifactId><version>${project.version}</version><type>test-jar</type><scope>test</scope></dependency>
+        <dependency><groupId>dev.muster</groupId><artifactId>muster-state</artifactId><version>${project.version}</version><type>test-jar</type><scope>test</scope></dependency>
         <dependency><groupId>org.gaul</groupId><artifactId>s3proxy</artifactId><scope>test</scope></dependency>
       </dependencies>
     </profile>

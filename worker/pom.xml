@@ -9,8 +9,7 @@
   <dependencies>
     <dependency><groupId>dev.muster</groupId><artifactId>muster-protocol</artifactId></dependency>
     <dependency><groupId>dev.muster</groupId><artifactId>muster-collectives</artifactId></dependency>
-    <dependency><groupId>dev.muster</groupId><artifactId>muster-link</artifactId></dependency>
-    <dependency><groupId>net.razorvine</groupId><artifactId>pickle</artifactId></dependency>
+    <dependency><groupId>dev.muster</groupId><artifactId>muster-state</artifactId></dependency>
     <dependency><groupId>ch.qos.logback</groupId><artifactId>logback-classic</artifactId><scope>test</scope></dependency>
   </dependencies>
 
@@ -27,7 +26,7 @@
           <environmentVariables><LD_LIBRARY_PATH>${project.build.directory}/fake-gpus</LD_LIBRARY_PATH></environmentVariables>
         </configuration>
       </plugin>
-      <plugin><!-- what every storage must do is tested in each module that is one -->
+      <plugin><!-- the agent's tests start the trainers of these tests -->
         <groupId>org.apache.maven.plugins</groupId><artifactId>maven-jar-plugin</artifactId>
         <executions>
           <execution><goals><goal>test-jar</goal></goals></execution>
@@ -42,6 +41,7 @@
       <activation><property><name>maven.test.skip</name><value>!true</value></property></activation>
       <dependencies>
         <dependency><groupId>dev.muster</groupId><artifactId>muster-collectives</artifactId><version>${project.version}</version><type>test-jar</type><scope>test</scope></dependency>
+        <dependency><groupId>dev.muster</groupId><artifactId>muster-state</artifactId><version>${project.version}</version><type>test-jar</type><scope>test</scope></dependency>
       </dependencies>
     </profile>
   </profiles>

@@ -2,10 +2,10 @@ package dev.muster.benchmarks;
 
 import dev.muster.collectives.DType;
 import dev.muster.protocol.Median;
+import dev.muster.state.snapshot.SnapshotPlaces;
+import dev.muster.state.snapshot.SnapshotPoint;
+import dev.muster.state.snapshot.SnapshotWriter;
 import dev.muster.worker.NamedTensor;
-import dev.muster.worker.checkpoint.snapshot.SnapshotPlaces;
-import dev.muster.worker.checkpoint.snapshot.SnapshotPoint;
-import dev.muster.worker.checkpoint.snapshot.SnapshotWriter;
 import java.io.IOException;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;

@@ -1,14 +1,14 @@
 package dev.muster.cli;
 
 import dev.muster.cli.console.CheckpointTable;
+import dev.muster.state.model.Models;
+import dev.muster.state.storage.Catalog;
+import dev.muster.state.storage.CheckpointReader;
+import dev.muster.state.storage.Export;
+import dev.muster.state.storage.SavedFiles;
+import dev.muster.state.storage.Verification;
+import dev.muster.state.storage.Verification.Depth;
 import dev.muster.trainer.gpt.GptShapes;
-import dev.muster.worker.checkpoint.model.Models;
-import dev.muster.worker.checkpoint.storage.Catalog;
-import dev.muster.worker.checkpoint.storage.CheckpointReader;
-import dev.muster.worker.checkpoint.storage.Export;
-import dev.muster.worker.checkpoint.storage.SavedFiles;
-import dev.muster.worker.checkpoint.storage.Verification;
-import dev.muster.worker.checkpoint.storage.Verification.Depth;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;

@@ -1,11 +1,11 @@
 package dev.muster.cli;
 
 import dev.muster.cli.console.CheckpointTable;
-import dev.muster.worker.checkpoint.storage.Catalog;
-import dev.muster.worker.checkpoint.storage.CheckpointReader;
-import dev.muster.worker.checkpoint.storage.CheckpointStorage;
-import dev.muster.worker.checkpoint.storage.Manifest;
-import dev.muster.worker.checkpoint.storage.SetAside;
+import dev.muster.state.storage.Catalog;
+import dev.muster.state.storage.CheckpointReader;
+import dev.muster.state.storage.CheckpointStorage;
+import dev.muster.state.storage.Manifest;
+import dev.muster.state.storage.SetAside;
 import java.io.IOException;
 import java.nio.file.NoSuchFileException;
 import java.util.ArrayList;

@@ -1,8 +1,8 @@
 package dev.muster.cli;
 
 import dev.muster.cli.console.CheckpointTable;
-import dev.muster.worker.checkpoint.storage.Catalog;
-import dev.muster.worker.checkpoint.storage.SetAside;
+import dev.muster.state.storage.Catalog;
+import dev.muster.state.storage.SetAside;
 import java.io.IOException;
 import java.util.concurrent.Callable;
 import picocli.CommandLine.Command;

@@ -1,10 +1,10 @@
 package dev.muster.cli;
 
 import dev.muster.protocol.job.ShellLine;
-import dev.muster.worker.checkpoint.storage.Catalog;
-import dev.muster.worker.checkpoint.storage.SetAside;
-import dev.muster.worker.checkpoint.storage.Storages;
-import dev.muster.worker.checkpoint.storage.Verification;
+import dev.muster.state.storage.Catalog;
+import dev.muster.state.storage.SetAside;
+import dev.muster.state.storage.Storages;
+import dev.muster.state.storage.Verification;
 import dev.muster.worker.host.Rewind;
 import java.io.IOException;
 import java.util.Comparator;

@@ -8,7 +8,7 @@ import dev.muster.protocol.RunId;
 import dev.muster.protocol.job.UserPath;
 import dev.muster.protocol.run.RunFolder;
 import dev.muster.protocol.tls.Token;
-import dev.muster.worker.checkpoint.storage.Storages;
+import dev.muster.state.storage.Storages;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;

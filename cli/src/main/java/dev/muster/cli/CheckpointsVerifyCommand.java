@@ -1,8 +1,8 @@
 package dev.muster.cli;
 
-import dev.muster.worker.checkpoint.storage.Catalog;
-import dev.muster.worker.checkpoint.storage.Verification;
-import dev.muster.worker.checkpoint.storage.Verification.Depth;
+import dev.muster.state.storage.Catalog;
+import dev.muster.state.storage.Verification;
+import dev.muster.state.storage.Verification.Depth;
 import java.io.IOException;
 import java.io.PrintWriter;
 import java.util.List;

@@ -1,7 +1,7 @@
 package dev.muster.cli;
 
 import dev.muster.cli.hosts.TestHosts;
-import dev.muster.worker.os.Signals;
+import dev.muster.os.Signals;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;

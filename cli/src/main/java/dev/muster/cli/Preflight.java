@@ -11,7 +11,7 @@ import dev.muster.protocol.job.ShellLine;
 import dev.muster.protocol.run.MasterFile;
 import dev.muster.protocol.run.RunFiles;
 import dev.muster.protocol.run.RunFolder;
-import dev.muster.worker.checkpoint.storage.Storages;
+import dev.muster.state.storage.Storages;
 import dev.muster.worker.host.Rewind;
 import dev.muster.worker.link.OwnAddress;
 import java.io.IOException;

@@ -2,7 +2,7 @@ package dev.muster.cli;
 
 import dev.muster.cli.check.PlannedJob;
 import dev.muster.cli.check.PlannedJob.Requirement;
-import dev.muster.worker.checkpoint.storage.Storages;
+import dev.muster.state.storage.Storages;
 import java.io.IOException;
 import java.nio.file.FileSystemException;
 import java.nio.file.Files;

@@ -6,7 +6,7 @@ import dev.muster.cli.rendezvous.RunRecord;
 import dev.muster.cli.rendezvous.RunSigning;
 import dev.muster.protocol.job.ShellLine;
 import dev.muster.protocol.tls.Token;
-import dev.muster.worker.checkpoint.storage.Storages;
+import dev.muster.state.storage.Storages;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.ArrayList;

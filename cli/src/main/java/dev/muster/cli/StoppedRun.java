@@ -8,7 +8,7 @@ import dev.muster.cli.rendezvous.RunPointer;
 import dev.muster.cli.rendezvous.RunRecord;
 import dev.muster.protocol.job.ShellLine;
 import dev.muster.protocol.run.RunFolder;
-import dev.muster.worker.checkpoint.storage.Storages;
+import dev.muster.state.storage.Storages;
 import dev.muster.worker.host.DeletedRun;
 import dev.muster.worker.host.Rewind;
 import java.io.IOException;

@@ -1,7 +1,7 @@
 package dev.muster.cli;
 
 import dev.muster.protocol.run.RunFolder;
-import dev.muster.worker.checkpoint.storage.Storages;
+import dev.muster.state.storage.Storages;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 

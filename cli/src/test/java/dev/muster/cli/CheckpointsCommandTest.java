@@ -4,10 +4,10 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.muster.collectives.DType;
 import dev.muster.protocol.run.RunFolder;
+import dev.muster.state.storage.CheckpointStorage;
+import dev.muster.state.storage.CheckpointWriter;
+import dev.muster.state.storage.PosixStorage;
 import dev.muster.worker.NamedTensor;
-import dev.muster.worker.checkpoint.storage.CheckpointStorage;
-import dev.muster.worker.checkpoint.storage.CheckpointWriter;
-import dev.muster.worker.checkpoint.storage.PosixStorage;
 import java.io.IOException;
 import java.io.PrintWriter;
 import java.io.RandomAccessFile;

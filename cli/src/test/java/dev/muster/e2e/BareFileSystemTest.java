@@ -5,7 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import dev.muster.cli.rendezvous.RunPointer;
 import dev.muster.protocol.NodeId;
 import dev.muster.protocol.run.RunFolder;
-import dev.muster.worker.checkpoint.storage.Storages;
+import dev.muster.state.storage.Storages;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.ArrayList;

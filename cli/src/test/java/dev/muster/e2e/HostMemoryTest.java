@@ -4,7 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.withinPercentage;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
-import dev.muster.worker.checkpoint.snapshot.HostMemory;
+import dev.muster.state.snapshot.HostMemory;
 import dev.muster.worker.process.ProcessMemory;
 import java.io.IOException;
 import java.nio.file.Files;

@@ -5,7 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import dev.muster.protocol.run.MasterFile;
 import dev.muster.protocol.run.RunFiles;
 import dev.muster.protocol.run.RunFolder;
-import dev.muster.worker.checkpoint.snapshot.SnapshotPlaces;
+import dev.muster.state.snapshot.SnapshotPlaces;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;

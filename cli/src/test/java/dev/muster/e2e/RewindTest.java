@@ -5,7 +5,7 @@ import static dev.muster.e2e.MarkedLoop.stop;
 import static dev.muster.e2e.MarkedLoop.weights;
 import static org.assertj.core.api.Assertions.assertThat;
 
-import dev.muster.worker.checkpoint.storage.SetAside;
+import dev.muster.state.storage.SetAside;
 import java.io.IOException;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;

@@ -4,7 +4,7 @@ import static dev.muster.e2e.MarkedLoop.steps;
 import static dev.muster.e2e.MarkedLoop.stop;
 import static org.assertj.core.api.Assertions.assertThat;
 
-import dev.muster.worker.checkpoint.storage.SetAside;
+import dev.muster.state.storage.SetAside;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;

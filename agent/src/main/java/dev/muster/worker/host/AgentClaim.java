@@ -1,12 +1,12 @@
 package dev.muster.worker.host;
 
+import dev.muster.os.ProcessStat;
 import dev.muster.protocol.NodeId;
 import dev.muster.protocol.run.AgentFile;
 import dev.muster.protocol.run.FileLocks;
 import dev.muster.protocol.run.GitIgnore;
 import dev.muster.protocol.run.RunFiles;
 import dev.muster.protocol.run.RunFolder;
-import dev.muster.worker.os.ProcessStat;
 import java.io.IOException;
 import java.nio.channels.FileChannel;
 import java.nio.channels.FileLock;

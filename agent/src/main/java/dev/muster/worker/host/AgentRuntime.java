@@ -1,6 +1,5 @@
 package dev.muster.worker.host;
 
-import dev.muster.collectives.bulk.BulkTransport;
 import dev.muster.collectives.shared.SharedMemoryGroups;
 import dev.muster.protocol.RunId;
 import dev.muster.protocol.WorkerId;
@@ -13,6 +12,7 @@ import dev.muster.protocol.message.ToAgent;
 import dev.muster.protocol.message.ToMaster;
 import dev.muster.protocol.run.NodeOutcome;
 import dev.muster.protocol.run.RunFiles;
+import dev.muster.state.bulk.BulkTransport;
 import dev.muster.worker.TrainerFactory;
 import dev.muster.worker.agent.AgentAction;
 import dev.muster.worker.agent.AgentEvent;

@@ -2,12 +2,12 @@ package dev.muster.worker.host;
 
 import dev.muster.protocol.WorkerId;
 import dev.muster.protocol.local.FromWorker;
+import dev.muster.state.snapshot.SharedBuffers;
+import dev.muster.state.snapshot.SnapshotPlaces;
+import dev.muster.state.snapshot.SnapshotPoint;
+import dev.muster.state.snapshot.SnapshotWriter;
 import dev.muster.worker.NamedTensor;
 import dev.muster.worker.agent.AgentEvent;
-import dev.muster.worker.checkpoint.snapshot.SharedBuffers;
-import dev.muster.worker.checkpoint.snapshot.SnapshotPlaces;
-import dev.muster.worker.checkpoint.snapshot.SnapshotPoint;
-import dev.muster.worker.checkpoint.snapshot.SnapshotWriter;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.List;

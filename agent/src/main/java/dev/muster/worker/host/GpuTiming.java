@@ -1,12 +1,12 @@
 package dev.muster.worker.host;
 
+import dev.muster.os.UserEnvironment;
 import dev.muster.protocol.NodeId;
 import dev.muster.protocol.job.JobSpec;
 import dev.muster.protocol.message.ToMaster.GpuTime;
 import dev.muster.protocol.message.ToMaster.GpusChecked;
 import dev.muster.worker.agent.AgentAction;
 import dev.muster.worker.agent.AgentEvent;
-import dev.muster.worker.os.UserEnvironment;
 import dev.muster.worker.process.ExternalCommand;
 import java.io.IOException;
 import java.nio.file.Files;

@@ -1,10 +1,10 @@
 package dev.muster.worker.host;
 
 import dev.muster.protocol.message.ToMaster;
+import dev.muster.state.snapshot.SnapshotCensus;
+import dev.muster.state.snapshot.SnapshotPlaces;
+import dev.muster.state.snapshot.SnapshotPoint;
 import dev.muster.worker.agent.AgentAction;
-import dev.muster.worker.checkpoint.snapshot.SnapshotCensus;
-import dev.muster.worker.checkpoint.snapshot.SnapshotPlaces;
-import dev.muster.worker.checkpoint.snapshot.SnapshotPoint;
 import java.util.Queue;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;

@@ -2,8 +2,8 @@ package dev.muster.worker.host;
 
 import dev.muster.protocol.local.FromWorker;
 import dev.muster.protocol.local.ToWorker;
+import dev.muster.state.storage.History;
 import dev.muster.worker.agent.AgentAction;
-import dev.muster.worker.checkpoint.storage.History;
 import java.util.Optional;
 import java.util.TreeMap;
 

@@ -2,7 +2,7 @@ package dev.muster.worker.host;
 
 import dev.muster.protocol.run.RunFiles;
 import dev.muster.protocol.run.RunFolder;
-import dev.muster.worker.checkpoint.storage.Storages;
+import dev.muster.state.storage.Storages;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;

@@ -1,7 +1,7 @@
 package dev.muster.worker.host;
 
+import dev.muster.state.snapshot.HostMemory;
 import dev.muster.worker.agent.AgentEvent;
-import dev.muster.worker.checkpoint.snapshot.HostMemory;
 import dev.muster.worker.preload.StandbyMemory;
 import dev.muster.worker.process.ProcessMemory;
 import java.util.ArrayList;

@@ -1,11 +1,11 @@
 package dev.muster.worker.host;
 
+import dev.muster.os.ProcessStat;
 import dev.muster.protocol.NodeId;
 import dev.muster.protocol.WorkerId;
 import dev.muster.protocol.local.ControlPage;
 import dev.muster.protocol.local.ControlPage.Phase;
 import dev.muster.worker.agent.Reading;
-import dev.muster.worker.os.ProcessStat;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;

@@ -1,19 +1,19 @@
 package dev.muster.worker.host;
 
-import dev.muster.collectives.bulk.BulkTransport;
-import dev.muster.collectives.bulk.TransferException;
 import dev.muster.protocol.NodeId;
 import dev.muster.protocol.job.BulkCarrier;
 import dev.muster.protocol.message.ToAgent;
 import dev.muster.protocol.message.ToAgent.Medium;
 import dev.muster.protocol.message.ToMaster;
+import dev.muster.state.bulk.BulkTransport;
+import dev.muster.state.bulk.TransferException;
+import dev.muster.state.peer.PeerStore;
+import dev.muster.state.peer.Refusal;
+import dev.muster.state.snapshot.SnapshotCensus;
+import dev.muster.state.snapshot.SnapshotPlaces;
+import dev.muster.state.snapshot.SnapshotPoint;
 import dev.muster.worker.agent.AgentAction;
 import dev.muster.worker.agent.AgentEvent;
-import dev.muster.worker.checkpoint.peer.PeerStore;
-import dev.muster.worker.checkpoint.peer.Refusal;
-import dev.muster.worker.checkpoint.snapshot.SnapshotCensus;
-import dev.muster.worker.checkpoint.snapshot.SnapshotPlaces;
-import dev.muster.worker.checkpoint.snapshot.SnapshotPoint;
 import java.io.IOException;
 import java.net.InetSocketAddress;
 import java.util.Map;

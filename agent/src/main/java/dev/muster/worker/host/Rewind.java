@@ -1,12 +1,12 @@
 package dev.muster.worker.host;
 
-import dev.muster.worker.checkpoint.storage.Catalog;
-import dev.muster.worker.checkpoint.storage.CheckpointReader;
-import dev.muster.worker.checkpoint.storage.CheckpointStorage;
-import dev.muster.worker.checkpoint.storage.Manifest;
-import dev.muster.worker.checkpoint.storage.SetAside;
-import dev.muster.worker.checkpoint.storage.SmallFiles;
-import dev.muster.worker.checkpoint.storage.Storages;
+import dev.muster.state.storage.Catalog;
+import dev.muster.state.storage.CheckpointReader;
+import dev.muster.state.storage.CheckpointStorage;
+import dev.muster.state.storage.Manifest;
+import dev.muster.state.storage.SetAside;
+import dev.muster.state.storage.SmallFiles;
+import dev.muster.state.storage.Storages;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;

@@ -1,10 +1,10 @@
 package dev.muster.worker.host;
 
-import dev.muster.worker.checkpoint.storage.Catalog;
-import dev.muster.worker.checkpoint.storage.CheckpointStorage;
-import dev.muster.worker.checkpoint.storage.History;
-import dev.muster.worker.checkpoint.storage.Reserve;
-import dev.muster.worker.checkpoint.storage.Retention;
+import dev.muster.state.storage.Catalog;
+import dev.muster.state.storage.CheckpointStorage;
+import dev.muster.state.storage.History;
+import dev.muster.state.storage.Reserve;
+import dev.muster.state.storage.Retention;
 import java.io.IOException;
 import java.util.List;
 import java.util.Optional;

@@ -1,6 +1,6 @@
 package dev.muster.worker.host;
 
-import dev.muster.worker.checkpoint.restore.StateSource;
+import dev.muster.state.restore.StateSource;
 import java.io.IOException;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;

@@ -1,6 +1,6 @@
 package dev.muster.worker.host;
 
-import dev.muster.worker.checkpoint.snapshot.SnapshotPlaces;
+import dev.muster.state.snapshot.SnapshotPlaces;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;

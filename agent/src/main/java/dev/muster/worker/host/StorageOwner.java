@@ -1,10 +1,10 @@
 package dev.muster.worker.host;
 
-import static dev.muster.worker.checkpoint.storage.VersionedFiles.RECORD;
+import static dev.muster.state.storage.VersionedFiles.RECORD;
 
 import dev.muster.protocol.run.RunJson;
-import dev.muster.worker.checkpoint.storage.SmallFiles;
-import dev.muster.worker.checkpoint.storage.VersionedFiles;
+import dev.muster.state.storage.SmallFiles;
+import dev.muster.state.storage.VersionedFiles;
 import java.io.IOException;
 import java.util.Optional;
 

@@ -1,7 +1,7 @@
 package dev.muster.worker.host;
 
 import dev.muster.protocol.job.JobSpec;
-import dev.muster.worker.checkpoint.storage.Storages;
+import dev.muster.state.storage.Storages;
 import java.io.IOException;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Consumer;

@@ -1,7 +1,7 @@
 package dev.muster.worker.host;
 
+import dev.muster.os.ProcessUsage;
 import dev.muster.protocol.local.ControlPage;
-import dev.muster.worker.os.ProcessUsage;
 import java.util.concurrent.TimeUnit;
 import java.util.function.LongFunction;
 

@@ -8,7 +8,7 @@ import dev.muster.protocol.job.Macros;
 import dev.muster.protocol.job.ScriptStart;
 import dev.muster.protocol.message.ToAgent.Place;
 import dev.muster.protocol.run.StoredJob;
-import dev.muster.worker.checkpoint.storage.Storages;
+import dev.muster.state.storage.Storages;
 import dev.muster.worker.link.FreePort;
 import java.io.File;
 import java.io.IOException;

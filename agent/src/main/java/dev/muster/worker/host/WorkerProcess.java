@@ -1,11 +1,11 @@
 package dev.muster.worker.host;
 
+import dev.muster.os.ProcessUsage;
 import dev.muster.protocol.Exit;
 import dev.muster.protocol.WorkerId;
 import dev.muster.protocol.local.ToWorker;
 import dev.muster.worker.agent.AgentAction;
 import dev.muster.worker.local.LocalConnection;
-import dev.muster.worker.os.ProcessUsage;
 import dev.muster.worker.process.LaunchSpec;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;

@@ -1,5 +1,6 @@
 package dev.muster.worker.host;
 
+import dev.muster.os.ProcessStat;
 import dev.muster.protocol.ExitEvidence;
 import dev.muster.protocol.Generation;
 import dev.muster.protocol.RunId;
@@ -11,15 +12,14 @@ import dev.muster.protocol.local.FromWorker;
 import dev.muster.protocol.local.LocalMessage;
 import dev.muster.protocol.local.ToWorker;
 import dev.muster.protocol.message.ToAgent;
+import dev.muster.state.snapshot.HostMemory;
+import dev.muster.state.storage.MovedBytes;
 import dev.muster.worker.TrainerFactory;
 import dev.muster.worker.agent.AgentAction;
 import dev.muster.worker.agent.AgentEvent;
 import dev.muster.worker.agent.Reading;
-import dev.muster.worker.checkpoint.snapshot.HostMemory;
-import dev.muster.worker.checkpoint.storage.MovedBytes;
 import dev.muster.worker.local.LocalConnection;
 import dev.muster.worker.local.LocalServer;
-import dev.muster.worker.os.ProcessStat;
 import dev.muster.worker.preload.PreloadingLauncher;
 import dev.muster.worker.process.LaunchSpec;
 import dev.muster.worker.process.LowPriority;

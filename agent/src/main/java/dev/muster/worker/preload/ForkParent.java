@@ -1,7 +1,7 @@
 package dev.muster.worker.preload;
 
+import dev.muster.os.ProcessStat;
 import dev.muster.protocol.Exit;
-import dev.muster.worker.os.ProcessStat;
 import dev.muster.worker.process.AdoptedProcess;
 import dev.muster.worker.process.LaunchSpec;
 import dev.muster.worker.process.LowPriority;

@@ -3,9 +3,9 @@ package dev.muster.worker.process;
 import static java.lang.foreign.ValueLayout.JAVA_INT;
 
 import dev.muster.collectives.shared.Futex;
+import dev.muster.os.ProcessStat;
 import dev.muster.protocol.Exit;
 import dev.muster.protocol.local.ControlPage;
-import dev.muster.worker.os.ProcessStat;
 import java.io.IOException;
 import java.lang.foreign.MemorySegment;
 import java.lang.invoke.VarHandle;

@@ -1,7 +1,7 @@
 package dev.muster.worker.process;
 
-import dev.muster.worker.os.Posix;
-import dev.muster.worker.os.ProcessStat;
+import dev.muster.os.Posix;
+import dev.muster.os.ProcessStat;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;

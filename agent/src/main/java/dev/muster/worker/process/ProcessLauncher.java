@@ -1,9 +1,9 @@
 package dev.muster.worker.process;
 
+import dev.muster.os.Posix;
+import dev.muster.os.ProcessStat;
+import dev.muster.os.UserEnvironment;
 import dev.muster.protocol.Exit;
-import dev.muster.worker.os.Posix;
-import dev.muster.worker.os.ProcessStat;
-import dev.muster.worker.os.UserEnvironment;
 import java.io.File;
 import java.io.IOException;
 import java.nio.file.Files;

@@ -1,6 +1,6 @@
 package dev.muster.worker.process;
 
-import dev.muster.worker.os.Posix;
+import dev.muster.os.Posix;
 import java.util.List;
 
 /**

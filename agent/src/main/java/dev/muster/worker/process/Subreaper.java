@@ -1,7 +1,7 @@
 package dev.muster.worker.process;
 
-import dev.muster.worker.os.Posix;
-import dev.muster.worker.os.ProcessStat;
+import dev.muster.os.Posix;
+import dev.muster.os.ProcessStat;
 import java.util.HashSet;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;

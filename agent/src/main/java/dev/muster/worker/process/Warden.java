@@ -1,7 +1,7 @@
 package dev.muster.worker.process;
 
-import dev.muster.worker.os.ProcessStat;
-import dev.muster.worker.os.Signals;
+import dev.muster.os.ProcessStat;
+import dev.muster.os.Signals;
 import java.io.BufferedReader;
 import java.io.IOException;
 import java.io.InputStreamReader;

@@ -1,8 +1,8 @@
 package dev.muster.worker.host;
 
-import dev.muster.worker.checkpoint.storage.CheckpointStorage;
-import dev.muster.worker.checkpoint.storage.PosixStorage;
-import dev.muster.worker.checkpoint.storage.StorageModule;
+import dev.muster.state.storage.CheckpointStorage;
+import dev.muster.state.storage.PosixStorage;
+import dev.muster.state.storage.StorageModule;
 import java.io.IOException;
 import java.lang.reflect.InvocationTargetException;
 import java.lang.reflect.Proxy;

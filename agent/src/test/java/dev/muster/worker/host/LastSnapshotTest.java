@@ -2,8 +2,8 @@ package dev.muster.worker.host;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import dev.muster.worker.checkpoint.snapshot.SnapshotCensus.Found;
-import dev.muster.worker.checkpoint.snapshot.SnapshotPoint;
+import dev.muster.state.snapshot.SnapshotCensus.Found;
+import dev.muster.state.snapshot.SnapshotPoint;
 import java.util.stream.Stream;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;

@@ -2,14 +2,14 @@ package dev.muster.worker.host;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import dev.muster.collectives.bulk.BulkLimits;
-import dev.muster.collectives.bulk.BulkTransport;
 import dev.muster.protocol.NodeId;
 import dev.muster.protocol.message.ToAgent;
 import dev.muster.protocol.message.ToMaster;
+import dev.muster.state.bulk.BulkLimits;
+import dev.muster.state.bulk.BulkTransport;
+import dev.muster.state.snapshot.SnapshotPlaces;
 import dev.muster.worker.agent.AgentAction;
 import dev.muster.worker.agent.AgentEvent;
-import dev.muster.worker.checkpoint.snapshot.SnapshotPlaces;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.concurrent.CountDownLatch;

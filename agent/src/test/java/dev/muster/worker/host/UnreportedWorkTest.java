@@ -2,8 +2,8 @@ package dev.muster.worker.host;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.muster.os.ProcessUsage;
 import dev.muster.protocol.local.ControlPage;
-import dev.muster.worker.os.ProcessUsage;
 import org.junit.jupiter.api.Test;
 
 class UnreportedWorkTest {

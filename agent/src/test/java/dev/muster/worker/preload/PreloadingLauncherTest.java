@@ -2,10 +2,10 @@ package dev.muster.worker.preload;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.muster.os.ProcessStat;
 import dev.muster.protocol.Exit;
 import dev.muster.protocol.run.ParentFile;
 import dev.muster.protocol.run.RunFiles;
-import dev.muster.worker.os.ProcessStat;
 import dev.muster.worker.process.LaunchSpec;
 import dev.muster.worker.process.Priorities;
 import dev.muster.worker.process.ProcessLauncher;

@@ -2,7 +2,7 @@ package dev.muster.worker.process;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import dev.muster.worker.os.Posix;
+import dev.muster.os.Posix;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;

@@ -3,7 +3,7 @@ package dev.muster.worker.process;
 import static java.nio.file.StandardCopyOption.COPY_ATTRIBUTES;
 import static org.assertj.core.api.Assertions.assertThat;
 
-import dev.muster.worker.os.UserEnvironment;
+import dev.muster.os.UserEnvironment;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;

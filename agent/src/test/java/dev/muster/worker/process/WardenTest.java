@@ -2,9 +2,9 @@ package dev.muster.worker.process;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import dev.muster.worker.os.Gone;
-import dev.muster.worker.os.Posix;
-import dev.muster.worker.os.ProcessStat;
+import dev.muster.os.Gone;
+import dev.muster.os.Posix;
+import dev.muster.os.ProcessStat;
 import java.io.BufferedReader;
 import java.io.IOException;
 import java.nio.file.Files;

@@ -1,10 +1,10 @@
 package dev.muster.benchmarks.checkpoint;
 
 import dev.muster.benchmarks.Timing;
-import dev.muster.collectives.bulk.AeronSettings;
-import dev.muster.collectives.bulk.BulkLimits;
-import dev.muster.collectives.bulk.BulkTransport;
-import dev.muster.worker.checkpoint.snapshot.SnapshotPlaces;
+import dev.muster.state.bulk.AeronSettings;
+import dev.muster.state.bulk.BulkLimits;
+import dev.muster.state.bulk.BulkTransport;
+import dev.muster.state.snapshot.SnapshotPlaces;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;

@@ -1,6 +1,6 @@
 package dev.muster.benchmarks.fleet;
 
-import dev.muster.worker.checkpoint.storage.SmallFiles;
+import dev.muster.state.storage.SmallFiles;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.ConcurrentSkipListMap;

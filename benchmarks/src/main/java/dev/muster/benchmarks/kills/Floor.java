@@ -1,6 +1,6 @@
 package dev.muster.benchmarks.kills;
 
-import dev.muster.worker.checkpoint.snapshot.SnapshotPoint;
+import dev.muster.state.snapshot.SnapshotPoint;
 import java.util.ArrayList;
 import java.util.BitSet;
 import java.util.Comparator;

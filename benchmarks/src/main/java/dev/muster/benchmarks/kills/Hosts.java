@@ -5,7 +5,7 @@ import dev.muster.benchmarks.harness.ScratchFolder;
 import dev.muster.cli.process.LiveWorkers.Worker;
 import dev.muster.protocol.run.MasterFile;
 import dev.muster.protocol.run.RunFolder;
-import dev.muster.worker.checkpoint.snapshot.SnapshotPlaces;
+import dev.muster.state.snapshot.SnapshotPlaces;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;

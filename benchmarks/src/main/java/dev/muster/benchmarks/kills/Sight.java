@@ -1,13 +1,13 @@
 package dev.muster.benchmarks.kills;
 
-import dev.muster.worker.checkpoint.peer.PeerStore;
-import dev.muster.worker.checkpoint.snapshot.SnapshotCensus;
-import dev.muster.worker.checkpoint.snapshot.SnapshotDamagedException;
-import dev.muster.worker.checkpoint.snapshot.SnapshotPlaces;
-import dev.muster.worker.checkpoint.snapshot.SnapshotPoint;
-import dev.muster.worker.checkpoint.snapshot.SnapshotReader;
-import dev.muster.worker.checkpoint.storage.CheckpointStorage;
-import dev.muster.worker.checkpoint.storage.PosixStorage;
+import dev.muster.state.peer.PeerStore;
+import dev.muster.state.snapshot.SnapshotCensus;
+import dev.muster.state.snapshot.SnapshotDamagedException;
+import dev.muster.state.snapshot.SnapshotPlaces;
+import dev.muster.state.snapshot.SnapshotPoint;
+import dev.muster.state.snapshot.SnapshotReader;
+import dev.muster.state.storage.CheckpointStorage;
+import dev.muster.state.storage.PosixStorage;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.file.Files;

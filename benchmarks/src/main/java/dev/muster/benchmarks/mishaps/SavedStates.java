@@ -2,9 +2,9 @@ package dev.muster.benchmarks.mishaps;
 
 import dev.muster.benchmarks.harness.Logs;
 import dev.muster.benchmarks.mishaps.Fact.Place;
-import dev.muster.worker.checkpoint.snapshot.SnapshotCensus;
-import dev.muster.worker.checkpoint.snapshot.SnapshotPlaces;
-import dev.muster.worker.checkpoint.snapshot.SnapshotPoint;
+import dev.muster.state.snapshot.SnapshotCensus;
+import dev.muster.state.snapshot.SnapshotPlaces;
+import dev.muster.state.snapshot.SnapshotPoint;
 import java.io.File;
 import java.io.IOException;
 import java.nio.file.Files;

@@ -2,7 +2,7 @@ package dev.muster.benchmarks.mishaps;
 
 import dev.muster.benchmarks.harness.Logs;
 import dev.muster.benchmarks.mishaps.Fact.Place;
-import dev.muster.worker.checkpoint.snapshot.SnapshotPoint;
+import dev.muster.state.snapshot.SnapshotPoint;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.ArrayList;

@@ -2,8 +2,8 @@ package dev.muster.benchmarks.transport;
 
 import dev.muster.benchmarks.harness.Launch;
 import dev.muster.cli.process.JavaCommand;
-import dev.muster.collectives.bulk.BulkConnection;
-import dev.muster.collectives.bulk.BulkTransport;
+import dev.muster.state.bulk.BulkConnection;
+import dev.muster.state.bulk.BulkTransport;
 import java.io.IOException;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;

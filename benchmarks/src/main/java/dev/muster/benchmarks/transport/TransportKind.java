@@ -1,11 +1,11 @@
 package dev.muster.benchmarks.transport;
 
-import dev.muster.collectives.bulk.AeronSettings;
-import dev.muster.collectives.bulk.BulkLimits;
-import dev.muster.collectives.bulk.BulkTransport;
 import dev.muster.protocol.tls.Authority;
 import dev.muster.protocol.tls.Tls;
 import dev.muster.protocol.wire.Secret;
+import dev.muster.state.bulk.AeronSettings;
+import dev.muster.state.bulk.BulkLimits;
+import dev.muster.state.bulk.BulkTransport;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Instant;

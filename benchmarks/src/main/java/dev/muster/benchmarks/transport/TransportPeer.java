@@ -1,8 +1,8 @@
 package dev.muster.benchmarks.transport;
 
-import dev.muster.collectives.bulk.BulkHandler;
-import dev.muster.collectives.bulk.BulkTransport;
-import dev.muster.collectives.bulk.Offer;
+import dev.muster.state.bulk.BulkHandler;
+import dev.muster.state.bulk.BulkTransport;
+import dev.muster.state.bulk.Offer;
 import java.io.IOException;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;

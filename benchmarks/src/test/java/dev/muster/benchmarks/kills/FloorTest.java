@@ -2,7 +2,7 @@ package dev.muster.benchmarks.kills;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import dev.muster.worker.checkpoint.snapshot.SnapshotPoint;
+import dev.muster.state.snapshot.SnapshotPoint;
 import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;

@@ -2,7 +2,7 @@ package dev.muster.benchmarks.mishaps;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import dev.muster.worker.checkpoint.snapshot.SnapshotPoint;
+import dev.muster.state.snapshot.SnapshotPoint;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;

@@ -2,8 +2,8 @@ package dev.muster.cli.check;
 
 import dev.muster.cli.check.JobPython.Gpu;
 import dev.muster.cli.console.Figures;
+import dev.muster.state.snapshot.HostMemory;
 import dev.muster.worker.agent.GpuStatus;
-import dev.muster.worker.checkpoint.snapshot.HostMemory;
 import dev.muster.worker.host.GpuHealth;
 import java.util.ArrayList;
 import java.util.List;

@@ -4,7 +4,7 @@ import dev.muster.cli.UserError;
 import dev.muster.cli.check.JobPython.Gpu;
 import dev.muster.cli.torchrun.VisibleGpus;
 import dev.muster.protocol.tls.Token;
-import dev.muster.worker.checkpoint.snapshot.HostMemory;
+import dev.muster.state.snapshot.HostMemory;
 import dev.muster.worker.host.GpuHealth;
 import dev.muster.worker.process.MemoryCgroup;
 import java.io.IOException;

@@ -1,7 +1,7 @@
 package dev.muster.cli.process;
 
-import dev.muster.worker.os.SignalBurst;
-import dev.muster.worker.os.Signals;
+import dev.muster.os.SignalBurst;
+import dev.muster.os.Signals;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.TimeUnit;
 

@@ -4,7 +4,7 @@ import dev.muster.protocol.job.JobSpecException;
 import dev.muster.protocol.job.UserFolders;
 import dev.muster.protocol.run.RunFolder;
 import dev.muster.protocol.run.StoredJob;
-import dev.muster.worker.checkpoint.storage.Storages;
+import dev.muster.state.storage.Storages;
 import dev.muster.worker.link.LinkLimits;
 import dev.muster.worker.link.OwnAddress;
 import java.io.File;

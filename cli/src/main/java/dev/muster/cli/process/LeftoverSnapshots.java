@@ -2,8 +2,8 @@ package dev.muster.cli.process;
 
 import dev.muster.protocol.run.Result;
 import dev.muster.protocol.run.RunFolder;
-import dev.muster.worker.checkpoint.snapshot.SnapshotCensus;
-import dev.muster.worker.checkpoint.snapshot.SnapshotPlaces;
+import dev.muster.state.snapshot.SnapshotCensus;
+import dev.muster.state.snapshot.SnapshotPlaces;
 import dev.muster.worker.host.LastSnapshot;
 import java.io.IOException;
 import java.io.UncheckedIOException;

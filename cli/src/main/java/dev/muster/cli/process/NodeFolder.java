@@ -18,7 +18,7 @@ import dev.muster.protocol.run.RunJson;
 import dev.muster.protocol.run.StoredJob;
 import dev.muster.protocol.tls.Admissions;
 import dev.muster.protocol.tls.Token;
-import dev.muster.worker.checkpoint.storage.Storages;
+import dev.muster.state.storage.Storages;
 import dev.muster.worker.host.DeletedRun;
 import java.io.IOException;
 import java.nio.file.Files;

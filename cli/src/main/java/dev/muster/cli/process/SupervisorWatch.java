@@ -1,7 +1,7 @@
 package dev.muster.cli.process;
 
 import dev.muster.cli.ExitCodes;
-import dev.muster.worker.os.ProcessExit;
+import dev.muster.os.ProcessExit;
 import java.util.concurrent.locks.LockSupport;
 
 /**

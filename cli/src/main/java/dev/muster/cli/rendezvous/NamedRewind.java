@@ -2,8 +2,8 @@ package dev.muster.cli.rendezvous;
 
 import dev.muster.cli.rendezvous.Announcement.Phase;
 import dev.muster.master.wiring.SignedRevision;
-import dev.muster.worker.checkpoint.storage.SmallFiles;
-import dev.muster.worker.checkpoint.storage.Storages;
+import dev.muster.state.storage.SmallFiles;
+import dev.muster.state.storage.Storages;
 import dev.muster.worker.host.Rewind;
 import java.io.IOException;
 import java.nio.file.DirectoryNotEmptyException;

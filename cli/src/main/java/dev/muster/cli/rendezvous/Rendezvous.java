@@ -1,7 +1,7 @@
 package dev.muster.cli.rendezvous;
 
 import dev.muster.cli.rendezvous.Announcement.Phase;
-import dev.muster.worker.checkpoint.storage.Storages;
+import dev.muster.state.storage.Storages;
 import java.io.IOException;
 import java.util.Objects;
 import java.util.Optional;

@@ -1,8 +1,8 @@
 package dev.muster.cli.rendezvous;
 
-import static dev.muster.worker.checkpoint.storage.VersionedFiles.RECORD;
-import static dev.muster.worker.checkpoint.storage.VersionedFiles.file;
-import static dev.muster.worker.checkpoint.storage.VersionedFiles.versions;
+import static dev.muster.state.storage.VersionedFiles.RECORD;
+import static dev.muster.state.storage.VersionedFiles.file;
+import static dev.muster.state.storage.VersionedFiles.versions;
 
 import com.fasterxml.jackson.core.JacksonException;
 import dev.muster.cli.FilePrivacy;
@@ -12,10 +12,10 @@ import dev.muster.protocol.run.RunJson;
 import dev.muster.protocol.tls.StorageKey;
 import dev.muster.protocol.tls.Token;
 import dev.muster.protocol.wire.Secret;
-import dev.muster.worker.checkpoint.storage.Adoption;
-import dev.muster.worker.checkpoint.storage.CheckpointKey;
-import dev.muster.worker.checkpoint.storage.SmallFiles;
-import dev.muster.worker.checkpoint.storage.Storages;
+import dev.muster.state.storage.Adoption;
+import dev.muster.state.storage.CheckpointKey;
+import dev.muster.state.storage.SmallFiles;
+import dev.muster.state.storage.Storages;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.charset.StandardCharsets;

@@ -1,6 +1,6 @@
 package dev.muster.cli.ssh;
 
-import dev.muster.worker.os.Signals;
+import dev.muster.os.Signals;
 import java.io.BufferedReader;
 import java.io.IOException;
 import java.time.Duration;

@@ -1,9 +1,9 @@
 package dev.muster.cli.torchrun;
 
 import dev.muster.cli.UserError;
+import dev.muster.os.Signals;
 import dev.muster.protocol.job.ScriptStart;
 import dev.muster.worker.link.OwnAddress;
-import dev.muster.worker.os.Signals;
 import java.nio.file.Path;
 import java.util.HashSet;
 import java.util.LinkedHashMap;

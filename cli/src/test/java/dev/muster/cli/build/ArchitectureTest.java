@@ -64,6 +64,7 @@ class ArchitectureTest {
             resideInAnyPackage(
                     "org.apache.pekko..",
                     "dev.muster.protocol..",
+                    "dev.muster.state..",
                     "dev.muster.worker..",
                     "dev.muster.master..",
                     "dev.muster.cli..")
@@ -138,9 +139,9 @@ class ArchitectureTest {
         .check(MUSTER);
   }
 
-  /** Packages of these two have a direction; a cycle means that a class sits in the wrong one. */
+  /** Packages of these modules have a direction; a cycle means that a class sits in the wrong one. */
   @ParameterizedTest
-  @ValueSource(strings = {"protocol", "simulator"})
+  @ValueSource(strings = {"protocol", "simulator", "state"})
   void givenTheirPackages_thenNoneDependsOnItselfThroughOthers(String module) {
     slices().matching("dev.muster." + module + ".(*)..").should().beFreeOfCycles().check(MUSTER);
   }

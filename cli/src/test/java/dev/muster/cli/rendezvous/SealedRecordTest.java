@@ -4,9 +4,9 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.muster.protocol.job.Revision;
 import dev.muster.protocol.tls.Token;
-import dev.muster.worker.checkpoint.storage.SmallFiles;
-import dev.muster.worker.checkpoint.storage.SmallFiles.Credential;
-import dev.muster.worker.checkpoint.storage.Storages;
+import dev.muster.state.storage.SmallFiles;
+import dev.muster.state.storage.SmallFiles.Credential;
+import dev.muster.state.storage.Storages;
 import java.io.IOException;
 import java.lang.reflect.Proxy;
 import java.nio.file.Files;

@@ -8,7 +8,7 @@ import dev.muster.protocol.run.RunJson;
 import dev.muster.protocol.run.RunState;
 import dev.muster.protocol.tls.StorageKey;
 import dev.muster.protocol.wire.Secret;
-import dev.muster.worker.checkpoint.storage.SmallFiles;
+import dev.muster.state.storage.SmallFiles;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.util.ArrayList;

@@ -8,7 +8,7 @@ import dev.muster.master.supply.SchedulerOrder;
 import dev.muster.master.supply.SchedulerOrder.Outcome;
 import dev.muster.protocol.job.MasterSettings;
 import dev.muster.protocol.run.Result;
-import dev.muster.worker.checkpoint.storage.Storages;
+import dev.muster.state.storage.Storages;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.List;

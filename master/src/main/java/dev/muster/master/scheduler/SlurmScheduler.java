@@ -4,7 +4,7 @@ import dev.muster.master.supply.SchedulerListing;
 import dev.muster.master.supply.SchedulerListing.Request;
 import dev.muster.master.supply.SchedulerListing.State;
 import dev.muster.master.supply.SchedulerOrder;
-import dev.muster.worker.os.UserEnvironment;
+import dev.muster.os.UserEnvironment;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;

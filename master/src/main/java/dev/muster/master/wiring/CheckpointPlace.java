@@ -1,8 +1,8 @@
 package dev.muster.master.wiring;
 
 import dev.muster.master.job.state.JobConfig;
-import dev.muster.worker.checkpoint.storage.Catalog;
-import dev.muster.worker.checkpoint.storage.Storages;
+import dev.muster.state.storage.Catalog;
+import dev.muster.state.storage.Storages;
 import java.io.IOException;
 
 /**

@@ -5,7 +5,7 @@ import dev.muster.protocol.run.RunFolder;
 import dev.muster.protocol.run.RunJson;
 import dev.muster.protocol.tls.StorageKey;
 import dev.muster.protocol.wire.Secret;
-import dev.muster.worker.checkpoint.storage.Storages;
+import dev.muster.state.storage.Storages;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.util.concurrent.CompletableFuture;

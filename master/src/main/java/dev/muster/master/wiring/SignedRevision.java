@@ -3,7 +3,7 @@ package dev.muster.master.wiring;
 import dev.muster.protocol.job.Revision;
 import dev.muster.protocol.run.RunJson;
 import dev.muster.protocol.tls.StorageKey;
-import dev.muster.worker.checkpoint.storage.SmallFiles;
+import dev.muster.state.storage.SmallFiles;
 import java.io.IOException;
 import java.util.Optional;
 

@@ -14,7 +14,7 @@ import software.amazon.awssdk.services.s3.model.LifecycleRule;
 
 /** Asks a bucket whether it keeps deleted objects, and bills for them. */
 interface BucketPolicy {
-  /** See {@link dev.muster.worker.checkpoint.storage.CheckpointStorage#keepsDeleted}. */
+  /** See {@link dev.muster.state.storage.CheckpointStorage#keepsDeleted}. */
   Optional<String> keepsDeleted() throws IOException;
 
   /** Looks for versioning without a rule that expires the old versions of this place. */

@@ -1,9 +1,9 @@
 package dev.muster.storage.s3;
 
 import com.google.auth.oauth2.GoogleCredentials;
-import dev.muster.worker.checkpoint.storage.CheckpointStorage;
-import dev.muster.worker.checkpoint.storage.SmallFiles;
-import dev.muster.worker.checkpoint.storage.StorageModule;
+import dev.muster.state.storage.CheckpointStorage;
+import dev.muster.state.storage.SmallFiles;
+import dev.muster.state.storage.StorageModule;
 import java.io.IOException;
 import java.net.URI;
 

@@ -6,7 +6,7 @@ import com.google.api.client.http.GenericUrl;
 import com.google.auth.http.HttpTransportFactory;
 import com.google.auth.oauth2.GoogleCredentials;
 import com.google.auth.oauth2.ServiceAccountCredentials;
-import dev.muster.worker.checkpoint.storage.SmallFiles.Credential;
+import dev.muster.state.storage.SmallFiles.Credential;
 import java.io.IOException;
 import java.net.URI;
 import java.util.Base64;

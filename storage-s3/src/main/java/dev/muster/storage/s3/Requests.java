@@ -1,6 +1,6 @@
 package dev.muster.storage.s3;
 
-import dev.muster.worker.transfer.TransientException;
+import dev.muster.state.transfer.TransientException;
 import java.io.IOException;
 import java.io.InterruptedIOException;
 import java.nio.file.NoSuchFileException;

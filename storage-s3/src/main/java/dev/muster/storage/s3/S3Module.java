@@ -1,8 +1,8 @@
 package dev.muster.storage.s3;
 
-import dev.muster.worker.checkpoint.storage.CheckpointStorage;
-import dev.muster.worker.checkpoint.storage.SmallFiles;
-import dev.muster.worker.checkpoint.storage.StorageModule;
+import dev.muster.state.storage.CheckpointStorage;
+import dev.muster.state.storage.SmallFiles;
+import dev.muster.state.storage.StorageModule;
 import java.io.IOException;
 import java.net.URI;
 

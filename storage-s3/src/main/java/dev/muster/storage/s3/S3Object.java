@@ -1,9 +1,9 @@
 package dev.muster.storage.s3;
 
-import dev.muster.worker.checkpoint.storage.DamagedCheckpointException;
-import dev.muster.worker.checkpoint.storage.MovedBytes;
-import dev.muster.worker.checkpoint.storage.StoredFile;
-import dev.muster.worker.transfer.TransientException;
+import dev.muster.state.storage.DamagedCheckpointException;
+import dev.muster.state.storage.MovedBytes;
+import dev.muster.state.storage.StoredFile;
+import dev.muster.state.transfer.TransientException;
 import java.io.EOFException;
 import java.io.IOException;
 import java.lang.foreign.MemorySegment;

@@ -1,6 +1,6 @@
 package dev.muster.storage.s3;
 
-import dev.muster.worker.checkpoint.storage.SmallFiles;
+import dev.muster.state.storage.SmallFiles;
 import java.io.IOException;
 import java.nio.file.AccessDeniedException;
 import java.nio.file.NoSuchFileException;

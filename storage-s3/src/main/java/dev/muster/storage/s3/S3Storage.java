@@ -1,9 +1,9 @@
 package dev.muster.storage.s3;
 
-import dev.muster.worker.checkpoint.storage.PendingFile;
-import dev.muster.worker.checkpoint.storage.StepStorage;
-import dev.muster.worker.checkpoint.storage.StoredFile;
-import dev.muster.worker.transfer.TransferPool;
+import dev.muster.state.storage.PendingFile;
+import dev.muster.state.storage.StepStorage;
+import dev.muster.state.storage.StoredFile;
+import dev.muster.state.transfer.TransferPool;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.file.NoSuchFileException;
@@ -26,7 +26,7 @@ import software.amazon.awssdk.services.s3.model.ObjectIdentifier;
  * ({@link S3Upload}), and the manifest is the last; so a crash at any instant leaves earlier
  * checkpoints whole, and uploads that nobody sees until the next checkpoint ends them. Needs a
  * store that shows at once what was written and deleted, as Amazon's does since 2020. Any thread,
- * as far as {@link dev.muster.worker.checkpoint.storage.CheckpointStorage} allows.
+ * as far as {@link dev.muster.state.storage.CheckpointStorage} allows.
  */
 final class S3Storage extends StepStorage {
   private static final int DELETED_AT_ONCE = 1000;

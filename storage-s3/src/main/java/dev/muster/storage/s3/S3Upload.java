@@ -1,7 +1,7 @@
 package dev.muster.storage.s3;
 
-import dev.muster.worker.checkpoint.storage.PendingFile;
-import dev.muster.worker.transfer.TransferPool;
+import dev.muster.state.storage.PendingFile;
+import dev.muster.state.transfer.TransferPool;
 import java.io.IOException;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;

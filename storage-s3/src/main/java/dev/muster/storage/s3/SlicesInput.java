@@ -1,6 +1,6 @@
 package dev.muster.storage.s3;
 
-import dev.muster.worker.checkpoint.storage.MovedBytes;
+import dev.muster.state.storage.MovedBytes;
 import java.io.InputStream;
 import java.io.InterruptedIOException;
 import java.lang.foreign.MemorySegment;

@@ -3,12 +3,12 @@ package dev.muster.storage.s3;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.muster.collectives.DType;
+import dev.muster.state.storage.Catalog;
+import dev.muster.state.storage.CheckpointWriter;
+import dev.muster.state.storage.Checkpoints;
+import dev.muster.state.storage.Storages;
+import dev.muster.state.storage.Verification.Depth;
 import dev.muster.worker.NamedTensor;
-import dev.muster.worker.checkpoint.storage.Catalog;
-import dev.muster.worker.checkpoint.storage.CheckpointWriter;
-import dev.muster.worker.checkpoint.storage.Checkpoints;
-import dev.muster.worker.checkpoint.storage.Storages;
-import dev.muster.worker.checkpoint.storage.Verification.Depth;
 import java.io.File;
 import java.io.IOException;
 import java.lang.foreign.Arena;

@@ -3,9 +3,9 @@ package dev.muster.storage.s3;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import dev.muster.worker.checkpoint.storage.CheckpointStorage;
-import dev.muster.worker.checkpoint.storage.Checkpoints;
-import dev.muster.worker.checkpoint.storage.StorageContract;
+import dev.muster.state.storage.CheckpointStorage;
+import dev.muster.state.storage.Checkpoints;
+import dev.muster.state.storage.StorageContract;
 import java.io.IOException;
 import java.lang.foreign.MemorySegment;
 import java.nio.ByteBuffer;

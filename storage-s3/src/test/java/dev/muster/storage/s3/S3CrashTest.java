@@ -3,12 +3,12 @@ package dev.muster.storage.s3;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import dev.muster.worker.checkpoint.storage.Catalog;
-import dev.muster.worker.checkpoint.storage.CheckpointReader;
-import dev.muster.worker.checkpoint.storage.CheckpointStorage;
-import dev.muster.worker.checkpoint.storage.CheckpointWriter;
-import dev.muster.worker.checkpoint.storage.Checkpoints;
-import dev.muster.worker.checkpoint.storage.Verification.Depth;
+import dev.muster.state.storage.Catalog;
+import dev.muster.state.storage.CheckpointReader;
+import dev.muster.state.storage.CheckpointStorage;
+import dev.muster.state.storage.CheckpointWriter;
+import dev.muster.state.storage.Checkpoints;
+import dev.muster.state.storage.Verification.Depth;
 import java.io.IOException;
 import java.net.URI;
 import org.junit.jupiter.api.Tag;

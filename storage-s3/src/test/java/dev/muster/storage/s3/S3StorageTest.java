@@ -3,12 +3,12 @@ package dev.muster.storage.s3;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import dev.muster.worker.checkpoint.storage.Catalog;
-import dev.muster.worker.checkpoint.storage.CheckpointStorage;
-import dev.muster.worker.checkpoint.storage.Checkpoints;
-import dev.muster.worker.checkpoint.storage.SmallFiles;
-import dev.muster.worker.checkpoint.storage.StorageContract;
-import dev.muster.worker.checkpoint.storage.Storages;
+import dev.muster.state.storage.Catalog;
+import dev.muster.state.storage.CheckpointStorage;
+import dev.muster.state.storage.Checkpoints;
+import dev.muster.state.storage.SmallFiles;
+import dev.muster.state.storage.StorageContract;
+import dev.muster.state.storage.Storages;
 import java.io.IOException;
 import java.lang.foreign.MemorySegment;
 import java.net.URI;

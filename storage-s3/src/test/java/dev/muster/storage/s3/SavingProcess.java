@@ -2,8 +2,8 @@ package dev.muster.storage.s3;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import dev.muster.worker.checkpoint.storage.Checkpoints;
-import dev.muster.worker.checkpoint.storage.Storages;
+import dev.muster.state.storage.Checkpoints;
+import dev.muster.state.storage.Storages;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;

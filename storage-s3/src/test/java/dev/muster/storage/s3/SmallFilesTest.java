@@ -3,7 +3,7 @@ package dev.muster.storage.s3;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import dev.muster.worker.checkpoint.storage.Storages;
+import dev.muster.state.storage.Storages;
 import java.nio.file.AccessDeniedException;
 import java.nio.file.Path;
 import java.util.concurrent.Callable;

@@ -3,9 +3,9 @@ package dev.muster.storage.s3;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import dev.muster.state.storage.Checkpoints;
+import dev.muster.state.storage.Storages;
 import dev.muster.storage.s3.Gateway.Reply;
-import dev.muster.worker.checkpoint.storage.Checkpoints;
-import dev.muster.worker.checkpoint.storage.Storages;
 import java.io.IOException;
 import java.net.URI;
 import java.nio.charset.StandardCharsets;

@@ -2,15 +2,15 @@ package dev.muster.worker.runtime;
 
 import dev.muster.protocol.local.RestoreProblem;
 import dev.muster.protocol.local.ToWorker;
+import dev.muster.state.restore.CheckpointSource;
+import dev.muster.state.restore.SnapshotSource;
+import dev.muster.state.restore.StateSource;
+import dev.muster.state.restore.StorageRetries;
+import dev.muster.state.restore.UnusableStateException;
+import dev.muster.state.snapshot.SnapshotCensus;
+import dev.muster.state.snapshot.SnapshotPlaces;
+import dev.muster.state.storage.Storages;
 import dev.muster.worker.NamedTensor;
-import dev.muster.worker.checkpoint.restore.CheckpointSource;
-import dev.muster.worker.checkpoint.restore.SnapshotSource;
-import dev.muster.worker.checkpoint.restore.StateSource;
-import dev.muster.worker.checkpoint.restore.StorageRetries;
-import dev.muster.worker.checkpoint.restore.UnusableStateException;
-import dev.muster.worker.checkpoint.snapshot.SnapshotCensus;
-import dev.muster.worker.checkpoint.snapshot.SnapshotPlaces;
-import dev.muster.worker.checkpoint.storage.Storages;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.List;
@@ -62,7 +62,7 @@ public record SavedStates(List<String> snapshots, String checkpoints) {
       if (form.sourceRank() >= 0) {
         requireAllWanted(source, targets);
       }
-      var loaded = dev.muster.worker.checkpoint.restore.Restore.load(source, targets);
+      var loaded = dev.muster.state.restore.Restore.load(source, targets);
       LOG.info(
           "restored: step={} from={} bytes={} ms={} leftOut={}",
           loaded.step(),

@@ -1,7 +1,7 @@
 package dev.muster.worker.runtime;
 
 import dev.muster.protocol.local.ControlPage;
-import dev.muster.worker.checkpoint.storage.MovedBytes;
+import dev.muster.state.storage.MovedBytes;
 import java.util.concurrent.TimeUnit;
 
 /**

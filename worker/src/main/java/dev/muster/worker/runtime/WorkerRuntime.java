@@ -2,6 +2,7 @@ package dev.muster.worker.runtime;
 
 import dev.muster.collectives.Groups;
 import dev.muster.collectives.hosts.Endpoint;
+import dev.muster.os.Signals;
 import dev.muster.protocol.WorkerId;
 import dev.muster.protocol.local.ControlPage;
 import dev.muster.protocol.local.ControlPage.Phase;
@@ -14,7 +15,6 @@ import dev.muster.worker.Connection;
 import dev.muster.worker.FencedException;
 import dev.muster.worker.TrainerFactory;
 import dev.muster.worker.data.SampleLog;
-import dev.muster.worker.os.Signals;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.net.InetSocketAddress;

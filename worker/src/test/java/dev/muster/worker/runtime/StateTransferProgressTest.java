@@ -3,7 +3,7 @@ package dev.muster.worker.runtime;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.muster.protocol.local.ControlPage;
-import dev.muster.worker.checkpoint.storage.MovedBytes;
+import dev.muster.state.storage.MovedBytes;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
 

@@ -1,13 +1,13 @@
 package dev.muster.worker.gang.line;
 
-import dev.muster.collectives.bulk.BulkConnection;
-import dev.muster.collectives.bulk.BulkHandler;
-import dev.muster.collectives.bulk.BulkServer;
-import dev.muster.collectives.bulk.BulkTransport;
-import dev.muster.collectives.bulk.Destination;
-import dev.muster.collectives.bulk.Offer;
-import dev.muster.collectives.bulk.Source;
-import dev.muster.collectives.bulk.TransferException;
+import dev.muster.state.bulk.BulkConnection;
+import dev.muster.state.bulk.BulkHandler;
+import dev.muster.state.bulk.BulkServer;
+import dev.muster.state.bulk.BulkTransport;
+import dev.muster.state.bulk.Destination;
+import dev.muster.state.bulk.Offer;
+import dev.muster.state.bulk.Source;
+import dev.muster.state.bulk.TransferException;
 import java.io.IOException;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;

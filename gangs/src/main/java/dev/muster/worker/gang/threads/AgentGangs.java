@@ -1,12 +1,12 @@
 package dev.muster.worker.gang.threads;
 
-import dev.muster.collectives.bulk.BulkTransport;
 import dev.muster.protocol.WorkerId;
 import dev.muster.protocol.frame.MalformedFrameException;
 import dev.muster.protocol.local.FromWorker;
 import dev.muster.protocol.local.ToWorker;
 import dev.muster.protocol.message.ToAgent;
 import dev.muster.protocol.message.ToMaster;
+import dev.muster.state.bulk.BulkTransport;
 import dev.muster.worker.gang.line.AgentMessage;
 import dev.muster.worker.gang.line.HostConnectionMessage;
 import dev.muster.worker.gang.line.SharedFolder;

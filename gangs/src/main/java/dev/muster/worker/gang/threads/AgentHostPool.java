@@ -1,9 +1,9 @@
 package dev.muster.worker.gang.threads;
 
-import dev.muster.collectives.bulk.BulkTransport;
 import dev.muster.protocol.NodeId;
 import dev.muster.protocol.core.Effects;
 import dev.muster.protocol.frame.MalformedFrameException;
+import dev.muster.state.bulk.BulkTransport;
 import dev.muster.worker.gang.GangMessage;
 import dev.muster.worker.gang.HostRoster;
 import dev.muster.worker.gang.Program;

@@ -1,9 +1,6 @@
 package dev.muster.worker.gang.threads;
 
 import com.typesafe.config.ConfigFactory;
-import dev.muster.collectives.bulk.AeronSettings;
-import dev.muster.collectives.bulk.BulkLimits;
-import dev.muster.collectives.bulk.BulkTransport;
 import dev.muster.protocol.NodeId;
 import dev.muster.protocol.PeerId;
 import dev.muster.protocol.core.Effects;
@@ -18,6 +15,9 @@ import dev.muster.protocol.tls.Admissions;
 import dev.muster.protocol.tls.Authority;
 import dev.muster.protocol.tls.Tls;
 import dev.muster.protocol.wire.Secret;
+import dev.muster.state.bulk.AeronSettings;
+import dev.muster.state.bulk.BulkLimits;
+import dev.muster.state.bulk.BulkTransport;
 import dev.muster.worker.actor.Clock;
 import dev.muster.worker.actor.CoreShell;
 import dev.muster.worker.actor.Journal;

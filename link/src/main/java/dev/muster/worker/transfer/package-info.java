@@ -1,6 +1,0 @@
-/**
- * Moves the blocks of a large state in parallel, as a Pekko stream. Only descriptions of blocks
- * flow through it; their bytes go straight between memory and the storage. No Pekko type appears in
- * a public signature, and a process that moves only small states loads none.
- */
-package dev.muster.worker.transfer;

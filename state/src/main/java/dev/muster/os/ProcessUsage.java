@@ -1,0 +1,52 @@
+package dev.muster.os;
+
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.Arrays;
+import java.util.stream.Stream;
+
+/**
+ * What processes have used since they started, by /proc, with the children that they have reaped.
+ *
+ * @param bytes read and written
+ */
+public record ProcessUsage(long cpuNs, long bytes) {
+  private static final ProcessUsage NONE = new ProcessUsage(0, 0);
+  private static final long TICK_NS = 10_000_000L;
+  private static final int FIRST_TIME = 11; // of four, counted from the field after the name
+
+  /** Returns that of one process; nothing if it is gone. */
+  public static ProcessUsage of(long pid) {
+    String stat = read(pid, "stat");
+    long ticks =
+        Arrays.stream(stat.substring(stat.lastIndexOf(')') + 1).trim().split(" "))
+            .skip(FIRST_TIME)
+            .limit(4)
+            .mapToLong(Long::parseLong)
+            .sum();
+    long bytes =
+        read(pid, "io")
+            .lines()
+            .filter(line -> line.matches("(rchar|wchar|read_bytes): .*"))
+            .mapToLong(line -> Long.parseLong(line.substring(line.indexOf(' ') + 1)))
+            .sum();
+    return new ProcessUsage(ticks * TICK_NS, bytes);
+  }
+
+  /** Returns that of a process and all below it. This reads a file of each process of the host. */
+  public static ProcessUsage withDescendants(long pid) {
+    return ProcessHandle.of(pid).stream()
+        .flatMap(process -> Stream.concat(Stream.of(process), process.descendants()))
+        .map(process -> of(process.pid()))
+        .reduce(NONE, (a, b) -> new ProcessUsage(a.cpuNs + b.cpuNs, a.bytes + b.bytes));
+  }
+
+  private static String read(long pid, String file) {
+    try {
+      return Files.readString(Path.of("/proc", Long.toString(pid), file));
+    } catch (IOException gone) {
+      return "";
+    }
+  }
+}

@@ -1,0 +1,35 @@
+package dev.muster.state.datagram;
+
+import io.aeron.driver.MediaDriver;
+
+/**
+ * Lets Aeron's Java driver send and receive many datagrams with one system call, where the kernel
+ * can. Publications then need a unit of {@link #unitBytes}, and messages that fill a datagram each.
+ */
+public final class UdpOffloadChannels {
+  private static final int UNIT_BYTES_MAX = 65_504; // of one write, a multiple of 32
+
+  private UdpOffloadChannels() {}
+
+  /** Whether this machine can. */
+  public static boolean supported() {
+    return UdpOffloadOptions.supported();
+  }
+
+  /** Lets a driver send and receive so. */
+  public static MediaDriver.Context use(MediaDriver.Context context) {
+    return context
+        .sendChannelEndpointSupplier(GsoSender::new)
+        .receiveChannelEndpointSupplier(GroReceiver::new);
+  }
+
+  /**
+   * What the driver hands over at once: its MTU, as it sees it.
+   *
+   * @param datagramBytes the size of one datagram, a multiple of 32
+   */
+  public static int unitBytes(int datagramBytes) {
+    int most = Math.min(UNIT_BYTES_MAX / datagramBytes, FrameBoundaries.DATAGRAMS_MAX);
+    return Math.max(1, most) * datagramBytes;
+  }
+}

@@ -1,0 +1,31 @@
+package dev.muster.state.model;
+
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.TreeMap;
+import java.util.TreeSet;
+
+/** A mapping from keys to tensors in a checkpoint, merged over all ranks that saved some of it. */
+final class StateDict {
+  /** By key, as the saved object named them. */
+  final Map<String, Entry> tensors = new TreeMap<>();
+
+  /** Keys whose values are not tensors, such as {@code _extra_state}. */
+  final Set<String> others = new TreeSet<>();
+
+  /** Paths of its DistributedDataParallel and DataParallel modules; null if not recorded. */
+  Set<String> dataParallel;
+
+  /** Whether it is known to be that of a {@code torch.nn.Module}. */
+  boolean module;
+
+  /**
+   * One tensor.
+   *
+   * @param stored its name in the checkpoint
+   * @param shape as the script had it; the checkpoint may hold a scalar as a vector
+   * @param dtype PyTorch's name for it; empty for a Java trainer
+   */
+  record Entry(String stored, List<Long> shape, String dtype) {}
+}

@@ -1,0 +1,108 @@
+package dev.muster.state.storage;
+
+import dev.muster.state.storage.ShardBlocks.Block;
+import dev.muster.state.transfer.Transfer;
+import dev.muster.worker.NamedTensor;
+import java.io.IOException;
+import java.lang.foreign.MemorySegment;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+
+/**
+ * Writes one shard file in ranges, as many at once as its storage takes. The bytes go from the
+ * tensors' memory to the storage without a buffer, and the thread that sends a range also computes
+ * its checksums. One use.
+ */
+final class ShardWrite {
+  private final MemorySegment header;
+  private final Map<String, NamedTensor> tensors;
+  private final CheckpointWriter.Lender lender;
+  private final List<Block> blocks;
+  private final int[] checksums;
+  private final BlockDigests digests;
+  private long seenBytes = MovedBytes.total();
+
+  /**
+   * Prepares the write.
+   *
+   * @param tensors by name
+   * @param blocks the blocks of the whole file
+   * @param digests gets the digests of these blocks
+   */
+  ShardWrite(
+      byte[] header,
+      Map<String, NamedTensor> tensors,
+      List<Block> blocks,
+      BlockDigests digests,
+      CheckpointWriter.Lender lender) {
+    this.header = MemorySegment.ofArray(header);
+    this.tensors = tensors;
+    this.lender = lender;
+    this.blocks = blocks;
+    this.digests = digests;
+    this.checksums = new int[blocks.size()];
+  }
+
+  /** Writes and finishes the file, and returns the checksums of its blocks. */
+  int[] writeTo(PendingFile out) throws IOException {
+    long sizeBytes = blocks.getLast().end();
+    var ranges = out.divide(sizeBytes);
+    var transfers = new ArrayList<Transfer>();
+    int first = 0;
+    for (long at = 0; at < sizeBytes; at += ranges.bytes()) {
+      while (blocks.get(first).end() <= at) {
+        first++;
+      }
+      transfers.add(range(out, first, at, Math.min(sizeBytes, at + ranges.bytes())));
+    }
+    TransferPools.unlessConfined(ranges.pool(), tensors.values().stream().map(NamedTensor::memory))
+        .run(transfers, sizeBytes, this::renewIfMoving);
+    lender.renew();
+    out.finish();
+    return checksums;
+  }
+
+  /** A block belongs to the range in which it begins. */
+  private Transfer range(PendingFile out, int firstBlock, long from, long to) {
+    return () -> {
+      var slices = new ArrayList<MemorySegment>();
+      for (int i = firstBlock; i < blocks.size() && blocks.get(i).offset() < to; i++) {
+        var block = blocks.get(i);
+        if (block.offset() >= from) {
+          checksums[i] = checksum(block);
+          digests.take(block, memory(block));
+        }
+        long start = Math.max(from, block.offset());
+        slices.add(
+            memory(block).asSlice(start - block.offset(), Math.min(to, block.end()) - start));
+      }
+      out.writeRange(from, slices);
+    };
+  }
+
+  private int checksum(Block block) {
+    if (block.tensor() != null) {
+      lender.verify(block.tensor().name(), block.offsetInTensor(), block.bytes());
+    }
+    return Crc32c.of(memory(block));
+  }
+
+  private MemorySegment memory(Block block) {
+    return block.tensor() == null
+        ? header
+        : tensors
+            .get(block.tensor().name())
+            .memory()
+            .asSlice(block.offsetInTensor(), block.bytes());
+  }
+
+  /** Waiting behind other shards keeps the memory, but a storage that hangs must not. */
+  private void renewIfMoving() {
+    long moved = MovedBytes.total();
+    if (moved != seenBytes) {
+      seenBytes = moved;
+      lender.renew();
+    }
+  }
+}

@@ -1,0 +1,107 @@
+package dev.muster.state.storage;
+
+import java.io.IOException;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Locale;
+import java.util.Set;
+import java.util.stream.Stream;
+
+/**
+ * Room for a checkpoint: a storage that is full gives up what unfinished checkpoints left, then
+ * what the {@link Retention} can spare, one after the other. One writer, one use.
+ *
+ * <p>A disk is not filled to its last byte: the journal of the run may lie there, without which no
+ * master lives.
+ */
+public final class SpaceReclaimer {
+  private static final long SPARED_BYTES = 8L << 20;
+
+  /** What the systems call no space, no inode (both ENOSPC) and a used-up quota (EDQUOT). */
+  private static final List<String> FULL = List.of("no space left", "quota");
+
+  /** Writes something; called again once there is more room. */
+  public interface Write<T> {
+    /** From the beginning. */
+    T run() throws IOException;
+  }
+
+  private final CheckpointStorage storage;
+  private final long step;
+  private final Retention retention;
+  private final History history;
+  private final Set<Long> removed = new HashSet<>(); // foreign files may keep their folders
+
+  /**
+   * For one step.
+   *
+   * @param step that is being written
+   * @param history of that step
+   */
+  public SpaceReclaimer(
+      CheckpointStorage storage, long step, Retention retention, History history) {
+    this.storage = storage;
+    this.step = step;
+    this.retention = retention;
+    this.history = history;
+  }
+
+  /**
+   * Makes room for {@code bytes} and writes; makes more as long as the storage says that it is
+   * full.
+   *
+   * @throws IOException that of the write, or there is no room for it
+   */
+  public <T> T write(long bytes, Write<T> write) throws IOException {
+    boolean more = true;
+    while (more && storage.usableBytes() < bytes + SPARED_BYTES) {
+      more = free();
+    }
+    if (storage.usableBytes() < bytes) {
+      throw new IOException(
+          "no space for a checkpoint: step="
+              + step
+              + " neededBytes="
+              + bytes
+              + " usableBytes="
+              + storage.usableBytes()
+              + "; only the newest checkpoint is left, which stays until another is whole: make"
+              + " room there"
+              + (new Catalog(storage).listSetAside().isEmpty()
+                  ? ""
+                  : ", as with muster checkpoints prune, which deletes those that were set aside"));
+    }
+    return write(write);
+  }
+
+  /** Writes something small: makes room only when the storage says that it is full. */
+  public <T> T write(Write<T> write) throws IOException {
+    while (true) {
+      try {
+        return write.run();
+      } catch (IOException e) {
+        if (!full(e) || !free()) {
+          throw e;
+        }
+      }
+    }
+  }
+
+  static boolean full(Throwable error) {
+    return Stream.iterate(error, e -> e != null, Throwable::getCause)
+        .map(e -> String.valueOf(e.getMessage()).toLowerCase(Locale.ROOT))
+        .anyMatch(message -> FULL.stream().anyMatch(message::contains));
+  }
+
+  /** Removes something; false when nothing may go. */
+  private boolean free() throws IOException {
+    var catalog = new Catalog(storage);
+    for (var entry : catalog.list()) {
+      if (!entry.complete() && entry.step() != step && removed.add(entry.step())) {
+        catalog.removeUnfinished(entry.step());
+        return true;
+      }
+    }
+    return !catalog.prune(retention, history, 1).isEmpty();
+  }
+}

@@ -1,0 +1,13 @@
+package dev.muster.state.transfer;
+
+import java.io.IOException;
+
+/** A failure that may be over in a few seconds, such as a broken connection or a server error. */
+public final class TransientException extends IOException {
+  private static final long serialVersionUID = 1;
+
+  /** Creates it; the cause may be null. */
+  public TransientException(String message, Throwable cause) {
+    super(message, cause);
+  }
+}

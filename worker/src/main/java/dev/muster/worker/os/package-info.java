@@ -1,2 +1,0 @@
-/** What workers and agents both need from the operating system: signals, libc, {@code /proc}. */
-package dev.muster.worker.os;
