@@ -4,7 +4,7 @@
   <parent><groupId>dev.muster</groupId><artifactId>muster-parent</artifactId><version>0.1.0-SNAPSHOT</version></parent>
   <artifactId>muster-worker</artifactId>
   <name>Muster worker</name>
-  <description>The API for trainers and the runtime of one rank: step loop, data, snapshots, checkpoints</description>
+  <description>The API for trainers and the runtime of one rank: its step loop and its data</description>
 
   <dependencies>
     <dependency><groupId>dev.muster</groupId><artifactId>muster-protocol</artifactId></dependency>

@@ -26,7 +26,7 @@ with _collector.while_importing():
     from ._state.perrank import PerRank
     from ._state.plain import PlainState
     from ._tensors.parts import Part
-    from ._frameworks.loops.explicit import stateless, training_loop
+    from ._frameworks.rewritten.explicit import stateless, training_loop
     from .elastic import elastic
     from .elastic import follow_files_without_launcher as _follow_files
     from .run import GroupEnded, Run
@@ -35,14 +35,14 @@ with _collector.while_importing():
 __all__ = ["GroupEnded", "Part", "PerRank", "PlainState", "Run", "Samples", "checkpoint", "deepspeed", "elastic", "optim", "resumable", "stateless", "step", "training_loop"]
 
 if _TYPE_CHECKING:
-    from ._frameworks.any_loop import resumable
+    from ._frameworks.resumable import resumable
 
 
 def __getattr__(name: str) -> object:
     """The import of `resumable` tells the hooks that this script will resume, before it checks for the output of a former run."""
     if name != "resumable":
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-    from ._frameworks.any_loop import resumable
+    from ._frameworks.resumable import resumable
 
     return resumable
 

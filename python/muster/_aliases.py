@@ -20,22 +20,22 @@ ALIASES = {
     "skeleton": "_tensors.skeleton",
 }
 # The variables of a loop on Accelerate or Fabric name modules of this package. They are loaded on demand, as they import a framework.
-LOOPS, LOOPS_ALIAS = "muster._frameworks.loops", "muster.adapters._loops"
+LOOPS, LOOPS_ALIASES = "muster._frameworks.rewritten", ("muster.adapters._loops", "muster._frameworks.loops")
 
 
 class _LoopsFinder:
-    """The alias is an empty package, so that Python does not load a second copy of a module from its folder."""
+    """Each alias is an empty package, so that Python does not load a second copy of a module from its folder."""
 
     def find_spec(self, name: str, *_: object) -> ModuleSpec | None:
-        is_alias = LOOPS_ALIAS in (name, name.rpartition(".")[0])
-        return ModuleSpec(name, self, is_package=name == LOOPS_ALIAS) if is_alias else None  # type: ignore[arg-type]
+        is_alias = name in LOOPS_ALIASES or name.rpartition(".")[0] in LOOPS_ALIASES
+        return ModuleSpec(name, self, is_package=name in LOOPS_ALIASES) if is_alias else None  # type: ignore[arg-type]
 
     def create_module(self, spec: ModuleSpec) -> None:
         return None
 
     def exec_module(self, module: ModuleType) -> None:
-        if module.__name__ != LOOPS_ALIAS:
-            sys.modules[module.__name__] = importlib.import_module(LOOPS + module.__name__[len(LOOPS_ALIAS) :])
+        if module.__name__ not in LOOPS_ALIASES:
+            sys.modules[module.__name__] = importlib.import_module(f"{LOOPS}.{module.__name__.rpartition('.')[2]}")
 
 
 def install() -> None:

@@ -15,7 +15,7 @@ from pathlib import Path
 import pytest
 import torch
 from muster._agent import watch
-from muster._frameworks.loops.inventory import Inventory
+from muster._frameworks.rewritten.inventory import Inventory
 from muster._launch import blocked
 from muster._launch.effects import Effects
 from muster._launch.host import HostNotes
@@ -297,7 +297,7 @@ def test_an_error_in_a_method_that_only_muster_calls_is_musters():
         def __repr__(self):
             raise KeyError("repr")
 
-    assert own_errors.place_of_own(raised(lambda: Inventory(()).add("model", Sealed()))).startswith("_frameworks/loops/inventory.py:")
+    assert own_errors.place_of_own(raised(lambda: Inventory(()).add("model", Sealed()))).startswith("_frameworks/rewritten/inventory.py:")
     assert own_errors.place_of_own(raised(lambda: Inventory(()).add("config", {Key(): []}))).startswith("_objects/whole.py:")
 
 

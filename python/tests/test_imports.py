@@ -14,7 +14,7 @@ import pytest
 import torch
 from muster._aliases import ALIASES
 from muster._data.layout import Batch
-from muster._frameworks.loops import passes
+from muster._frameworks.rewritten import passes
 from muster._state import records
 from muster._tensors.skeleton import Place
 
@@ -23,7 +23,7 @@ PYTHON = Path(__file__).resolve().parents[1]
 # A package or a public module imports only itself and those before it.
 LAYERS = [
     *("preload", "_private_names", "_patching", "_overhead", "_data", "_agent", "_tensors", "_groups", "_state", "_objects", "_snapshots"),
-    *("_checks", "_position", "_in_place", "_recovery", "_identity", "_own_checkpoints", "_own_loops", "_background_saves", "_loggers", "optim"),
+    *("_checks", "_position", "_in_place", "_recovery", "_identity", "_own_checkpoints", "_step_counting", "_background_saves", "_loggers", "optim"),
     *("checkpoint", "steps", "run", "elastic", "measure", "_launch", "adapters", "_frameworks", "deepspeed", "_aliases", "__init__", "_preflight"),
 ]
 
@@ -93,8 +93,9 @@ def test_a_stored_pickle_loads_in_a_process_that_has_not_imported_muster() -> No
     assert subprocess.check_output([sys.executable, "-c", code], cwd=PYTHON, text=True) == "model/w [7, 9]\n"
 
 
-def test_a_stored_pass_over_a_loader_names_the_class_itself() -> None:
-    assert pickle.loads(b"cmuster.adapters._loops.passes\nPass\n.") is passes.Pass
+@pytest.mark.parametrize("package", [b"muster.adapters._loops", b"muster._frameworks.loops"])
+def test_a_stored_pass_over_a_loader_names_the_class_itself(package: bytes) -> None:
+    assert pickle.loads(b"c" + package + b".passes\nPass\n.") is passes.Pass
 
 
 @pytest.mark.parametrize(

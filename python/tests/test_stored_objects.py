@@ -9,8 +9,8 @@ from typing import Any
 import stored_objects
 import torch
 from muster._frameworks.lightning.attributes import Attributes
-from muster._frameworks.loops.inventory import Inventory
-from muster._frameworks.loops.variables import Recorder
+from muster._frameworks.rewritten.inventory import Inventory
+from muster._frameworks.rewritten.variables import Recorder
 from muster._objects.packing import Packer
 
 STORED = Path(__file__).parent / "stored"

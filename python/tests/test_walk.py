@@ -15,8 +15,8 @@ import muster
 import pytest
 import torch
 import torch.distributed as dist
-from muster._frameworks.loops.inventory import Inventory
-from muster._frameworks.loops.variables import Recorder
+from muster._frameworks.rewritten.inventory import Inventory
+from muster._frameworks.rewritten.variables import Recorder
 from muster._objects import arrays, late_changes, nodes
 from muster._objects.graph import Graph, Roots
 from muster._objects.script_state import ScriptState

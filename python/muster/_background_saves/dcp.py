@@ -27,7 +27,7 @@ from .._agent import script
 from .._groups.reductions import hashed, highest
 from .._own_checkpoints import pointers, saves
 from .._own_checkpoints.dcp import METADATA
-from .._own_loops.updates import StepCounter
+from .._step_counting.updates import StepCounter
 from .._patching import Patches
 from .._private_names.torch import BACKGROUND_SAVES
 from .._recovery import rank, stop

@@ -12,7 +12,7 @@ import torch
 
 from ..adapters import Obstacle
 from . import zero
-from .any_loop import nesting, variables
+from .resumable import nesting, variables
 
 
 def iterate(engine: Any, items: Iterable[Any], epochs: int, caller: FrameType) -> Iterator[Any] | None:

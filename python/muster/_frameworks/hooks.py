@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 from .._background_saves import dcp as background
 from .._launch import registry, restarted_output
 from .._own_checkpoints import dcp, saves
-from .._own_loops import deepspeed, loops, updates
+from .._step_counting import deepspeed, loops, updates
 from .._recovery import rank, stop
 from ..preload.muster_hooks import at_once
 

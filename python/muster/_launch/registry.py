@@ -16,7 +16,7 @@ from ..preload.muster_hooks import ADAPTERS, registered_adapters, when_imported
 Watch = Callable[[type, "Iterable[str]"], None]
 
 # Functions that take the main script's syntax tree and its path, and return another tree or None.
-REWRITERS = ["muster._frameworks.loops.rewriting:rewrite"]
+REWRITERS = ["muster._frameworks.rewritten.rewriting:rewrite"]
 LOOP = "_muster_loop"  # a variable of each module whose loop is rewritten
 
 # Other frameworks import these, so their version matters only once a script trains through them.

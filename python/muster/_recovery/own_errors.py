@@ -24,7 +24,7 @@ LOADERS = tuple(f"{PACKAGE}{name}.py" for name in ("_launch/program", "_launch/s
 # These call libraries and the script's objects in ways that the script does not.
 RECORDERS = tuple(
     f"{PACKAGE}{name}.py"
-    for name in ("_frameworks/loops/inventory", "_frameworks/loops/variables", "_objects/whole", "_objects/whole_copies")
+    for name in ("_frameworks/rewritten/inventory", "_frameworks/rewritten/variables", "_objects/whole", "_objects/whole_copies")
 )
 # These compute with the script's tensors, whose class may implement only the operators that the script needs.
 COPIERS = tuple(

@@ -22,7 +22,7 @@ from .._agent import script
 from .._groups.spread import gather
 from .._identity.check import check as check_job
 from .._launch import restarted_output
-from .._own_loops.updates import StepCounter
+from .._step_counting.updates import StepCounter
 from .._position.findings import OWN_PARTS
 from .._position.positions import binds_size
 from .._recovery import levels, own_errors, own_saves, progress, rank, stop

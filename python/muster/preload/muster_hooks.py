@@ -33,7 +33,7 @@ ADAPTERS = {
 # The modules that Muster acts on in a script that is restarted as a whole, with their kind in `muster._frameworks.hooks`.
 FRAMEWORKS = {
     "transformers.trainer_utils": "",
-    "muster._frameworks.any_loop": "",
+    "muster._frameworks.resumable": "",
     **ADAPTERS,
     "accelerate.accelerator": "accelerate",
     "lightning.fabric.fabric": "fabric",

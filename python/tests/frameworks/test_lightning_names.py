@@ -16,13 +16,13 @@ import muster
 import pytest
 from muster._frameworks.lightning import LightningAdapter
 from muster._frameworks.lightning.package import FABRICS
-from muster._frameworks.loops import on_fabric
+from muster._frameworks.rewritten import on_fabric
 from muster._private_names import has, torchmetrics
 from muster._private_names import lightning as names
 from muster.adapters import _groups
 
 PACKAGE = Path(muster.__file__).parent
-SOURCES = [*PACKAGE.glob("_frameworks/lightning/*.py"), PACKAGE / "_own_checkpoints/lightning_saves.py", PACKAGE / "_frameworks/loops/on_fabric.py"]
+SOURCES = [*PACKAGE.glob("_frameworks/lightning/*.py"), PACKAGE / "_own_checkpoints/lightning_saves.py", PACKAGE / "_frameworks/rewritten/on_fabric.py"]
 OF_TRAINER = (names.TRAINER, names.POSITION, names.SNAPSHOTS, names.SAVE_AT_STOP, names.CHECKPOINT_LAYOUT)
 OF_FABRIC = (names.FABRIC, names.FABRIC_STEPS, names.CHECKPOINT_LAYOUT)
 OF_OTHERS = {"_NormBase", "_get_file_writer", "_exit", "_run", "_checkpoint", "_replace"}  # not Lightning's

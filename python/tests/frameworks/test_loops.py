@@ -21,7 +21,7 @@ import torch
 import torch.distributed as dist
 from accelerate.state import AcceleratorState, GradientState
 from muster._agent import script
-from muster._frameworks.loops.rewriting import rewrite
+from muster._frameworks.rewritten.rewriting import rewrite
 from muster._launch import unadapted
 from muster._objects import whole_copies
 from muster._position.reading_wait import ReadingWait
@@ -233,7 +233,7 @@ def alone(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Iterator[None]:
     monkeypatch.setenv("RANK", "0")
     monkeypatch.setattr(script, "session", None)
     monkeypatch.setattr(Session, "_agent", mock.Mock(folder=str(tmp_path)), raising=False)
-    monkeypatch.setattr("muster._frameworks.loops.state.prefer_newer_in_place", mock.Mock())  # it would ask an agent
+    monkeypatch.setattr("muster._frameworks.rewritten.state.prefer_newer_in_place", mock.Mock())  # it would ask an agent
     dist.init_process_group("gloo", store=dist.HashStore(), rank=0, world_size=1)
     yield
     dist.destroy_process_group()
@@ -378,10 +378,10 @@ def test_the_names_in_stored_checkpoints_stay(monkeypatch: pytest.MonkeyPatch) -
     monkeypatch.setattr(whole_copies._Reader, "find_class", find_class)
     play(SHAPES["accumulation and skipped batches"], Session(survives=False), 4)
     assert {name for name in found if name.startswith("muster.")} == {
-        "muster._frameworks.loops.on_accelerate._skipping",
-        "muster._frameworks.loops.passes.BarPass",
-        "muster._frameworks.loops.passes.Pass",
-        "muster._frameworks.loops.passes.new_bar",
+        "muster._frameworks.rewritten.on_accelerate._skipping",
+        "muster._frameworks.rewritten.passes.BarPass",
+        "muster._frameworks.rewritten.passes.Pass",
+        "muster._frameworks.rewritten.passes.new_bar",
         "muster.records._tensor",
     }
 

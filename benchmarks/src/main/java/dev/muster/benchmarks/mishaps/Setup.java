@@ -55,7 +55,7 @@ enum Setup {
           case "with_trainer.py" -> List.of("transformers", "transformers.trainer");
           case "with_lightning.py" -> List.of("lightning", "lightning.pytorch.trainer.trainer");
           case "with_accelerate.py" -> List.of("accelerate");
-          default -> List.of("muster._frameworks.any_loop", "muster._own_loops.wrapped");
+          default -> List.of("muster._frameworks.resumable", "muster._step_counting.wrapped");
         });
     if (elastic) {
       modules.add("muster._launch.session");

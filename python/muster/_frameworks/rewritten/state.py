@@ -17,7 +17,7 @@ from ..._objects.arguments import stand_in
 from ..._objects.graph import Roots
 from ..._objects.script_state import ScriptState
 from ..._objects.whole import UnkeepableError
-from ..._own_loops.origin import count_in
+from ..._step_counting.origin import count_in
 from ..._patching import Patches
 from ..._recovery import own_saves
 from ..._state.perrank import Early, PerRank, _is_metric, _Metric

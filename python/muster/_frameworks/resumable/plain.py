@@ -13,7 +13,7 @@ from torch.utils.data import DataLoader
 
 from ..._objects import ownership
 from ..._objects.graph import Roots
-from ..._own_loops import origin, wrapped
+from ..._step_counting import origin, wrapped
 from ..._patching import Patches
 from ..._position import positions
 from ..._private_names import missing

@@ -14,7 +14,7 @@ from ..._objects.graph import ENTRIES_MAX, is_copyable_iterator
 from ..._objects.nodes import attributes_of
 from ..._objects.ownership import STATELESS, Owner, comes_from, declared_stateless, is_iterator, is_scripts, owner_of
 from ..._objects.walker import Walker, unused
-from ..loops.passes import is_loader
+from ..rewritten.passes import is_loader
 
 WRAPPERS = ("accelerate.optimizer.", "lightning.fabric.wrappers.", "lightning_fabric.wrappers.")  # they only pass an optimizer's calls on
 SHARDING = "torch.distributed.optim.zero_redundancy_optimizer."

@@ -10,8 +10,8 @@ from typing import Any
 from torch.utils.data import DataLoader
 
 from ..._position.positions import DataPosition
-from ..loops.passes import is_loader
-from ..loops.repeating_code import only_repeats
+from ..rewritten.passes import is_loader
+from ..rewritten.repeating_code import only_repeats
 from . import variables
 
 
