@@ -115,7 +115,7 @@ install_into() {
   repository "$to/lib" "$to/maven" ln
   # A wheel has no links, so these jars are only in the repository, where Jars.java points the class path.
   for jar in "$to"/lib/muster-*-"$version".jar; do
-    case ${jar##*/} in muster-worker-*) ;; *) rm "$jar" ;; esac
+    case ${jar##*/} in muster-state-*) ;; *) rm "$jar" ;; esac
   done
   cp "$home/scripts/installed.sh" "$to/bin/muster"
   chmod 755 "$to/bin/muster"

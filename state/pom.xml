@@ -6,6 +6,10 @@
   <name>Muster state</name>
   <description>The bytes of the training state: snapshots, their copies on other hosts, and checkpoints</description>
 
+  <properties>
+    <test.jit/><!-- tests move gigabytes -->
+  </properties>
+
   <dependencies>
     <dependency><groupId>dev.muster</groupId><artifactId>muster-protocol</artifactId></dependency>
     <dependency><groupId>dev.muster</groupId><artifactId>muster-collectives</artifactId></dependency>

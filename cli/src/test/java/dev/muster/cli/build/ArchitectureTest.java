@@ -139,7 +139,9 @@ class ArchitectureTest {
         .check(MUSTER);
   }
 
-  /** Packages of these modules have a direction; a cycle means that a class sits in the wrong one. */
+  /**
+   * Packages of these modules have a direction; a cycle means that a class sits in the wrong one.
+   */
   @ParameterizedTest
   @ValueSource(strings = {"protocol", "simulator", "state"})
   void givenTheirPackages_thenNoneDependsOnItselfThroughOthers(String module) {

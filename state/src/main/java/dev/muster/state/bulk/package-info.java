@@ -14,8 +14,8 @@
  *
  * <p>A connection begins with its blocks on TCP, and {@link CarrierSwitch} moves them to Aeron.
  * Aeron's Java driver makes more passes over the data than TCP, so it needs more CPU time. System
- * calls are not the limit: {@code state.datagram} batches them, without which Aeron reaches a
- * tenth of TCP's throughput at MTU 1500. Aeron IPC is not used: it needs one driver per host, and
+ * calls are not the limit: {@code state.datagram} batches them, without which Aeron reaches a tenth
+ * of TCP's throughput at MTU 1500. Aeron IPC is not used: it needs one driver per host, and
  * processes of one host have shared memory.
  */
 package dev.muster.state.bulk;

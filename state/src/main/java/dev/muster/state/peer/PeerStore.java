@@ -25,9 +25,9 @@ import java.util.function.Predicate;
  *
  * <p>Thread-safe. {@link #push} and {@link #fetch} block their thread, several at once do not wait
  * for each other; a peer that makes no progress for {@link
- * dev.muster.state.bulk.BulkLimits#silence} ends them. Their errors are {@link
- * TransferException}s: {@link Refusal#is} tells why a peer said no, {@link
- * TransferException#definite} whether it may have the copy all the same.
+ * dev.muster.state.bulk.BulkLimits#silence} ends them. Their errors are {@link TransferException}s:
+ * {@link Refusal#is} tells why a peer said no, {@link TransferException#definite} whether it may
+ * have the copy all the same.
  */
 public final class PeerStore implements AutoCloseable {
   private final String run;

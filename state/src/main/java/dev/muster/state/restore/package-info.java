@@ -4,7 +4,7 @@
  * before all of it was found, and each byte is verified on its way to the target.
  *
  * <p>Reading order: {@link dev.muster.state.restore.StateSource}, {@link
- * dev.muster.state.restore.Restore}, {@link dev.muster.state.restore.Plan}.
- * Knows no actors and no groups.
+ * dev.muster.state.restore.Restore}, {@link dev.muster.state.restore.Plan}. Knows no actors and no
+ * groups.
  */
 package dev.muster.state.restore;

@@ -4,7 +4,7 @@
  * third is taken when a reader is in the way, so that no save waits for one.
  *
  * <p>Reading order: {@link dev.muster.state.snapshot.SnapshotFile} (the bytes), {@link
- * dev.muster.state.snapshot.SnapshotWriter}, {@link
- * dev.muster.state.snapshot.SnapshotReader}. Knows no actors and no master.
+ * dev.muster.state.snapshot.SnapshotWriter}, {@link dev.muster.state.snapshot.SnapshotReader}.
+ * Knows no actors and no master.
  */
 package dev.muster.state.snapshot;
