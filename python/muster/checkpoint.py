@@ -62,7 +62,7 @@ def load(into: typing.Optional[typing.Mapping[str, typing.Any]] = None) -> typin
     Note:
         It reads from host memory or from storage, and the world size may differ from the one that saved.
 
-        An object that the checkpoint lacks starts fresh. The process exits with code 93 on any other mismatch, and if
+        An object that the checkpoint lacks starts fresh. The run ends with code 93 on any other mismatch, and if
         checkpoints exist but none can be read.
     """
     try:

@@ -6,7 +6,7 @@ import unittest
 
 import torch
 
-from muster._snapshots.hoststates import Value, newest_first
+from muster._snapshots.hoststates import Value
 from muster._tensors.parts import Part
 from muster._state.state import State
 from muster._tensors.tensors import LENGTH, TensorFile, read
@@ -55,20 +55,6 @@ class IntoTest(unittest.TestCase):
         self.assertTrue(torch.equal(before, model.weight))
         self.assertEqual(0.1, optimizer.param_groups[0]["lr"])
         self.assertIsNone(model.weight.grad)
-
-
-class NewestFirstTest(unittest.TestCase):
-    def test_a_later_group_comes_first_then_the_step_then_memory(self):
-        behind = (1, 90, "memory")
-        lost = (1, 100, "memory")  # on one host only: the second group began from step 50
-        stored, kept = (2, 60, "storage"), (2, 60, "memory")
-        listed = [(0, [stored, kept, lost]), (0, [stored, kept, lost]), (1, [stored, kept, behind])]
-        self.assertEqual(
-            [(kept, [0, 2]), (stored, [0, 2]), (lost, [0]), (behind, [2])], newest_first(listed)
-        )
-
-    def test_there_may_be_none(self):
-        self.assertEqual([], newest_first([(0, []), (1, [])]))
 
 
 if __name__ == "__main__":

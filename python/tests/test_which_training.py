@@ -1,33 +1,9 @@
-"""A snapshot goes only to its own training, and the script's own checkpoints show when the user has gone back."""
+"""A call tells one training from the next, and the script's own checkpoints show when the user has gone back."""
 
 import sys
 
-import pytest
 from muster._recovery.own_saves import OwnSaves
-from muster.adapters._which_training import Call, Evidence, Kinship, kinship
-
-
-@pytest.mark.parametrize(
-    ("seen", "expected"),
-    [
-        ("", Kinship.SAME),
-        ("has_ended", Kinship.SAME),
-        ("has_ended has_several", Kinship.SAME),
-        ("other_folder other_arguments other_call", Kinship.SAME),
-        ("has_ended other_call has_own_checkpoint", Kinship.SAME),
-        ("other_name", Kinship.CHANGED),
-        ("has_ended other_name", Kinship.CHANGED),
-        ("has_ended other_folder", Kinship.UNCLEAR),
-        ("has_ended other_call", Kinship.UNCLEAR),
-        ("has_ended other_turn", Kinship.ANOTHER),
-        ("has_ended other_folder other_arguments", Kinship.ANOTHER),
-        ("has_several other_call", Kinship.ANOTHER),
-        ("has_several other_name", Kinship.ANOTHER),
-        ("other_script other_name", Kinship.ANOTHER),
-    ],
-)
-def test_kinship(seen, expected):
-    assert kinship(Evidence(**dict.fromkeys(seen.split(), True))) is expected
+from muster.adapters._which_training import Call
 
 
 def calls_of(source):

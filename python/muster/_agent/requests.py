@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import collections
+import concurrent.futures
+import contextlib
 import threading
 from collections.abc import Callable
 from concurrent.futures import Future
@@ -17,10 +19,11 @@ ANSWERS = {
     "filled": "kept",
     "persist": "persisted",
     "recall": "recalled",
-    "listStates": "statesListed",
+    "findState": "stateFound",
     "note": "noted",
     "chooseResume": "resumeChosen",
 }
+FLUSH_SECONDS = 60.0
 CLOSED = "the agent closed the connection before it replied; see agents/NODE.log in the run folder"
 
 
@@ -44,6 +47,11 @@ class Requests:
             self._open[ANSWERS[kind]].append(answer)
         self._link.send(kind, **fields)
         return answer
+
+    def flush(self) -> None:
+        """Returns when the agent has read all earlier messages, so that it knows them before it sees this process exit."""
+        with contextlib.suppress(OSError, concurrent.futures.TimeoutError):
+            self.send("note", name="").result(FLUSH_SECONDS)  # the agent refuses that name at once
 
     def wait_for(self, is_so: Callable[[], bool], seconds: float | None = None) -> bool:
         with self.news:

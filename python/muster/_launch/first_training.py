@@ -13,6 +13,7 @@ from .footprint import run_note
 from .record import Record
 
 FOLDER = "restart/first-folder"  # a note
+SKIPS_FIRST = "it now skips its first training, and the saved state is that training's"  # a reason not to recover in place
 ADVICE = "if the script now skips its first training, stop it and start a new run"
 
 

@@ -21,7 +21,6 @@ from .._private_names.torch import RECOVERY
 from .._recovery import levels, own_errors
 from .._recovery.fallback import FALLBACK
 from .._recovery.output_folder import OutputFolder
-from .._snapshots.store_loading import SKIPS_FIRST
 from ..preload import muster_attempts, muster_resume
 from ..preload.muster_hooks import when_imported
 from ..preload.muster_store import StoreConnection
@@ -230,7 +229,7 @@ class Session:
         if form["startStep"] and form["localRank"] == 0:
             verdict = first_training.judge(self._start.record, output)
             if verdict.is_another:
-                FALLBACK.restart_as_whole(SKIPS_FIRST)
+                FALLBACK.restart_as_whole(first_training.SKIPS_FIRST)
             if verdict.doubt:
                 self._worker.say(verdict.doubt)
         elif not form["startStep"]:

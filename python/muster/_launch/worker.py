@@ -213,10 +213,6 @@ class ScriptWorker(Worker):
             return problem
         return True
 
-    def trains_from_files(self) -> None:
-        """The script's framework is about to train, with its files in snapshots."""
-        self.say(levels.FROM_FILES.line())
-
     def roll_call(self) -> RollCall:
         """In the newest group."""
         if self.is_over():

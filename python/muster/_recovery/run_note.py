@@ -88,9 +88,9 @@ def tell(kind: str, /, **fields: Any) -> None:
     agent = _agent() or script.connected()
     if isinstance(agent, script.Script):
         agent.read_in_background()
-    with contextlib.suppress(OSError, concurrent.futures.TimeoutError):
+    with contextlib.suppress(OSError):
         agent.link.send(kind, generation=agent.page.generation() if agent is _managed else agent.generation, **fields)
-        agent.requests.send("note", name="none").result(ANSWER_SECONDS)
+    agent.requests.flush()
 
 
 def outlives_hosts() -> bool:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from .._snapshots import store
-from .._snapshots.choice import MISMATCH
+from .._snapshots.choice import Facts
 from . import rank
 from .run_note import RunNote
 
@@ -21,9 +21,10 @@ def refuse_if_saved(reason: str | None) -> None:
 
     reason: why it has none"""
     choice = None if rank.this().number else store.unclaimed()
-    if choice and choice.candidates and not any(note(name).read() for name in (SEVERAL, "first-training")):
-        choice.candidates[0].fails(MISMATCH, f"the script now runs without Muster's state{f', since {reason}' if reason else ''}")
-        choice.decide(0)
+    if choice:
+        signs = ["has_several"] if any(note(name).read() for name in (SEVERAL, "first-training")) else []
+        misfit = f"the script now runs without Muster's state{f', since {reason}' if reason else ''}"
+        choice.obey(choice.ask(Facts(signs=signs, misfit=misfit)))
 
 
 def refuse_in_plain_loop() -> None:

@@ -1,87 +1,121 @@
-"""Asks the agent from which state training continues. The rule is the Java class `ResumeRule`; a rank only supplies the facts."""
+"""Asks the master from which state training continues. A rank only reports what it has found."""
 
 from __future__ import annotations
 
 import contextlib
 import os
 import sys
-from collections.abc import Callable
-from typing import Any, NamedTuple, NoReturn
+from collections.abc import Callable, Collection
+from typing import NamedTuple, NoReturn
 
 from .._agent.agent import FENCED
+from .._agent.connection import Connection
+from .._groups.spread import gather
 from .client import Point
 
 # As in the Java class RestoreProblem.
-MISMATCH, UNREADABLE, RAISED, OUTAGE, HAS_OWN, SUPERSEDED = "[mismatch]", "[unreadable]", "[raised]", "[outage]", "[own]", "[superseded]"
-REFUSED = "[refused]"
-STATE, OWN, START, REFUSE = "state", "own", "start", "refuse"  # as in the Java record ResumeChosen
+MISMATCH, UNREADABLE, DAMAGED, RAISED, OUTAGE = "[mismatch]", "[unreadable]", "[damaged]", "[raised]", "[outage]"
+HAS_OWN, SUPERSEDED, REFUSED = "[own]", "[superseded]", "[refused]"
+STATE, OWN, START, ANOTHER, SIZE, REFUSE = "state", "own", "start", "another", "size", "refuse"  # as in the Java enum Resume
 STEP_MAX = 1 << 62  # stands for a checkpoint of the script whose step is not known
-PROBLEM_CHARS_MAX = 1000
 
 
-class Candidate:
-    """A saved state, and why it has not loaded so far.
+class Found(NamedTuple):
+    """The state that the master has named.
 
-    step: as the script counts, once the state has been read
+    source: the rank that reads a replicated state for all
+    is_unstored: only the ranks' own snapshots have it
     """
 
-    def __init__(self, point: Point, failures: list[str] | None = None) -> None:
-        self.point, self.step, self.failures = point, point.number, failures or []
+    point: Point
+    source: int
+    is_unstored: bool
 
-    def fails(self, tag: str, cause: str) -> None:
-        """cause: follows "because" """
-        self.failures.append(f"{tag} {cause}")
+
+class Facts(NamedTuple):
+    """As in the Java record `ResumeAsked`."""
+
+    step: int = 0
+    own_step: float = 0
+    former_own_step: int = 0
+    bound_world_size: int = 0
+    signs: Collection[str] = ()
+    misfit: str = ""
+    change: str = ""
 
 
 class Decision(NamedTuple):
-    """state: the chosen one, if the kind is `STATE`"""
-
     kind: str
-    state: Candidate | None
-    reason: str
+    reason: str = ""
 
 
 class Choice:
-    """The facts are the same on all ranks, so each rank gets the same decision from its own agent.
-
-    retire: ends a managed worker without a failure
-    candidates: the best first
-    skipped: the states of a training that the script now skips
+    """retire: ends a managed worker without a failure
+    newest_step: of all states that `find` has named, or that have failed to load; 0 without any
     """
 
-    def __init__(self, agent: Any, generation: int, retire: Callable[[str], NoReturn] | None = None) -> None:
+    def __init__(self, agent: Connection, generation: int, retire: Callable[[str], NoReturn] | None = None) -> None:
         self._agent, self._generation, self._retire = agent, generation, retire
-        self.candidates: list[Candidate] = []
-        self.skipped: list[Candidate] = []
-        self.storage_problem = ""
+        self.newest_step = 0
 
-    def ask(self, own_step: float = 0, former_own_step: int = 0) -> Decision:
-        """own_step, former_own_step: of the script's checkpoint, now and when the run last ended"""
-        states = ["\n".join([str(each.step), *map(_one_line, each.failures)]) for each in self.candidates]
-        own = {"ownStep": int(min(own_step, STEP_MAX)), "formerOwnStep": former_own_step}
-        answer = self._agent.requests.send("chooseResume", states=states, storageProblem=_one_line(self.storage_problem), **own).result()
-        return Decision(answer["decision"], self.candidates[answer["index"]] if answer["index"] >= 0 else None, answer["reason"])
+    def find(self, is_sharded: bool = True, problem: str = "") -> Found | None:
+        """Called by all ranks. Returns the state to read; None if there is none that may load.
 
-    def decide(self, own_step: float, former_own_step: int = 0) -> Decision:
-        """As `ask`, but a refusal ends the run."""
-        decision = self.ask(own_step, former_own_step)
+        problem: tagged; why this rank could not read the one before"""
+        answer = self._agent.requests.send("findState", generation=self._generation, sharded=is_sharded, problem=problem).result()
+        self.newest_step = max(self.newest_step, answer["step"])
+        if not answer.get("restoreFrom"):
+            return None
+        return Found(Point(answer["restoreGeneration"], answer["step"], answer["restoreFrom"]), answer["sourceRank"], answer["unstored"])
+
+    def ask(self, facts: Facts) -> Decision:
+        """Called by one rank, for all."""
+        answer = self._agent.requests.send(
+            "chooseResume",
+            generation=self._generation,
+            step=facts.step,
+            ownStep=int(min(facts.own_step, STEP_MAX)),
+            formerOwnStep=facts.former_own_step,
+            boundWorldSize=facts.bound_world_size,
+            signs=sorted(facts.signs),
+            misfit=facts.misfit,
+            change=facts.change,
+        ).result()
+        return Decision(answer["decision"], answer["reason"])
+
+    def decide(self, facts: Facts, rank: int) -> Decision:
+        """Called by all ranks. A refusal ends the run."""
+        return self.obey(self.ask_together(facts, rank))
+
+    def ask_together(self, facts: Facts, rank: int) -> Decision:
+        """Called by all ranks, of which the first asks."""
+        return Decision(*gather(None if rank else tuple(self.ask(facts)))[0])
+
+    def obey(self, decision: Decision) -> Decision:
+        """Ends the run if the decision is a refusal."""
         if decision.kind == REFUSE:
             self.leave(decision.reason)
         return decision
 
     def leave(self, problem: str) -> NoReturn:
-        """Reports a tagged problem, after which the master restarts the ranks or ends the run. The script's `finally` blocks
-        do not run, because they might save a model that was not restored."""
+        """Reports a tagged problem, after which the master restarts the ranks or ends the run."""
         with contextlib.suppress(OSError):
             self._agent.link.send("restoreFailed", generation=self._generation, problem=problem)
-            self.ask()  # the agent has then read the report, before it sees the exit
+        self.exit("it has not loaded the saved state")
+
+    def exit(self, reason: str) -> NoReturn:
+        """The script's `finally` blocks do not run, because they might save a model that was not restored."""
+        self._agent.requests.flush()
         if self._retire:
-            self._retire("it has not loaded the saved state")
+            self._retire(reason)
         for stream in (sys.stdout, sys.stderr):
             with contextlib.suppress(OSError, ValueError):
                 stream.flush()
         os._exit(FENCED)
 
 
-def _one_line(text: str) -> str:
-    return " ".join(text.split())[:PROBLEM_CHARS_MAX]
+def unreadable(point: Point, problem: str, is_partial: bool = False) -> str:
+    """Returns the report of a rank that cannot read a state.
+
+    is_partial: nothing is damaged, but a part is missing"""
+    return f"{UNREADABLE} {'' if is_partial else DAMAGED + ' '}it cannot be read from {point.place}: {problem}"

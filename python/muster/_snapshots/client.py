@@ -14,6 +14,7 @@ from typing import Any, NamedTuple
 
 import torch
 
+from .._agent.connection import Connection
 from .._tensors.host_memory import await_room
 from .._tensors.tensors import TensorFile, read, remove
 from .buffers import Buffer, Buffers
@@ -58,24 +59,6 @@ class Point(NamedTuple):
         return Point(form["restoreGeneration"], form["startStep"], form["restoreFrom"]) if form.get("restoreFrom") else None
 
 
-def best_first(point: tuple[int, int, str]) -> tuple[int, int, bool]:
-    """A key for sorting. What a later group has saved comes before all of an earlier one, since it went on from there."""
-    generation, number, place = point
-    return -generation, -number, place != MEMORY
-
-
-class Listing(NamedTuple):
-    """What one node knows of the saved states.
-
-    failures: the loads that have failed there: the generation that tried, the state's generation and number, and the problem
-    problem: why the storage could not be listed
-    """
-
-    points: list[Point]
-    failures: list[tuple[int, int, int, str]]
-    problem: str
-
-
 class Reserved(NamedTuple):
     """setup_ns: spent on a new buffer, which says nothing about the next snapshot"""
 
@@ -86,13 +69,11 @@ class Reserved(NamedTuple):
 class Client:
     """A state is written into `file`, which the agent copies, or into a buffer from `reserve`. `complete` then makes it a
     snapshot. Methods raise OSError. Those that wait take `gives_up`, which is asked whenever the agent has sent something.
-
-    agent: the `Agent` or `Script` of this process
     """
 
     has_files = False  # this process has told its agent that the master is to time its snapshots
 
-    def __init__(self, agent: Any) -> None:
+    def __init__(self, agent: Connection) -> None:
         self._link, self._requests, self._disk = agent.link, agent.requests, disk_of(agent.welcome)
         self._path = agent.welcome["controlPage"] + ".state"
         self.file = TensorFile(self._path, self._disk)
@@ -195,17 +176,6 @@ class Client:
         return self._requests.send("persist", generation=generation, step=number, **request)
 
     # ---- loading
-
-    def listed(self, generation: int) -> list[Point]:
-        """All of which this node has a part."""
-        return self.listing(generation).points
-
-    def listing(self, generation: int) -> Listing:
-        answer = self._requests.send("listStates", generation=generation).result()
-        points = [Point(int(saver), int(number), place) for saver, number, place in map(str.split, answer["states"])]
-        words = (each.split(" ", 3) for each in answer["failures"])
-        failures = [(int(failed), int(saver), int(number), problem) for failed, saver, number, problem in words]
-        return Listing(points, failures, answer["problem"])
 
     def recall(self, generation: int, point: Point, parts: Any = None, gives_up: Callable[[], bool] = never, **names: Any) -> dict[str, Any]:
         """The tensors of a saved state. Their memory is free once they are.

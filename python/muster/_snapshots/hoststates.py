@@ -1,4 +1,4 @@
-"""States that the agent of this host keeps for a script, and which one all ranks go on from."""
+"""States that the agent of this host keeps for a script, and how all ranks read the one that the master names."""
 
 import atexit
 import os
@@ -16,9 +16,11 @@ from .._state.updates import settle
 from .._state.wrappers import state_dict_of
 from .._tensors.parts import Part, local
 from .._tensors.skeleton import REST, join, leaves, unpack
-from .client import STORAGE, Client, Point, best_first
+from .choice import Choice, Facts, unreadable
+from .client import Client
 from .saver import read_parts
 from .shared_storage import all_see
+from .store_snapshots import GONE
 
 UNSHARED = (
     "muster.checkpoint.save: the nodes cannot all write to the same folder {}, so these saves stay in host memory and never become"
@@ -43,6 +45,7 @@ class HostStates:
         if Client.has_files:  # the master would go on ordering a framework's snapshots
             self._client.announce(script.generation, 0, None, "", durable=False)
         self._awaited = []
+        self._unread = ""  # why this rank could not read the state that it was to load
         self._told = None  # the problem that is known; None: the newest state was saved
         self._is_storage_checked = False
         self._warns_of_storage = False  # at the next durable save
@@ -96,23 +99,18 @@ class HostStates:
             raise RuntimeError("call init_process_group before checkpoint.load: the ranks have to agree on a checkpoint")
         self._wait()
         self._check_storage()
-        states = newest_first(gather((self._host, [tuple(point) for point in self._client.listed(self._script.generation)])))
-        for state, holders in states:
-            if into and in_parts(into):
-                found = self._parts(state, into)
-            else:
-                found = next(filter(None, (self._whole(state, rank) for rank in holders)), None)
-                fill(into, found)
-            if found:
-                if (state[0], state[1], STORAGE) not in dict(states):
-                    self._bring_to_storage(state, in_parts(into or {}))
-                return state[1], found
-        stored = sorted({step for (_, step, place), _ in states if place == STORAGE})
-        if stored:
-            raise validation.StateError(
-                f"none of the checkpoints can be read (steps {stored}), so the run stops instead of starting from step 0."
-                " `muster checkpoints verify` names the damaged files; to start over, move the checkpoints away"
-            )
+        choice, sharded = Choice(self._script, self._script.generation), bool(into) and in_parts(into)
+        self._unread = ""
+        while found := choice.find(sharded, self._unread):
+            self._unread = ""
+            state = self._parts(found.point, into) if sharded else self._whole(found.point, found.source)
+            if state is not None:
+                if not sharded:
+                    fill(into, state)
+                if found.is_unstored:
+                    self._bring_to_storage(found.point, sharded)
+                return found.point.number, state
+        choice.decide(Facts(), self._rank)
         return None
 
     def _check_storage(self):
@@ -152,7 +150,7 @@ class HostStates:
         try:
             found = read_parts(own, lambda wanted, whole: self._read(state, wanted, whole))
         except OSError as problem:
-            found = _left_out(state, problem)
+            found = self._left_out(state, problem)
         if not all(gather(found is not None)):
             return None
         own.load(found)
@@ -162,15 +160,14 @@ class HostStates:
         try:
             return self._read(state, None, None)
         except OSError as problem:
-            return _left_out(state, problem)
+            return self._left_out(state, problem)
 
     def _read(self, state, wanted, whole):
-        found = self._client.recall(self._script.generation, Point(*state), wanted, whole=whole)
+        found = self._client.recall(self._script.generation, state, wanted, whole=whole)
         return {name: tensor.clone() for name, tensor in found.items()}
 
-
-def _left_out(state, problem):
-    print(f"skipping the checkpoint of step {state[1]}, which cannot be read: {problem}", file=sys.stderr, flush=True)
+    def _left_out(self, state, problem):
+        self._unread = unreadable(state, str(problem), is_partial=GONE in str(problem))
 
 
 def fill(into, state):
@@ -218,15 +215,3 @@ class Value:
             self._value.load_state_dict(value)
         else:
             self._value = value
-
-
-def newest_first(listed):
-    """States, each as (generation, step, place), with one rank of each host that can read it.
-
-    listed: by rank, its host and what that can read
-    """
-    holders = {}
-    for rank, (host, states) in enumerate(listed):
-        for state in states:
-            holders.setdefault(state, {}).setdefault(host, rank)
-    return [(state, list(holders[state].values())) for state in sorted(holders, key=best_first)]

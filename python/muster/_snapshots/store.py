@@ -1,4 +1,4 @@
-"""Keeps the files of a framework's own save in the agent's snapshots, whether or not the rank is managed.
+"""Keeps the files of a framework's own save in the agent's snapshots.
 
 Before each save the ranks meet in one small collective. There they learn whether all have completed the save before, whose
 buffers then stay untouched, and take the interval that rank 0 has from the master.
@@ -33,7 +33,7 @@ from .choice import Choice
 from .client import SCRATCH, Point
 from .hoststates import HostStates
 from .store_loading import Loaded, Loader, StoreGather
-from .store_member import FIRST_STEPS, Managed, Member, Plain
+from .store_member import FIRST_STEPS, Member
 
 Content = List[torch.Tensor]  # 1-D pieces of uint8, on the CPU or a GPU; the file is their concatenation
 
@@ -104,10 +104,8 @@ def peek(owner: str) -> Saved | None:
 
 
 def unclaimed() -> Choice | None:
-    """Called by one rank of a training without snapshots. Returns the states that its node knows, unless they have another owner."""
+    """For a training without snapshots. None if the job makes none, or they have another owner."""
     member = None if _store else _this_member()
-    if member:
-        member.find_states(lambda own: [own])
     return member.choice if member else None
 
 
@@ -115,8 +113,12 @@ def _this_member() -> Member | None:
     global _member
     if _member is None and script.started_by_muster() and not HostStates.in_use:
         agent = script.connected()
-        if agent.welcome.get("snapshots"):
-            _member = Managed(agent.worker) if script.session else Plain(agent)
+        if agent.welcome.get("snapshots") and script.session:
+            _member = Member(agent.worker.agent, agent.worker.form, agent.worker.retire)
+        elif agent.welcome.get("snapshots"):
+            agent.read_in_background()
+            place = {"rank": "RANK", "worldSize": "WORLD_SIZE", "localRank": "LOCAL_RANK"}
+            _member = Member(agent, {"generation": agent.generation, **{field: int(os.environ[name]) for field, name in place.items()}})
     return _member
 
 
@@ -132,11 +134,12 @@ class Store:
     """All ranks call its methods together, on their training threads; `room` is the exception.
 
     node, is_first_of_node: the ranks of a node have one agent, and the same folders
+    foreign_step: after `load`, as in `Loader`
     """
 
     def __init__(self, owner: str, member: Member) -> None:
         self.owner, self.node, self.is_first_of_node = owner, member.node, member.is_first_of_node
-        self._member, self.choice = member, member.choice
+        self._member, self.choice, self.foreign_step = member, member.choice, 0
         self._page = ControlPage(member.welcome["controlPage"])
         self._world_sizes: list[int] = []
         self._binding = ""
@@ -173,11 +176,18 @@ class Store:
 
     def load(self) -> Saved | None:
         """The newest whole snapshot or checkpoint of an earlier start of this run. None once this process has saved."""
-        loaded = None if self._has_saved else Loader(self._member, self.owner, gather).newest()
+        loader = Loader(self._member, self.owner, gather)
+        loaded = None if self._has_saved else loader.newest()
+        self.foreign_step = loader.foreign_step
         if loaded:
             self._loaded = loaded.note["step"], loaded.point.number
             self._figures = Figures(*(loaded.note[name] for name in Figures._fields))
         return _saved(self._member, loaded)
+
+    def say(self, line: str) -> None:
+        """Shows a line once in a run."""
+        if self._member.rank == 0:
+            self._member.say(line)
 
     def leave_for_size(self, world_sizes: Sequence[int], reason: str) -> NoReturn:
         """The run waits for one of these numbers of ranks, which can load the state."""
@@ -195,8 +205,6 @@ class Store:
         world_sizes: that later groups may have; empty: any
         reason: for that; a phrase that follows "because"
         size: this rank's estimated bytes, which time the first snapshot"""
-        if self._begun is None:
-            self._member.begins()
         if self._has_saved:
             self._offset = max(0, self._newest - step)
         elif self._member.whole.generation == self._member.generation:  # of an earlier process of this rank's command

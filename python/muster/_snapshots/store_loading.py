@@ -11,15 +11,12 @@ from typing import Any, NamedTuple
 import torch
 import torch.distributed as dist
 
-from .choice import MISMATCH, UNREADABLE
+from .choice import unreadable
 from .client import Point
 from .store_member import Member
-from .store_snapshots import NoFilesError
+from .store_snapshots import GONE, NoFilesError
 
 IMPORT_SECONDS = 600  # by which one rank may be behind another before they have a process group
-OTHER_KIND = "it was saved at another recovery level, or by another part of the script"
-SKIPS_FIRST = "it now skips its first training, and the saved state is that training's"  # a reason not to recover in place
-GONE = "not in the memory of this host"  # as in the Java class StateDesk
 
 
 class Loaded(NamedTuple):
@@ -34,39 +31,29 @@ class Loader:
     """All ranks call it together.
 
     gather: returns a plain value of each rank
+    foreign_step: after `newest`, that of a state which was saved at another level or by another owner; else 0
     """
 
     def __init__(self, member: Member, owner: str, gather: Callable[[Any], list[Any]]) -> None:
         self._member, self._owner, self._gather = member, owner, gather
+        self.foreign_step = 0
 
     def newest(self) -> Loaded | None:
-        """The newest state that can be read. The member's `choice` then knows why each newer one could not."""
-        member, choice = self._member, self._member.choice
-        member.find_states(self._gather)
-        while state := choice.ask().state:
+        """Reads the state that the master names, and its next one for as long as that fails."""
+        problem = ""
+        while found := self._member.choice.find(problem=problem):
             try:
-                loaded = self._read(state.point)
+                return self._read(found.point)
             except NoFilesError:
-                if member.obstacle == SKIPS_FIRST:
-                    choice.candidates.remove(state)
-                    choice.skipped.append(state)
-                    continue
-                remark = f" (the script cannot recover in place: {member.obstacle})" if member.obstacle else ""
-                state.fails(MISMATCH, OTHER_KIND + remark)
+                self.foreign_step = found.point.number
+                break
             except UnreadableError as error:
-                member.cannot_read(state.point, str(error), error.is_here, error.is_partial)
-                if error.is_partial:  # a kill has cut this snapshot short, or a host has taken a part with it
-                    choice.candidates.remove(state)
-                else:
-                    state.fails(UNREADABLE, f"it cannot be read from {state.point.place}: {error}")
-            else:
-                state.step = loaded.note["step"]
-                return loaded
+                problem = unreadable(found.point, str(error), error.is_partial) if error.is_here else ""
         return None
 
     def _read(self, point: Point) -> Loaded:
-        """The notes come first, since a kill in a save leaves a snapshot that only some ranks have. A read from storage
-        verifies a whole shard, so it takes the files along."""
+        """The notes come first, since they name the world size. A read from storage verifies a whole shard, so it takes the
+        files along."""
         member, own = self._member, [self._member.rank]
         notes, files = self._together(point, own, own if point.place == "storage" else [], is_needed=False)
         told = self._gather(notes)
@@ -91,7 +78,7 @@ class Loader:
         found: Any = [], {}
         failure: Any = None
         try:
-            if notes_of and self._member.has_part_of(point):
+            if notes_of:
                 found = self._member.snapshots.read(point, notes_of, files_of)
             if is_needed and len(found[0]) < len(notes_of):
                 failure = [f"node {self._member.node} lacks the files of some ranks", False, True]
@@ -101,7 +88,7 @@ class Loader:
         if any(is_other_kind for _, is_other_kind, _ in failures):
             raise NoFilesError()
         if failures:
-            raise UnreadableError(failures[0][0], bool(failure), is_partial=all(is_lacking for *_, is_lacking in failures))
+            raise UnreadableError((failure or failures[0])[0], bool(failure), is_partial=all(is_lacking for *_, is_lacking in failures))
         return found
 
 

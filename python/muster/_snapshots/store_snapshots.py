@@ -18,6 +18,7 @@ from .preparation import buffer_bytes
 
 FILE, NOTE = "muster.file.", "muster.files."  # as in the Java class SavedFiles
 MISMATCH = "[mismatch]"  # as in the Java class RestoreProblem
+GONE = "not in the memory of this host"  # as in the Java class StateDesk
 
 
 class NoFilesError(OSError):

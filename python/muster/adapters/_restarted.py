@@ -94,6 +94,7 @@ class Restarted(Events):
     def _resume(self, snapshots: Snapshots, own_step: int) -> int:
         snapshots.run.register(data=self._position.state(snapshots.run))
         snapshots.prefer_newer(own_step, self._training.reshards)
+        snapshots.note_settings(self._training._tuned_objects())
         if self._training.tracks_script:
             snapshots.watch(self._training._script_objects)
         if not snapshots.step:

@@ -11,7 +11,7 @@ from .._launch.footprint import HOOKS_VARIABLE
 from .._recovery import own_saves, rank
 from .._recovery.fallback import retire
 from .._recovery.own_saves import OwnSaves
-from .._snapshots.choice import OWN, SUPERSEDED, Candidate, Choice
+from .._snapshots.choice import OWN, SUPERSEDED, Choice, Facts
 from .._snapshots.client import STORAGE, Point
 from .._state.notes import Notes
 from ..run import Run
@@ -54,12 +54,13 @@ def prefer_newer_in_place(run: Run, find_own_step: Callable[[], int], counts_fro
     if point and not any(gather(run._former is not None or (point.place != STORAGE and notes.has(HAS_TRAINED)))):
         own_step, first_step = gather((find_own_step(), saves.first_step) if run.rank == 0 else None)[0]
         if not counts_from_own or first_step is not None:
-            _decide(run, Candidate(point), own_step, former_own_step(saves, own_step, run.rank == 0), first_step if counts_from_own else 0)
+            step = point.number + (first_step if counts_from_own else 0)
+            _decide(run, Facts(step, own_step, former_own_step(saves, own_step, run.rank == 0)))
     notes.note(HAS_TRAINED)
 
 
-def _decide(run: Run, saved: Candidate, own_step: int, former_step: int, offset: int) -> None:
+def _decide(run: Run, facts: Facts) -> None:
     choice = Choice(run._agent, run.generation or 0, retire)
-    choice.candidates, saved.step = [saved], saved.step + offset
-    if choice.decide(own_step, former_step).kind == OWN:
-        choice.leave(f"{SUPERSEDED} the script's own checkpoint of step {own_step} is newer than step {saved.step}; it resumes from that")
+    if choice.decide(facts, run.rank).kind == OWN:
+        newer = f"the script's own checkpoint of step {facts.own_step} is newer than step {facts.step}"
+        choice.leave(f"{SUPERSEDED} {newer}; it resumes from that")

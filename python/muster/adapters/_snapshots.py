@@ -12,7 +12,7 @@ import os
 import sys
 import time
 import traceback
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -22,6 +22,7 @@ from .._agent import script
 from .._groups.spread import gather
 from .._identity.check import check as check_job
 from .._launch import restarted_output
+from .._launch.first_training import SKIPS_FIRST
 from .._step_counting.updates import StepCounter
 from .._position.findings import OWN_PARTS
 from .._position.positions import binds_size
@@ -30,9 +31,10 @@ from .._recovery.output_folder import OutputFolder
 from .._recovery.unused_state import SEVERAL, UNFINISHED, note
 from .._snapshots import store
 from .._snapshots.capture import Capture
-from .._snapshots.choice import HAS_OWN, MISMATCH, OUTAGE, RAISED, REFUSED, STATE
+from .._snapshots.choice import ANOTHER, HAS_OWN, MISMATCH, OUTAGE, RAISED, REFUSED, SIZE, STATE, Facts
 from .._snapshots.folder import Folder
 from .._state import ddp_ignored
+from .._state.hyperparameters import Hyperparameters, revision
 from .._state.rng import Defaults
 from .._tensors.memory import view_of
 from .._tensors.parts import stored
@@ -40,7 +42,7 @@ from ..elastic import PEER_LOST, TRANSPORT, _mentions
 from . import _resuming
 from ._loader_run import LoaderRun, StrictFindings
 from ._script_objects import InexactError, ScriptObjects
-from ._which_training import Call, Evidence, Kinship, kinship
+from ._which_training import Call, Evidence
 
 VERSION = 1
 HEADER = "muster/training.json"
@@ -51,7 +53,8 @@ SAME_SIZE = "the snapshot fits no other number of ranks, and the script has no c
 ENDED = "its training has ended"  # the text of a note
 SMALL_FILES_BYTES = 1 << 20  # that a framework writes past `torch.save`
 OF_AN_OUTAGE = ("timed out", "timeout", "connection", "out of memory", "no space left")
-UNCLEAR = "its training has ended, and Muster cannot tell whether the script now begins the same one or its next"
+SAVED_SETTINGS = "the optimizer and its schedule keep their saved settings, so a learning rate that the reload has changed has no effect"
+OTHER_KIND = "it was saved at another recovery level, or by another part of the script"
 
 
 class Snapshots:
@@ -104,11 +107,18 @@ class Snapshots:
         self._own_path: Any = None
         self._is_loading = False  # from `unpack` until `resumed`
         self._beginning: Callable[[], None] | None = None  # which waits for the end of the load
+        self._settings: Hyperparameters | None = None
+        self._misfit = ""  # why this training cannot load the state that the master has named
         saved = claimed.load()
         self._look(saved)
-        skipped = [] if saved else claimed.choice.skipped  # changed data looks like a skipped training, so the files are still compared
-        is_next = bool(skipped) or kinship(self._evidence._replace(has_own_checkpoint=True)) is Kinship.ANOTHER
-        check_job(saved.step if saved else max((each.step for each in claimed.choice.candidates + skipped), default=0), is_next=is_next)
+        self._unread_step = claimed.foreign_step
+        if self._unread_step:
+            obstacle = script.connected().worker.obstacle if script.session else ""
+            self._misfit = OTHER_KIND + (f" (the script cannot recover in place: {obstacle})" if obstacle else "")
+            self._evidence = Evidence(skips_first=any(gather(obstacle == SKIPS_FIRST)))
+        # Changed data looks like another training, so the files are still compared.
+        is_next = bool(self._facts().step) and claimed.choice.ask_together(self._facts(own_step=1), self.run.rank).kind == ANOTHER
+        check_job(saved.step if saved else claimed.choice.newest_step, is_next=is_next)
 
     # ---- resuming
 
@@ -143,7 +153,8 @@ class Snapshots:
         """Training does not resume from the snapshot."""
         if self.step:
             rank.say_for_all(f"the snapshot of step {self.step} is not used, because {reason}")
-        self.step, self.world_size, self._token = 0, self.run.world_size, self._new_token
+        self.step, self._unread_step, self.world_size, self._token = 0, 0, self.run.world_size, self._new_token
+        self._misfit = ""
         self._files.clear()
         self._remove_folder()
 
@@ -153,27 +164,12 @@ class Snapshots:
         self.record, self._folder, self._is_loading = {}, None, False
 
     def prefer_newer(self, own_step: float, reshards: bool = False, own_path: Any = None) -> None:
-        """Decides between the snapshot, the script's own checkpoint and step 0, or ends the run.
+        """Has the master decide between the snapshot, the script's own checkpoint and step 0, or end the run.
 
         own_step: of the script's checkpoint; infinite if the file at `own_path` does not tell it"""
-        choice, self._own_path = self._store.choice, own_path
-        self._own_step = self._progress_of(own_step) if choice.candidates else max(gather(own_step))
-        kin = kinship(self._evidence._replace(has_own_checkpoint=self._own_step > 0))
-        misfit = {Kinship.CHANGED: f"it belongs to the training `{self._name}`, and this one is `{self._identity}`", Kinship.UNCLEAR: UNCLEAR}
-        cause = misfit.get(kin) if self.step else None
-        if self.step and kin is Kinship.ANOTHER:
-            note(SEVERAL).write(b"noted", stores=self.run.rank == 0)
-            choice.candidates.clear()
-            self._drop(ENDED if self._evidence.has_ended else f"it belongs to another training: {self._name}")
-        elif self.world_size != self.run.world_size and not (reshards or cause):
-            if not self._own_step:
-                _resuming.host_notes().note(FIXED_SIZE)
-                self._store.leave_for_size([self.world_size], SAME_SIZE)
-            cause = f"{self.world_size} ranks have saved it, and there are {self.run.world_size} now"
-        state = choice.ask().state
-        if state and cause:
-            state.fails(MISMATCH, cause)
-        self._follow_rule()
+        self._own_path = own_path
+        self._own_step = self._progress_of(own_step) if self._store.choice.newest_step else max(gather(own_step))
+        self._follow(0 if reshards or not self.step else self.world_size)
 
     def _progress_of(self, own_step: float) -> float:
         """Returns 0 for the checkpoint with which the run began: to go back to that one is to start over."""
@@ -181,12 +177,24 @@ class Snapshots:
         told = gather((own_step, known, first))
         step, (_, known, first) = max(each for each, _, _ in told), told[0]
         step = known if math.isinf(step) and known is not None else step
-        return 0 if step == first and any(each.step >= step for each in self._store.choice.candidates) else step
+        return 0 if step == first and (self.step or self._store.choice.newest_step) >= step else step
 
-    def _follow_rule(self) -> None:
+    def _facts(self, **own: Any) -> Facts:
+        change = f"it belongs to the training `{self._name}`, and this one is `{self._identity}`"
+        return Facts(self.step or self._unread_step, signs=self._evidence.signs(), misfit=self._misfit, change=change, **own)
+
+    def _follow(self, bound_world_size: int = 0) -> None:
         former = _resuming.former_own_step(self._saves, self._own_step, self.run.rank == 0) if self.step else 0
-        decision = self._store.choice.decide(self._own_step, former)
-        if decision.kind != STATE:
+        facts = self._facts(own_step=self._own_step, former_own_step=former, bound_world_size=bound_world_size)
+        decision = self._store.choice.decide(facts, self.run.rank)
+        if decision.kind == SIZE:
+            _resuming.host_notes().note(FIXED_SIZE)
+            self._store.leave_for_size([self.world_size], SAME_SIZE)
+        elif decision.kind == ANOTHER:
+            if self.step:
+                note(SEVERAL).write(b"noted", stores=self.run.rank == 0)
+            self._drop(ENDED if self._evidence.has_ended else f"it belongs to another training: {self._name}")
+        elif decision.kind != STATE:
             if decision.reason and not self.step:
                 rank.say_for_all(f"the script resumes from its own checkpoint instead of Muster's state, because {decision.reason}")
             self._drop(decision.reason)
@@ -198,12 +206,25 @@ class Snapshots:
         self._own_step = max(self._own_step, 1)
         if any(gather(is_newer)):
             self._own_step = self.step + 1
-            self._follow_rule()
+            self._follow()
         else:
             self.run.findings = StrictFindings(self.run.findings, self._data_has_moved)
 
     def _data_has_moved(self) -> None:
         self._store.choice.leave(f"{MISMATCH} {HAS_OWN} the script has moved on in its data after loading its own checkpoint")
+
+    def note_settings(self, objects: Mapping[str, Any]) -> None:
+        """Before a load. Where a reload constructs the optimizers and schedulers among these differently, its settings win."""
+        if any(isinstance(each, torch.optim.Optimizer) for each in objects.values()):
+            self._settings = Hyperparameters(dict(objects), self.run.world_size)
+
+    def _override_settings(self) -> None:
+        if self._settings and self.record.get("settings"):
+            lines = self._settings.override(self.record["settings"])
+        else:
+            lines = [] if self.record.get("revision", 0) == revision() else [SAVED_SETTINGS]
+        for line in lines:
+            self._store.say(line)
 
     def unpack(self) -> Folder:
         """Returns the checkpoint for the framework."""
@@ -248,6 +269,7 @@ class Snapshots:
     def resumed(self) -> None:
         """The framework has loaded its part, and is about to fetch the next batch."""
         self.load_objects()
+        self._override_settings()
         if self.run.rank < self.world_size:
             Defaults(self._device).load_state_dict(self.record["random"])
         self._remove_folder()
@@ -265,7 +287,7 @@ class Snapshots:
 
     def release(self) -> None:
         """The script may delete its model, which a position reaches through the loader's collator."""
-        self._objects, self.record, self._files = None, {}, {}
+        self._objects, self._settings, self.record, self._files = None, None, {}, {}
         self.run.positions.clear()
 
     # ---- training
@@ -299,6 +321,7 @@ class Snapshots:
         beginning, self._beginning = self._beginning, None
         if beginning:
             beginning()
+            self._store.say(levels.FROM_FILES.line())
 
     def hooks_are_set(self) -> None:
         """Each process sets them before its first step, so they are no state."""
@@ -388,7 +411,8 @@ class Snapshots:
     def _write_record(self, folder: Path, record: dict[str, Any]) -> None:
         positions = {name: each.value.state_dict() for name, each in self.run.positions.items()}
         objects = self._objects and self._objects.state()
-        torch.save({**record, "positions": positions, "objects": objects}, folder / _record_of(self.run.rank))
+        settings = {"settings": self._settings and self._settings.saved, "revision": revision()}
+        torch.save({**record, **settings, "positions": positions, "objects": objects}, folder / _record_of(self.run.rank))
         if self.run.rank == 0:
             header = {"version": VERSION, "identity": self._identity, "token": self._token, "folders": [self.output, self._working]}
             (folder / HEADER).write_text(json.dumps({**header, "call": self._call, "generation": script.connected().generation}))

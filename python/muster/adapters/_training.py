@@ -126,6 +126,10 @@ class Training:
         """The datasets or loaders of the training, which a later start compares."""
         return []
 
+    def _tuned_objects(self) -> Mapping[str, Any]:
+        """Among these are the optimizers and schedulers whose settings a reload may change."""
+        return self.objects()
+
     def _stop_early(self, step: int, reason: str) -> None:
         """The framework exits with 0 after this step, and expects to be started again."""
         self._events.stop_early(step, reason)

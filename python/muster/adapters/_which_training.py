@@ -1,10 +1,8 @@
-"""Whether a snapshot belongs to the training that is about to begin. A script with several trainings, such as folds, may skip
-those that it has finished, and a script with one may have been edited."""
+"""How the training that is about to begin differs from that of a snapshot. The master tells from it whether they are the same."""
 
 from __future__ import annotations
 
 import dis
-import enum
 import hashlib
 import itertools
 import os
@@ -41,20 +39,8 @@ class Call(NamedTuple):
         return Call(_digest(code), _digest(offsets), _digest(turn), _digest([undated(each) for each in sys.argv[1:]]))
 
 
-class Kinship(enum.Enum):
-    SAME = enum.auto()
-    ANOTHER = enum.auto()  # the snapshot's training is not this one, which begins by itself
-    CHANGED = enum.auto()  # the script was edited
-    UNCLEAR = enum.auto()
-
-
 class Evidence(NamedTuple):
-    """How the training differs from that of the snapshot, and what the run has noted.
-
-    other_name: its class or its length
-    other_call: the same code starts it in another line
-    has_several: the run has been seen to have more than one training
-    """
+    """How the training differs from that of the snapshot, and what the run has noted, as in the Java enum `Kinship.Sign`."""
 
     other_script: bool = False
     other_name: bool = False
@@ -64,19 +50,10 @@ class Evidence(NamedTuple):
     other_arguments: bool = False
     has_ended: bool = False
     has_several: bool = False
-    has_own_checkpoint: bool = False
+    skips_first: bool = False
 
-
-def kinship(seen: Evidence) -> Kinship:
-    """A training that has not ended cannot have been skipped. A script that finds its checkpoint may resume in another line."""
-    has_moved = seen.other_call and not seen.has_own_checkpoint
-    if seen.other_script or (seen.has_ended and (seen.other_turn or (seen.other_arguments and seen.other_folder))):
-        return Kinship.ANOTHER
-    if seen.has_several and (seen.other_name or seen.other_folder or seen.other_turn or seen.other_arguments or has_moved):
-        return Kinship.ANOTHER
-    if seen.other_name:
-        return Kinship.CHANGED
-    return Kinship.UNCLEAR if seen.has_ended and (seen.other_folder or has_moved) else Kinship.SAME
+    def signs(self) -> list[str]:
+        return [name for name, is_so in self._asdict().items() if is_so]
 
 
 def _loop_variables(frame: FrameType) -> Iterator[str]:

@@ -29,7 +29,6 @@ from muster._frameworks.lightning import snapshots as lightning_snapshots
 from muster._frameworks.trainer import snapshot_files
 from muster._recovery import progress, stop
 from muster._snapshots import choice, store
-from muster._snapshots.client import Point
 from muster.preload.muster_hooks import ADAPTERS
 from resumed_probe import KILLED
 
@@ -39,13 +38,15 @@ HANG_SECONDS = 150
 
 
 class FolderChoice(choice.Choice):
-    """Stands in for the agent, with one state that has never failed to load. `TrainedWorkTest` has the real rule."""
+    """Stands in for the master, with one state that has never failed to load. `TrainedWorkTest` has the real rule."""
 
-    def ask(self, own_step=0, former_own_step=0):
-        state = next((each for each in self.candidates if not each.failures), None)
-        if state and state.step >= own_step:
-            return choice.Decision(choice.STATE, state, "")
-        return choice.Decision(choice.OWN, None, "the script's own checkpoint is newer" if state else "")
+    def ask(self, facts):
+        is_sound = facts.step and not facts.misfit and "other_name" not in facts.signs
+        if is_sound and facts.bound_world_size not in (0, int(os.environ["WORLD_SIZE"])):
+            return choice.Decision(choice.OWN, "another number of ranks has saved it") if facts.own_step else choice.Decision(choice.SIZE)
+        if is_sound and facts.step >= facts.own_step:
+            return choice.Decision(choice.STATE)
+        return choice.Decision(choice.OWN, "the script's own checkpoint is newer" if is_sound else "")
 
     def leave(self, problem):
         print(f"muster: reports {problem}", flush=True)
@@ -54,7 +55,7 @@ class FolderChoice(choice.Choice):
 
 class FolderStore:
     def __init__(self):
-        self.choice = FolderChoice(None, 0)
+        self.choice, self.foreign_step = FolderChoice(None, 0), 0
         self._rank, self._size = int(os.environ["RANK"]), int(os.environ["WORLD_SIZE"])
         self.folder = Path(f"host{self._rank}").absolute()
         self.folder.mkdir(exist_ok=True)
@@ -66,7 +67,7 @@ class FolderStore:
         if not os.path.exists("snapshot0"):
             return None
         step, size, _ = torch.load("snapshot0")
-        self.choice.candidates = [choice.Candidate(Point(0, step))]
+        self.choice.newest_step = step
         ranks = [self._rank] if size == self._size else range(size)
         return store.Saved(step, size, {name: file for rank in ranks for name, file in torch.load(f"snapshot{rank}")[2].items()})
 
@@ -82,6 +83,9 @@ class FolderStore:
 
     def skip(self, step, problem):
         print(f"muster: skips step {step}: {problem}", flush=True)
+
+    def say(self, line):
+        pass
 
     def bind_size(self, reason):
         pass

@@ -72,6 +72,10 @@ class PlainLoops(Loops):
     def objects(self) -> dict[str, Any]:
         return {"model": self._tensors.model}
 
+    def _tuned_objects(self) -> dict[str, Any]:
+        tuned = {id(each) for each in self._found.optimizers}
+        return {path: each for path, each in self._found.objects.items() if id(each) in tuned or hasattr(type(each), "get_last_lr")}
+
     def _data(self) -> list[Any]:
         return [*self._found.loaders.values(), *([self._items] if isinstance(self._items, DataLoader) else [])]
 

@@ -219,6 +219,17 @@ final class LargeTrainerRuns {
     assertContinues(first.output(), stopped, named(1, ranks, flags));
   }
 
+  /** A pause and a reload redo no step, and the replacement resumes from a snapshot. */
+  void assertOperationsAreExact() throws IOException {
+    var operator = new Operations(muster);
+    var run = named(0, ranks, " --nnodes 1" + EVERY_SECOND);
+    operator.pauseSaveAndReplace(run);
+    assertThat(operator.reload(0)).contains("reload 1 took over after step " + operator.held());
+    assertThat(run.awaitExit()).isZero();
+    assertThat(resumes(run.output())).hasSize(3);
+    assertThat(weights(run.output())).isEqualTo(weights(reference));
+  }
+
   private MusterProcess master(String flags) {
     var folder = new RunFolder(file(name));
     var line =

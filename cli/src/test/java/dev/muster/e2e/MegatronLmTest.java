@@ -90,6 +90,12 @@ class MegatronLmTest {
   }
 
   @Test
+  void givenPauseSaveReplacementAndReload_thenItHasTheWeightsOfTorchrun() throws Exception {
+    use(NEWEST, "--use-distributed-optimizer", 2, 40);
+    runs.assertOperationsAreExact();
+  }
+
+  @Test
   void givenTwoHosts_whenOneIsLostAndAnotherJoins_thenItHasTheBatchesOfTorchrun() throws Exception {
     var flags = "--use-distributed-optimizer --hidden-dropout 0 --attention-dropout 0";
     use(NEWEST, flags, 2, LargeTrainerRuns.STEPS_WITH_LOST_HOST);

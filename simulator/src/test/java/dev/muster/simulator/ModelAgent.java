@@ -137,6 +137,8 @@ final class ModelAgent {
           ToAgent.Copy _,
           ToAgent.HoldSnapshots _,
           ToAgent.Fetch _,
+          ToAgent.StateChosen _,
+          ToAgent.ResumeChosen _,
           ToAgent.ListCheckpoints _,
           ToAgent.Lend _,
           ToAgent.DatasetReply _,

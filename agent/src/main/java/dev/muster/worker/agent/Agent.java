@@ -64,6 +64,7 @@ public final class Agent implements Core<AgentEvent> {
   private final RangeDuty ranges;
   private final StoreDuty store;
   private final CommandDuty commands;
+  private final ResumeDuty resumes;
   private final TimesDuty times;
   private final PreludeDuty preludes;
   private final HistoryDuty history;
@@ -111,6 +112,7 @@ public final class Agent implements Core<AgentEvent> {
     this.ranges = new RangeDuty(current, link);
     this.store = new StoreDuty(settings.node(), link);
     this.commands = new CommandDuty(node, link, crew, hangs, faults, checkpoints);
+    this.resumes = new ResumeDuty(node, link);
     this.times = new TimesDuty(settings.node(), link);
     this.preludes = new PreludeDuty(settings.node(), link);
     this.history = new HistoryDuty(current);
@@ -151,11 +153,12 @@ public final class Agent implements Core<AgentEvent> {
       case AgentEvent.FlightRecorded e -> recorded(e, fx);
       case AgentEvent.ShardWritten e -> checkpoints.written(e, fx);
       case AgentEvent.SnapshotsArriving e -> joining.arriving(e, progress, fx);
-      case AgentEvent.SnapshotsFetched e when isCommand() -> commands.fetched(e, fx);
+      case AgentEvent.SnapshotsFetched e when resumes.awaits(e) -> resumes.fetched(e, fx);
       case AgentEvent.SnapshotsFetched e -> joining.fetched(e, fx);
       case AgentEvent.Salvaged e -> checkpoints.salvaged(e, fx);
       case AgentEvent.CheckpointCommitted e -> checkpoints.committed(e, fx);
       case AgentEvent.CheckpointsListed e -> checkpoints.listed(e, fx);
+      case AgentEvent.StatesListed e -> resumes.listed(e, fx);
       case AgentEvent.StoreOpened e -> store.opened(e, fx);
       case AgentEvent.StoreLooked e -> store.looked(e, fx);
       case AgentEvent.PeersTried(var trial, var unreached) ->
@@ -271,6 +274,7 @@ public final class Agent implements Core<AgentEvent> {
       case ToAgent.Reload o -> {
         preludes.withdraw(fx);
         crew.reload(o, graceNs(), fx);
+        commands.repeatFirstStep(fx); // this order follows each welcome of a reloaded run
       }
       case ToAgent.Revoke o -> revoking.revoke(o, fx);
       case ToAgent.Halt o when isCommand() -> commands.halt(o, fx);
@@ -281,8 +285,10 @@ public final class Agent implements Core<AgentEvent> {
       case ToAgent.Persist o -> checkpoints.persist(o, fx);
       case ToAgent.Copy o -> checkpoints.copy(o, fx);
       case ToAgent.HoldSnapshots o -> checkpoints.hold(o, fx);
-      case ToAgent.Fetch o when isCommand() -> commands.fetch(o, fx);
+      case ToAgent.Fetch o when isCommand() -> resumes.fetch(o, fx);
       case ToAgent.Fetch o -> joining.fetch(o, fx);
+      case ToAgent.StateChosen o -> resumes.chosen(o, fx);
+      case ToAgent.ResumeChosen o -> resumes.chosen(o, fx);
       case ToAgent.Lend o -> ranges.lend(o, fx);
       case ToAgent.DatasetReply o -> ranges.reply(o, fx);
       case ToAgent.Salvage o -> checkpoints.salvage(o, fx);
@@ -338,6 +344,7 @@ public final class Agent implements Core<AgentEvent> {
       crew.all().stream()
           .filter(w -> w.finished() != null)
           .forEach(w -> link.tell(w.finished(), fx));
+      resumes.welcomed(fx);
       checkpoints.welcomed(fx);
       joining.repeatMilestones(fx);
       revoking.resynchronise(fx);
@@ -402,6 +409,7 @@ public final class Agent implements Core<AgentEvent> {
     crew.ended(end, generation, stopping, fx)
         .ifPresent(worker -> {
           commands.ended(worker, fx);
+          resumes.ended(worker.id());
           if (worker.finished() == null) {
             revoking.lost(worker.id(), end.exit().toString(), fx);
           } else if (!end.exit().success()) {
@@ -458,6 +466,8 @@ public final class Agent implements Core<AgentEvent> {
         joining.restoreFailed(worker, m, fx);
         commands.restoreFailed(m, fx);
       }
+      case FromWorker.FindState m -> resumes.find(worker, m, ranksOf(m.generation()), fx);
+      case FromWorker.ChooseResume m -> resumes.choose(worker, m, fx);
       case FromWorker.Left m -> revoking.left(worker, m, fx);
       case FromWorker.Halted m -> revoking.halted(worker, m, fx);
       case FromWorker.Signalled m -> signalled(worker, m, fx);
@@ -479,11 +489,16 @@ public final class Agent implements Core<AgentEvent> {
           FromWorker.Reserve _,
           FromWorker.Filled _,
           FromWorker.Persist _,
-          FromWorker.ListStates _,
-          FromWorker.ChooseResume _,
           FromWorker.Note _,
           FromWorker.Recall _ -> {} // the host does that, and says Saved
     }
+  }
+
+  private List<WorkerId> ranksOf(long generation) {
+    return crew.all().stream()
+        .filter(worker -> current.reportedGeneration(worker).number() == generation)
+        .map(LocalWorker::id)
+        .toList();
   }
 
   private boolean isRankZero(WorkerId worker) {

@@ -144,6 +144,9 @@ public sealed interface AgentAction extends Effects.Action {
   /** Leaves the text where this node's processes look for it; an empty text removes it. */
   record OfferPrelude(String text) implements AgentAction {}
 
+  /** Looks which saved states the ranks of a generation can read; answered by StatesListed. */
+  record ListStates(long ticket, long generation) implements AgentAction {}
+
   /** Looks what this run has on storage; answered by CheckpointsListed. */
   record ListCheckpoints(JobSpec job) implements AgentAction {}
 

@@ -169,6 +169,9 @@ public sealed interface AgentEvent {
    */
   record CheckpointCommitted(long generation, long step, String problem) implements AgentEvent {}
 
+  /** Answer to {@link AgentAction.ListStates}. */
+  record StatesListed(long ticket, ToMaster.Holdings holdings) implements AgentEvent {}
+
   /**
    * Answer to {@link AgentAction.ListCheckpoints}.
    *

@@ -83,21 +83,6 @@ final class CommandDuty {
     }
   }
 
-  /** The ranks start meanwhile. The host lists its states to them only after the fetch. */
-  void fetch(ToAgent.Fetch order, Effects<AgentEvent> fx) {
-    if (order.generation().isBefore(link.seen())) {
-      link.refuse(order.generation(), "fetch snapshots", fx);
-    } else {
-      fx.perform(new AgentAction.FetchSnapshots(order));
-    }
-  }
-
-  void fetched(AgentEvent.SnapshotsFetched event, Effects<AgentEvent> fx) {
-    if (!event.problem().isEmpty() && event.generation() == launched.number()) {
-      link.tell(new ToMaster.RestoreFailed(node, launched, event.unread(), event.problem()), fx);
-    }
-  }
-
   /** A rank cannot load its state, and is about to exit. */
   void restoreFailed(FromWorker.RestoreFailed failed, Effects<AgentEvent> fx) {
     if (failed.generation() == launched.number()) {
@@ -114,6 +99,14 @@ final class CommandDuty {
       group = groupOf(told.place(), ranks);
       hangs.begin(link.terms().job(), fx);
       faults.arm(group, fx);
+      repeatFirstStep(fx);
+    }
+  }
+
+  /** A reload waits for the first step of its ranks, and a new master may not have heard of it. */
+  void repeatFirstStep(Effects<AgentEvent> fx) {
+    if (group != null && crew.isReloaded()) {
+      link.tell(new ToMaster.Reached(node, group.generation(), ToMaster.Milestone.STEPPED, 0), fx);
     }
   }
 

@@ -274,6 +274,10 @@ final class Crew {
     }
   }
 
+  boolean isReloaded() {
+    return revision.number() > 0;
+  }
+
   /** Ends all workers within the grace. */
   void stopAll(long graceNs, String reason, Effects<AgentEvent> fx) {
     all().forEach(worker -> stop(worker, graceNs, reason, fx));

@@ -75,7 +75,7 @@ final class MemberForms {
     return worker.gpus() != JobSpec.Gpus.OFF || worker.ownGroups();
   }
 
-  private static String medium(ToAgent.Medium medium) {
+  static String medium(ToAgent.Medium medium) {
     return switch (medium) {
       case MEMORY -> ToWorker.Form.MEMORY;
       case STORAGE -> ToWorker.Form.STORAGE;

@@ -303,6 +303,7 @@ public final class AgentRuntime implements AutoCloseable {
       case AgentAction.TryNode a ->
           NodeHealthCheck.begin(settings.node(), a, checkpoints::addUp, sink);
       case AgentAction.ListCheckpoints a -> checkpoints.list(a.job(), sink);
+      case AgentAction.ListStates a -> checkpoints.states(a, sink);
       case AgentAction.SweepCopies a -> checkpoints.sweepCopies(a.beforeGeneration());
       case AgentAction.SweepSnapshots a -> checkpoints.sweep(a.keep());
       case AgentAction.OfferPrelude a -> prelude.write(a.text());

@@ -1,14 +1,10 @@
 package dev.muster.worker.host;
 
-import static dev.muster.protocol.local.ToWorker.Form.MEMORY;
-import static dev.muster.protocol.local.ToWorker.Form.STORAGE;
-
 import dev.muster.protocol.Generation;
 import dev.muster.protocol.NodeId;
 import dev.muster.protocol.WorkerId;
 import dev.muster.protocol.job.JobSpec;
 import dev.muster.protocol.local.FromWorker;
-import dev.muster.protocol.local.ToWorker;
 import dev.muster.protocol.message.ToAgent;
 import dev.muster.protocol.message.ToMaster;
 import dev.muster.protocol.run.RunFiles;
@@ -33,7 +29,6 @@ import java.net.InetSocketAddress;
 import java.nio.file.DirectoryNotEmptyException;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
@@ -46,7 +41,6 @@ import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.RejectedExecutionException;
-import java.util.function.BiConsumer;
 import java.util.function.Consumer;
 import java.util.function.Supplier;
 import java.util.stream.Collectors;
@@ -345,29 +339,24 @@ final class Checkpoints implements AutoCloseable {
     };
   }
 
-  /**
-   * What can be read here after the fetches so far, as {@link ToWorker.StatesListed} has it.
-   *
-   * @param told gets the states, and why the storage could not be listed
-   */
-  void states(BiConsumer<List<String>, String> told) {
+  /** Posts a {@link AgentEvent.StatesListed}, after the fetches so far. */
+  void states(AgentAction.ListStates a, Consumer<AgentEvent> sink) {
+    // The first start of a run without a name has saved nothing, so it needs no storage.
+    boolean mayHaveSaved = a.generation() > 1 || notes().isPresent();
     execute(
         fetcher,
         () -> {
-          var states = new ArrayList<String>();
-          census().forEach(s -> states.add(s.generation() + " " + s.step() + " " + MEMORY));
           var stored = storedAfterRetries();
           var damaged = List.<Long>of();
-          stored.stored().forEach(s -> states.add(s.generation() + " " + s.step() + " " + STORAGE));
           if (!stored.problem().isEmpty()) {
             LOG.warn("not all checkpoints can be read: {}", stored.problem());
-            // Damaged checkpoints get generation 0, so they are tried last. They are listed so that
-            // a script does not take this for a first start.
             damaged = Shards.damaged(stores.of(storage()));
-            damaged.forEach(s -> states.add("0 " + s + " " + STORAGE));
           }
-          boolean isAway = damaged.isEmpty() && stored.stored().isEmpty();
-          told.accept(states.stream().distinct().toList(), isAway ? stored.problem() : "");
+          boolean isAway = damaged.isEmpty() && stored.stored().isEmpty() && mayHaveSaved;
+          var held =
+              new ToMaster.Holdings(
+                  census(), stored.stored(), damaged, isAway ? stored.problem() : "");
+          sink.accept(new AgentEvent.StatesListed(a.ticket(), held));
         });
   }
 

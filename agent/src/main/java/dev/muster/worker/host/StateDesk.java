@@ -41,8 +41,6 @@ import org.slf4j.LoggerFactory;
  * large one into the snapshot's buffer. To the agent's core it is as if the worker had saved by
  * itself. Large snapshots of different workers are completed at the same time, and so are their
  * recalls.
- *
- * <p>Ranks of a plain command agree among themselves what they go on from (decision 30).
  */
 final class StateDesk implements AutoCloseable {
   private static final Logger LOG = LoggerFactory.getLogger(StateDesk.class);
@@ -58,7 +56,6 @@ final class StateDesk implements AutoCloseable {
   private final BatchQueue queue = new BatchQueue("agent-states");
   private final Map<WorkerId, SnapshotWriter> writers = new ConcurrentHashMap<>();
   private final SharedSources sources = new SharedSources();
-  private final ResumeDesk resumes = new ResumeDesk();
   private final StorageRetries retries = new StorageRetries();
   private final SpaceClaims claims = new SpaceClaims();
   private volatile long recallingGeneration; // of the newest request
@@ -80,13 +77,9 @@ final class StateDesk implements AutoCloseable {
   /** Whether the message was for this desk; any thread. */
   boolean takes(WorkerId worker, FromWorker message) {
     checkpoints.histories().observe(message);
-    boolean reads =
-        message instanceof FromWorker.ListStates || message instanceof FromWorker.Recall;
+    boolean reads = message instanceof FromWorker.FindState || message instanceof FromWorker.Recall;
     if (reads && checkpoints.script().loaders().isExhausted()) {
       execute(this::leaveSharedMemory);
-    }
-    if (message instanceof FromWorker.RestoreFailed failed) {
-      resumes.failed(failed); // the agent's core gets it too
     }
     return switch (message) {
       case FromWorker.Keep keep -> execute(() -> keep(worker, keep));
@@ -97,11 +90,8 @@ final class StateDesk implements AutoCloseable {
           inParallel(worker, () -> recall(worker, m));
       case FromWorker.Recall recall -> resume(worker, recall);
       case FromWorker.Persist persist -> execute(() -> persist(worker, persist));
-      case FromWorker.ListStates list -> execute(() -> list(worker, list));
-      case FromWorker.ChooseResume question -> {
-        answers.accept(worker, ResumeDesk.answer(question));
-        yield true;
-      }
+      // The listing that follows has the snapshots of all earlier requests.
+      case FromWorker.FindState m -> execute(() -> sink.accept(new AgentEvent.Said(worker, m)));
       case FromWorker.Note note -> {
         queue.inAnyBatch(worker, () -> note(worker, note));
         yield true;
@@ -145,13 +135,6 @@ final class StateDesk implements AutoCloseable {
     } catch (RuntimeException e) {
       LOG.warn("snapshots stay in shared memory: reason={}", e.getMessage());
     }
-  }
-
-  private void list(WorkerId worker, FromWorker.ListStates m) {
-    checkpoints.states((states, problem) ->
-        answers.accept(
-            worker,
-            new ToWorker.StatesListed(m.generation(), states, resumes.failures(), problem)));
   }
 
   private void note(WorkerId worker, FromWorker.Note m) {
@@ -293,9 +276,8 @@ final class StateDesk implements AutoCloseable {
   private void recall(WorkerId worker, FromWorker.Recall m) {
     String problem = "";
     try {
-      resumes.reads(m);
       if (ToWorker.Form.STORAGE.equals(m.restoreFrom())) {
-        retries.read(() -> read(worker, m));
+        retries.read(() -> read(worker, m), checkpoints::opened);
       } else {
         read(worker, m);
       }

@@ -284,6 +284,8 @@ final class WorkerProcesses implements AutoCloseable {
           inspector.resumable(),
           line -> sink.accept(new AgentEvent.Said(id, new FromWorker.Tuned(line))),
           start);
+    } else if (a.place() != null) {
+      bytecode.removeBefore(spec, start);
     } else {
       start.run();
     }

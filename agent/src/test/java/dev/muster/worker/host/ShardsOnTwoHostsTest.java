@@ -224,7 +224,7 @@ class ShardsOnTwoHostsTest {
     hold(2);
     allSave(2);
     first.desk.ended(first.worker);
-    first.ask(new FromWorker.ListStates(1), ToWorker.StatesListed.class); // the writer is closed
+    first.ask(new FromWorker.Note("", null), ToWorker.Noted.class); // the writer is closed
     var nowNs = new AtomicLong();
     var places = first.checkpoints.places();
     var allocator = new BufferAllocator(first.checkpoints, first.memory, _ -> {}, nowNs::get);

@@ -18,6 +18,7 @@ import dev.muster.state.storage.Box.Side;
 import dev.muster.state.storage.ElementType;
 import dev.muster.state.storage.MappedState;
 import dev.muster.state.storage.MappedState.Wanted;
+import dev.muster.worker.agent.AgentAction;
 import dev.muster.worker.agent.AgentEvent;
 import java.io.IOException;
 import java.lang.foreign.Arena;
@@ -36,6 +37,7 @@ import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.IntStream;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -150,8 +152,17 @@ class StateDeskTest {
   }
 
   private List<String> states() throws InterruptedException {
-    desk.takes(ONE, new FromWorker.ListStates(2));
-    return answer(ToWorker.StatesListed.class).states();
+    desk.takes(ONE, new FromWorker.FindState(2, true, ""));
+    desk.takes(ONE, new FromWorker.Note("", null)); // is answered after all earlier requests
+    answer(ToWorker.Noted.class);
+    var listed = new LinkedBlockingQueue<AgentEvent>();
+    checkpoints.states(new AgentAction.ListStates(1, 2), listed::add);
+    var held = ((AgentEvent.StatesListed) listed.take()).holdings();
+    return Stream.concat(
+            held.snapshots().stream().map(s -> s.generation() + " " + s.step() + " memory"),
+            held.stored().stream().map(s -> s.generation() + " " + s.step() + " storage"))
+        .distinct()
+        .toList();
   }
 
   /** Elements {@code [from, to)} as a worker of the next group reads them. */

@@ -16,6 +16,7 @@ import dev.muster.simulator.drill.RandomDeclaredCheckpoints;
 import dev.muster.simulator.drill.RandomDrill;
 import dev.muster.simulator.drill.RandomLayouts;
 import dev.muster.simulator.drill.RandomMasters;
+import dev.muster.simulator.drill.RandomScript;
 import dev.muster.simulator.drill.Verdict;
 import dev.muster.simulator.fault.Plan;
 import dev.muster.simulator.shrink.DrillWriter;
@@ -40,6 +41,7 @@ import picocli.CommandLine.Option;
       "Examples:",
       "  muster bench seeds --hours 8",
       "  muster bench seeds --checkpoints --count 10000        small fleets that save their state",
+      "  muster bench seeds --scripts --count 10000            scripts that resume from memory",
       "  muster bench seeds --layouts --count 10000            model-parallel jobs",
       "  muster bench seeds --masters --count 10000            replicated masters that fail",
       "  muster bench seeds --declared --count 10000           declared checkpoints, cut short",
@@ -71,6 +73,13 @@ final class SeedsCommand extends BenchmarkCommand {
           "Simulate checkpointing jobs on small fleets, where every holder of the"
               + " state can die.")
   private boolean checkpoints;
+
+  @Option(
+      names = "--scripts",
+      description =
+          "Simulate scripts that resume from memory and meet ordinary mishaps, such as an error in"
+              + " a load, an edit or an absent storage.")
+  private boolean scripts;
 
   @Option(
       names = "--layouts",
@@ -112,7 +121,7 @@ final class SeedsCommand extends BenchmarkCommand {
       names = "--shrink",
       description =
           "For each failing seed, print a minimal drill that reproduces the failure."
-              + " Not with --samples or --both-ways.")
+              + " Not with --samples, --scripts or --both-ways.")
   private boolean shrink;
 
   @Option(names = "--verbose", description = "Print each drill and its injected faults.")
@@ -124,20 +133,24 @@ final class SeedsCommand extends BenchmarkCommand {
   private volatile String sums = "";
   private long lines; // told and compared; of the player's thread
   private MembershipHistory.Sum histories = MembershipHistory.Sum.NONE; // of the player's thread
+  private final Map<Integer, Long> exitCodes = new ConcurrentSkipListMap<>(); // likewise
   private final Map<Buggify, Long> taken = new ConcurrentSkipListMap<>(); // of the player's thread
 
   @Override
   protected boolean measure() throws InterruptedException {
-    if (Stream.of(samples, checkpoints, layouts, masters, bothWays).filter(mode -> mode).count()
+    if (Stream.of(samples, checkpoints, scripts, layouts, masters, bothWays)
+            .filter(mode -> mode)
+            .count()
         > 1) {
       throw UserError.usage(
-          "--samples, --checkpoints, --layouts, --masters, --both-ways: give one of them");
+          "--samples, --checkpoints, --scripts, --layouts, --masters, --both-ways: give one of"
+              + " them");
     }
-    if (declared && (samples || checkpoints || layouts || masters)) {
+    if (declared && (samples || checkpoints || scripts || layouts || masters)) {
       throw UserError.usage("--declared goes with --both-ways only");
     }
-    if (shrink && (samples || bothWays)) {
-      throw UserError.usage("--shrink does not go with --samples or --both-ways");
+    if (shrink && (samples || scripts || bothWays)) {
+      throw UserError.usage("--shrink does not go with --samples, --scripts or --both-ways");
     }
     sayHeading();
     SimulatedLogs.silence();
@@ -179,12 +192,16 @@ final class SeedsCommand extends BenchmarkCommand {
   }
 
   private void play(long seed) {
-    if (verbose) {
+    if (verbose && !scripts) {
       text(seed).lines().forEach(this::say);
     }
     try {
       if (samples) {
         playSamples(seed);
+        return;
+      }
+      if (scripts) {
+        playScript(seed);
         return;
       }
       if (bothWays) {
@@ -224,6 +241,16 @@ final class SeedsCommand extends BenchmarkCommand {
     sums = histories.text();
     if (!history.findings().isEmpty()) {
       failure(seed, history.findings().getFirst());
+    }
+  }
+
+  private void playScript(long seed) {
+    var drill = RandomScript.play(seed, verbose ? line -> say("%s", line) : _ -> {});
+    if (drill.violations().isEmpty()) {
+      exitCodes.merge(drill.result().exitCode(), 1L, Long::sum);
+      sums = "runs by exit code: " + exitCodes;
+    } else {
+      failure(seed, drill.violations().getFirst());
     }
   }
 
@@ -279,7 +306,7 @@ final class SeedsCommand extends BenchmarkCommand {
     if (layouts) {
       return "--layouts ";
     }
-    return checkpoints ? "--checkpoints " : "";
+    return scripts ? "--scripts " : checkpoints ? "--checkpoints " : "";
   }
 
   private void summary(String word) {

@@ -48,6 +48,7 @@ public final class CheckpointLedger {
 
   private Generation begun = Generation.NONE; // the newest that this ledger has seen begin
   private long limit = Long.MAX_VALUE; // newer states are given up, until a group begins
+  private Point committing; // the newest whose commit was ordered; null: none is in doubt
   private boolean discards; // since the newest group began
 
   /** All that is in the memory of {@code node}; a node that tells of nothing keeps what it told. */
@@ -82,9 +83,32 @@ public final class CheckpointLedger {
     return valid(point) && stored.add(point);
   }
 
+  /** A node is told to commit this checkpoint. Its answer may be lost. */
+  public void commits(Point point) {
+    committing = point;
+  }
+
+  /**
+   * Returns whether the storage may have a checkpoint after this step that no node has reported. It
+   * does so once, since the caller then has the storage listed.
+   */
+  public boolean takeUnreportedAfter(long step) {
+    boolean may =
+        committing != null
+            && valid(committing)
+            && committing.step() > Math.max(step, newestStored().map(Point::step).orElse(0L));
+    committing = may ? null : committing;
+    return may;
+  }
+
   /** None of the checkpoints is on storage any more. */
   public void storageEmptied() {
     stored.clear();
+  }
+
+  /** This checkpoint is no longer on storage. */
+  public void gone(Point point) {
+    stored.remove(point);
   }
 
   /** On storage, oldest first. */
@@ -128,17 +152,26 @@ public final class CheckpointLedger {
     }
   }
 
+  /** Each snapshot proves that its generation has begun at its step or an earlier one. */
+  public void inferStarts() {
+    var saved = new TreeSet<Point>();
+    memory.values().forEach(all -> all.forEach(snapshot -> saved.add(point(snapshot))));
+    saved.forEach(point -> beganBy(point.generation(), point.step()));
+  }
+
   private boolean valid(Point point) {
     var next = starts.higherEntry(point.generation());
     return next == null || point.step() <= next.getValue();
   }
 
-  /** It could not be read; it is not offered again. */
-  public void unreadable(Choice choice) {
+  /** It could not be read, and is not offered again. Returns whether that is news. */
+  public boolean unreadable(Choice choice) {
+    int known = unreadable.size();
     if (choice.from() == Medium.STORAGE) {
       unreadable.add(key(Medium.STORAGE, choice.point(), ""));
     }
     choice.nodes().forEach(n -> unreadable.add(key(Medium.MEMORY, choice.point(), n.name())));
+    return unreadable.size() > known;
   }
 
   /** Whether there are checkpoints on storage to go on from, and none of them could be read. */

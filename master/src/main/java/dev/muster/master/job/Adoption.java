@@ -150,7 +150,8 @@ final class Adoption {
     known.add(register.node());
     if (!isExpected(register)) {
       doomHolders(register);
-      if (!state.group().isEmpty()) {
+      // The ranks of a command go back only by saving, which their own snapshots then prove.
+      if (!state.group().isEmpty() && state.spec().worker().managed()) {
         register.snapshots().forEach(snapshot -> disown(register.node(), snapshot));
       }
     }

@@ -20,7 +20,6 @@ import dev.muster.master.job.group.AbsentStateHolders;
 import dev.muster.master.job.group.AnomalyHandler;
 import dev.muster.master.job.group.BadStepHandler;
 import dev.muster.master.job.group.CommandCheckpoints;
-import dev.muster.master.job.group.CommandFetches;
 import dev.muster.master.job.group.CommandGroup;
 import dev.muster.master.job.group.ConnectivityChecks;
 import dev.muster.master.job.group.CordonedNodes;
@@ -37,11 +36,16 @@ import dev.muster.master.job.group.LayoutHandover;
 import dev.muster.master.job.group.LeftOut;
 import dev.muster.master.job.group.MeshSeating;
 import dev.muster.master.job.group.QuorumWait;
+import dev.muster.master.job.group.ReloadHandover;
 import dev.muster.master.job.group.Reloads;
 import dev.muster.master.job.group.Successors;
 import dev.muster.master.job.group.TaintRemoval;
 import dev.muster.master.job.group.TrainingGroup;
 import dev.muster.master.job.group.WorkerFailures;
+import dev.muster.master.job.group.WorkerHandover;
+import dev.muster.master.job.resume.ScriptResumes;
+import dev.muster.master.job.resume.StateChoice;
+import dev.muster.master.job.resume.StateSearch;
 import dev.muster.master.job.saving.CheckpointCommit;
 import dev.muster.master.job.saving.Copying;
 import dev.muster.master.job.saving.Inventory;
@@ -89,6 +93,7 @@ final class JobEventRouter {
   private final Fleet fleet = new Fleet();
   private final LostHolders lostHolders = new LostHolders();
   private final CheckpointLedger ledger = new CheckpointLedger(); // of states beside the workers'
+  private final StateChoice choice = new StateChoice(ledger);
   private final StorageMap storages = new StorageMap();
   private final Evidence evidence = new Evidence();
   private final TrainingFigures figures = new TrainingFigures();
@@ -115,6 +120,8 @@ final class JobEventRouter {
   private final Restarts restarts;
   private final JobEndDecision ending;
   private final JobShutdown closing;
+  private final StateSearch search;
+  private final ScriptResumes resumes;
   private final GroupLife groupLife;
   private final WorkerLifecycle workers;
   private final FailureAccounting blame;
@@ -164,18 +171,23 @@ final class JobEventRouter {
     var shares = new WorkersPerNode(state, fleet);
     var copying = new Copying(state, fleet, orders, saves, risk, persisting.rounds());
     var checkpoints = new GroupCheckpoints(state, exposure, saves, persisting, copying, ending);
+    search = new StateSearch(state, fleet, orders, ledger, choice);
+    resumes = new ScriptResumes(state, orders, choice, search);
     if (config.job().worker().managed()) {
       groupLife = training(orders, shares, status, losses, checkpoints);
     } else {
       var reach = new ConnectivityChecks(state, fleet, orders);
       var fitness = new HealthCheckScheduler(state, fleet, orders, reach);
-      var fetches = new CommandFetches(state, fleet, orders, ledger);
       var snapshots =
-          new CommandCheckpoints(state, steps, fleet, saves, storageChecks, checkpoints, fetches);
+          new CommandCheckpoints(
+              state, steps, fleet, saves, storageChecks, checkpoints, ledger, choice, search);
+      var reloads =
+          new Reloads(
+              state, fleet, orders, drain, status, new ReloadHandover.OfCommand(), anomalies);
       groupLife =
           new CommandGroup(
               state, steps, fleet, orders, shares, status, losses, ending, restarts, reach, fitness,
-              drain, anomalies, snapshots);
+              drain, anomalies, snapshots, resumes, reloads);
     }
 
     workers =
@@ -240,6 +252,7 @@ final class JobEventRouter {
             steps,
             fleet,
             ledger,
+            choice,
             storages,
             parts,
             saves,
@@ -280,7 +293,13 @@ final class JobEventRouter {
         new CordonedNodes(state, fleet, shares, layouts, handover),
         new DrainHandover(state, fleet, orders, drain, parts, successors, handover, ending),
         new Reloads(
-            state, fleet, orders, drain, status, recoveries, gathering, handover, anomalies),
+            state,
+            fleet,
+            orders,
+            drain,
+            status,
+            new WorkerHandover(state, fleet, recoveries, gathering, handover),
+            anomalies),
         new GroupStartup(
             state, steps, fleet, orders, formation, recoveries, status, reach, fitness, layouts),
         new GroupRevocation(
@@ -382,8 +401,7 @@ final class JobEventRouter {
       case JobEvent.ResizeRequested request -> adjustments.resize(request, fx);
       case JobEvent.RestRequested request -> adjustments.rest(request, fx);
       case JobEvent.ReloadRequested request -> adjustments.reload(request, fx);
-      case JobEvent.Revised(var kept) ->
-          groupLife.reloads().ifPresent(all -> all.recorded(kept, fx));
+      case JobEvent.Revised(var kept) -> groupLife.reloads().recorded(kept, fx);
       case JobEvent.PersistDue() -> groupLife.checkpoints().persistDue(fx);
       case JobEvent.CopyDue() -> groupLife.checkpoints().copyDue(fx);
       case JobEvent.LastCheckpointOverdue() -> ending.withoutLastCheckpoint(fx);
@@ -433,7 +451,8 @@ final class JobEventRouter {
 
   private void reopened(JobEvent.Reopened reopened, Effects<JobEvent> fx) {
     ending.reopen(fx);
-    groupLife.reloads().ifPresent(reloads -> reloads.reopened(fx));
+    choice.forget();
+    groupLife.reloads().reopened(fx);
     fx.note("job.reopened", "the job had ended before its last step, and resumes");
     started(new JobEvent.Started(reopened.incarnation(), true, reopened.lastStep(), false), fx);
     if (fleet.isEmpty() && ledger.unstored().isEmpty()) {
@@ -565,6 +584,11 @@ final class JobEventRouter {
       case ToMaster.Starting told -> {
         slow.remark(told.remark(), fx);
         workers.starting(told.workers(), fx);
+      }
+      case ToMaster.StatesHeld held -> search.held(held, fx);
+      case ToMaster.ResumeAsked asked -> {
+        heartbeats.lives(node.id, fx.nowNs());
+        resumes.asked(asked, fx);
       }
       case ToMaster.RestoreFailed failed -> groupLife.restoreFailed(failed, fx);
       case ToMaster.ShardsWritten written -> groupLife.checkpoints().shardsWritten(written, fx);

@@ -82,6 +82,8 @@ final class JournaledEvents {
       case ToMaster.NodesAtRisk _, ToMaster.GpusChecked _ -> false;
       // Only passed on to other agents, and sent again to each new master.
       case ToMaster.PreludeRecorded _ -> false;
+      // Only answered, and sent again to each new master.
+      case ToMaster.ResumeAsked _ -> false;
       // Passed on to other agents, and puts off timers, whose expiry is an event of its own.
       case ToMaster.Progressing _ -> false;
       case ToMaster.Register _,
@@ -101,6 +103,7 @@ final class JournaledEvents {
           ToMaster.WorkerFinished _,
           ToMaster.Fetching _,
           ToMaster.Starting _,
+          ToMaster.StatesHeld _,
           ToMaster.RestoreFailed _,
           ToMaster.ShardsWritten _,
           ToMaster.SaveCost _,

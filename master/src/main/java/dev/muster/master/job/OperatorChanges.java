@@ -4,6 +4,7 @@ import dev.muster.master.job.end.JobEndDecision;
 import dev.muster.master.job.fleet.AgentCommands;
 import dev.muster.master.job.fleet.Fleet;
 import dev.muster.master.job.group.GroupLife;
+import dev.muster.master.job.group.Reloads;
 import dev.muster.master.job.state.JobAction;
 import dev.muster.master.job.state.JobEvent;
 import dev.muster.master.job.state.JobState;
@@ -40,13 +41,13 @@ final class OperatorChanges {
     this.ending = ending;
   }
 
-  /** Workers keep their processes and their state; none makes a step until the job goes on. */
+  /** Workers keep their state, or their ranks end at a snapshot; no step is made meanwhile. */
   void pause(JobEvent.PauseRequested request, Effects<JobEvent> fx) {
     boolean pauses = request.pause();
     var refusal =
         state.paused() == pauses
             ? Optional.of(pauses ? "the job is already paused" : "the job is not paused")
-            : refusal();
+            : refusal().or(() -> pauses ? withoutState() : Optional.empty());
     if (refusal.isPresent()) {
       answer(request.request(), false, refusal.get(), fx);
       return;
@@ -68,7 +69,7 @@ final class OperatorChanges {
 
   /** Workers that are not needed any more become spares, spares that are not needed end. */
   void resize(JobEvent.ResizeRequested request, Effects<JobEvent> fx) {
-    var refusal = refusal().or(() -> impossible(request));
+    var refusal = refusal().or(this::ofFixedSize).or(() -> impossible(request));
     if (refusal.isPresent()) {
       answer(request.request(), false, refusal.get(), fx);
       return;
@@ -115,19 +116,28 @@ final class OperatorChanges {
 
   /** The workers are replaced by new processes, which continue with the next step. */
   void reload(JobEvent.ReloadRequested request, Effects<JobEvent> fx) {
-    var refusal = refusal().or(() -> groupLife.reloads().orElseThrow().refusal(request));
+    var refusal = refusal().or(() -> groupLife.reloads().refusal(request));
     if (refusal.isPresent()) {
       answer(request.request(), false, refusal.get(), fx);
       return;
     }
-    answer(request.request(), true, groupLife.reloads().orElseThrow().begin(request, fx), fx);
+    answer(request.request(), true, groupLife.reloads().begin(request, fx), fx);
     groupLife.gather(fx);
   }
 
   private Optional<String> refusal() {
-    if (state.ending() || state.saving() || ending.finishing()) {
-      return Optional.of("the job ends");
-    }
+    return state.ending() || state.saving() || ending.finishing()
+        ? Optional.of("the job ends")
+        : Optional.empty();
+  }
+
+  private Optional<String> withoutState() {
+    return state.spec().worker().managed() || state.haltsAtSnapshot()
+        ? Optional.empty()
+        : Optional.of(Reloads.NO_STATE);
+  }
+
+  private Optional<String> ofFixedSize() {
     return state.spec().worker().managed()
         ? Optional.empty()
         : Optional.of("an unmanaged command would lose its state: stop the run, then resume it");

@@ -139,7 +139,7 @@ final class WorkerLifecycle {
             && fleet.count().survivors() < state.spec().minWorkers()) {
           state.gathersSince(fx.nowNs()); // the job cannot go on without newcomers
         }
-        groupLife.reloads().ifPresent(reloads -> reloads.workersStart(fx));
+        groupLife.reloads().workersStart(fx);
       }
     }
   }

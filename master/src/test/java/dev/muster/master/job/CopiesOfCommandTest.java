@@ -112,7 +112,6 @@ class CopiesOfCommandTest {
     return new ToMaster.Snapshot(FIRST, of, rank, 2);
   }
 
-  /** Drills run managed workers, so this ties what they show to commands. */
   @ParameterizedTest
   @CsvSource({"5, 1", "100, 16"})
   void givenTheSameCosts_thenItGetsTheIntervalOfManagedScripts(long costMs, int steps) {
@@ -265,6 +264,92 @@ class CopiesOfCommandTest {
 
     assertThat(job.launched()).hasSize(4);
     assertThat(job.fetches()).isEmpty();
+  }
+
+  private void reports(NodeId node, int number, String problem, ToMaster.Snapshot... snapshots) {
+    var previous = number == 1 ? null : job.sent(ToAgent.StateChosen.class).getLast();
+    var stored = List.of(new ToMaster.Stored(FIRST, 5000));
+    var held = new ToMaster.Holdings(List.of(snapshots), stored, List.of(), "");
+    job.says(node, new ToMaster.StatesHeld(node, generation, number, true, held, previous, node, problem));
+  }
+
+  private void restarts() {
+    job.launched().forEach(worker -> exits(worker, Exit.signal(9)));
+    job.passes(2 * SECOND);
+    generation = generation.next();
+  }
+
+  @Test
+  void givenReportsOfAllNodes_thenTheNewestWholeStateIsNamed_andAfterDamageTheCheckpoint() {
+    trainsOnOneStorage();
+    restarts();
+    reports(A, 1, "", shard(5008, 0), shard(5016, 0));
+    assertThat(job.sent(ToAgent.StateChosen.class)).as("node b may hold more").isEmpty();
+    reports(B, 1, "", shard(5008, 1));
+    assertThat(job.sent(ToAgent.StateChosen.class))
+        .extracting(ToAgent.StateChosen::step)
+        .containsExactly(5008L, 5008L);
+
+    reports(A, 2, "", shard(5008, 0), shard(5016, 0));
+    reports(B, 2, "[unreadable] [damaged] its checksum differs", shard(5008, 1));
+    var second = job.sent(ToAgent.StateChosen.class).getLast();
+    assertThat(second.state()).isEqualTo(new ToAgent.Restore(Medium.STORAGE, FIRST));
+    assertThat(job.notes()).contains("node b cannot read step 5008 from memory: its checksum");
+    assertThat(job.differentInReplay()).isEmpty();
+  }
+
+  @Test
+  void givenSnapshotOfLaterGeneration_thenItWinsOverHigherStepsOfEarlierOnes() {
+    trainsOnOneStorage();
+    restarts();
+    reports(A, 1, "", shard(5008, 0), new ToMaster.Snapshot(generation, 8, 0, 2));
+    reports(B, 1, "", shard(5008, 1), new ToMaster.Snapshot(generation, 8, 1, 2));
+    assertThat(job.sent(ToAgent.StateChosen.class).getLast().step()).isEqualTo(8);
+  }
+
+  @Test
+  void givenAnswerThatTheMasterHasLost_thenTheOtherNodeGetsTheSame() {
+    trainsOnOneStorage();
+    restarts();
+    var stored = new ToAgent.Restore(Medium.STORAGE, FIRST);
+    var given = new ToAgent.StateChosen(generation, 1, stored, 4000, 0, false, null);
+    job.says(A, new ToMaster.StatesHeld(A, generation, 1, true, null, given, A, ""));
+    reports(B, 1, "", shard(5008, 0), shard(5008, 1));
+    assertThat(job.sent(ToAgent.StateChosen.class)).containsExactly(given, given);
+  }
+
+  @Test
+  void givenPause_thenTheRanksHaltAndNoneStartsUntilItEnds_andNothingIsCharged() {
+    trainsOnOneStorage();
+    assertThat(job.paused(true).accepted()).isTrue();
+    assertThat(job.sent(ToAgent.Halt.class)).hasSize(2);
+    job.launched().forEach(worker -> exits(worker, Exit.code(143)));
+    trains(30);
+    assertThat(job.launched()).hasSize(2);
+    assertThat(job.paused(false).accepted()).isTrue();
+    job.passes(2 * SECOND);
+    assertThat(job.launched()).hasSize(4);
+    assertThat(job.notes()).doesNotContain("failure.charged");
+  }
+
+  @ParameterizedTest
+  @ValueSource(ints = {0, 1})
+  void givenReload_whenTheNewCodeExitsBeforeItsTraining_thenTheRunWaitsForTheNext(int exitCode) {
+    trainsOnOneStorage();
+    assertThat(job.reloaded(null).accepted()).isTrue();
+    job.launched().forEach(worker -> exits(worker, Exit.code(143)));
+    job.passes(2 * SECOND);
+    generation = generation.next();
+    job.launched().subList(2, 4).forEach(worker -> exits(worker, Exit.code(exitCode)));
+    trains(30);
+    assertThat(job.launched()).hasSize(4);
+    assertThat(job.notes()).contains("reload 1 failed before its first step");
+
+    assertThat(job.reloaded(null).accepted()).isTrue();
+    job.passes(2 * SECOND);
+    job.says(A, new ToMaster.Reached(A, generation.next(), ToMaster.Milestone.STEPPED, 0));
+    assertThat(job.notes()).contains("reload 2 took over").doesNotContain("failure.charged");
+    assertThat(job.differentInReplay()).isEmpty();
   }
 
   @Test

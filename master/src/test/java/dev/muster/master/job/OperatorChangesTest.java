@@ -103,7 +103,7 @@ class OperatorChangesTest {
   void givenPlainCommands_whenPausedOrResized_thenRefused() {
     var job = new DrivenJob(DrivenJob.plain(2, 1));
     job.registers(NODE, 1);
-    assertThat(job.paused(true).text()).contains("an unmanaged command would lose its state");
+    assertThat(job.paused(true).text()).contains("Muster holds no state of this run");
     assertThat(job.resized(1, 0).accepted()).isFalse();
   }
 }

@@ -244,7 +244,7 @@ class ReloadsTest {
 
   @Test
   void givenRunsWithoutState_whenReloaded_thenEachIsRefusedWithItsReason() {
-    assertThat(new DrivenJob(DrivenJob.plain(2, 1)).reloaded(null).text()).contains("unmanaged");
+    assertThat(new DrivenJob(DrivenJob.plain(2, 1)).reloaded(null).text()).contains("no state");
     assertThat(new DrivenJob(DrivenJob.script(2)).reloaded(null).text()).contains("no state");
     assertThat(job.reloaded(null).accepted()).isTrue();
     assertThat(job.reloaded(null).text()).contains("under way");

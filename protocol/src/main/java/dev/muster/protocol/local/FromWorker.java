@@ -234,18 +234,28 @@ public sealed interface FromWorker extends LocalMessage {
       @Nullable Long stateBytes)
       implements FromWorker {}
 
-  /** Which states can this host read? Answered by {@link ToWorker.StatesListed}. */
-  record ListStates(long generation) implements FromWorker {}
+  /**
+   * Asks for the saved state that this rank is to read. All ranks of the group ask together.
+   * Answered by {@link ToWorker.StateFound}.
+   *
+   * @param sharded whether each rank reads its own part
+   * @param problem why this rank could not read the state of the last answer; else empty
+   */
+  record FindState(long generation, boolean sharded, String problem) implements FromWorker {}
 
   /**
-   * Asks for the decision of the rule for resuming. Answered by {@link ToWorker.ResumeChosen}.
-   *
-   * @param states the best first; each has its step, and a further line for each failure
-   * @param ownStep of the checkpoint from which the script would resume by itself; 0 without one
-   * @param formerOwnStep the same when the run last ended; 0 if unknown
-   * @param storageProblem why the storage could not be listed; empty if it could
+   * Asks where training continues; one rank asks for all. The components are those of {@code
+   * ToMaster.ResumeAsked}. Answered by {@link ToWorker.ResumeChosen}.
    */
-  record ChooseResume(List<String> states, long ownStep, long formerOwnStep, String storageProblem)
+  record ChooseResume(
+      long generation,
+      long step,
+      long ownStep,
+      long formerOwnStep,
+      int boundWorldSize,
+      List<String> signs,
+      String misfit,
+      String change)
       implements FromWorker {}
 
   /**

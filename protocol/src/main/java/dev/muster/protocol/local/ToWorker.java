@@ -264,24 +264,24 @@ public sealed interface ToWorker extends LocalMessage {
   record Persisted(long generation, long step, String problem) implements ToWorker {}
 
   /**
-   * Answer to {@link FromWorker.ListStates}.
+   * Answer to {@link FromWorker.FindState}, with the components of {@code ToAgent.StateChosen}.
    *
-   * @param states each as {@code GENERATION STEP memory} or {@code GENERATION STEP storage}, as a
-   *     {@link FromWorker.Recall} names it
-   * @param failures the loads that have failed on this node, each as {@code FAILED_GENERATION
-   *     GENERATION STEP PROBLEM}
-   * @param problem why the storage could not be listed; empty if it could
+   * @param restoreFrom as in {@link Form}; null: there is no state to read
    */
-  record StatesListed(long generation, List<String> states, List<String> failures, String problem)
+  record StateFound(
+      @Nullable String restoreFrom,
+      long restoreGeneration,
+      long step,
+      int sourceRank,
+      boolean unstored)
       implements ToWorker {}
 
   /**
    * Answer to {@link FromWorker.ChooseResume}.
    *
-   * @param decision {@code state}, {@code own}, {@code start} or {@code refuse}
-   * @param index of the chosen state; -1 for the other decisions
+   * @param decision a {@code ToAgent.Resume} in lower case
    */
-  record ResumeChosen(String decision, int index, String reason) implements ToWorker {}
+  record ResumeChosen(String decision, String reason) implements ToWorker {}
 
   /**
    * Answer to {@link FromWorker.Note}.

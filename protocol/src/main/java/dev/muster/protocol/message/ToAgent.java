@@ -321,6 +321,49 @@ public sealed interface ToAgent extends Message {
       Generation generation, Generation savedBy, long step, int shards, List<ShardAt> wanted)
       implements ToAgent {}
 
+  /**
+   * Answer to {@link ToMaster.StatesHeld}.
+   *
+   * @param state null: there is none to read
+   * @param step of that state; without one, of the newest state that has failed, or 0
+   * @param sourceRank reads a replicated state for all
+   * @param unstored whether storage lacks the state, and the ranks' own snapshots have it
+   * @param fetch what this node needs first; null: nothing
+   */
+  record StateChosen(
+      Generation generation,
+      int number,
+      @Nullable Restore state,
+      long step,
+      int sourceRank,
+      boolean unstored,
+      @Nullable Fetch fetch)
+      implements ToAgent {
+    /** Returns the same for a node that has to fetch this first. */
+    public StateChosen after(Fetch first) {
+      return new StateChosen(generation, number, state, step, sourceRank, unstored, first);
+    }
+  }
+
+  /** Answer to {@link ToMaster.ResumeAsked}. */
+  record ResumeChosen(long ticket, Resume resume, String reason) implements ToAgent {}
+
+  /** Where a script's training continues. */
+  enum Resume {
+    /** From the state that its ranks have read. */
+    STATE,
+    /** From the script's own checkpoint. */
+    OWN,
+    /** At step 0, since nothing was saved. */
+    START,
+    /** As the script says, since the state belongs to another of its trainings. */
+    ANOTHER,
+    /** In a later group, which has the world size of the state. */
+    SIZE,
+    /** Nowhere: the ranks exit, and the run ends with the reason. */
+    REFUSE
+  }
+
   /** A shard, and a node that holds it. */
   record ShardAt(int shard, Peer holder) {}
 

@@ -492,6 +492,75 @@ public sealed interface ToMaster extends Message {
       implements ToMaster {}
 
   /**
+   * The saved states that one node can read.
+   *
+   * @param damagedSteps of the checkpoints whose manifest cannot be read
+   * @param storageProblem why the storage could not be listed; empty if it could
+   */
+  record Holdings(
+      List<Snapshot> snapshots,
+      List<Stored> stored,
+      List<Long> damagedSteps,
+      String storageProblem) {}
+
+  /**
+   * All ranks of this node wait for a saved state; answered by {@link ToAgent.StateChosen}.
+   *
+   * @param number of the question in this generation, from 1
+   * @param sharded whether each rank reads its own part
+   * @param holdings null once the question is answered
+   * @param previous the newest answer that this node has had in this generation
+   * @param unread the node whose snapshot could not be read: this one, or one that it fetched from
+   * @param problem why this node could not read the state of that answer; else empty
+   */
+  record StatesHeld(
+      NodeId node,
+      Generation generation,
+      int number,
+      boolean sharded,
+      @Nullable Holdings holdings,
+      @Nullable ToAgent.StateChosen previous,
+      NodeId unread,
+      String problem)
+      implements ToMaster {
+    /** Returns whether the node has the answer, and repeats it to a master that may not know. */
+    public boolean isAnswered() {
+      return previous != null && previous.number() == number;
+    }
+
+    /** Returns the report that a node repeats once it has this answer. */
+    public StatesHeld answered(ToAgent.StateChosen answer) {
+      return new StatesHeld(node, generation, number, sharded, null, answer, node, "");
+    }
+  }
+
+  /**
+   * What a script's ranks have found before their training; answered by {@link
+   * ToAgent.ResumeChosen}.
+   *
+   * @param step of the state that they have read, as the script counts; 0 without one
+   * @param ownStep of the checkpoint from which the script would resume by itself; 0 without one
+   * @param formerOwnStep the same when the run last ended; 0 if unknown
+   * @param boundWorldSize at which alone the state loads; 0: at any
+   * @param signs how this training differs from that of the state, and what the run has noted
+   * @param misfit why this training cannot load the state; empty if it can
+   * @param change names both trainings, in case they differ; follows "because"
+   * @param holdings null unless the training has no snapshots, so that its ranks have read no state
+   */
+  record ResumeAsked(
+      NodeId node,
+      long ticket,
+      long step,
+      long ownStep,
+      long formerOwnStep,
+      int boundWorldSize,
+      List<String> signs,
+      String misfit,
+      String change,
+      @Nullable Holdings holdings)
+      implements ToMaster {}
+
+  /**
    * Answer to {@link ToAgent.ListCheckpoints}.
    *
    * @param stored this run's checkpoints, oldest first; of very many, the newest

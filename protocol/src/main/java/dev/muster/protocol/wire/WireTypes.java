@@ -176,6 +176,12 @@ final class WireTypes {
           new Registration(ToAgent.TimeGpus.class, 149),
           new Registration(ToMaster.Gang.class, 176),
           new Registration(ToAgent.Gang.class, 147),
+          new Registration(ToMaster.Holdings.class, 161),
+          new Registration(ToMaster.StatesHeld.class, 162),
+          new Registration(ToMaster.ResumeAsked.class, 163),
+          new Registration(ToAgent.StateChosen.class, 166),
+          new Registration(ToAgent.ResumeChosen.class, 167),
+          new Registration(ToAgent.Resume.class, 168),
           new Registration(ToAgent.Shutdown.class, 107));
 
   private WireTypes() {}

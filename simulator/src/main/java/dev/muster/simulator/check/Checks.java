@@ -2,6 +2,7 @@ package dev.muster.simulator.check;
 
 import dev.muster.master.account.Account;
 import dev.muster.master.job.state.JobConfig;
+import dev.muster.protocol.job.JobSpec;
 import dev.muster.simulator.checkpoint.Saving;
 import dev.muster.simulator.cluster.CheckpointModel;
 import dev.muster.simulator.cluster.ClusterListener;
@@ -16,9 +17,9 @@ import java.util.function.BiConsumer;
  * holds the state, no rank is in two groups, old orders are refused, and those without a lease,
  * waits are bounded, no process is started in vain, no host that answers is taken for gone; of a
  * job that makes checkpoints, also: what is restored is what was named, shards fit, checkpoints are
- * complete, tainted states are not continued, barred devices get no rank; of several masters: one
- * sends orders, its journal has all that counted. At the end: it trains, no hung worker is left
- * over, and no time is missing.
+ * complete, training never goes behind a saved state, only retention deletes, tainted states are
+ * not continued, barred devices get no rank; of several masters: one sends orders, its journal has
+ * all that counted. At the end: it trains, no hung worker is left over, and no time is missing.
  */
 public final class Checks {
   /** What is checked, by name. */
@@ -40,6 +41,8 @@ public final class Checks {
           "restored-as-named",
           "shards-of-one-state",
           "checkpoints-complete",
+          "newest-state-kept",
+          "only-retention-deletes",
           "taints-undone",
           "barred-hold-no-rank",
           "one-master-orders",
@@ -83,6 +86,8 @@ public final class Checks {
             new RestoredAsNamed(),
             new ShardsOfOneState(saving::partsOfAny),
             new CheckpointsComplete(),
+            new NewestStateKept(),
+            new OnlyRetentionDeletes(job.checkpoint()),
             new TaintsUndone(),
             new BarredHoldNoRank(),
             new OneMasterOrders(),
@@ -90,6 +95,13 @@ public final class Checks {
             new JournalKept(),
             new SomebodyLeads());
     all.forEach(one -> one.tell(violations));
+  }
+
+  /** Returns the two checks that hold at every recovery level. */
+  public static ClusterListener ofSavedState(JobSpec job, BiConsumer<Long, String> violations) {
+    var both = List.of(new NewestStateKept(), new OnlyRetentionDeletes(job.checkpoint()));
+    both.forEach(one -> one.tell(violations));
+    return new Listeners(List.copyOf(both));
   }
 
   public ClusterListener listener() {

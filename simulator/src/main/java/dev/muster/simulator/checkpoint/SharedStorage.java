@@ -1,6 +1,9 @@
 package dev.muster.simulator.checkpoint;
 
 import dev.muster.protocol.job.JobSpec;
+import dev.muster.state.storage.Catalog;
+import dev.muster.state.storage.History;
+import dev.muster.state.storage.Retention;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
@@ -13,6 +16,8 @@ import java.util.TreeMap;
  */
 public final class SharedStorage {
   private final TreeMap<Long, Folder> steps = new TreeMap<>();
+  private final List<Checkpoint> setAside = new ArrayList<>();
+  private final TreeMap<Long, Long> starts = new TreeMap<>(); // by generation
   private boolean out;
   private double slowness = 1;
 
@@ -81,21 +86,41 @@ public final class SharedStorage {
       }
       parts.add(part);
     }
+    if (folder.checkpoint != null) {
+      setAside.add(folder.checkpoint);
+    }
     folder.checkpoint = new Checkpoint(generation, step, List.copyOf(parts), false);
     folder.parts.clear();
-    prune(step, settings);
+    steps.headMap(step).values().removeIf(older -> older.checkpoint == null);
+    prune(new History(generation, starts.getOrDefault(generation, step)), settings);
     return "";
   }
 
-  private void prune(long step, JobSpec.Checkpoint settings) {
-    steps.headMap(step).values().removeIf(folder -> folder.checkpoint == null);
-    var committed = committed();
-    for (int i = 0; i < committed.size() - settings.keepLast(); i++) {
-      long old = committed.get(i);
-      if (settings.keepEvery() == 0 || old % settings.keepEvery() != 0) {
-        steps.remove(old);
+  /** The agents of this generation know after which step it has begun. */
+  public void began(long generation, long startStep) {
+    starts.put(generation, startStep);
+  }
+
+  /** By the rules of production. */
+  private void prune(History history, JobSpec.Checkpoint settings) {
+    for (var each : all()) {
+      if (!history.includes(each.step, each.generation)) {
+        setAside.add(each);
+        steps.get(each.step).checkpoint = null;
       }
     }
+    var entries = all().stream().map(each -> new Catalog.Entry(each.step, 0, 0, true)).toList();
+    var intact = all().stream().filter(each -> !each.damaged).mapToLong(Checkpoint::step);
+    new Retention(settings.keepLast(), settings.keepEvery())
+        .decide(entries, intact.max().orElse(Retention.NONE_VALID), 0).stream()
+            .filter(decision -> !decision.keep())
+            .forEach(decision -> steps.remove(decision.step()));
+  }
+
+  /** Returns whether this checkpoint is still there, or is set aside. */
+  public boolean has(Checkpoint checkpoint) {
+    return read(checkpoint.step).filter(checkpoint::equals).isPresent()
+        || setAside.contains(checkpoint);
   }
 
   private List<Long> committed() {

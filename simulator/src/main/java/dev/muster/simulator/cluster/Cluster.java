@@ -9,6 +9,7 @@ import dev.muster.simulator.Hosts;
 import dev.muster.simulator.World;
 import dev.muster.simulator.checkpoint.Saving;
 import dev.muster.simulator.checkpoint.SharedStorage;
+import dev.muster.simulator.checkpoint.StateId;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Optional;
@@ -43,6 +44,7 @@ public final class Cluster {
   private final LinkFaults links;
   private final SavedStates saved;
   private SimulatedScheduler scheduler; // null: every node belongs to the job
+  private CommandRanks commands = CommandRanks.NONE;
   private IntFunction<List<String>> domains = node -> List.of();
 
   /**
@@ -75,7 +77,8 @@ public final class Cluster {
     this.master = masters.in(world, this, violations);
     this.calm = calm.in(world, this);
     this.groups =
-        new Groups(world, costs, checkpoints, saving, storage, config.job(), this.calm, listener);
+        new Groups(
+            world, this, costs, checkpoints, saving, storage, config.job(), this.calm, listener);
     this.nodes =
         IntStream.range(0, nodes).mapToObj(n -> new SimulatedNode(world, this, n, slots)).toList();
     this.ids = this.nodes.stream().map(SimulatedNode::id).toList();
@@ -97,6 +100,26 @@ public final class Cluster {
 
   List<String> domains(int node) {
     return domains.apply(node);
+  }
+
+  /** Call before it starts, if the job is a command. */
+  void commands(CommandRanks ranks) {
+    commands = ranks;
+  }
+
+  CommandRanks commands() {
+    return commands;
+  }
+
+  /** Each checkpoint, named by the generation that has saved it. */
+  List<StateId> storedStates() {
+    return storage.all().stream().map(one -> new StateId(one.generation(), one.step())).toList();
+  }
+
+  /** As {@link ClusterListener#resumed}. */
+  void resumes(long generation, long startStep, List<StateId> sound, List<StateId> stored) {
+    storage.began(generation, startStep);
+    listener.resumed(nowNs(), generation, startStep, sound, stored);
   }
 
   public void start() {

@@ -6,6 +6,7 @@ import dev.muster.protocol.message.ToAgent;
 import dev.muster.protocol.message.ToMaster;
 import dev.muster.simulator.checkpoint.Part;
 import dev.muster.simulator.checkpoint.SharedStorage;
+import dev.muster.simulator.checkpoint.StateId;
 import java.util.List;
 
 /**
@@ -67,6 +68,19 @@ public interface ClusterListener extends FleetListener {
    * tell.
    */
   default void counted(long nowNs, int node, List<ToMaster.Snapshot> snapshots) {}
+
+  /**
+   * Only of a job that makes checkpoints: a group begins to train.
+   *
+   * @param sound the saved states that it could have loaded, from its order until now
+   * @param stored the checkpoints in that time, also the damaged ones
+   */
+  default void resumed(
+      long nowNs, long generation, long startStep, List<StateId> sound, List<StateId> stored) {}
+
+  /** Only of a job that makes checkpoints: a commit has removed one, and has left these. */
+  default void deleted(
+      long nowNs, SharedStorage.Checkpoint gone, List<SharedStorage.Checkpoint> left) {}
 
   /** Only of a job that makes checkpoints: one was committed. */
   default void checkpointed(long nowNs, SharedStorage.Checkpoint checkpoint) {}

@@ -58,6 +58,23 @@ final class ControlPages {
   }
 
   private static Reading reading(SimulatedWorker process, long applied, long atNs) {
+    if (process.place != null) {
+      long generation = process.place.generation().number();
+      return new Reading(
+          process.id,
+          generation,
+          applied,
+          applied + 1,
+          Phase.COMPUTING,
+          applied,
+          1.0,
+          1.0,
+          0,
+          0,
+          false,
+          List.of(),
+          OverheadTime.NONE);
+    }
     var group = process.group;
     boolean training = group != null && group.restored(atNs);
     return new Reading(

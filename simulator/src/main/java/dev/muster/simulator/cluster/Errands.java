@@ -14,6 +14,7 @@ import dev.muster.simulator.checkpoint.SharedStorage;
 import dev.muster.worker.agent.AgentAction;
 import dev.muster.worker.agent.AgentEvent;
 import java.util.ArrayDeque;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Queue;
 import java.util.Set;
@@ -60,6 +61,7 @@ final class Errands {
       case AgentAction.FetchSnapshots(var order) -> in.add(new Fetch(order));
       case AgentAction.CommitCheckpoint a -> out.add(new Commit(a));
       case AgentAction.ListCheckpoints _ -> out.add(new Listing());
+      case AgentAction.ListStates a -> in.add(new States(a.ticket()));
       case AgentAction.SweepSnapshots(var keep) -> out.add(sweep(keep));
       case AgentAction.SweepCopies(var before) -> out.add(sweepCopies(before));
       default -> throw new IllegalArgumentException("no errand: " + action);
@@ -377,14 +379,43 @@ final class Errands {
         begun = true;
         return storageNs(COMMIT_NS);
       }
-      var stored =
-          storage().all().stream()
-              .map(c -> new ToMaster.Stored(new Generation(c.generation()), c.step()))
-              .toList();
       node.tell(
           storage().out()
               ? new AgentEvent.CheckpointsListed(List.of(), "the storage does not answer")
-              : new AgentEvent.CheckpointsListed(stored, ""));
+              : new AgentEvent.CheckpointsListed(stored(), ""));
+      return DONE;
+    }
+  }
+
+  private List<ToMaster.Stored> stored() {
+    return storage().all().stream()
+        .map(c -> new ToMaster.Stored(new Generation(c.generation()), c.step()))
+        .toList();
+  }
+
+  /** For the ranks of a script, who wait for it. */
+  private final class States implements Errand {
+    private final long ticket;
+    private boolean begun;
+
+    States(long ticket) {
+      this.ticket = ticket;
+    }
+
+    @Override
+    public long next() {
+      if (!begun) {
+        begun = true;
+        return storage().out() ? Restoring.RETRIES_NS : storageNs(COMMIT_NS);
+      }
+      boolean out = storage().out();
+      var held =
+          new ToMaster.Holdings(
+              node.census(),
+              out ? List.of() : stored(),
+              List.of(),
+              out ? "the storage does not answer" : "");
+      node.tell(new AgentEvent.StatesListed(ticket, held));
       return DONE;
     }
   }
@@ -403,10 +434,13 @@ final class Errands {
         begun = true;
         return storageNs(COMMIT_NS);
       }
+      var gone = new ArrayList<>(storage().all());
       String problem =
           storage().out()
               ? "the storage does not answer"
               : storage().commit(a.step(), a.generation(), a.shards(), saving().settings());
+      gone.removeIf(storage()::has);
+      gone.forEach(one -> cluster.listener().deleted(cluster.nowNs(), one, storage().all()));
       storage()
           .read(a.step())
           .filter(c -> problem.isEmpty())

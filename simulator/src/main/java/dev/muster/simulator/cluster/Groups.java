@@ -10,6 +10,7 @@ import dev.muster.protocol.message.ToMaster.Milestone;
 import dev.muster.simulator.World;
 import dev.muster.simulator.checkpoint.Saving;
 import dev.muster.simulator.checkpoint.SharedStorage;
+import dev.muster.simulator.checkpoint.StateId;
 import dev.muster.worker.agent.AgentEvent;
 import java.util.HashSet;
 import java.util.List;
@@ -27,6 +28,7 @@ public final class Groups {
   private static final int KEPT_GROUPS = 4; // of the older ones only their members know
 
   private final World world;
+  private final Cluster cluster;
   private final Costs costs;
   private final CheckpointModel checkpoints;
   private final Saving saving;
@@ -44,6 +46,7 @@ public final class Groups {
 
   Groups(
       World world,
+      Cluster cluster,
       Costs costs,
       CheckpointModel checkpoints,
       Saving saving,
@@ -52,6 +55,7 @@ public final class Groups {
       TimeSkipping calm,
       ClusterListener listener) {
     this.world = world;
+    this.cluster = cluster;
     this.costs = costs;
     this.checkpoints = checkpoints;
     this.checkpoint = new NewestCheckpoint(checkpoints, costs.stepNs());
@@ -93,6 +97,9 @@ public final class Groups {
     if (opened.add(generation)) {
       listener.opened(world.nowNs(), form);
       groups.put(generation, group(form));
+      if (saving.on()) {
+        of(generation).couldLoad(SoundStates.of(cluster, form.group()), cluster.storedStates());
+      }
       forgetEndedGroups();
     }
     lastOpened = of(generation);
@@ -196,6 +203,9 @@ public final class Groups {
     }
     var read = group.form().restore();
     long readNs = read == null ? 0 : saving.readNs(read.from());
+    if (read != null && read.from() == ToAgent.Medium.STORAGE && storage.out()) {
+      readNs += Restoring.RETRIES_NS;
+    }
     return group.form().needState().isEmpty() ? 0 : readNs + costs.restoreNs();
   }
 
@@ -203,6 +213,13 @@ public final class Groups {
     if (saving.on() && !(silent.replicas().allowRestore(group) && restored(group))) {
       group.stall(null, world.nowNs());
       return;
+    }
+    if (saving.on()) {
+      cluster.resumes(
+          group.generation(),
+          group.startStep(),
+          still(group.sound(), SoundStates.of(cluster, group.form().group())),
+          still(group.stored(), cluster.storedStates()));
     }
     group.train(world.nowNs());
     checkpoint.trains(group);
@@ -213,6 +230,10 @@ public final class Groups {
     after(group, group.steps().leftNs(firstStep(group), world.nowNs()), () -> stepped(group));
     awaitLastStep(group);
     silent.trains(group);
+  }
+
+  private static List<StateId> still(List<StateId> before, List<StateId> now) {
+    return before.stream().filter(now::contains).toList();
   }
 
   /** As the first rank does for all, where some hold the same. */

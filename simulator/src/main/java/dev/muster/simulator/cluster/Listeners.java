@@ -8,6 +8,7 @@ import dev.muster.protocol.message.ToMaster;
 import dev.muster.protocol.run.Result;
 import dev.muster.simulator.checkpoint.Part;
 import dev.muster.simulator.checkpoint.SharedStorage;
+import dev.muster.simulator.checkpoint.StateId;
 import java.util.Arrays;
 import java.util.List;
 
@@ -178,6 +179,18 @@ public final class Listeners implements ClusterListener {
   @Override
   public void counted(long nowNs, int node, List<ToMaster.Snapshot> snapshots) {
     all.forEach(one -> one.counted(nowNs, node, snapshots));
+  }
+
+  @Override
+  public void resumed(
+      long nowNs, long generation, long startStep, List<StateId> sound, List<StateId> stored) {
+    all.forEach(one -> one.resumed(nowNs, generation, startStep, sound, stored));
+  }
+
+  @Override
+  public void deleted(
+      long nowNs, SharedStorage.Checkpoint gone, List<SharedStorage.Checkpoint> left) {
+    all.forEach(one -> one.deleted(nowNs, gone, left));
   }
 
   @Override

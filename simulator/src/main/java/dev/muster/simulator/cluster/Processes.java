@@ -6,6 +6,7 @@ import dev.muster.protocol.Member;
 import dev.muster.protocol.WorkerId;
 import dev.muster.protocol.local.FromWorker;
 import dev.muster.protocol.local.ToWorker;
+import dev.muster.protocol.message.ToAgent;
 import dev.muster.protocol.message.ToMaster;
 import dev.muster.worker.agent.AgentAction;
 import dev.muster.worker.agent.AgentEvent;
@@ -108,13 +109,13 @@ public final class Processes {
     };
   }
 
-  void launch(WorkerId worker) {
+  void launch(WorkerId worker, ToAgent.Place place) {
     if (node.refusesLaunch()) {
       var refused = new AgentEvent.StartFailed(worker, "no more processes");
       node.later(LAUNCH_NS, () -> node.tell(refused));
       return;
     }
-    var process = new SimulatedWorker(worker, ++pids);
+    var process = new SimulatedWorker(worker, ++pids, place);
     alive.put(worker, process);
     cluster.listener().launched(cluster.nowNs(), nodeIndex);
     node.later(LAUNCH_NS, () -> node.tell(new AgentEvent.WorkerStarted(worker, process.pid)));
@@ -123,7 +124,9 @@ public final class Processes {
   }
 
   private void ready(SimulatedWorker process) {
-    if (lives(process)) {
+    if (lives(process) && process.place != null) {
+      cluster.commands().started(node, process);
+    } else if (lives(process)) {
       process.ready = true;
       cluster.listener().ready(cluster.nowNs(), nodeIndex);
       node.tell(new AgentEvent.Connected(process.id));
@@ -153,7 +156,9 @@ public final class Processes {
     if (process == null || process.hung) {
       return; // nobody reads it
     }
-    if (message instanceof ToWorker.Form form) {
+    if (process.place != null) {
+      cluster.commands().told(process, message);
+    } else if (message instanceof ToWorker.Form form) {
       enter(process, form);
     } else if (message instanceof ToWorker.SaveEvery order) {
       process.saveEvery(order);
@@ -273,6 +278,15 @@ public final class Processes {
         var left = new FromWorker.Left(group.generation(), process.applied(nowNs), null);
         node.tell(new AgentEvent.Said(process.id, left));
       }
+    }
+  }
+
+  void signal(WorkerId worker, AgentAction.Signal.Kind kind) {
+    var process = alive.get(worker);
+    if (kind == AgentAction.Signal.Kind.KILL) {
+      end(worker, Exit.signal(9));
+    } else if (process != null && !cluster.commands().holdsSignal(process)) {
+      end(worker, Exit.signal(15));
     }
   }
 

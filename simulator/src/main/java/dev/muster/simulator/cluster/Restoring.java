@@ -2,6 +2,7 @@ package dev.muster.simulator.cluster;
 
 import dev.muster.protocol.Generation;
 import dev.muster.protocol.local.FromWorker;
+import dev.muster.protocol.local.RestoreProblem;
 import dev.muster.protocol.message.ToAgent;
 import dev.muster.protocol.message.ToAgent.Medium;
 import dev.muster.simulator.checkpoint.HostMemory;
@@ -23,6 +24,9 @@ import java.util.stream.IntStream;
  * hold, from the source, or from what is read.
  */
 final class Restoring {
+  /** For which a worker repeats a read while the storage does not answer. */
+  static final long RETRIES_NS = 6_000_000_000L;
+
   private final SimulatedGroup group;
   private final ToAgent.Form form;
   private final Saving saving;
@@ -111,11 +115,37 @@ final class Restoring {
     var parts = form.restore().from() == Medium.MEMORY ? fromMemory(node, rank) : fromStorage(rank);
     if (parts.isEmpty()) {
       failed = true;
-      String problem = "step %d is not in %s".formatted(form.startStep(), form.restore().from());
+      var state = new StateId(form.restore().generation().number(), form.startStep());
+      String problem =
+          form.restore().from() == Medium.MEMORY
+              ? inMemory(node, state)
+              : onStorage(storage, state);
       var said = new FromWorker.RestoreFailed(group.generation(), problem);
       node.tell(new AgentEvent.Said(worker.id, said));
     }
     return parts;
+  }
+
+  private static String inMemory(SimulatedNode node, StateId state) {
+    var here = node.memory().find(state.generation(), state.step());
+    return RestoreProblem.UNREADABLE.tagged(
+        here.stream().anyMatch(HostMemory.Buffer::damaged)
+            ? RestoreProblem.DAMAGED.tagged(state + " is damaged")
+            : state + " is not in memory");
+  }
+
+  /** Returns what a worker reports that reads this checkpoint; empty if it can. */
+  static String onStorage(SharedStorage storage, StateId state) {
+    if (storage.out() || storage.all().isEmpty()) {
+      return RestoreProblem.UNREADABLE.tagged(
+          RestoreProblem.OUTAGE.tagged("the storage does not answer"));
+    }
+    boolean isIntact =
+        storage
+            .read(state.step())
+            .filter(found -> found.generation() == state.generation() && !found.damaged())
+            .isPresent();
+    return isIntact ? "" : RestoreProblem.UNREADABLE.tagged(state + " is damaged or gone");
   }
 
   private List<Part> fromMemory(SimulatedNode node, int rank) {

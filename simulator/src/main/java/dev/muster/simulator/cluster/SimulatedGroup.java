@@ -48,6 +48,8 @@ public final class SimulatedGroup {
   private boolean separated; // its hosts do not hear each other
   private boolean halted; // after a step that all of them know
   private StateId startState; // null unless the job makes checkpoints of its own
+  private List<StateId> sound = List.of(); // when it was ordered
+  private List<StateId> stored = List.of(); // likewise
   private long savedTo; // newest step of which a save began
   private long ticket;
   private long awaitedNs;
@@ -173,6 +175,20 @@ public final class SimulatedGroup {
   }
 
   // ---- what it saves
+
+  /** When it is ordered; see {@link ClusterListener#resumed}. */
+  void couldLoad(List<StateId> soundStates, List<StateId> storedStates) {
+    sound = soundStates;
+    stored = storedStates;
+  }
+
+  List<StateId> sound() {
+    return sound;
+  }
+
+  List<StateId> stored() {
+    return stored;
+  }
 
   /** All ranks hold this before its first step. */
   void startsFrom(StateId state) {

@@ -1,6 +1,5 @@
 package dev.muster.simulator.cluster;
 
-import dev.muster.protocol.Exit;
 import dev.muster.protocol.NodeId;
 import dev.muster.protocol.PeerId;
 import dev.muster.protocol.core.Effects;
@@ -347,10 +346,9 @@ public final class SimulatedNode {
     switch ((AgentAction) action) {
       case AgentAction.LaunchProcess launch -> {
         lease.check(launch);
-        processes.launch(launch.worker());
+        processes.launch(launch.worker(), launch.place());
       }
-      case AgentAction.Signal(var worker, var kind, var _) ->
-          processes.end(worker, Exit.signal(kind == AgentAction.Signal.Kind.KILL ? 9 : 15));
+      case AgentAction.Signal(var worker, var kind, var _) -> processes.signal(worker, kind);
       case AgentAction.Tell(var worker, var message) -> {
         if (message instanceof ToWorker.Form) {
           lease.check(message);
@@ -371,9 +369,10 @@ public final class SimulatedNode {
           AgentAction.CheckGpus _,
           AgentAction.ShowNote _,
           AgentAction.TimeGpus _,
-          AgentAction.OpenStore _,
           AgentAction.CloseStore _,
-          AgentAction.LookAtStore _ -> {} // drills train; CommandJobTest plays plain commands
+          AgentAction.LookAtStore _ -> {}
+      case AgentAction.OpenStore open ->
+          later(LOOK_NS, () -> tell(new AgentEvent.StoreOpened(open.generation(), id + ":3", "")));
       case AgentAction.TryPeers trial ->
           cluster.groups().network().tried(this, trial, cluster::node);
       case AgentAction.TryNode trial ->
@@ -383,6 +382,7 @@ public final class SimulatedNode {
           AgentAction.Salvage _,
           AgentAction.CommitCheckpoint _,
           AgentAction.ListCheckpoints _,
+          AgentAction.ListStates _,
           AgentAction.SweepSnapshots _,
           AgentAction.Push _,
           AgentAction.FetchSnapshots _,

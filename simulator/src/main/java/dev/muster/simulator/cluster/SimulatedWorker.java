@@ -2,6 +2,7 @@ package dev.muster.simulator.cluster;
 
 import dev.muster.protocol.WorkerId;
 import dev.muster.protocol.local.ToWorker;
+import dev.muster.protocol.message.ToAgent;
 import dev.muster.simulator.checkpoint.Part;
 import dev.muster.simulator.checkpoint.StateId;
 
@@ -9,6 +10,7 @@ import dev.muster.simulator.checkpoint.StateId;
 final class SimulatedWorker {
   final WorkerId id;
   final long pid;
+  final ToAgent.Place place; // null: a managed worker
   boolean hung;
   boolean gone;
   boolean ready;
@@ -18,9 +20,15 @@ final class SimulatedWorker {
   private int saveEvery; // as it was told, its group may not have changed to it yet
   private long held;
 
-  SimulatedWorker(WorkerId id, long pid) {
+  SimulatedWorker(WorkerId id, long pid, ToAgent.Place place) {
     this.id = id;
     this.pid = pid;
+    this.place = place;
+  }
+
+  /** The rank of a command shows this step. */
+  void counts(long step) {
+    held = step;
   }
 
   /** Enters a group; without its state until that is restored. */

@@ -74,7 +74,9 @@ public final class DrillRun {
     var config =
         JobConfig.of(
                 new RunId("drill"),
-                has(plan, waits, Verb::silent) ? spec().with(SilentFaults.CHECKS) : spec(),
+                has(plan, waits, Verb::silent)
+                    ? spec(drill, seed).with(SilentFaults.CHECKS)
+                    : spec(drill, seed),
                 drill.nodes(),
                 drill.policy().leaseNs(),
                 drill.policy().beatNs())
@@ -208,11 +210,11 @@ public final class DrillRun {
     };
   }
 
-  private JobSpec spec() {
+  static JobSpec spec(Drill drill, long seed) {
     return new JobSpec(
             drill.name(),
             seed,
-            Math.min(STEPS, Long.MAX_VALUE / 4 / longestStepNs()), // their time fits a long
+            Math.min(STEPS, Long.MAX_VALUE / 4 / longestStepNs(drill)), // their time fits a long
             drill.workers(),
             drill.minWorkers(),
             drill.spares(),
@@ -241,7 +243,7 @@ public final class DrillRun {
         .with(drill.saving().settings());
   }
 
-  private long longestStepNs() {
+  private static long longestStepNs(Drill drill) {
     return drill.costs().stepNs() + drill.checkpoints().stallNs();
   }
 

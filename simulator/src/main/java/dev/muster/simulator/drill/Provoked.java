@@ -13,8 +13,9 @@ import java.util.Map;
 
 /**
  * Whether a job ended because its drill asked for it: hangs that met one step so often that the
- * step counts as poisoned, each of another process, and every one the work of a fault. Any other
- * end is the master's own.
+ * step counts as poisoned, each of another process, and every one the work of a fault. Or saved
+ * states that a fault has made unreadable, so that the job is refused. Any other end is the
+ * master's own.
  */
 final class Provoked implements ClusterListener {
   private static final int DO_NOT_REQUEUE = 93; // as the step is poisoned
@@ -24,6 +25,7 @@ final class Provoked implements ClusterListener {
   private final List<WorkerId> charged = new ArrayList<>(); // as hung at this step, in a row
   private long step = -1;
   private String latest = ""; // kind of failure that was charged last
+  private boolean hasFailedLoad; // since a group last trained
   private boolean provoked;
 
   boolean provoked() {
@@ -36,7 +38,13 @@ final class Provoked implements ClusterListener {
   }
 
   @Override
+  public void trains(long nowNs, long generation, long startStep) {
+    hasFailedLoad = false;
+  }
+
+  @Override
   public void noted(long nowNs, Observation note) {
+    hasFailedLoad |= note.topic().equals("restore.failed");
     if (note.topic().equals("failure.charged")) {
       latest = String.valueOf(note.fields().get("kind"));
       if (latest.equals(HANG)) {
@@ -55,11 +63,10 @@ final class Provoked implements ClusterListener {
 
   @Override
   public void finished(long nowNs, Result result) {
-    provoked =
-        result.exitCode() == DO_NOT_REQUEUE
-            && latest.equals(HANG)
-            && new HashSet<>(charged).size() == charged.size()
-            && allStruck();
+    boolean isPoisoned =
+        latest.equals(HANG) && new HashSet<>(charged).size() == charged.size() && allStruck();
+    boolean isRefused = hasFailedLoad && result.reason().contains("all saved state is kept");
+    provoked = result.exitCode() == DO_NOT_REQUEUE && (isPoisoned || isRefused);
   }
 
   /** Whether as many processes of each node were hung by a fault as were charged. */

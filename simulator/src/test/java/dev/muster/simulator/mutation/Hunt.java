@@ -1,5 +1,6 @@
 package dev.muster.simulator.mutation;
 
+import dev.muster.simulator.drill.RandomScript;
 import dev.muster.simulator.drill.Drill;
 import dev.muster.simulator.drill.DrillReader;
 import dev.muster.simulator.drill.DrillRun;
@@ -58,6 +59,17 @@ final class Hunt {
         if (!found.isEmpty()) {
           return seed + " " + flavour + " " + found;
         }
+      }
+    }
+    return "";
+  }
+
+  /** Returns the first seed of a script's drills that breaks an oracle, and how; else nothing. */
+  static String huntScripts(long seeds) {
+    for (long seed = 1; seed <= seeds; seed++) {
+      var violations = RandomScript.play(seed, _ -> {}).violations();
+      if (!violations.isEmpty()) {
+        return seed + " " + violations.getFirst();
       }
     }
     return "";

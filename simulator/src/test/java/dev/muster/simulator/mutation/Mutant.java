@@ -66,6 +66,13 @@ final class Mutant extends URLClassLoader {
     }
   }
 
+  /** What {@link Hunt#huntScripts} finds in here. */
+  String huntScripts(long seeds) throws ReflectiveOperationException {
+    var method = loadClass(Hunt.class.getName()).getDeclaredMethod("huntScripts", long.class);
+    method.setAccessible(true);
+    return (String) method.invoke(null, seeds);
+  }
+
   /** What {@link Hunt#hunt} finds in here. */
   String hunt(long seeds, int faults, boolean further, boolean masters)
       throws ReflectiveOperationException {

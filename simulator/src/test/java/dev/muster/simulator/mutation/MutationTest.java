@@ -65,6 +65,21 @@ class MutationTest {
     }
   }
 
+  static List<Mutation> losses() {
+    return Mutations.LOSSES;
+  }
+
+  @ParameterizedTest
+  @MethodSource("losses")
+  void givenLossOfTrainedWork_whenPlantedInTheCore_thenScriptDrillsFindIt(Mutation mutation)
+      throws IOException, ReflectiveOperationException {
+    try (var mutant = Mutant.of(mutation, folder)) {
+      var found = mutant.huntScripts(100);
+      System.out.println("mutation: " + mutation + ": " + found);
+      assertThat(found).containsAnyOf("newest-state-kept", "only-retention-deletes", "has ended");
+    }
+  }
+
   /** Those that are not played here, too: whoever changes a source moves its bug along. */
   @Test
   void givenAllPlantedBugs_whenTheirSourcesAreRead_thenEachFits() throws IOException {

@@ -5,12 +5,52 @@ import java.util.List;
 /** Bugs to plant. */
 final class Mutations {
   private static final String JOB = "master/src/main/java/dev/muster/master/job/";
+  private static final String RESUME = JOB + "resume/";
   private static final String HEALTH = "master/src/main/java/dev/muster/master/health/";
   private static final String AGENT = "agent/src/main/java/dev/muster/worker/agent/";
 
   private static final String MEMORY = "master/src/main/java/dev/muster/master/checkpoint/";
 
   private Mutations() {}
+
+  /** Ways in which trained work has been lost. Drills of scripts have to find each of them. */
+  static final List<Mutation> LOSSES =
+      List.of(
+          new Mutation(
+              "one error in a load gives the state up",
+              RESUME + "ResumeRule.java",
+              "static final int LOADS = 2;",
+              "static final int LOADS = 1;"),
+          new Mutation(
+              "a snapshot without room voids the saved states",
+              JOB + "saving/CheckpointCommit.java",
+              "&& !message.passed()) {",
+              "&& !message.passed()) {\nledger.beganBy(job.highest().next(), 0);"),
+          new Mutation(
+              "a training that has ended loses its state",
+              RESUME + "Kinship.java",
+              "|| hasEnded && isNext",
+              "|| hasEnded"),
+          new Mutation(
+              "a storage that is away is taken for an empty one",
+              RESUME + "StateSearch.java",
+              "if (storageProblem.isEmpty() && !listed.isEmpty()) {",
+              "storageProblem = \"\";\n{"),
+          new Mutation(
+              "a state that does not fit the edited script is dropped",
+              RESUME + "ResumeRule.java",
+              "break; // an older state would not fit either",
+              "return new Decision.FromStepZero();"),
+          new Mutation(
+              "an older state overrides the script's newer checkpoint",
+              RESUME + "ResumeRule.java",
+              "if (own.step() > state.step()) {",
+              "if (own.step() < 0) {"),
+          new Mutation(
+              "retention keeps one checkpoint too few",
+              "state/src/main/java/dev/muster/state/storage/Retention.java",
+              "left-- <= keepLast",
+              "left-- < keepLast"));
 
   /** Random drills with several masters have to find each of them. */
   static final List<Mutation> FOUND_WITH_SEVERAL_MASTERS =

@@ -1,6 +1,7 @@
 package dev.muster.state.restore;
 
 import dev.muster.protocol.local.RestoreProblem;
+import dev.muster.state.storage.CheckpointStorage;
 import java.io.IOException;
 import java.io.InterruptedIOException;
 import java.time.Duration;
@@ -9,10 +10,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Repeats a read from storage that may be away for a moment, before an older checkpoint is tried.
- *
- * <p>Only the first failing read waits. If the reads of older checkpoints waited too, the storage
- * could return during one of them, and training would resume behind a sound checkpoint. Any thread.
+ * Repeats a read from storage that may be away for a moment. Of several damaged checkpoints, only
+ * the first one waits. Any thread.
  */
 public final class StorageRetries {
   private static final Logger LOG = LoggerFactory.getLogger(StorageRetries.class);
@@ -37,6 +36,25 @@ public final class StorageRetries {
     this.pauses = pauses;
   }
 
+  /**
+   * Reads a checkpoint. Its failure is tagged as an outage unless the storage answers, because
+   * training would otherwise resume behind a sound checkpoint when the storage returns.
+   */
+  public <T> T read(Read<T> read, Read<CheckpointStorage> storage) throws IOException {
+    try {
+      return read(read);
+    } catch (IOException e) {
+      if (isMismatch(e)
+          || e instanceof InterruptedIOException && Thread.currentThread().isInterrupted()) {
+        throw e;
+      } else if (answers(storage)) {
+        return read(read); // the storage may have returned just now
+      }
+      hasGivenUp = false;
+      throw new IOException(RestoreProblem.OUTAGE.tagged(String.valueOf(e.getMessage())), e);
+    }
+  }
+
   /** Returns the result of the first attempt that succeeds, or throws the error of the last. */
   public <T> T read(Read<T> read) throws IOException {
     var left = (hasGivenUp ? List.<Duration>of() : pauses).iterator();
@@ -55,6 +73,15 @@ public final class StorageRetries {
         LOG.warn("a read from storage is repeated: reason={}", e.getMessage());
         pause(left.next());
       }
+    }
+  }
+
+  /** A mount point whose file system is away is an empty folder. */
+  private static boolean answers(Read<CheckpointStorage> storage) {
+    try {
+      return !storage.run().steps().isEmpty();
+    } catch (IOException | RuntimeException e) {
+      return false;
     }
   }
 

@@ -3,6 +3,10 @@ package dev.muster.state.restore;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import dev.muster.state.storage.Storages;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import org.junit.jupiter.api.io.TempDir;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.List;
@@ -34,6 +38,21 @@ class StorageRetriesTest {
     assertThatThrownBy(() -> read(1, away)).isSameAs(away);
     assertThat(read(0, away)).isEqualTo(1);
     assertThat(read(1, away)).isEqualTo(2);
+  }
+
+  @Test
+  void givenFailedRead_thenOnlyStorageThatHasNoCheckpointAtAllIsAway(@TempDir Path folder)
+      throws IOException {
+    var gone = new IOException("no such file");
+    StorageRetries.Read<Void> fails =
+        () -> {
+          throw gone;
+        };
+    assertThatThrownBy(() -> retries.read(fails, () -> Storages.open(folder.toString())))
+        .hasMessage("[outage] no such file");
+    Files.createDirectory(folder.resolve("step-7"));
+    assertThatThrownBy(() -> retries.read(fails, () -> Storages.open(folder.toString())))
+        .isSameAs(gone);
   }
 
   @Test

@@ -41,7 +41,7 @@ final class Mailbox {
           ToWorker.Prepared _,
           ToWorker.Reserved _,
           ToWorker.Persisted _,
-          ToWorker.StatesListed _,
+          ToWorker.StateFound _,
           ToWorker.Noted _,
           ToWorker.ResumeChosen _,
           ToWorker.Gang _,

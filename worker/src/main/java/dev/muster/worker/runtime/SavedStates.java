@@ -45,7 +45,7 @@ public record SavedStates(List<String> snapshots, String checkpoints) {
   void load(ToWorker.Form form, List<NamedTensor> targets) throws UnreadableStateException {
     try {
       if (form.restoreFrom().equals(ToWorker.Form.STORAGE)) {
-        RETRIES.read(() -> read(form, targets));
+        RETRIES.read(() -> read(form, targets), () -> Storages.open(checkpoints));
       } else {
         read(form, targets);
       }

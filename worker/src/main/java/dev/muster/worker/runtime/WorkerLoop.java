@@ -108,7 +108,7 @@ final class WorkerLoop {
               ToWorker.Prepared _,
               ToWorker.Reserved _,
               ToWorker.Persisted _,
-              ToWorker.StatesListed _,
+              ToWorker.StateFound _,
               ToWorker.Noted _,
               ToWorker.ResumeChosen _,
               ToWorker.Gang _,

@@ -1,7 +1,10 @@
 package dev.muster.master.job.group;
 
+import dev.muster.master.checkpoint.CheckpointLedger;
 import dev.muster.master.job.fleet.Fleet;
 import dev.muster.master.job.fleet.RollCall;
+import dev.muster.master.job.resume.StateChoice;
+import dev.muster.master.job.resume.StateSearch;
 import dev.muster.master.job.saving.Checkpointing;
 import dev.muster.master.job.saving.StorageChecks;
 import dev.muster.master.job.state.JobEvent;
@@ -38,7 +41,9 @@ public final class CommandCheckpoints implements Checkpointing {
   private final SavePacing saves;
   private final StorageChecks storage;
   private final GroupCheckpoints rounds;
-  private final CommandFetches fetches;
+  private final CheckpointLedger ledger;
+  private final StateChoice choice;
+  private final StateSearch search;
   private final ScriptStates scriptStates = new ScriptStates();
   private Stage stage = Stage.IDLE;
   private boolean paced; // as the newest report of a node says
@@ -54,14 +59,18 @@ public final class CommandCheckpoints implements Checkpointing {
       SavePacing saves,
       StorageChecks storage,
       GroupCheckpoints rounds,
-      CommandFetches fetches) {
+      CheckpointLedger ledger,
+      StateChoice choice,
+      StateSearch search) {
     this.job = job;
     this.steps = steps;
     this.fleet = fleet;
     this.saves = saves;
     this.storage = storage;
     this.rounds = rounds;
-    this.fetches = fetches;
+    this.ledger = ledger;
+    this.choice = choice;
+    this.search = search;
   }
 
   @Override
@@ -104,10 +113,17 @@ public final class CommandCheckpoints implements Checkpointing {
     return scriptStates.problem();
   }
 
+  /** Returns whether the newest ranks have begun a training with snapshots. */
+  boolean hasBegun() {
+    return saving != null && !saving.isEmpty();
+  }
+
   /** The ranks have just been started. */
   void launched(Effects<JobEvent> fx) {
     saving = new RollCall(job.group());
     adoptedStep = 0;
+    ledger.begins(job.group().generation(), Long.MAX_VALUE); // its ranks ask for their state later
+    choice.formed(null);
     saves.formed();
     if (paced && job.files().durable()) {
       saves.orderInterval(fx);
@@ -125,7 +141,7 @@ public final class CommandCheckpoints implements Checkpointing {
   /** Has the nodes fetch what they lack, unless the ranks have chosen their state already. */
   void offerCopies(Effects<JobEvent> fx) {
     if (trains() && saving.isEmpty() && paced) {
-      fetches.order(fx);
+      search.prefetch(fx);
     }
   }
 
@@ -156,7 +172,10 @@ public final class CommandCheckpoints implements Checkpointing {
 
   /** The rounds measure the speed of training from this step on. */
   private void continueAfter(long step, Effects<JobEvent> fx) {
-    fetches.resumed(step);
+    // A training that has not used its state gives it up only with its own first snapshot.
+    long unused = choice.loading().map(saved -> saved.point().step()).orElse(0L);
+    ledger.begins(job.group().generation(), Math.max(step, unused));
+    choice.settled();
     if (job.files().durable()) {
       long reported = Math.max(steps.committed(), adoptedStep);
       steps.goOnFrom(step);

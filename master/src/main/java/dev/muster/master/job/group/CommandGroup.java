@@ -11,6 +11,8 @@ import dev.muster.master.job.fleet.Fleet;
 import dev.muster.master.job.fleet.Node;
 import dev.muster.master.job.fleet.Seating;
 import dev.muster.master.job.fleet.Worker;
+import dev.muster.master.job.resume.LoadReport;
+import dev.muster.master.job.resume.ScriptResumes;
 import dev.muster.master.job.saving.Checkpointing;
 import dev.muster.master.job.state.AnomalyLog;
 import dev.muster.master.job.state.BadStepPolicy;
@@ -72,6 +74,8 @@ public final class CommandGroup implements GroupLife {
   private final Drain drain;
   private final AnomalyLog anomalies;
   private final CommandCheckpoints checkpoints;
+  private final ScriptResumes resumes;
+  private final Reloads reloads;
   private int restarts = -1;
   private boolean tellsSteps; // has done so once
 
@@ -80,7 +84,7 @@ public final class CommandGroup implements GroupLife {
 
   private String bystanderText = "";
   private long revokedNs;
-  private Generation drained = Generation.NONE; // the newest that was stopped for a drain
+  private Generation halted = Generation.NONE; // the newest that has ended without a failure
 
   /**
    * Creates the group of a job whose ranks are restarted together.
@@ -104,7 +108,9 @@ public final class CommandGroup implements GroupLife {
       HealthCheckScheduler fitness,
       Drain drain,
       AnomalyLog anomalies,
-      CommandCheckpoints checkpoints) {
+      CommandCheckpoints checkpoints,
+      ScriptResumes resumes,
+      Reloads reloads) {
     this.state = state;
     this.steps = steps;
     this.fleet = fleet;
@@ -120,12 +126,19 @@ public final class CommandGroup implements GroupLife {
     this.drain = drain;
     this.anomalies = anomalies;
     this.checkpoints = checkpoints;
+    this.resumes = resumes;
+    this.reloads = reloads;
     this.store = new CommandStore(state, fleet, orders, status);
   }
 
   @Override
   public Checkpointing checkpoints() {
     return checkpoints;
+  }
+
+  @Override
+  public Reloads reloads() {
+    return reloads;
   }
 
   @Override
@@ -136,17 +149,21 @@ public final class CommandGroup implements GroupLife {
   /** A failed load is charged to no rank, because the rule for resuming limits the attempts. */
   @Override
   public void restoreFailed(ToMaster.RestoreFailed failed, Effects<JobEvent> fx) {
-    if (!LoadReport.isOfScript(failed.problem())) {
-      fx.note(
-          "restore.failed",
-          "node %s cannot fetch a snapshot, so the script may resume from an earlier state: %s"
-              .formatted(failed.node(), failed.problem()));
-    } else if (state.phase() == Phase.TRAINING
-        && state.isNewest(failed.generation())
-        && !LoadReport.endsJob(failed.problem(), ending, fx)) {
-      String text = LoadReport.text(failed.problem());
-      fx.note("restore.failed", text);
-      revoke(text, "a saved state did not load", 0, fx);
+    String problem = failed.problem();
+    if (state.phase() != Phase.TRAINING
+        || !state.isNewest(failed.generation())
+        || !LoadReport.isOfScript(problem)) { // an earlier release has journaled failed fetches
+      return;
+    }
+    if (!LoadReport.isRefusal(problem)) {
+      fx.note("restore.failed", LoadReport.text(problem));
+    }
+    if (reloads.fails(
+        LoadReport.text(problem), "", fx)) { // the new code is at fault, not the state
+      resumes.forget();
+      revoke(LoadReport.text(problem), "a saved state did not load", 0, fx);
+    } else if (!LoadReport.endsJob(resumes.failed(failed.node(), problem).orElse(""), ending, fx)) {
+      revoke(LoadReport.text(problem), "a saved state did not load", 0, fx);
     }
   }
 
@@ -201,10 +218,17 @@ public final class CommandGroup implements GroupLife {
     if (!drain.isEmpty() && !state.ending() && drain.settled(fx)) {
       makeWay(fx);
     }
+    if (reloads.wantsEnd() || state.paused()) {
+      regroup(state.paused() ? "the job is paused" : Reloads.CAUSE, fx);
+    }
     if (state.phase() == Phase.TRAINING) {
       grow(fx);
     }
-    if (state.phase() != Phase.GATHERING || !fleet.isEmpty()) {
+    if (state.phase() != Phase.GATHERING || !fleet.isEmpty() || !reloads.allowsGroup(fx)) {
+      return;
+    }
+    if (state.paused()) {
+      status.says(Doing.WAITING, QuorumWait.PAUSED, fx);
       return;
     }
     if (backoff.backOff(fx)) {
@@ -256,12 +280,27 @@ public final class CommandGroup implements GroupLife {
     return drain.nodes().stream().anyMatch(node -> !fleet.on(fleet.node(node)).isEmpty());
   }
 
-  /** All ranks end as at a stop of the run, where they may save their step, and start again. */
   private void stopForDrain(Effects<JobEvent> fx) {
-    drained = state.group().generation();
-    orders.send(state.group(), new ToAgent.Halt(drained), fx);
-    long graceNs = Math.min(state.spec().graceNs(), drain.leftNs(fx.nowNs()));
-    revoke(drain.cause(), drain.cause(), graceNs, fx);
+    halt(drain.cause(), Math.min(state.spec().graceNs(), drain.leftNs(fx.nowNs())), fx);
+  }
+
+  /** All ranks end as at a stop of the run, where they may save their step. */
+  private void halt(String cause, long graceNs, Effects<JobEvent> fx) {
+    halted = state.group().generation();
+    orders.send(state.group(), new ToAgent.Halt(halted), fx);
+    revoke(cause, cause, graceNs, fx);
+  }
+
+  /** Nothing presses, so the ranks get the time for a long step and for their save. */
+  @Override
+  public void regroup(String cause, Effects<JobEvent> fx) {
+    if (state.phase() == Phase.TRAINING) {
+      halt(cause, Math.max(state.spec().graceNs(), state.spec().stopWithinNs()), fx);
+    } else if (state.phase() == Phase.JOINING || state.phase() == Phase.ORDERED) {
+      store.close(fx);
+      state.enter(Phase.GATHERING);
+      fx.timer("recheck", 0, new JobEvent.Recheck());
+    }
   }
 
   /** The signal that gave notice may have reached the ranks of that node as well. */
@@ -507,7 +546,7 @@ public final class CommandGroup implements GroupLife {
         "rank %s (worker %s) ended with %s"
             .formatted(rank.map(String::valueOf).orElse("?"), worker.id, how(exited));
     boolean early = endsWithLeaver(exited);
-    if (early || state.isNewest(drained) && rank.isPresent()) {
+    if (early || state.isNewest(halted) && rank.isPresent()) {
       boolean ordered = early || exited.exit().terminated() || exited.exit().success();
       var topic = ordered ? "worker.retired" : "worker.exited";
       fx.note(WorkerNote.of(topic, text, state.group(), worker, exited.appliedStep()));
@@ -576,7 +615,7 @@ public final class CommandGroup implements GroupLife {
     }
     var later = "; rank %d, which ended before, only lost its peer".formatted(bystander.rank());
     bystander = null;
-    ending.charge(failure, text + later, fx);
+    charge(failure, text + later, fx);
   }
 
   @Override
@@ -611,10 +650,17 @@ public final class CommandGroup implements GroupLife {
     if (PeerLoss.in(failure.error())) {
       bystander = failure;
       bystanderText = text;
-    } else if (!ending.charge(failure, text, fx)) {
+    } else if (!charge(failure, text, fx)) {
       return;
     }
     revoke(text, "rank " + failure.rank() + " failed", graceNs(), fx);
+  }
+
+  /**
+   * Returns false if the job ends. An error of reloaded code only makes it wait for better code.
+   */
+  private boolean charge(Failure failure, String text, Effects<JobEvent> fx) {
+    return reloads.failsBy(failure, text, fx) || ending.charge(failure, text, fx);
   }
 
   /**
@@ -656,7 +702,7 @@ public final class CommandGroup implements GroupLife {
     if (none && bystander != null) {
       var failure = bystander;
       bystander = null;
-      if (!ending.charge(failure, bystanderText, fx)) {
+      if (!charge(failure, bystanderText, fx)) {
         return;
       }
     }
@@ -669,7 +715,9 @@ public final class CommandGroup implements GroupLife {
       gather(fx);
     } else if (state.phase() == Phase.TRAINING && fleet.count().members() == 0) {
       var done = "all %d ranks exited with 0".formatted(state.group().worldSize());
-      if (checkpoints.problem().isEmpty()) {
+      if (!checkpoints.hasBegun() && reloads.fails(done + " before their training", "", fx)) {
+        revoke(done, done, 0, fx);
+      } else if (checkpoints.problem().isEmpty()) {
         ending.completed(done, fx);
       } else {
         ending.unsaved(done, checkpoints.problem(), fx);
@@ -703,6 +751,9 @@ public final class CommandGroup implements GroupLife {
     reach.nodeBack(node, fx.nowNs());
     fitness.nodeBack(node, register, fx.nowNs());
     checkpoints.nodeBack(node, fx);
+    if (state.phase() == Phase.REVOKING && state.isNewest(halted) && state.group().spans(node)) {
+      orders.send(node, new ToAgent.Halt(halted), fx); // the first order may have been lost
+    }
     for (var worker : fleet.on(fleet.node(node))) {
       if (state.phase() != Phase.TRAINING || !state.group().contains(worker.id)) {
         end(worker, "its group is over", graceNs(), fx);
@@ -756,7 +807,12 @@ public final class CommandGroup implements GroupLife {
   }
 
   @Override
-  public void reached(ToMaster.Reached reached, Effects<JobEvent> fx) {}
+  public void reached(ToMaster.Reached reached, Effects<JobEvent> fx) {
+    // One node is enough, since the ranks make a step only together.
+    if (state.phase() == Phase.TRAINING && state.isNewest(reached.generation())) {
+      reloads.trains(fx);
+    }
+  }
 
   /** The node may be gone, or the order or its answer was lost with a link. */
   @Override

@@ -1,9 +1,11 @@
 package dev.muster.master.job.group;
 
 import dev.muster.master.checkpoint.CheckpointLedger;
-import dev.muster.master.checkpoint.CheckpointLedger.Choice;
 import dev.muster.master.job.fleet.Fleet;
 import dev.muster.master.job.fleet.HostParts;
+import dev.muster.master.job.resume.LoadReport;
+import dev.muster.master.job.resume.ResumeRule;
+import dev.muster.master.job.resume.StateChoice;
 import dev.muster.master.job.saving.StorageMap;
 import dev.muster.master.job.state.AnomalyPolicy;
 import dev.muster.master.job.state.BadStepPolicy;
@@ -24,7 +26,6 @@ import dev.muster.protocol.WorkerId;
 import dev.muster.protocol.core.Effects;
 import dev.muster.protocol.local.RestoreProblem;
 import dev.muster.protocol.message.ToAgent;
-import dev.muster.protocol.resume.ResumeRule;
 import dev.muster.protocol.run.GroupFormed;
 import dev.muster.protocol.run.Recovery;
 import java.util.ArrayList;
@@ -41,6 +42,7 @@ public final class GroupFormation {
   private final StepProgress steps;
   private final Fleet fleet;
   private final CheckpointLedger ledger;
+  private final StateChoice choice;
   private final StorageMap storages;
   private final HeldShards parts;
   private final SavePacing saves;
@@ -52,7 +54,6 @@ public final class GroupFormation {
   private final AnomalyPolicy anomalies;
   private StartChoice.Start start; // of the current group
   private boolean hasStepped; // likewise
-  private final FailedLoads failedLoads = new FailedLoads();
 
   /**
    * Creates the formation stage for the groups of one job.
@@ -68,6 +69,7 @@ public final class GroupFormation {
       StepProgress steps,
       Fleet fleet,
       CheckpointLedger ledger,
+      StateChoice choice,
       StorageMap storages,
       HeldShards parts,
       SavePacing saves,
@@ -81,6 +83,7 @@ public final class GroupFormation {
     this.steps = steps;
     this.fleet = fleet;
     this.ledger = ledger;
+    this.choice = choice;
     this.storages = storages;
     this.parts = parts;
     this.saves = saves;
@@ -109,44 +112,33 @@ public final class GroupFormation {
    */
   Optional<String> restoreFailed(NodeId node, String problem) {
     var refusal = LoadReport.isRefusal(problem) ? Optional.of(problem) : tryOther(node, problem);
-    if (refusal.isPresent()) { // the user may repair the cause, and resume
-      ledger.forgetUnreadable();
-      failedLoads.clear();
-    }
+    refusal.ifPresent(_ -> choice.forget());
     return refusal;
   }
 
   private Optional<String> tryOther(NodeId node, String problem) {
-    var saved = start.saved();
+    var saved = choice.loading();
     if (RestoreProblem.SUPERSEDED.isIn(problem)) {
       return leaveToScript();
-    } else if (saved == null) {
+    } else if (saved.isEmpty()) {
       parts.forget();
       return RestoreProblem.MISMATCH.isIn(problem) ? refusalOfLive(problem) : Optional.empty();
-    }
-    boolean wasRead = LoadReport.isOfScript(problem) || RestoreProblem.MISMATCH.isIn(problem);
-    if (!wasRead) {
-      boolean memory = saved.from() == ToAgent.Medium.MEMORY;
-      ledger.unreadable(
-          new Choice(saved.from(), saved.point(), memory ? List.of(node) : List.of()));
-      boolean isLost = memory && failedLoads.isEmpty() && !RestoreProblem.DAMAGED.isIn(problem);
-      if (isLost || !RestoreProblem.UNREADABLE.isIn(problem)) { // as with its host
-        return Optional.empty();
-      }
-    }
-    failedLoads.add(saved.point(), problem);
-    if (failedLoads.triesAgain(saved.point())) {
+    } else if (!choice.failed(saved.get(), node, problem)) {
       return Optional.empty();
-    } else if (wasRead) {
-      var holders = List.copyOf(ledger.holders(saved.point()).keySet());
-      ledger.unreadable(new Choice(ToAgent.Medium.STORAGE, saved.point(), holders));
     }
-    var own = new ResumeRule.Own(RestoreProblem.HAS_OWN.isIn(problem) ? 1 : 0, 0);
-    return switch (failedLoads.decide(startChoice().hasSavedState(), own)) {
+    return switch (choice.afterFailure(startChoice().hasSavedState(), problem)) {
       case ResumeRule.Decision.Refuse(var reason) -> Optional.of(reason);
       case ResumeRule.Decision.FromState _ -> Optional.empty();
       default -> leaveToScript();
     };
+  }
+
+  /** The older state that a failed load has left may have been lost since, with its host. */
+  Optional<String> refusalOfStart() {
+    boolean hasNoState = start.saved() == null && start.order().startStep() == 0;
+    var refusal = choice.refusalOfStepZero().filter(_ -> hasNoState);
+    refusal.ifPresent(_ -> choice.forget());
+    return refusal;
   }
 
   private Optional<String> refusalOfLive(String problem) {
@@ -158,12 +150,12 @@ public final class GroupFormation {
   /** The next group begins at step 0, where the script loads its own checkpoint. */
   private Optional<String> leaveToScript() {
     ledger.beganBy(state.highest().next(), 0);
-    failedLoads.clear();
+    choice.settled();
     return Optional.empty();
   }
 
   private StartChoice startChoice() {
-    return new StartChoice(state, fleet, ledger, storages, parts, tainted);
+    return new StartChoice(state, fleet, ledger, choice, storages, parts, tainted);
   }
 
   /**
@@ -177,7 +169,7 @@ public final class GroupFormation {
       return Optional.empty();
     }
     hasStepped = true;
-    failedLoads.clear();
+    choice.settled();
     ledger.beganBy(state.highest(), steps.start());
     var former = new Generation(state.highest().number() - 1);
     return Optional.of(new ToAgent.DiscardStates(former, steps.start()));
@@ -220,10 +212,11 @@ public final class GroupFormation {
     steps.skip(losses.formed(steps, startStep, back && !state.spec().data().leased()));
     start = start.without(steps.skipped());
     final boolean discards = ledger.discards();
-    if (start.saved() == null) {
-      failedLoads.clear();
+    choice.formed(start.saved());
+    if (start.saved() == null && (startStep > 0 || back || choice.refusalOfStepZero().isEmpty())) {
+      choice.settled();
     }
-    ledger.begins(state.highest(), Math.max(startStep, failedLoads.newestStep()));
+    ledger.begins(state.highest(), Math.max(startStep, choice.newestFailedStep()));
     long lost = Math.max(0, steps.committed() - startStep);
     final long reached = steps.committed();
     steps.goOnFrom(startStep);
@@ -240,6 +233,7 @@ public final class GroupFormation {
    * group's start, whose state is then given up.
    */
   boolean continuesAfter(long step) {
+    choice.settled();
     if (step >= steps.start()) {
       return false;
     }
@@ -254,6 +248,7 @@ public final class GroupFormation {
     var group = adopted.group();
     state.regroup(group);
     start = new StartChoice.Start(order, null, new TreeMap<>());
+    choice.formed(null);
     hasStepped = false;
     saves.adopt(adopted.saveEvery(), order.saveEvery());
     parts.told(group, adopted.parts());

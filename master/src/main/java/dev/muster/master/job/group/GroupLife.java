@@ -113,12 +113,10 @@ public interface GroupLife {
   default void ranksMissing(ToMaster.RanksMissing told, Effects<JobEvent> fx) {}
 
   /** An operator wants another group: this one ends after its step, and nothing has failed. */
-  default void regroup(String cause, Effects<JobEvent> fx) {}
+  void regroup(String cause, Effects<JobEvent> fx);
 
-  /** Returns the reloads of managed workers; empty for any other command. */
-  default Optional<Reloads> reloads() {
-    return Optional.empty();
-  }
+  /** Returns the reloads of the job. */
+  Reloads reloads();
 
   /** A node is linked again: repeat the order it may have missed. */
   void nodeBack(NodeId node, ToMaster.Register register, Effects<JobEvent> fx);

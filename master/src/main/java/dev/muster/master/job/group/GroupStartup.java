@@ -227,6 +227,11 @@ public final class GroupStartup {
     return formation.restoreFailed(node, problem);
   }
 
+  /** Returns the refusal that ends the job instead of the group that was just formed. */
+  Optional<String> refusal() {
+    return formation.refusalOfStart();
+  }
+
   /** The first rank on a node that has not made its first step; empty if it is gone. */
   Optional<Worker> behind() {
     var stepped = roll(Milestone.STEPPED);

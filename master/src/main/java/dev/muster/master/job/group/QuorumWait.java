@@ -26,6 +26,8 @@ import java.util.stream.Stream;
 
 /** Waits until the next group can form: for workers, and for nodes that may hold later steps. */
 public final class QuorumWait {
+  static final String PAUSED = "paused by an operator, until it is resumed";
+
   private static final String RECHECK = "recheck";
   private static final int FEW_NODES = 64;
   private static final int FEW_WORKERS = 16;
@@ -180,7 +182,7 @@ public final class QuorumWait {
   /** What is to be done now; empty: it waits, and {@link JobEvent.Recheck} follows. */
   Optional<Rendezvous.Decision> decide(Effects<JobEvent> fx) {
     if (state.paused()) {
-      status.says(Doing.WAITING, "paused by an operator, until it is resumed", fx);
+      status.says(Doing.WAITING, PAUSED, fx);
       return Optional.empty();
     }
     if (holders.anySuspect()) {
@@ -234,6 +236,10 @@ public final class QuorumWait {
       status.waiting(reason + fitness.remark(), fx);
       recheckIn(afterNs, fx);
       return Optional.empty();
+    }
+    if (decision instanceof Rendezvous.Decision.Form(var workers, var _)
+        && inventory.asksAboutCommit(workers.getFirst().node(), fx)) {
+      return decide(fx);
     }
     return Optional.of(decision);
   }

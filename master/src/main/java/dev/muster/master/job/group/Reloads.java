@@ -4,15 +4,12 @@ import dev.muster.master.budget.Failure;
 import dev.muster.master.budget.FailureKind;
 import dev.muster.master.job.fleet.AgentCommands;
 import dev.muster.master.job.fleet.Fleet;
-import dev.muster.master.job.group.WorkerFailures.Casualty;
 import dev.muster.master.job.state.AnomalyLog;
 import dev.muster.master.job.state.Drain;
-import dev.muster.master.job.state.GroupEndCause;
 import dev.muster.master.job.state.JobAction;
 import dev.muster.master.job.state.JobEvent;
 import dev.muster.master.job.state.JobState;
 import dev.muster.master.job.state.Phase;
-import dev.muster.master.job.state.Recoveries;
 import dev.muster.master.job.state.StatusLine;
 import dev.muster.protocol.NodeId;
 import dev.muster.protocol.WorkerId;
@@ -41,6 +38,11 @@ import java.util.Set;
  * <p>If the snapshot cannot be saved, the former workers continue.
  */
 public final class Reloads {
+  /** Why a run can be neither reloaded nor paused. */
+  public static final String NO_STATE =
+      "Muster holds no state of this run: its training has not begun, or its script uses neither"
+          + " muster.resumable, muster.elastic nor a framework with an adapter";
+
   static final String CAUSE = "the run is reloaded";
 
   /** The signals that come from outside; any other one is a crash of the program. */
@@ -62,9 +64,7 @@ public final class Reloads {
   private final Fleet fleet;
   private final Drain drain;
   private final StatusLine status;
-  private final Recoveries recoveries;
-  private final QuorumWait gathering;
-  private final LayoutHandover memory;
+  private final ReloadHandover handover;
   private final AnomalyLog anomalies;
   private final DrainHalt halt;
   private final OutdatedWorkers outdated;
@@ -75,28 +75,20 @@ public final class Reloads {
   private long sinceNs; // in this stage
   private String problem = ""; // why the run waits
 
-  /**
-   * For the reloads of one job.
-   *
-   * @param memory has members save what they hold in the memory of their hosts
-   */
+  /** For the reloads of one job. */
   public Reloads(
       JobState state,
       Fleet fleet,
       AgentCommands orders,
       Drain drain,
       StatusLine status,
-      Recoveries recoveries,
-      QuorumWait gathering,
-      LayoutHandover memory,
+      ReloadHandover handover,
       AnomalyLog anomalies) {
     this.state = state;
     this.fleet = fleet;
     this.drain = drain;
     this.status = status;
-    this.recoveries = recoveries;
-    this.gathering = gathering;
-    this.memory = memory;
+    this.handover = handover;
     this.anomalies = anomalies;
     this.halt = new DrainHalt(state, fleet, orders);
     this.outdated = new OutdatedWorkers(fleet, orders);
@@ -104,10 +96,8 @@ public final class Reloads {
 
   /** Returns why the request cannot be granted now; empty if it can. */
   public Optional<String> refusal(JobEvent.ReloadRequested request) {
-    if (state.group().isEmpty() || !state.stateManaged()) {
-      return Optional.of(
-          "Muster holds no state of this run: its training has not begun, or its script uses"
-              + " neither muster.elastic nor a framework with an adapter");
+    if (state.group().isEmpty() || !(state.stateManaged() || state.haltsAtSnapshot())) {
+      return Optional.of(NO_STATE);
     } else if (!state.spec().checkpoint().saves()) {
       return Optional.of("snapshots are turned off, so new processes could not get the state");
     } else if (state.paused()) {
@@ -175,6 +165,11 @@ public final class Reloads {
 
   // ---- while there is a group
 
+  /** Returns whether the workers that run are to end for a reload. */
+  boolean wantsEnd() {
+    return stage == Stage.SAVING || state.launchesWithheld();
+  }
+
   /** Returns whether the members have been told to halt, and their group has not ended yet. */
   boolean halts() {
     return stage == Stage.SAVING && state.phase() == Phase.TRAINING && halt.begun();
@@ -232,8 +227,8 @@ public final class Reloads {
 
   /** Takes the reload as far as it can go, and returns whether the next group may form. */
   boolean allowsGroup(Effects<JobEvent> fx) {
-    if (stage == Stage.SAVING && fleet.count().suspects() == 0 && memory.answered("a reload", fx)) {
-      if (memory.safe()) {
+    if (stage == Stage.SAVING && fleet.count().suspects() == 0 && handover.hasSaved(fx)) {
+      if (handover.isSafe()) {
         dismissWorkers(fx);
       } else {
         drop("no snapshot could be saved (see the agent logs), so the former workers stay", fx);
@@ -263,21 +258,11 @@ public final class Reloads {
     outdated.dismissAll(wanted, fx);
   }
 
-  /** Each member is replaced on its own node, whose memory has its state. */
   private void startWorkers(Effects<JobEvent> fx) {
     enter(Stage.STARTING, fx);
     state.gathersSince(fx.nowNs());
-    if (!problem.isEmpty()) { // the end of the failed group may have looked like a recovery's start
-      recoveries.wish(GroupEndCause.of(CAUSE), state.group().generation(), fx.nowNs());
-      problem = "";
-    }
-    for (var member : state.group().members().stream().limit(state.spec().workers()).toList()) {
-      var node = fleet.node(member.worker().node());
-      if (fleet.on(node).size() < node.slots()) {
-        gathering.replace(node.id, fx);
-      }
-    }
-    gathering.launch(fx);
+    handover.start(!problem.isEmpty(), fx);
+    problem = "";
   }
 
   // ---- failures
@@ -292,8 +277,8 @@ public final class Reloads {
   }
 
   /** As {@link #fails}. A lost node, or a kill from outside, is recovered from as always. */
-  boolean failsBy(Casualty casualty, Effects<JobEvent> fx) {
-    return isOwnFault(casualty.failure()) && fails(casualty.text(), casualty.failure().error(), fx);
+  boolean failsBy(Failure failure, String text, Effects<JobEvent> fx) {
+    return isOwnFault(failure) && fails(text, failure.error(), fx);
   }
 
   private static boolean isOwnFault(Failure failure) {

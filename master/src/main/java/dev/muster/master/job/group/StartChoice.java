@@ -4,6 +4,7 @@ import dev.muster.master.checkpoint.CheckpointLedger;
 import dev.muster.master.checkpoint.CheckpointLedger.Choice;
 import dev.muster.master.job.fleet.Fleet;
 import dev.muster.master.job.fleet.HostParts;
+import dev.muster.master.job.resume.StateChoice;
 import dev.muster.master.job.saving.FetchPlan;
 import dev.muster.master.job.saving.StorageMap;
 import dev.muster.master.job.state.HeldShards;
@@ -56,6 +57,7 @@ final class StartChoice {
   private final JobView job;
   private final Fleet fleet;
   private final CheckpointLedger ledger;
+  private final StateChoice choice;
   private final StorageMap storages;
   private final HeldShards parts;
   private final TaintedWorkers tainted;
@@ -68,12 +70,14 @@ final class StartChoice {
       JobView job,
       Fleet fleet,
       CheckpointLedger ledger,
+      StateChoice choice,
       StorageMap storages,
       HeldShards parts,
       TaintedWorkers tainted) {
     this.job = job;
     this.fleet = fleet;
     this.ledger = ledger;
+    this.choice = choice;
     this.storages = storages;
     this.parts = parts;
     this.tainted = tainted;
@@ -85,7 +89,7 @@ final class StartChoice {
    */
   Start choose(int saveEvery) {
     var live = job.sharded() ? inPlace() : fromMembers();
-    var saved = ledger.newest(this::enough);
+    var saved = choice.next(this::enough);
     var start =
         saved.isPresent() && (ledger.goesBack() || saved.get().point().step() > live.startStep())
             ? fromSaved(saved.get())

@@ -6,6 +6,7 @@ import dev.muster.master.job.end.JobEndDecision;
 import dev.muster.master.job.fleet.Node;
 import dev.muster.master.job.fleet.Worker;
 import dev.muster.master.job.group.WorkerFailures.Casualty;
+import dev.muster.master.job.resume.LoadReport;
 import dev.muster.master.job.saving.Checkpointing;
 import dev.muster.master.job.state.GroupEndCause;
 import dev.muster.master.job.state.JobEvent;
@@ -250,8 +251,8 @@ public final class TrainingGroup implements GroupLife {
   }
 
   @Override
-  public Optional<Reloads> reloads() {
-    return Optional.of(reloads);
+  public Reloads reloads() {
+    return reloads;
   }
 
   @Override
@@ -291,6 +292,7 @@ public final class TrainingGroup implements GroupLife {
     anomalies.formed();
     lending.formed();
     datasets.formed();
+    joining.refusal().ifPresent(refusal -> LoadReport.endsJob(refusal, ending, fx));
   }
 
   @Override
@@ -524,7 +526,7 @@ public final class TrainingGroup implements GroupLife {
   }
 
   private void failed(Casualty casualty, Effects<JobEvent> fx) {
-    if (reloads.failsBy(casualty, fx)) {
+    if (reloads.failsBy(casualty.failure(), casualty.text(), fx)) {
       gather(fx);
       return;
     }

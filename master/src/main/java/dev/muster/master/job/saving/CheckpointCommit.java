@@ -185,6 +185,7 @@ public final class CheckpointCommit implements Rounds.Port {
   public void sent(Rounds.Round round, Effects<JobEvent> fx) {
     int writers = storages.keepers().isEmpty() ? job.group().nodes().size() : 1;
     int shards = job.sharded() ? job.group().worldSize() : writers;
+    ledger.commits(new Point(round.step(), round.generation()));
     orders.send(
         committer(), new ToAgent.CommitCheckpoint(round.generation(), round.step(), shards), fx);
   }

@@ -16,8 +16,8 @@ import dev.muster.protocol.message.ToMaster;
 import java.util.Optional;
 
 /**
- * Asks one node what is on storage, after the master was started again: a commit of the former
- * master's last moment may be missing from the journal. No group begins before the answer, so that
+ * Asks one node what is on storage, after the master was started again or a commit was not
+ * answered: that checkpoint may be missing from the journal. No group begins before the answer, so that
  * none goes on from an older step than it could, unless it takes too long.
  *
  * <p>A master without a journal knows of no checkpoint at all. Unless a worker holds the whole
@@ -99,6 +99,20 @@ public final class Inventory {
     asked = null;
     nodeBack(usable.get(attempts++ % usable.size()).id, fx);
     return Optional.empty();
+  }
+
+  /**
+   * Asks a node if a commit has not been answered, and its checkpoint would be newer than what the
+   * workers hold. Returns whether it has asked.
+   */
+  public boolean asksAboutCommit(NodeId node, Effects<JobEvent> fx) {
+    if (!ledger.takeUnreportedAfter(job.sharded() ? 0 : fleet.newestStep())) {
+      return false;
+    }
+    wanted = true;
+    asked = null;
+    nodeBack(node, fx);
+    return true;
   }
 
   /** How long a group has to wait for the answer yet; 0: no longer. */

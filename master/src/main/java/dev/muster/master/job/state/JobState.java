@@ -266,6 +266,11 @@ public final class JobState implements JobSize, JobHistory {
     return stateManaged && !files.used();
   }
 
+  /** Returns whether the ranks of a command end at a snapshot when they are told to halt. */
+  public boolean haltsAtSnapshot() {
+    return !spec().worker().managed() && files.durable();
+  }
+
   /** Returns the revision with which workers are started. */
   public Revision revision() {
     return revision;

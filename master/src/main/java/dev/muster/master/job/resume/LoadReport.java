@@ -1,4 +1,4 @@
-package dev.muster.master.job.group;
+package dev.muster.master.job.resume;
 
 import dev.muster.master.job.end.JobEndDecision;
 import dev.muster.master.job.state.JobEvent;
@@ -7,11 +7,11 @@ import dev.muster.protocol.local.RestoreProblem;
 import java.util.stream.Stream;
 
 /** What the tags mean with which a script's rank reports that it has not loaded a saved state. */
-final class LoadReport {
+public final class LoadReport {
   private LoadReport() {}
 
   /** Returns whether the state could be read, and the script has not taken it. */
-  static boolean isOfScript(String problem) {
+  public static boolean isOfScript(String problem) {
     return isRefusal(problem)
         || Stream.of(
                 RestoreProblem.RAISED,
@@ -21,12 +21,13 @@ final class LoadReport {
             .anyMatch(tag -> tag.isIn(problem));
   }
 
-  static boolean isRefusal(String problem) {
+  /** Returns whether the rule for resuming has ended the run. */
+  public static boolean isRefusal(String problem) {
     return RestoreProblem.REFUSED.isIn(problem) || RestoreProblem.WENT_BACK.isIn(problem);
   }
 
   /** Returns the line for the user. */
-  static String text(String problem) {
+  public static String text(String problem) {
     return isRefusal(problem)
         ? cause(problem)
         : "the saved state was not loaded, because " + cause(problem);
@@ -38,7 +39,7 @@ final class LoadReport {
   }
 
   /** Ends the job if the problem is a refusal, and returns whether it is one. */
-  static boolean endsJob(String problem, JobEndDecision ending, Effects<JobEvent> fx) {
+  public static boolean endsJob(String problem, JobEndDecision ending, Effects<JobEvent> fx) {
     if (RestoreProblem.WENT_BACK.isIn(problem)) {
       ending.misconfigured(cause(problem), fx);
     } else if (RestoreProblem.REFUSED.isIn(problem)) {

@@ -1,4 +1,4 @@
-package dev.muster.protocol.resume;
+package dev.muster.master.job.resume;
 
 import static dev.muster.protocol.local.RestoreProblem.MISMATCH;
 import static dev.muster.protocol.local.RestoreProblem.OUTAGE;
@@ -6,10 +6,10 @@ import static dev.muster.protocol.local.RestoreProblem.RAISED;
 import static dev.muster.protocol.local.RestoreProblem.UNREADABLE;
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.muster.master.job.resume.ResumeRule.Decision;
+import dev.muster.master.job.resume.ResumeRule.Own;
+import dev.muster.master.job.resume.ResumeRule.State;
 import dev.muster.protocol.local.RestoreProblem;
-import dev.muster.protocol.resume.ResumeRule.Decision;
-import dev.muster.protocol.resume.ResumeRule.Own;
-import dev.muster.protocol.resume.ResumeRule.State;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Random;

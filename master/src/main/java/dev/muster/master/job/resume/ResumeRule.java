@@ -1,4 +1,4 @@
-package dev.muster.protocol.resume;
+package dev.muster.master.job.resume;
 
 import dev.muster.protocol.local.RestoreProblem;
 import java.util.List;
@@ -47,6 +47,13 @@ public final class ResumeRule {
     private long count(RestoreProblem problem) {
       return failures.stream().filter(problem::isIn).count();
     }
+
+    /** A storage that does not answer says nothing about the state. */
+    private boolean isUnreadable() {
+      return failures.stream()
+          .anyMatch(
+              each -> RestoreProblem.UNREADABLE.isIn(each) && !RestoreProblem.OUTAGE.isIn(each));
+    }
   }
 
   /**
@@ -92,7 +99,7 @@ public final class ResumeRule {
         return refuse(state, "Remove the cause");
       } else if (state.count(RestoreProblem.RAISED) >= LOADS) {
         loaded++;
-      } else if (state.count(RestoreProblem.UNREADABLE) == 0) {
+      } else if (!state.isUnreadable()) {
         return newerOf(index, state, own);
       }
     }
@@ -129,7 +136,7 @@ public final class ResumeRule {
     }
     return refuse(
         newest,
-        newest.count(RestoreProblem.UNREADABLE) > 0
+        newest.isUnreadable()
             ? "`muster checkpoints verify --deep` names damaged files. Repair the storage"
             : "Undo the change to the script or its libraries");
   }

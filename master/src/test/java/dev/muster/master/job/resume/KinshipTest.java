@@ -1,0 +1,33 @@
+package dev.muster.master.job.resume;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import java.util.List;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+
+class KinshipTest {
+  @ParameterizedTest
+  @CsvSource({
+    "'', false, SAME",
+    "has_ended, false, SAME",
+    "has_ended has_several, false, SAME",
+    "other_folder other_arguments other_call, false, SAME",
+    "has_ended other_call, true, SAME",
+    "other_name, false, CHANGED",
+    "has_ended other_name, false, CHANGED",
+    "has_ended other_folder, false, UNCLEAR",
+    "has_ended other_call, false, UNCLEAR",
+    "has_ended other_turn, false, ANOTHER",
+    "has_ended other_folder other_arguments, false, ANOTHER",
+    "has_several other_call, false, ANOTHER",
+    "has_several other_name, false, ANOTHER",
+    "other_script other_name, false, ANOTHER",
+    "skips_first, false, ANOTHER"
+  })
+  void givenTheSignsOfRanks_thenStateGoesOnlyToItsOwnTraining(
+      String signs, boolean hasOwnCheckpoint, Kinship expected) {
+    var seen = Kinship.Sign.named(List.of(signs.split(" ")));
+    assertThat(Kinship.of(seen, hasOwnCheckpoint)).isEqualTo(expected);
+  }
+}

@@ -1,0 +1,20 @@
+"""What every rank has of its agent, whether it is an `Agent` or a `Script`."""
+
+from __future__ import annotations
+
+from typing import Any, Protocol
+
+from .link import Link
+from .requests import Requests
+
+
+class Connection(Protocol):
+    """checks: the settings of the checks
+    save_every: steps between two snapshots; 0 until the master has set them
+    """
+
+    link: Link
+    requests: Requests
+    welcome: dict[str, Any]
+    checks: dict[str, str]
+    save_every: int

@@ -1,0 +1,20 @@
+package dev.muster.simulator.cluster;
+
+import dev.muster.protocol.local.ToWorker;
+
+/** What the ranks of a command do. They get their place at their launch, and enter no group. */
+interface CommandRanks {
+  /** For a job of managed workers. */
+  CommandRanks NONE = new CommandRanks() {};
+
+  /** The process has come to its training. */
+  default void started(SimulatedNode node, SimulatedWorker rank) {}
+
+  /** Its agent has sent this. */
+  default void told(SimulatedWorker rank, ToWorker message) {}
+
+  /** Returns whether the process outlives a SIGTERM, because it ends after its step. */
+  default boolean holdsSignal(SimulatedWorker rank) {
+    return false;
+  }
+}
