@@ -115,7 +115,7 @@ class Run:
         self._units = 0
         self.begun = False  # a step, in this group
         several = agent and "," in os.environ.get(BATCH_VARIABLE, "")
-        self.micro = MicroBatch(self, agent, former and former.micro) if several else None
+        self.micro = MicroBatch(self, agent.folder, former and former.micro) if several else None
         self.gradients = GradientCheck(self, agent, former and former.gradients)
         self.skipping = Skipping(self, agent)
         in_parts = bool(agent and sharded and self.world_size > 1)

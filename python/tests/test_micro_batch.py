@@ -49,7 +49,7 @@ class MicroBatchTest(unittest.TestCase):
             self.addCleanup(patch.stop)
 
     def joined(self, run: Run, former: MicroBatch | None = None) -> MicroBatch:
-        micro = MicroBatch(run, self.agent, former)
+        micro = MicroBatch(run, self.agent.folder, former)
         micro.joined()
         return micro
 
@@ -155,7 +155,7 @@ class MicroBatchTest(unittest.TestCase):
         def work(rank: int) -> None:
             former = None
             if rank == 1:
-                former = MicroBatch(Run(rank, 2), self.agent, None)
+                former = MicroBatch(Run(rank, 2), self.agent.folder, None)
                 former.crowded, former._why = 16.0, "full"
             run = Run(rank, 2)
             assert self.joined(run, former).batch() == Batch(96, 12, 4)

@@ -27,13 +27,13 @@ from .._agent import script
 from .._groups.reductions import hashed, highest
 from .._own_checkpoints import pointers, saves
 from .._own_checkpoints.dcp import METADATA
-from .._step_counting.updates import StepCounter
 from .._patching import Patches
 from .._private_names.torch import BACKGROUND_SAVES
 from .._recovery import rank, stop
 from .._recovery.rank import PATCHES, tolerated
 from .._snapshots import capture, store
 from .._snapshots.capture import CAN_SKIP_DATA, Content
+from .._step_counting.updates import StepCounter
 from . import megatron
 from .dcp_files import MemoryFiles, Recorder, copied, piece_of
 from .dcp_folder import FolderWriter, Target

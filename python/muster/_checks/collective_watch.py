@@ -16,6 +16,7 @@ import traceback
 from collections.abc import Iterator
 from typing import Any, Callable, NamedTuple
 
+from .._agent.agent import Agent
 from .._agent.stacks import WatchedThread
 from . import collective_report, collective_sites, gloo_abort
 from .collective_board import Board
@@ -58,7 +59,7 @@ def _tolerated() -> Iterator[None]:
 class CollectiveWatch:
     """The training thread makes it, for one generation."""
 
-    def __init__(self, agent: Any, page: Any, member: Membership) -> None:
+    def __init__(self, agent: Agent, page: Any, member: Membership) -> None:
         self._link, self._page, self._member = agent.link, page, member
         self._process, self._thread = os.getpid(), WatchedThread.current()
         floor = float(agent.checks.get(HANG_FLOOR, 0))

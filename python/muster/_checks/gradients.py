@@ -9,11 +9,13 @@ from __future__ import annotations
 
 import dataclasses
 import math
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 import torch
 
+from .._agent.agent import Agent
 from .._agent.page import Phase
+from .._data.run_view import RunView
 from .._groups.spread import gather
 from .._private_names.torch import GRADIENT_CHECK, RECOVERY
 from . import ddp
@@ -43,7 +45,7 @@ class GradientCheck:
     is_recomputing: backward passes are Muster's, not the script's
     """
 
-    def __init__(self, run: Any, agent: Any, former: GradientCheck | None) -> None:
+    def __init__(self, run: RunView, agent: Agent, former: GradientCheck | None) -> None:
         self._run, self._agent = run, agent
         checks = agent.checks if agent else {}
         self._is_on = checks.get("gradients") == "true" and GRADIENT_CHECK.works

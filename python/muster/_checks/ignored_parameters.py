@@ -2,15 +2,14 @@
 
 from __future__ import annotations
 
-from typing import Any
-
 import torch
 
+from .._data.run_view import RunView
 from .._state import ddp_ignored
 from .._state.rankplan import STATE_LOST
 
 
-def check(run: Any) -> None:
+def check(run: RunView) -> None:
     """Called by all ranks before the first step of a group, since a script marks them only when it wraps its model."""
     if run.world_size == 1 or run.sharded or run.begun or run.rank or run.generation is None:
         return

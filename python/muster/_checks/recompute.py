@@ -8,6 +8,7 @@ from typing import Any, NamedTuple
 
 import torch
 
+from .._data.run_view import RunView
 from .._groups.spread import gather, spread_object
 from .._patching import Patches
 from .._patching.compiler import uncompiled
@@ -43,7 +44,7 @@ class Recomputation:
     """The recomputation check of one group. All ranks take the same branches, since these depend only on the step and on
     what was gathered."""
 
-    def __init__(self, run: Any, every: int) -> None:
+    def __init__(self, run: RunView, every: int) -> None:
         self._run, self._every = run, every
         self.is_due = self._has_stopped = False
         self._patches = Patches()

@@ -7,6 +7,8 @@ import os
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any, NamedTuple
 
+from .._agent.agent import Agent
+from .._data.run_view import RunView
 from .._groups.reductions import hashed, highest
 from .._groups.spread import gather, gather_alike, spread_object
 from .._state.rankplan import STATE_LOST
@@ -83,7 +85,7 @@ class Verdicts:
     findings: those of the former group until `restored`
     """
 
-    def __init__(self, run: Any, agent: Any, findings: Findings | None) -> None:
+    def __init__(self, run: RunView, agent: Agent, findings: Findings | None) -> None:
         self._run, self._agent = run, agent
         self.findings = findings or Findings(0, Peers(1), run.step)
         self._next = self.findings

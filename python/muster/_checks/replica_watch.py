@@ -13,6 +13,8 @@ from typing import Any
 import torch
 import torch.distributed as dist
 
+from .._agent.agent import Agent
+from .._data.run_view import RunView
 from .._groups import completion
 from .._groups.spread import fingerprint, gather
 from .._groups.transfer import there
@@ -40,7 +42,7 @@ class ReplicaWatch:
     took_ns: what the full comparison of the newest step has cost
     """
 
-    def __init__(self, run: Any, agent: Any, former: ReplicaWatch | None) -> None:
+    def __init__(self, run: RunView, agent: Agent, former: ReplicaWatch | None) -> None:
         self._run, self._agent = run, agent
         self._period = int(dict(agent.checks).get("replicas", 0)) if agent and REPLICA_CHECK.works else 0
         self._verdicts: Verdicts = Verdicts(run, agent, former._verdicts.findings if former and self._period else None)

@@ -20,7 +20,9 @@ from typing import Any, NamedTuple
 import torch
 import torch.distributed as dist
 
+from .._agent.agent import Agent
 from .._data.dataset import Samples
+from .._data.run_view import RunView
 from .._groups import completion
 from .._state.plain import PlainState
 from .._state.validation import StateError, warn
@@ -57,7 +59,7 @@ class Skipping:
     samples: the script's `Samples`, if it has one
     """
 
-    def __init__(self, run: Any, agent: Any) -> None:
+    def __init__(self, run: RunView, agent: Agent) -> None:
         self._run, self._agent = run, agent
         checks = agent.checks if agent else {}
         self._rule = checks.get("loss-spike")

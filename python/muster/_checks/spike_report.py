@@ -5,14 +5,14 @@ from __future__ import annotations
 import contextlib
 import math
 import pickle
-from typing import Any
 
+from .._agent.connection import Connection
 from .spike_detector import Spike, SpikeDetector
 
 SAVE_STEPS = 16
 
 
-def report(agent: Any, generation: int | None, kind: str, step: int, spike: Spike, remark: str = "", **evidence: str) -> None:
+def report(agent: Connection, generation: int | None, kind: str, step: int, spike: Spike, remark: str = "", **evidence: str) -> None:
     """Sends the anomaly of a step, counted from 1, whose loss spikes."""
     figures = {name: f"{getattr(spike, name):.4g}" for name in ("loss", "level", "limit")}
     text = f"the loss spikes at step {step}: it is {figures['loss']} after about {figures['level']}{remark}"
@@ -27,7 +27,7 @@ class SpikeReport:
     remark: why the remedy that the user has asked for does not apply
     """
 
-    def __init__(self, agent: Any, generation: int | None, path: str | None = None, remark: str = "") -> None:
+    def __init__(self, agent: Connection, generation: int | None, path: str | None = None, remark: str = "") -> None:
         self._agent, self._generation, self._path, self._remark = agent, generation, path, remark
         self._detector = SpikeDetector()
         self._judged = 0  # a recovery repeats steps, which must not be judged twice

@@ -18,6 +18,7 @@ from torch.utils.data import DataLoader
 from .._patching import LASTING
 from .dataset import Samples
 from .micro_batch_search import ms
+from .run_view import RunView
 
 VARIABLE = "MUSTER_AUTO"
 WORTH = 0.1  # share of a step that is waited: for less no process is started
@@ -97,7 +98,7 @@ class Feeding:
 class Feed:
     """The batches of one loader in the order of their steps, with any number of loader processes."""
 
-    def __init__(self, feeding: Feeding, loader: DataLoader[Any], run: Any) -> None:
+    def __init__(self, feeding: Feeding, loader: DataLoader[Any], run: RunView) -> None:
         self._feeding = feeding
         self._loader = loader
         self._run = run

@@ -5,7 +5,6 @@ from __future__ import annotations
 
 import math
 import os
-from typing import Any
 
 import torch
 import torch.distributed as dist
@@ -39,13 +38,13 @@ class MicroBatch:
     crowded: the smallest size that did not fit into memory; infinite: all did
     """
 
-    def __init__(self, run: RunView, agent: Any, former: MicroBatch | None) -> None:
-        """former: the instance of this process's previous entry into the training function"""
+    def __init__(self, run: RunView, folder: str, former: MicroBatch | None) -> None:
+        """folder: of the agent, which all workers of this host share
+        former: the instance of this process's previous entry into the training function"""
         self._run = run
-        self._agent = agent
         self._text = os.environ[BATCH_VARIABLE]
         self._copies = share(os.environ.get(VARIABLE), run.rank, run.world_size).copies
-        self._markers = KillMarkers(agent.folder)
+        self._markers = KillMarkers(folder)
         self.crowded: float = former.crowded if former else math.inf
         self._why: str | None = former._why if former else None  # why memory ran out, until the user has been told
         self._settled: tuple[int, int] = former._settled if former else (0, 0)  # the fastest size, and for how many copies

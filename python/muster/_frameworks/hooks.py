@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING, Any
 from .._background_saves import dcp as background
 from .._launch import registry, restarted_output
 from .._own_checkpoints import dcp, saves
-from .._step_counting import deepspeed, loops, updates
 from .._recovery import rank, stop
+from .._step_counting import deepspeed, loops, updates
 from ..preload.muster_hooks import at_once
 
 if TYPE_CHECKING:

@@ -13,6 +13,7 @@ from typing import Any, NamedTuple
 import torch
 import torch.distributed as dist
 
+from .._agent.agent import Agent
 from .._groups import signing
 from .._groups.spread import gather
 from .._recovery import ending, rank, run_note
@@ -88,7 +89,7 @@ def check(step: int, is_loaded: bool = True, is_next: bool = False) -> None:
     _job.has_passed = True
 
 
-def restores(agent: Any, form: Mapping[str, Any], models: Iterable[torch.nn.Module], objects: Iterable[Any]) -> None:
+def restores(agent: Agent, form: Mapping[str, Any], models: Iterable[torch.nn.Module], objects: Iterable[Any]) -> None:
     """As `check`, for a group that recovers in place."""
     if muster_reads.current() is None:
         return

@@ -5,8 +5,10 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any
 
+from .._agent.agent import Agent
 from .._agent.page import Phase
 from .._data.nonfinite_loss import LossWatch
+from .._data.run_view import RunView
 from .._overhead.budget import DEFAULT, budget
 from .._position.redone_steps import RedoneSteps
 from .reported_loss import ReportedLoss
@@ -18,7 +20,7 @@ class Reporter:
     samples: whose use is written down for each step
     """
 
-    def __init__(self, run: Any, agent: Any) -> None:
+    def __init__(self, run: RunView, agent: Agent) -> None:
         self._run, self._agent = run, agent
         budget.restart(float(dict(agent.checks).get("budget", DEFAULT)) if agent else DEFAULT, run.sharded)
         self._losses = LossWatch()

@@ -9,7 +9,9 @@ from typing import Any
 
 import torch
 
+from .._agent.agent import Agent
 from .._checks import digests
+from .._data.run_view import RunView
 from .._groups import replicas
 from .._groups.reductions import differ
 from .._groups.spread import fingerprint, gather
@@ -30,7 +32,7 @@ class Restorer:
     in_parts: the ranks hold shards of one state
     """
 
-    def __init__(self, run: Any, agent: Any, saver: Any, in_parts: bool) -> None:
+    def __init__(self, run: RunView, agent: Agent, saver: Any, in_parts: bool) -> None:
         self._run, self._agent, self._saver, self._in_parts = run, agent, saver, in_parts
         self._parts: list[int] | None = None  # numbers of those that the ranks hold, as they were told
         self._numbering = replicas.Numbering()

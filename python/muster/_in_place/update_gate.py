@@ -8,7 +8,9 @@ import torch
 import torch.distributed as dist
 from torch.utils.hooks import unserializable_hook
 
+from .._agent.agent import Agent
 from .._checks import ddp
+from .._data.run_view import RunView
 from .._groups import completion, graphs
 from .._groups.ballot import Ballot, Outcome
 from .._groups.reductions import highest
@@ -28,7 +30,7 @@ class UpdateGate:
     read_ahead: an adapter that has asked to `agree_on_updates` may set it, on all ranks
     """
 
-    def __init__(self, run: Any, agent: Any, saver: Any, in_parts: bool) -> None:
+    def __init__(self, run: RunView, agent: Agent, saver: Any, in_parts: bool) -> None:
         self._run, self._agent, self._saver = run, agent, saver
         self._spans_hosts = bool(agent and len(run.form.get("hosts") or []) > 1)  # only an agreement tells what a silent host holds
         self._agreement = self._new_agreement() if in_parts or self._spans_hosts else None

@@ -13,6 +13,7 @@ from typing import Any, NamedTuple, TypeVar
 
 import torch
 
+from .._data.run_view import RunView
 from .._groups.spread import distinct, gather, gather_alike
 from .._overhead.budget import budget
 from .._state.perrank import PerRank
@@ -78,9 +79,10 @@ class ScriptState:
     """The script's state in one training, through all groups of a process. In each group an adapter calls `attach`, `run.restore`,
     and then `revert` and `load`. It calls `watch` before these two, at the same point of the script in each process."""
 
+    _run: RunView  # set by `attach`
+
     def __init__(self) -> None:
         self.has_failed = False
-        self._run: Any = None
         self._graph: Graph | None = None
         self._sweep, self._copier = Sweep({}), Copier({})
         self._optimizers: list[torch.optim.Optimizer] = []
@@ -113,7 +115,7 @@ class ScriptState:
 
     # ---- groups
 
-    def attach(self, run: Any, optimizers: Iterable[torch.optim.Optimizer]) -> None:
+    def attach(self, run: RunView, optimizers: Iterable[torch.optim.Optimizer]) -> None:
         """Before the other calls of a group."""
         self._run, run.script_state, self._deep_step = run, self, run.step
         self._optimizers = [] if run.sharded else list(optimizers)

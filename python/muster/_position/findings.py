@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from pathlib import Path
-from typing import Any
 
+from .._agent.connection import Connection
 from .._state.notes import Notes
 from .marks import Verdict
 
@@ -18,7 +18,7 @@ RESTORE = "Save the position in the data with the checkpoint, as a StatefulDataL
 class Findings:
     """Any rank may report. The texts name no rank, so that the master shows each once."""
 
-    def __init__(self, agent: Any, generation: int) -> None:
+    def __init__(self, agent: Connection, generation: int) -> None:
         self._agent, self._generation = agent, generation
 
     def batches(self, verdict: Verdict, step: int, samples: int, advice: str) -> None:

@@ -10,10 +10,11 @@ from __future__ import annotations
 import contextlib
 import itertools
 from collections.abc import Iterator
-from typing import Any, Callable
+from typing import Any, Callable, cast
 
 from torch.utils.data import IterableDataset
 
+from .._data.run_view import RunView
 from .._state.perrank import PerRank
 from .._state.plain import PlainState
 from .draws import Draws, parts_of
@@ -22,6 +23,7 @@ from .findings import SEED
 from .marks import Verdict
 from .passes import Pass, Place
 from .readers import Anchor, Reader, length_of, reader_of
+from .reading_run import ReadingRun
 from .seeds import SeedLog
 from .seeking import Seeker
 
@@ -38,10 +40,11 @@ class DataPosition:
     source: a plain value that says how the script has built its data; it is saved with the position
     """
 
+    _run: ReadingRun  # set by `state`
+
     def __init__(self) -> None:
         self.epoch: int | None = None
         self.source: Any = None
-        self._run: Any = None
         self._restored: dict[str, Any] | None = None  # is the position until a pass is open
         self._epoch: _Epoch | None = None
         self._former: _Epoch | None = None  # of the entry before
@@ -49,7 +52,7 @@ class DataPosition:
         self._said: set[str] = set()
         self._seeds = SeedLog()
 
-    def state(self, run: Any) -> PerRank:
+    def state(self, run: ReadingRun) -> PerRank:
         """Returns the object to register with this run."""
         self._former = self._epoch or self._former
         self._run, self.epoch, self._restored, self._epoch = run, None, None, None
@@ -61,7 +64,7 @@ class DataPosition:
         if sizes - {run.world_size}:
             if run.rank == 0:
                 run.findings.wrong_size(run.step, sizes.pop())
-            run.await_remedy()
+            cast(RunView, run).await_remedy()  # only a `Run` calls this method
         return {**states[0], "borrowed": True} if states[0] else None
 
     def _get(self) -> dict[str, Any] | None:
@@ -163,7 +166,7 @@ class _Epoch:
 
     def __init__(
         self,
-        run: Any,
+        run: ReadingRun,
         loader: Any,
         number: int,
         used: Callable[[], int] | None,

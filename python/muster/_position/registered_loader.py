@@ -7,6 +7,7 @@ from typing import Any
 
 from torch.utils.data import DataLoader
 
+from .._data.run_view import RunView
 from .._patching import LASTING
 from .positions import DataPosition
 
@@ -32,7 +33,7 @@ class RegisteredLoader:
     follows: False without Muster's agent, where nothing is restored
     """
 
-    def __init__(self, loader: Any, run: Any, follows: bool) -> None:
+    def __init__(self, loader: Any, run: RunView, follows: bool) -> None:
         self._loader, self._position = loader, DataPosition()
         self._state = self._position.state(run).value
         self._own_state: Any = None  # until the first pass

@@ -15,10 +15,11 @@ import contextlib
 import queue
 import threading
 from collections.abc import Callable
-from typing import Any
+from typing import Any, cast
 
 from .._agent import signals
 from .._agent.agent import Agent
+from .._data.run_view import RunView
 from .._snapshots.saver import Saver
 from . import ballot
 
@@ -40,16 +41,20 @@ class OwnEnd:
         self.signals = signals.Signals(lambda number: agent.outlives(number, signals.is_handled(number)))
         self.signal, self.has_concluded = 0, False
         self.on_interrupt: Callable[[], None] = lambda: None
-        self._run: Any = None
+        self._run: RunView | None = None
         self._group: Any = None
         self._lock = threading.RLock()
         self._withheld: queue.SimpleQueue[dict[str, Any]] = queue.SimpleQueue()
         self._has_voted = self._stays = self._stands = self._is_handed_over = False
         agent.own_end = self
 
-    def follow(self, run: Any = None, group: Any = None) -> None:
+    def follow(self, run: RunView | None = None, group: Any = None) -> None:
         """The training function is about to be called with this `Run`; without one, it has ended."""
         self._run, self._group = run, group
+
+    @property
+    def _followed(self) -> RunView:
+        return cast(RunView, self._run)
 
     def is_wanted(self) -> bool:
         """Whether the run is being stopped by a signal that the script handles; any thread."""
@@ -107,11 +112,11 @@ class OwnEnd:
 
     def stands(self) -> None:
         """After the last step and its tail. Returns when the script is to continue, or the group to end as usual."""
-        if self._await_save(self._run.step):
+        if self._await_save(self._followed.step):
             self.hand_over()
 
     def _await_save(self, held: int) -> bool:
-        run, agent = self._run, self._agent
+        run, agent = self._followed, self._agent
         with self._lock:
             if not self._stays:
                 return False
@@ -130,7 +135,7 @@ class OwnEnd:
 
     def concludes(self, error: BaseException | None) -> bool:
         """The training function has ended. Returns True if the rest of the script runs as it would without Muster."""
-        run = self._run
+        run = self._followed
         with self._lock:
             if self._stays and error and not self._is_handed_over:
                 self._give_up()
@@ -159,7 +164,7 @@ class OwnEnd:
             self.signals.release()
             signals.pass_on(self.signal)
 
-    def after_leaving(self, run: Any) -> None:
+    def after_leaving(self, run: RunView) -> None:
         """The job has ended while this rank was in no group. A script must not save a model that lacks the training's state."""
         if not (self.signal and run and getattr(run, "held", -1) > 0):
             return

@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import Any
 
 from .._agent import script
+from .._agent.agent import Agent
 from .._groups import signing
 from . import rank
 
@@ -105,7 +106,7 @@ def starting_folder() -> str:
     return _setting("working-folder") or os.getcwd()
 
 
-def use(agent: Any) -> None:
+def use(agent: Agent) -> None:
     """Sets the agent connection of a managed worker."""
     global _managed
     _managed = agent

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
+from .._data.run_view import RunView
 from .._overhead.budget import budget
 from .._tensors.memory import size_of
 from .._tensors.parts import stored
@@ -22,7 +23,7 @@ class Estimate:
         self._generation = 0
         self._due: int | None = None  # step
 
-    def note(self, run: Any) -> None:
+    def note(self, run: RunView) -> None:
         """At least once in each step."""
         if run.generation != self._generation:
             self._generation, self._due = run.generation, run.step + STEPS

@@ -11,6 +11,8 @@ from typing import Any
 
 import torch
 
+from .._agent.agent import Agent
+from .._data.run_view import RunView
 from .._groups import completion
 from .._overhead.budget import SNAPSHOTS, budget, charged
 from .._state import records
@@ -27,13 +29,13 @@ from .writer import Writer
 LAST_TRIES = 10
 
 
-def _is_untried(run: Any) -> bool:
+def _is_untried(run: RunView) -> bool:
     """Whether reloaded code holds only the step that it has read. Its copy must not take the place of that snapshot: it may
     have objects that the next reload lacks."""
     return bool(revision() and run.form.get("restoreFrom") and run.held == run.form["startStep"])
 
 
-def _needs(run: Any) -> dict[str, Any]:
+def _needs(run: RunView) -> dict[str, Any]:
     """What the agent plans this host's buffers by."""
     hosts = run.form.get("hostOf") or [0] * run.world_size
     return {
@@ -43,7 +45,7 @@ def _needs(run: Any) -> dict[str, Any]:
     }
 
 
-def _large_buffer(run: Any) -> tuple[int, torch.device | None] | None:
+def _large_buffer(run: RunView) -> tuple[int, torch.device | None] | None:
     """The size of a buffer for this state, and its GPU. All ranks with a shard call it together, as they save."""
     try:
         if not run.sharded and size_of_state(run.state) < LARGE_BYTES_MIN:
@@ -78,7 +80,7 @@ class Saver:
 
     make_room: frees what a snapshot of a large state makes needless"""
 
-    def __init__(self, agent: Any) -> None:
+    def __init__(self, agent: Agent) -> None:
         self._agent = agent
         self._client = Client(agent)
         self._estimate = Estimate(self._client)
@@ -91,7 +93,7 @@ class Saver:
         self._waited_ns = 0  # by updates and comparisons, since the last snapshot began
 
     @charged(SNAPSHOTS)
-    def after(self, run: Any, replicas: Any = None) -> None:
+    def after(self, run: RunView, replicas: Any = None) -> None:
         """A step is committed: saves it when it is its turn and the agent has done with the last.
 
         replicas: the `ReplicaWatch`, whose comparison is part of a snapshot's cost"""
@@ -110,7 +112,7 @@ class Saver:
             self._prepare(run, every)
         self._writer.write_stripe(run)
 
-    def _prepare(self, run: Any, every: int) -> None:
+    def _prepare(self, run: RunView, every: int) -> None:
         """Between the first step of a group, when the optimizer has its state, and its first snapshot."""
         if self._first[0] != run.generation:
             self._first, self._unprepared = (run.generation, run.step), _large_buffer(run)
@@ -121,7 +123,7 @@ class Saver:
                 self._client.prepare(gpu, generation=run.generation, bytes=size, **_needs(run))
 
     @charged(SNAPSHOTS)
-    def before_update(self, run: Any) -> None:
+    def before_update(self, run: RunView) -> None:
         """Waits until the state may change."""
         if self._agent.save_every:
             self._estimate.note(run)
@@ -134,7 +136,7 @@ class Saver:
                 self._await_agent(run)
             self._waited_ns += time.monotonic_ns() - started
 
-    def _await_agent(self, run: Any) -> None:
+    def _await_agent(self, run: RunView) -> None:
         """Until it has done with the last snapshot, or the group is over."""
         self._client.settle(lambda: self._agent.over(run.generation))
 
@@ -146,7 +148,7 @@ class Saver:
         """The group has ended: hands over a snapshot that is under way, since the next group may start from it."""
         self._writer.finish()
 
-    def last(self, run: Any) -> None:
+    def last(self, run: RunView) -> None:
         """No step follows: saves this one, and waits until the host has it. Snapshots that are on their
         way elsewhere may be in the way of this one for a moment."""
         for _ in range(LAST_TRIES):
@@ -158,7 +160,7 @@ class Saver:
                 return
             time.sleep(BETWEEN_TRIES_SECONDS)
 
-    def lets_go(self, run: Any) -> bool:
+    def lets_go(self, run: RunView) -> bool:
         """Training has ended. False: this rank has yet to save its last step, and needs the state for that."""
         if self._agent.save_every and run.held > 0 and not self._has(run.generation, run.held):
             return False
@@ -169,7 +171,7 @@ class Saver:
         """Whether the agent has made a snapshot of it; waits until that is known."""
         return not self._settle() and self._saved == (generation, step) and self._client.has_file()
 
-    def at_end(self, order: dict[str, Any], run: Any) -> None:
+    def at_end(self, order: dict[str, Any], run: RunView) -> None:
         """The job ends, the group has: hands over what this process holds.
 
         run: the last one that it entered; None: none"""
@@ -181,7 +183,7 @@ class Saver:
             "lastSaved", generation=order["generation"], step=held, problem=problem
         )
 
-    def keep_held(self, run: Any) -> None:
+    def keep_held(self, run: RunView) -> None:
         """This rank fails, and may be the last that holds a state."""
         try:
             held = run.leaves()
@@ -190,7 +192,7 @@ class Saver:
         except Exception as problem:  # noqa: BLE001 - what it failed of is told, not this
             print(f"the failing rank could not save its state of step {run.step}: {problem!r}", file=sys.stderr, flush=True)
 
-    def bequeath(self, run: Any) -> None:
+    def bequeath(self, run: RunView) -> None:
         """This process is replaced after it has left its group, and so may all others be. One process of a host saves a
         replicated state, also if it is not the one that makes the snapshots."""
         form = run.form
@@ -206,7 +208,7 @@ class Saver:
         if problem:
             print(f"rank {run.rank} could not save its state of step {run.held}: {problem}", file=sys.stderr, flush=True)
 
-    def _hand_over(self, order: dict[str, Any], run: Any, step: int) -> str | None:
+    def _hand_over(self, order: dict[str, Any], run: RunView, step: int) -> str | None:
         self._settle()
         form = run.form if run.sharded else order
         point = {"generation": form["generation"], "step": step, "shard": form["shard"], "shards": form["shards"]}
@@ -221,7 +223,7 @@ class Saver:
         self._client.complete(target, **point, blockedNs=0, stepNs=run.step_ns, onGpu=on_gpu(found))
         return self._settle()
 
-    def _target(self, found: dict[str, Any], run: Any, point: dict[str, int], last: bool) -> TensorFile | Buffer | None:
+    def _target(self, found: dict[str, Any], run: RunView, point: dict[str, int], last: bool) -> TensorFile | Buffer | None:
         """Where the state is to be written. None: this snapshot is left out. Raises OSError if there is no room."""
         if sum(each.numel() * each.element_size() for each in tensors_of(found).values()) < LARGE_BYTES_MIN:
             return self._client.file
@@ -237,7 +239,7 @@ class Saver:
         self._setup_ns = reserved.setup_ns + time.monotonic_ns() - started
         return reserved.buffer
 
-    def _save(self, run: Any, concurrently: bool = False) -> None:
+    def _save(self, run: RunView, concurrently: bool = False) -> None:
         started = time.monotonic_ns() - self._waited_ns
         self._waited_ns = self._setup_ns = 0
         point = {"generation": run.generation, "step": run.step, "shard": run.form["shard"], "shards": run.form["shards"]}

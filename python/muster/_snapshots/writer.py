@@ -7,6 +7,7 @@ import threading
 from collections.abc import Callable, Collection
 from typing import Any
 
+from .._data.run_view import RunView
 from .._tensors.tensors import TensorFile
 from .buffers import LARGE_BYTES_MIN, Buffer, Buffers
 from .staging import Staging, on_gpu
@@ -30,7 +31,7 @@ class Writer:
         self.copied = threading.Event()
         self.copied.set()
 
-    def share(self, run: Any, replicas: Any, folder: str) -> None:
+    def share(self, run: RunView, replicas: Any, folder: str) -> None:
         """Decides, alike on all ranks, whether a snapshot of this step is written in stripes."""
         replicated, hosts = replicas.replicated(LARGE_BYTES_MIN), run.form.get("hostOf") or ()
         if replicated is not None and len(set(hosts)) < len(hosts):
@@ -39,7 +40,7 @@ class Writer:
                 replicas.barrier()  # so that the first plan finds all ranks
             self._replicated = replicated
 
-    def write(self, target: TensorFile | Buffer, found: dict[str, Any], run: Any, stages: bool) -> bool:
+    def write(self, target: TensorFile | Buffer, found: dict[str, Any], run: RunView, stages: bool) -> bool:
         """Returns whether the copy is still under way. Then `in_background` must follow.
 
         stages: the GPU may copy while it computes"""
@@ -61,7 +62,7 @@ class Writer:
             target.write(found)
         return False
 
-    def write_stripe(self, run: Any) -> None:
+    def write_stripe(self, run: RunView) -> None:
         if self._group_error:
             try:
                 raise self._group_error
@@ -132,7 +133,7 @@ class Writer:
             self._stop_staging(problem)
         return buffer
 
-    def _begin_copy(self, target: TensorFile | Buffer, found: dict[str, Any], run: Any, without: Collection[str] = ()) -> bool:
+    def _begin_copy(self, target: TensorFile | Buffer, found: dict[str, Any], run: RunView, without: Collection[str] = ()) -> bool:
         try:
             rooms = target.places(found) if self._staging else None
             if self._staging and rooms:

@@ -10,6 +10,8 @@ from typing import Any, NamedTuple
 import torch
 from torch.utils.data import DataLoader, IterableDataset
 
+from .._agent.agent import Agent
+from .._data.run_view import RunView
 from .._groups import completion
 from .._groups.mirror import Mirror
 from .._groups.reductions import differ, sets_agree
@@ -59,7 +61,7 @@ class RankState:
 
     disk: the folder for large values if memory is short"""
 
-    def __init__(self, run: Any, agent: Any, own: dict[str, Own], disk: str | None = None) -> None:
+    def __init__(self, run: RunView, agent: Agent, own: dict[str, Own], disk: str | None = None) -> None:
         self._run, self._agent = run, agent
         self.later = later.LaterObjects()
         self.tail_pending = False  # of the step that was restored

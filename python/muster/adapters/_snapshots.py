@@ -23,7 +23,6 @@ from .._groups.spread import gather
 from .._identity.check import check as check_job
 from .._launch import restarted_output
 from .._launch.first_training import SKIPS_FIRST
-from .._step_counting.updates import StepCounter
 from .._position.findings import OWN_PARTS
 from .._position.positions import binds_size
 from .._recovery import levels, own_errors, own_saves, progress, rank, stop
@@ -36,6 +35,7 @@ from .._snapshots.folder import Folder
 from .._state import ddp_ignored
 from .._state.hyperparameters import Hyperparameters, revision
 from .._state.rng import Defaults
+from .._step_counting.updates import StepCounter
 from .._tensors.memory import view_of
 from .._tensors.parts import stored
 from ..elastic import PEER_LOST, TRANSPORT, _mentions

@@ -13,12 +13,12 @@ from torch.utils.data import DataLoader
 
 from ..._objects import ownership
 from ..._objects.graph import Roots
-from ..._step_counting import origin, wrapped
 from ..._patching import Patches
 from ..._position import positions
 from ..._private_names import missing
 from ..._private_names.torch import OWN_LOOPS
 from ..._recovery import own_saves
+from ..._step_counting import origin, wrapped
 from ...adapters import Obstacle
 from ...adapters._script_objects import InexactError, ScriptObjects
 from .. import shards

@@ -10,7 +10,7 @@ import contextlib
 import importlib
 import itertools
 from collections.abc import Iterator
-from typing import Any, NoReturn
+from typing import Any, NoReturn, cast
 
 from ... import adapters
 from ..._checks.ddp import all_accumulate
@@ -49,7 +49,7 @@ class Loop:
         self.jumping = False
         self.result: list[Any] = []
         self._state: Any = None
-        self._run: Any = None
+        self._run: Run | None = None
         self._scopes: list[Scope] = []  # the module, then the functions on the path
         self._restored: list[dict[str, Any]] = []
         self._iterators: dict[int, Iterator[Any]] = {}
@@ -120,6 +120,10 @@ class Loop:
             self._run, self._point, self.jumping, self._iterators = None, None, False, {}
             passes.Pass.source_of = lambda _: None
 
+    @property
+    def _entered(self) -> Run:
+        return cast(Run, self._run)
+
     def _restore(self, run: Run) -> bool:
         self._restored = self._state.restore(run, self._record)
         self._iterators, self.result, self._is_exhausted, self.jumping = {}, [], False, run.step > 0
@@ -178,11 +182,11 @@ class Loop:
             try:
                 item = next(items)
             except StopIteration:
-                self._run.guard_parameters()  # an evaluation may follow
+                self._entered.guard_parameters()  # an evaluation may follow
                 return
             if is_spent:  # the loader has more batches than its length says
                 self._point = "within a batch that its loader had not announced"
-                self._run.begin_step()
+                self._entered.begin_step()
                 self._point = UPDATE
             yield item
 
@@ -207,7 +211,7 @@ class Loop:
     def _jumps_into(self, number: int) -> bool:
         if self.jumping and number == self._plan.batch_loop and self._point == FETCH:
             self._arrive()
-            self._run.begin_step()
+            self._entered.begin_step()
         return self.jumping
 
     def _arrive(self) -> None:
@@ -218,7 +222,7 @@ class Loop:
     def after_update(self) -> None:
         if self.jumping:
             self._arrive()
-            self._run.begin_tail()
+            self._entered.begin_tail()
         elif self._updated and self._run:
             self._commit(tail=True)
 
@@ -242,7 +246,7 @@ class Loop:
             self._noted = None
             self._commit(tail=False)
         if not is_spent:
-            self._run.begin_step()
+            self._entered.begin_step()
         self._point = UPDATE
 
     @charged(BOOKKEEPING)
@@ -253,7 +257,7 @@ class Loop:
 
     def _commit(self, tail: bool) -> None:
         """Gradients are not kept, so an optimizer that is still accumulating them holds the commit back."""
-        run, state = self._run, self._state
+        run, state = self._entered, self._state
         waiting = [each for each in state.inventory.optimizers if each not in self._updated]
         if any(p.grad is not None for each in waiting for group in each.param_groups for p in group["params"]):
             return
@@ -299,10 +303,10 @@ class Loop:
         return record
 
     def _warn(self, problem: UnkeepableError, consequence: str) -> None:
-        if not self._run.step:
+        if not self._entered.step:
             adapters.restart_as_whole(self._describe(problem))
         if not self._has_warned:
-            self._run.say(f"from step {self._run.step} on, {self._describe(problem)}; {consequence}")
+            self._entered.say(f"from step {self._entered.step} on, {self._describe(problem)}; {consequence}")
         self._has_warned = True
 
     def _describe(self, problem: UnkeepableError) -> str:

@@ -17,12 +17,12 @@ from ..._objects.arguments import stand_in
 from ..._objects.graph import Roots
 from ..._objects.script_state import ScriptState
 from ..._objects.whole import UnkeepableError
-from ..._step_counting.origin import count_in
 from ..._patching import Patches
 from ..._recovery import own_saves
 from ..._state.perrank import Early, PerRank, _is_metric, _Metric
 from ..._state.plain import PlainState
 from ..._state.validation import StateError
+from ..._step_counting.origin import count_in
 from ..._tensors.memory import size_of
 from ..._tensors.readback import Contents
 from ...adapters._resuming import prefer_newer_in_place
