@@ -26,7 +26,9 @@ final class Jars {
 
   private static final Pattern UNUSED = Pattern.compile(".*/libjni(?!cudart|nccl|javacpp).*\\.so");
 
-  /** The jar of the state stays with the libraries, because it finds muster-storage beside itself. */
+  /**
+   * The jar of the state stays with the libraries, because it finds muster-storage beside itself.
+   */
   private static final Pattern MODULE = Pattern.compile("lib/(muster-(?!state)\\w+)-(\\S+)\\.jar");
 
   private static final String IN_REPOSITORY = "../maven/dev/muster/$1/$2/$1-$2.jar";

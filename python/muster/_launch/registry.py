@@ -82,7 +82,7 @@ def follow(target: str, module: ModuleType) -> bool:
     if module.__name__ not in _seen:
         adapter, objection = _made(target, module)
         if objection:
-            rank.say_for_all(levels.without_snapshots(objection).line())
+            rank.say_level(levels.without_snapshots(objection))
             return False
         adapter.install()
     return True

@@ -10,6 +10,7 @@ FRUITLESS_GROUPS_MAX = 8  # in a row that an error ends in one process, without 
 SETBACKS_MAX = 8  # in a row without a new step
 
 RESTARTS = "the script does not recover in place, and is restarted as a whole after a failure"
+PLAIN_LOOP = "its loop is neither in `muster.resumable` nor that of a framework"
 UNFOLLOWED = "the script runs as under torchrun, without a count of its steps or hang detection"
 
 
@@ -47,6 +48,7 @@ class Choice(NamedTuple):
 
 
 FROM_FILES = Choice(Level.FROM_MEMORY, "after a restart the script resumes from memory, where Muster keeps snapshots of its framework's own save")
+FROM_SAVES = Choice(Level.FROM_MEMORY, "after a restart the script resumes from its newest `muster.checkpoint.save`")
 
 
 class Setback(NamedTuple):

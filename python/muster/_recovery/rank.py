@@ -12,6 +12,7 @@ from typing import Any, Callable, TypeVar
 
 from .._patching import Patches
 from .._tensors.heap import Heap
+from .levels import Choice
 
 T = TypeVar("T")
 
@@ -27,6 +28,7 @@ class Rank:
         self.run_folder = Path(run_folder)
         self.process = os.getpid()
         self.heap = Heap(os.path.dirname(os.environ.get("MUSTER_SOCKET", "")) or run_folder)
+        self.has_level = False  # a line has named the recovery level
         self.has_looked = False  # for torn checkpoints
         self.has_trained, self.prelude = False, contextlib.ExitStack()  # which holds what ends with the first training
         self.at_stop = contextlib.ExitStack()  # a stopped rank exits without `atexit`
@@ -80,6 +82,11 @@ def say_for_all(line: str) -> None:
     """Prints on rank 0 what every rank has found."""
     if this().number == 0:
         say(line)
+
+
+def say_level(choice: Choice) -> None:
+    this().has_level = True
+    say_for_all(choice.line())
 
 
 def tolerated(what: str) -> Callable[[Callable[..., T]], Callable[..., T | None]]:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from .._snapshots import store
 from .._snapshots.choice import Facts
-from . import rank
+from . import levels, rank
 from .run_note import RunNote
 
 # Notes of the run.
@@ -30,4 +30,4 @@ def refuse_if_saved(reason: str | None) -> None:
 def refuse_in_plain_loop() -> None:
     """Called by rank 0. After a training that has ended, such a loop may be the script's next one."""
     if note(UNFINISHED).read():
-        refuse_if_saved("its loop is neither in `muster.resumable` nor that of a framework")
+        refuse_if_saved(levels.PLAIN_LOOP)

@@ -12,9 +12,10 @@ from typing import Any, Callable
 
 import torch
 
-from .._recovery import progress, rank, unused_state
+from .._recovery import levels, progress, rank, unused_state
 from .._recovery.rank import PATCHES, tolerated
 from .._recovery.training import TrainingNotes, how_to_resume
+from .._snapshots.hoststates import HostStates
 from . import loops, origin, wrapped
 
 ADVICE = "the script has loaded no checkpoint; with `for batch in muster.resumable(loader)` it resumes from memory"
@@ -144,6 +145,8 @@ class Updates:
         counter.first = origins.find(optimizer, not rank.this().restarted)
         if counter.first == 0:
             unused_state.refuse_in_plain_loop()
+        if not (rank.this().has_level or rank.this().restarted):
+            rank.say_level(levels.FROM_SAVES if HostStates.in_use else levels.without_snapshots(levels.PLAIN_LOOP))
         noted = 0
 
         @PATCHES.around(torch, "save")

@@ -80,7 +80,7 @@ class Snapshots:
             restarted_output.will_not_resume()
             obstacle = obstacle or "only a script's first training has snapshots"
         if obstacle:
-            rank.say_for_all(levels.without_snapshots(obstacle).line())
+            rank.say_level(levels.without_snapshots(obstacle))
             return None
         found = store.claim("the framework's trainer")
         Snapshots.first = Snapshots(found, f"{os.path.basename(sys.argv[0])} {identity}", device, output) if found else None
@@ -321,6 +321,7 @@ class Snapshots:
         beginning, self._beginning = self._beginning, None
         if beginning:
             beginning()
+            rank.this().has_level = True
             self._store.say(levels.FROM_FILES.line())
 
     def hooks_are_set(self) -> None:

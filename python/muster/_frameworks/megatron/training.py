@@ -38,7 +38,7 @@ def follow(module: ModuleType, pretrain: Callable[[], Any], named: Mapping[str, 
     if lacking:  # the hooks on its optimizer still count the steps
         restart_as_whole(lacking)
         if rank.hooked():
-            rank.say_for_all(levels.without_snapshots(lacking).line())
+            rank.say_level(levels.without_snapshots(lacking))
         return pretrain()
     training = MegatronTraining(module, named)
     with training.hooks():

@@ -38,6 +38,7 @@ import dev.muster.master.job.group.MeshSeating;
 import dev.muster.master.job.group.QuorumWait;
 import dev.muster.master.job.group.ReloadHandover;
 import dev.muster.master.job.group.Reloads;
+import dev.muster.master.job.group.SnapshotHalt;
 import dev.muster.master.job.group.Successors;
 import dev.muster.master.job.group.TaintRemoval;
 import dev.muster.master.job.group.TrainingGroup;
@@ -292,6 +293,7 @@ final class JobEventRouter {
         handover,
         new CordonedNodes(state, fleet, shares, layouts, handover),
         new DrainHandover(state, fleet, orders, drain, parts, successors, handover, ending),
+        new SnapshotHalt(state, fleet, orders),
         new Reloads(
             state,
             fleet,

@@ -69,7 +69,7 @@ final class OperatorChanges {
 
   /** Workers that are not needed any more become spares, spares that are not needed end. */
   void resize(JobEvent.ResizeRequested request, Effects<JobEvent> fx) {
-    var refusal = refusal().or(this::ofFixedSize).or(() -> impossible(request));
+    var refusal = refusal().or(this::withoutState).or(() -> impossible(request));
     if (refusal.isPresent()) {
       answer(request.request(), false, refusal.get(), fx);
       return;
@@ -91,7 +91,9 @@ final class OperatorChanges {
             .formatted(request.workers(), request.spares()),
         fx);
     boolean waits = state.phase() == Phase.GATHERING;
-    if (!waits && state.group().worldSize() > request.workers()) {
+    int surplus = state.group().worldSize() - request.workers();
+    // A managed group grows when its new workers are ready.
+    if (!waits && (surplus > 0 || surplus < 0 && !spec.worker().managed())) {
       regroup("resized: " + request.reason(), fx);
     } else {
       endSurplus(request, fx);
@@ -137,17 +139,14 @@ final class OperatorChanges {
         : Optional.of(Reloads.NO_STATE);
   }
 
-  private Optional<String> ofFixedSize() {
-    return state.spec().worker().managed()
-        ? Optional.empty()
-        : Optional.of("an unmanaged command would lose its state: stop the run, then resume it");
-  }
-
   private Optional<String> impossible(JobEvent.ResizeRequested wanted) {
     final int places = fleet.places();
     if (wanted.workers() < 1 || wanted.spares() < 0) {
       return Optional.of(
           "impossible size: workers=%d spares=%d".formatted(wanted.workers(), wanted.spares()));
+    }
+    if (wanted.spares() > 0 && !state.spec().worker().managed()) {
+      return Optional.of("a spare runs the beginning of the script, which only --elastic allows");
     }
     try {
       state.config().sizes().require(wanted.workers());

@@ -270,11 +270,13 @@ class CopiesOfCommandTest {
     var previous = number == 1 ? null : job.sent(ToAgent.StateChosen.class).getLast();
     var stored = List.of(new ToMaster.Stored(FIRST, 5000));
     var held = new ToMaster.Holdings(List.of(snapshots), stored, List.of(), "");
-    job.says(node, new ToMaster.StatesHeld(node, generation, number, true, held, previous, node, problem));
+    job.says(
+        node,
+        new ToMaster.StatesHeld(node, generation, number, true, held, previous, node, problem));
   }
 
   private void restarts() {
-    job.launched().forEach(worker -> exits(worker, Exit.signal(9)));
+    List.copyOf(job.launched()).forEach(worker -> exits(worker, Exit.signal(9)));
     job.passes(2 * SECOND);
     generation = generation.next();
   }
@@ -319,11 +321,28 @@ class CopiesOfCommandTest {
   }
 
   @Test
+  void givenResize_thenTheRanksHalt_andSoManyStart() {
+    trainsOnOneStorage();
+    assertThat(job.resized(1, 1).text()).contains("only --elastic allows");
+    assertThat(job.resized(1, 0).accepted()).isTrue();
+    assertThat(job.sent(ToAgent.Halt.class)).hasSize(2);
+    List.copyOf(job.launched()).forEach(worker -> exits(worker, Exit.code(143)));
+    trains(30);
+    assertThat(job.launched()).hasSize(3);
+
+    assertThat(job.resized(2, 0).accepted()).isTrue();
+    exits(job.launched().getLast(), Exit.code(143));
+    trains(30);
+    assertThat(job.launched()).hasSize(5);
+    assertThat(job.notes()).doesNotContain("failure.charged");
+  }
+
+  @Test
   void givenPause_thenTheRanksHaltAndNoneStartsUntilItEnds_andNothingIsCharged() {
     trainsOnOneStorage();
     assertThat(job.paused(true).accepted()).isTrue();
     assertThat(job.sent(ToAgent.Halt.class)).hasSize(2);
-    job.launched().forEach(worker -> exits(worker, Exit.code(143)));
+    List.copyOf(job.launched()).forEach(worker -> exits(worker, Exit.code(143)));
     trains(30);
     assertThat(job.launched()).hasSize(2);
     assertThat(job.paused(false).accepted()).isTrue();
@@ -337,10 +356,10 @@ class CopiesOfCommandTest {
   void givenReload_whenTheNewCodeExitsBeforeItsTraining_thenTheRunWaitsForTheNext(int exitCode) {
     trainsOnOneStorage();
     assertThat(job.reloaded(null).accepted()).isTrue();
-    job.launched().forEach(worker -> exits(worker, Exit.code(143)));
+    List.copyOf(job.launched()).forEach(worker -> exits(worker, Exit.code(143)));
     job.passes(2 * SECOND);
     generation = generation.next();
-    job.launched().subList(2, 4).forEach(worker -> exits(worker, Exit.code(exitCode)));
+    List.copyOf(job.launched().subList(2, 4)).forEach(worker -> exits(worker, Exit.code(exitCode)));
     trains(30);
     assertThat(job.launched()).hasSize(4);
     assertThat(job.notes()).contains("reload 1 failed before its first step");

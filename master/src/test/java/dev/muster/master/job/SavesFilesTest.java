@@ -108,6 +108,60 @@ class SavesFilesTest {
     assertThat(job.persists()).extracting(ToAgent.Persist::step).containsExactly(4L);
   }
 
+  private void exitAtSnapshotOf(long step) {
+    var halted = job.latestForm().group();
+    for (var member : halted.members()) {
+      job.says(
+          NODE,
+          new ToMaster.WorkerExited(member.worker(), generation(), Exit.code(143), step, 0, ""));
+    }
+    job.says(
+        NODE,
+        revokedHolding(NODE, generation(), List.of(), List.of(shard(step, 0), shard(step, 1))));
+  }
+
+  @Test
+  void givenPause_thenTheRanksTakeSnapshotsBeforeTheirGroupEnds_andNoStepIsRedone() {
+    savesAfter(0, true);
+    assertThat(job.paused(true).accepted()).isTrue();
+    job.compacted();
+    job.passes(5 * SECOND);
+    assertThat(job.sent(ToAgent.Halt.class)).hasSize(1);
+    assertThat(job.sent(ToAgent.Revoke.class)).isEmpty();
+
+    exitAtSnapshotOf(13);
+    job.paused(false);
+    runsScript();
+    assertThat(job.latestForm().startStep()).isEqualTo(13);
+    assertThat(job.notes()).doesNotContain("failure.charged");
+    assertThat(job.differentInReplay()).isEmpty();
+  }
+
+  @Test
+  void givenPause_whenTheStepNeverEnds_thenTheGroupEndsWithoutItsSnapshot() {
+    savesAfter(0, true);
+    job.paused(true);
+    job.passes(ToMaster.Leaving.UNHURRIED_NS + SECOND);
+    assertThat(job.sent(ToAgent.Revoke.class)).isNotEmpty();
+  }
+
+  @Test
+  void givenReload_thenNewProcessesContinueFromTheSnapshotOfTheHalt() {
+    savesAfter(0, true);
+    assertThat(job.reloaded(null).accepted()).isTrue();
+    assertThat(job.sent(ToAgent.Revoke.class)).isEmpty();
+    exitAtSnapshotOf(13);
+    for (var outdated : job.sent(ToAgent.Reload.class).getFirst().outdated()) {
+      job.says(NODE, new ToMaster.WorkerExited(outdated, Generation.NONE, Exit.code(0), -1, 0, ""));
+      announced++;
+    }
+    runsScript();
+    assertThat(job.latestForm().startStep()).isEqualTo(13);
+    assertThat(job.notes())
+        .contains("reload 1 took over after step 13")
+        .doesNotContain("failure.charged");
+  }
+
   @Test
   void givenOneWorldSize_whenAnotherIsRequested_thenTheAnswerSaysWhyNot() {
     savesAfter(0, true);

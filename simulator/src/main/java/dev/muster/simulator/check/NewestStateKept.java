@@ -1,7 +1,6 @@
 package dev.muster.simulator.check;
 
 import dev.muster.protocol.core.Observation;
-import dev.muster.protocol.message.ToAgent;
 import dev.muster.simulator.checkpoint.StateId;
 import java.util.Comparator;
 import java.util.List;

@@ -1,6 +1,5 @@
 package dev.muster.simulator.mutation;
 
-import dev.muster.simulator.drill.RandomScript;
 import dev.muster.simulator.drill.Drill;
 import dev.muster.simulator.drill.DrillReader;
 import dev.muster.simulator.drill.DrillRun;
@@ -8,6 +7,7 @@ import dev.muster.simulator.drill.Outcome;
 import dev.muster.simulator.drill.RandomCheckpoints;
 import dev.muster.simulator.drill.RandomDrill;
 import dev.muster.simulator.drill.RandomMasters;
+import dev.muster.simulator.drill.RandomScript;
 import dev.muster.simulator.drill.Verdict;
 import dev.muster.simulator.shrink.Shrinker;
 import java.util.List;

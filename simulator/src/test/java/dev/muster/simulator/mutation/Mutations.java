@@ -25,7 +25,7 @@ final class Mutations {
               "a snapshot without room voids the saved states",
               JOB + "saving/CheckpointCommit.java",
               "&& !message.passed()) {",
-              "&& !message.passed()) {\nledger.beganBy(job.highest().next(), 0);"),
+              "&& !message.passed()) {\nledger.newest(_ -> true).ifPresent(ledger::unreadable);"),
           new Mutation(
               "a training that has ended loses its state",
               RESUME + "Kinship.java",

@@ -38,7 +38,7 @@ import java.util.Set;
  * <p>If the snapshot cannot be saved, the former workers continue.
  */
 public final class Reloads {
-  /** Why a run can be neither reloaded nor paused. */
+  /** Why a run cannot be reloaded, paused or resized. */
   public static final String NO_STATE =
       "Muster holds no state of this run: its training has not begun, or its script uses neither"
           + " muster.resumable, muster.elastic nor a framework with an adapter";
@@ -184,7 +184,11 @@ public final class Reloads {
     if (state.launchesWithheld()) { // its members are outdated
       return state.grouped() || state.phase() == Phase.ORDERED;
     }
-    if (stage == Stage.SAVING && state.phase() == Phase.TRAINING && !draining && !halt.begun()) {
+    boolean mayHalt = stage == Stage.SAVING && state.phase() == Phase.TRAINING && !draining;
+    if (state.haltsAtSnapshot()) { // such ranks halt whenever their group is to end
+      return mayHalt;
+    }
+    if (mayHalt && !halt.begun()) {
       enter(Stage.SAVING, fx);
       halt.begin(fx);
     }

@@ -49,6 +49,7 @@ public final class TrainingGroup implements GroupLife {
   private final LayoutHandover handover;
   private final CordonedNodes rest;
   private final DrainHandover drain;
+  private final SnapshotHalt halt;
   private final Reloads reloads;
   private final GroupStartup joining;
   private final GroupRevocation revoking;
@@ -69,6 +70,7 @@ public final class TrainingGroup implements GroupLife {
       LayoutHandover handover,
       CordonedNodes rest,
       DrainHandover drain,
+      SnapshotHalt halt,
       Reloads reloads,
       GroupStartup joining,
       GroupRevocation revoking,
@@ -86,6 +88,7 @@ public final class TrainingGroup implements GroupLife {
     this.handover = handover;
     this.rest = rest;
     this.drain = drain;
+    this.halt = halt;
     this.reloads = reloads;
     this.joining = joining;
     this.revoking = revoking;
@@ -102,6 +105,7 @@ public final class TrainingGroup implements GroupLife {
     gathering.masterReplaced();
     handover.masterReplaced();
     drain.masterReplaced(fx.nowNs());
+    halt.masterReplaced(fx.nowNs());
     reach.masterReplaced(fx.nowNs());
     fitness.masterReplaced(fx.nowNs());
     if (groupStays && state.grouped() && !ending.finishing()) {
@@ -170,6 +174,10 @@ public final class TrainingGroup implements GroupLife {
     }
     if (drain.endsGroup(fitness.underWay(), fx)) {
       endForDrain(fx);
+      return;
+    }
+    if (halt.halts()) {
+      regroup(halt.cause(), fx);
       return;
     }
     if (reloads.endsGroup(drain.pending(), fx)) {
@@ -485,6 +493,7 @@ public final class TrainingGroup implements GroupLife {
     var retirement =
         Retirement.reason(exited)
             .or(() -> Optional.of(drain.cause()).filter(_ -> drain.explains(exited.exit(), worker)))
+            .or(() -> Optional.of(halt.cause()).filter(_ -> halt.explains(exited.exit(), worker)))
             .filter(_ -> !worker.condemned());
     if (retirement.isPresent()) {
       retired(worker.id, retirement.get(), fx);
@@ -505,6 +514,8 @@ public final class TrainingGroup implements GroupLife {
       considerRevoked(fx);
     } else if (member && drain.halts()) {
       endForDrain(fx);
+    } else if (member && halt.halts()) {
+      endAsWished(halt.cause(), fx);
     } else if (member && (state.grouped() || state.phase() == Phase.ORDERED)) {
       end(GroupEndCause.sign(text), fx);
     } else {
@@ -564,6 +575,12 @@ public final class TrainingGroup implements GroupLife {
 
   @Override
   public void regroup(String cause, Effects<JobEvent> fx) {
+    if (!halt.begin(cause, fx)) {
+      endAsWished(cause, fx);
+    }
+  }
+
+  private void endAsWished(String cause, Effects<JobEvent> fx) {
     stop(fx);
     revoking.wish(cause, fx);
     gathering.launch(fx);
@@ -608,6 +625,8 @@ public final class TrainingGroup implements GroupLife {
     } else if (state.isNewest(told.generation()) && !state.ended(told.generation())) {
       if (drain.halts()) {
         endForDrain(fx);
+      } else if (halt.halts()) {
+        endAsWished(halt.cause(), fx);
       } else if (state.grouped()
           || state.phase() == Phase.ORDERED) { // what it told before went with its link
         end(GroupEndCause.sign("node %s left it".formatted(told.node())), fx);
@@ -629,7 +648,10 @@ public final class TrainingGroup implements GroupLife {
     } else if (reloads.halts()) {
       reloads.halted(halted, fx);
       gather(fx);
-    } else if (state.grouped() && state.nodesReturn() && state.isNewest(halted.generation())) {
+    } else if (!halt.halts()
+        && state.grouped()
+        && state.nodesReturn()
+        && state.isNewest(halted.generation())) {
       end("a previous master had halted it", fx);
     }
   }
@@ -677,6 +699,7 @@ public final class TrainingGroup implements GroupLife {
     } else if (state.phase() == Phase.TRAINING) {
       checkpoints.nodeBack(node, fx);
       drain.nodeBack(node, fx);
+      halt.nodeBack(node, fx);
     }
   }
 }

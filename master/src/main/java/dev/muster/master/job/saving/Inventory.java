@@ -17,8 +17,8 @@ import java.util.Optional;
 
 /**
  * Asks one node what is on storage, after the master was started again or a commit was not
- * answered: that checkpoint may be missing from the journal. No group begins before the answer, so that
- * none goes on from an older step than it could, unless it takes too long.
+ * answered: that checkpoint may be missing from the journal. No group begins before the answer, so
+ * that none goes on from an older step than it could, unless it takes too long.
  *
  * <p>A master without a journal knows of no checkpoint at all. Unless a worker holds the whole
  * state, it insists on an answer: a group that began at step 0 would replace the run's checkpoints.

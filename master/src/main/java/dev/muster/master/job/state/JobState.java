@@ -266,9 +266,9 @@ public final class JobState implements JobSize, JobHistory {
     return stateManaged && !files.used();
   }
 
-  /** Returns whether the ranks of a command end at a snapshot when they are told to halt. */
+  /** Returns whether the ranks take a snapshot and exit when they are told to halt. */
   public boolean haltsAtSnapshot() {
-    return !spec().worker().managed() && files.durable();
+    return files.durable();
   }
 
   /** Returns the revision with which workers are started. */
