@@ -38,6 +38,7 @@ class CopiesOfCommandTest {
   private List<NodeId> nodes = List.of(A, B);
   private Generation generation = FIRST;
   private long step = START;
+  private List<Integer> worldSizes = List.of(2);
 
   private static JobConfig command() {
     return DrivenJob.config(DrivenJob.plain(2, 2).job().with(SAVING), 2);
@@ -57,7 +58,7 @@ class CopiesOfCommandTest {
   private void savesFiles(boolean durable, boolean paced) {
     for (var node : nodes) {
       job.says(
-          node, new ToMaster.SavesFiles(node, generation, START, List.of(2), "", durable, paced));
+          node, new ToMaster.SavesFiles(node, generation, START, worldSizes, "", durable, paced));
     }
   }
 
@@ -322,6 +323,7 @@ class CopiesOfCommandTest {
 
   @Test
   void givenResize_thenTheRanksHalt_andSoManyStart() {
+    worldSizes = List.of();
     trainsOnOneStorage();
     assertThat(job.resized(1, 1).text()).contains("only --elastic allows");
     assertThat(job.resized(1, 0).accepted()).isTrue();
