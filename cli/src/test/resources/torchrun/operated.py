@@ -1,6 +1,7 @@
 """A wrapped loop that waits in step N while a file `hold-N` exists, and compares its parameters with a plain computation."""
 
 import argparse
+import sys
 import time
 from pathlib import Path
 
@@ -46,6 +47,8 @@ def main():
     torch.manual_seed(dist.get_rank())
     for step in muster.resumable(range(STEPS)):
         while Path(f"hold-{step + 1}").exists():
+            if getattr(getattr(sys.modules.get("muster._recovery.stop"), "_stop", None), "_halted", False):
+                Path(f"halted-{step + 1}-{dist.get_rank()}").touch()  # the test lets the step end only then
             time.sleep(0.05)
         optimizer.zero_grad()
         (ddp(torch.rand(options.width)) - 1).square().sum().backward()

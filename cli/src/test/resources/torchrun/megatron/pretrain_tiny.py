@@ -7,6 +7,7 @@ Each rank prints the samples and the weights that it begins a step with. It wait
 import hashlib
 import os
 import signal
+import sys
 import time
 from functools import partialmethod
 from pathlib import Path
@@ -60,6 +61,8 @@ def forward(batches, model):
         digest = hashlib.sha256(b"".join(each.detach().float().cpu().numpy().tobytes() for each in state))
         say(f"weights of rank {torch.distributed.get_rank()} after step {step - 1}: {digest.hexdigest()[:16]}")
         while Path(f"hold-{step}").exists():
+            if getattr(getattr(sys.modules.get("muster._recovery.stop"), "_stop", None), "_halted", False):
+                Path(f"halted-{step}-{torch.distributed.get_rank()}").touch()  # the test lets the step end only then
             time.sleep(0.05)
     return output, loss_of
 

@@ -9,6 +9,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Optional;
 import java.util.regex.Pattern;
 
 /**
@@ -34,7 +35,7 @@ final class Operations {
     run = started;
     run.awaitStep(held - 1);
     order("pause", "");
-    run.awaitEvent("generation.revoked");
+    awaitHalt();
     moveOnTo(held + STEPS_BETWEEN);
     run.awaitProgress("the pause", now -> now.detail().startsWith("paused"));
     assertThat(run.output()).contains("stopped after step " + STEPS_BETWEEN);
@@ -63,11 +64,18 @@ final class Operations {
     words.addAll(List.of(arguments));
     var command = muster.command(run.folder(), words.toArray(String[]::new));
     if (Files.exists(holdOf(held))) {
-      run.awaitEvent("generation.revoked");
+      awaitHalt();
       Files.delete(holdOf(held));
     }
     assertThat(command.awaitExit()).as(command.output()).isEqualTo(exitCode);
     return command.output();
+  }
+
+  private void awaitHalt() {
+    for (int rank = 0; rank < 2; rank++) {
+      var file = muster.directory().resolve("halted-" + held + "-" + rank);
+      run.await(file.toString(), () -> Optional.of(file).filter(Files::exists));
+    }
   }
 
   private String order(String act, String target) throws IOException {
