@@ -523,6 +523,7 @@ final class JobEventRouter {
     boolean isNews = !state.spec().worker().managed() && report.paced() && !state.files().used();
     if (state.isNewest(report.generation()) || state.group().isEmpty() || isNews) {
       state.savesFiles(report);
+      groupLife.reloads().trainingBegins();
       groupLife.savesFiles(report, fx);
     }
   }
@@ -652,7 +653,13 @@ final class JobEventRouter {
         heartbeats.lives(node.id, fx.nowNs());
         groupLife.asked(ask, fx);
       }
-      case ToMaster.WorkerFinished finished -> ending.finished(finished, fx);
+      case ToMaster.WorkerFinished finished -> {
+        if (state.isNewest(finished.generation()) && groupLife.reloads().failsByEarlyEnd(fx)) {
+          groupLife.gather(fx);
+        } else {
+          ending.finished(finished, fx);
+        }
+      }
       case ToMaster.Refused refused ->
           fx.note(
               "order.refused",

@@ -147,6 +147,30 @@ class SavesFilesTest {
 
   @Test
   void givenReload_thenNewProcessesContinueFromTheSnapshotOfTheHalt() {
+    reloadsAfterStep13();
+    assertThat(job.latestForm().startStep()).isEqualTo(13);
+    assertThat(job.notes()).doesNotContain("took over");
+    savesAfter(13, true);
+    job.says(NODE, new ToMaster.Reached(NODE, generation(), ToMaster.Milestone.STEPPED, 14));
+    assertThat(job.notes())
+        .contains("reload 1 took over after step 13")
+        .doesNotContain("failure.charged");
+  }
+
+  @Test
+  void givenReload_whenTheNewScriptEndsBeforeItsTraining_thenTheRunWaitsForTheNext() {
+    reloadsAfterStep13();
+    for (var member : job.latestForm().group().members()) {
+      job.says(
+          NODE,
+          new ToMaster.WorkerFinished(member.worker(), generation(), 0, Double.NaN, "", List.of()));
+    }
+    job.passes(5 * SECOND);
+    assertThat(job.notes()).contains("reload 1 failed before its first step");
+    assertThat(job.shutdowns()).isEmpty();
+  }
+
+  private void reloadsAfterStep13() {
     savesAfter(0, true);
     assertThat(job.reloaded(null).accepted()).isTrue();
     assertThat(job.sent(ToAgent.Revoke.class)).isEmpty();
@@ -156,10 +180,6 @@ class SavesFilesTest {
       announced++;
     }
     runsScript();
-    assertThat(job.latestForm().startStep()).isEqualTo(13);
-    assertThat(job.notes())
-        .contains("reload 1 took over after step 13")
-        .doesNotContain("failure.charged");
   }
 
   @Test

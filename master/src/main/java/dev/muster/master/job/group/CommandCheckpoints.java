@@ -113,11 +113,6 @@ public final class CommandCheckpoints implements Checkpointing {
     return scriptStates.problem();
   }
 
-  /** Returns whether the newest ranks have begun a training with snapshots. */
-  boolean hasBegun() {
-    return saving != null && !saving.isEmpty();
-  }
-
   /** The ranks have just been started. */
   void launched(Effects<JobEvent> fx) {
     saving = new RollCall(job.group());

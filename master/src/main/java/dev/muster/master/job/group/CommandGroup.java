@@ -715,7 +715,7 @@ public final class CommandGroup implements GroupLife {
       gather(fx);
     } else if (state.phase() == Phase.TRAINING && fleet.count().members() == 0) {
       var done = "all %d ranks exited with 0".formatted(state.group().worldSize());
-      if (!checkpoints.hasBegun() && reloads.fails(done + " before their training", "", fx)) {
+      if (reloads.failsByEarlyEnd(fx)) {
         revoke(done, done, 0, fx);
       } else if (checkpoints.problem().isEmpty()) {
         ending.completed(done, fx);

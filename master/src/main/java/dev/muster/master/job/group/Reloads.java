@@ -73,6 +73,7 @@ public final class Reloads {
   private Revision wanted = Revision.NONE; // the next request builds on it, also if it has failed
   private int requests;
   private long sinceNs; // in this stage
+  private boolean hasBegun; // the new processes have begun a training with snapshots
   private String problem = ""; // why the run waits
 
   /** For the reloads of one job. */
@@ -206,6 +207,21 @@ public final class Reloads {
     }
   }
 
+  /** The ranks have begun a training with snapshots. */
+  public void trainingBegins() {
+    hasBegun = true;
+  }
+
+  /**
+   * The script has ended without an error. Returns true if that is no success, because reloaded
+   * code has not come to its training, so that the run waits and keeps its state.
+   */
+  public boolean failsByEarlyEnd(Effects<JobEvent> fx) {
+    return state.haltsAtSnapshot()
+        && !hasBegun
+        && (stage == Stage.WAITING || fails("the script has ended before its training", "", fx));
+  }
+
   /** The newest group has committed its first step. */
   void trains(Effects<JobEvent> fx) {
     if (stage != Stage.TRYING) {
@@ -264,6 +280,7 @@ public final class Reloads {
 
   private void startWorkers(Effects<JobEvent> fx) {
     enter(Stage.STARTING, fx);
+    hasBegun = false;
     state.gathersSince(fx.nowNs());
     handover.start(!problem.isEmpty(), fx);
     problem = "";

@@ -343,12 +343,17 @@ public final class TrainingGroup implements GroupLife {
       anomalies.reached(event);
     } else if (state.phase() == Phase.TRAINING && state.isNewest(event.generation())) {
       joining.reachedLater(event, fx);
+      if (event.milestone() == ToMaster.Milestone.STEPPED && event.step() > 0) {
+        reloads.trains(fx);
+      }
     }
     if (joins(event.generation()) && joining.reached(event, fx)) {
       fx.cancel(OVERDUE);
       revoking.settle(fx);
       joining.end(fx);
-      reloads.trains(fx);
+      if (!state.haltsAtSnapshot() || event.step() > 0) { // else the script has only begun
+        reloads.trains(fx);
+      }
       gathering.trains(fx);
       checkpoints.start(fx);
       gather(fx);
