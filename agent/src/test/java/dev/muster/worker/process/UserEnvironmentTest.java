@@ -37,6 +37,7 @@ class UserEnvironmentTest {
             "protocol",
             "collectives",
             "link",
+            "state",
             "gangs",
             "worker",
             "agent",
