@@ -18,7 +18,7 @@ from pathlib import Path
 PYTHON = Path(__file__).resolve().parents[1]
 
 # Adapters that import their framework, which needs a newer Python. They are only compiled.
-NEED_A_FRAMEWORK = ("accelerate_state", "lightning", "loops", "megatron", "trainer")
+NEED_A_FRAMEWORK = ("accelerate_state", "lightning", "megatron", "rewritten", "trainer")
 
 IMPORTS = """
 import importlib, importlib.abc, importlib.util, sys, types
