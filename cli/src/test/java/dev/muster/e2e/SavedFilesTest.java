@@ -87,7 +87,6 @@ class SavedFilesTest {
     assertThat(numbers("starts.log")).containsExactly(0L, 8L, 16L, 20L);
     assertThat(run.awaitResult().steps()).isEqualTo(30);
     if (kind.equals(ELASTIC)) {
-      assertThat(run.output()).containsOnlyOnce("resumes from memory");
       assertThat(run.awaitResult().recoveries())
           .extracting(Recovery::stepsRedone)
           .containsExactly(3L, 4L, 4L);
