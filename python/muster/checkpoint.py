@@ -75,8 +75,10 @@ def load(into: typing.Optional[typing.Mapping[str, typing.Any]] = None) -> typin
 
 
 def _where():
-    if script.in_groups() or script.session:
-        raise RuntimeError("muster.checkpoint is not available under --elastic: pass the objects to run.restore, and Muster saves them")
+    if script.session:
+        script.session.saves_by_itself()
+    if script.in_groups():
+        raise RuntimeError("muster.checkpoint is not available in a training that recovers in place: Muster saves its state by itself")
     global _place
-    _place = _place or (HostStates(script.connected()) if script.started_by_muster() else Files())
+    _place = _place or (HostStates() if script.started_by_muster() else Files())
     return _place

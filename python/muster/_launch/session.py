@@ -318,6 +318,11 @@ class Session:
         if is_final or self._adapters.objection or not self._adapters.installed or self._backward_passes > BACKWARD_PASSES_MAX:
             self.restart_as_whole(self._adapters.objection or self._unadapted)
 
+    def saves_by_itself(self) -> None:
+        """The script calls `muster.checkpoint`, whose `load` takes any saved state."""
+        if not self._has_begun:
+            self.restart_as_whole("it saves with muster.checkpoint", is_decided=True)
+
     def reports_steps(self) -> None:
         """The script calls `muster.step`."""
         if not self._has_begun:

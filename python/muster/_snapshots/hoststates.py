@@ -16,10 +16,11 @@ from .._state.updates import settle
 from .._state.wrappers import state_dict_of
 from .._tensors.parts import Part, local
 from .._tensors.skeleton import REST, join, leaves, unpack
-from .choice import Choice, Facts, unreadable
+from .choice import Facts, unreadable
 from .client import Client
 from .saver import read_parts
 from .shared_storage import all_see
+from .store_member import Member
 from .store_snapshots import GONE
 
 UNSHARED = (
@@ -33,17 +34,18 @@ class HostStates:
 
     in_use = False  # in this process, whose snapshots then belong to the script
 
-    def __init__(self, script):
+    def __init__(self):
         HostStates.in_use = True
         of = os.environ
-        self._script = script
+        self._member = Member.of_this_process()
         self._rank, self._size = int(of["RANK"]), int(of["WORLD_SIZE"])
         self._host, self._hosts = int(of["GROUP_RANK"]), int(of["GROUP_WORLD_SIZE"])
         self._speaks = int(of["LOCAL_RANK"]) == 0  # for its host, where all ranks hold the same
-        self._client = Client(script)
-        script.read_in_background()
+        self._client = self._member.client
+        self._newest = 0  # the step that was loaded or saved last
+        self._has_copies = False
         if Client.has_files:  # the master would go on ordering a framework's snapshots
-            self._client.announce(script.generation, 0, None, "", durable=False)
+            self._client.announce(self._member.generation, 0, None, "", durable=False)
         self._awaited = []
         self._unread = ""  # why this rank could not read the state that it was to load
         self._told = None  # the problem that is known; None: the newest state was saved
@@ -57,12 +59,18 @@ class HostStates:
         if not sharded and not self._speaks:
             return
         place = (self._rank, self._size) if sharded else (self._host, self._hosts)
-        generation = self._script.generation
+        generation = self._member.generation
+        if sharded and not self._has_copies:  # every host has a replicated state anyway
+            self._has_copies = True
+            self._client.announce(generation, self._newest, None, "", durable=False)
+        self._newest = step
         try:
             self._client.file.write(_of(state, self._rank if sharded else None).tensors())
         except (OSError, TypeError) as problem:
             self._complain(step, str(problem))
             self._client.failed(generation, step, str(problem))
+            if durable:  # the failure of this request keeps the run from succeeding without the step
+                self._client.persist(generation, step)
             return
         completion.arrived()  # the watchdog aborts collectives a moment before it ends the process
         point = {"generation": generation, "step": step, "shard": place[0], "shards": place[1]}
@@ -71,7 +79,7 @@ class HostStates:
             self._awaited.append(self._client.persist(generation, step))
             if self._warns_of_storage:
                 self._warns_of_storage = False
-                print(UNSHARED.format(self._script.welcome["checkpoints"]), file=sys.stderr, flush=True)
+                print(UNSHARED.format(self._member.welcome["checkpoints"]), file=sys.stderr, flush=True)
 
     def _wait(self):
         while self._awaited:
@@ -99,7 +107,7 @@ class HostStates:
             raise RuntimeError("call init_process_group before checkpoint.load: the ranks have to agree on a checkpoint")
         self._wait()
         self._check_storage()
-        choice, sharded = Choice(self._script, self._script.generation), bool(into) and in_parts(into)
+        choice, sharded = self._member.choice, bool(into) and in_parts(into)
         self._unread = ""
         while found := choice.find(sharded, self._unread):
             self._unread = ""
@@ -109,13 +117,14 @@ class HostStates:
                     fill(into, state)
                 if found.is_unstored:
                     self._bring_to_storage(found.point, sharded)
+                self._newest = found.point.number
                 return found.point.number, state
         choice.decide(Facts(), self._rank)
         return None
 
     def _check_storage(self):
         """`load` calls this collective, because a script may call `save` on only one rank of each host."""
-        storage = self._script.welcome.get("checkpoints")
+        storage = self._member.welcome.get("checkpoints")
         if storage and self._hosts > 1 and not self._is_storage_checked:
             self._is_storage_checked = True
             self._warns_of_storage = not all_see(storage, self._rank) and self._rank == 0
@@ -163,7 +172,7 @@ class HostStates:
             return self._left_out(state, problem)
 
     def _read(self, state, wanted, whole):
-        found = self._client.recall(self._script.generation, state, wanted, whole=whole)
+        found = self._client.recall(self._member.generation, state, wanted, whole=whole)
         return {name: tensor.clone() for name, tensor in found.items()}
 
     def _left_out(self, state, problem):

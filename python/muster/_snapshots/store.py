@@ -111,14 +111,8 @@ def unclaimed() -> Choice | None:
 
 def _this_member() -> Member | None:
     global _member
-    if _member is None and script.started_by_muster() and not HostStates.in_use:
-        agent = script.connected()
-        if agent.welcome.get("snapshots") and script.session:
-            _member = Member(agent.worker.agent, agent.worker.form, agent.worker.retire)
-        elif agent.welcome.get("snapshots"):
-            agent.read_in_background()
-            place = {"rank": "RANK", "worldSize": "WORLD_SIZE", "localRank": "LOCAL_RANK"}
-            _member = Member(agent, {"generation": agent.generation, **{field: int(os.environ[name]) for field, name in place.items()}})
+    if _member is None and script.started_by_muster() and not HostStates.in_use and script.connected().welcome.get("snapshots"):
+        _member = Member.of_this_process()
     return _member
 
 

@@ -8,6 +8,7 @@ from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Any, NoReturn
 
+from .._agent import script
 from .._agent.connection import Connection
 from .._groups.spread import gather
 from .._state.notes import Notes
@@ -36,6 +37,16 @@ class Member:
         self.client, self.choice = Client(agent), Choice(agent, self.generation, retire)
         self.snapshots = Snapshots(self.client, self.generation, self.rank, self.world_size)
         self.start, self.whole = form.get("startStep", 0), Point(0, 0)
+
+    @staticmethod
+    def of_this_process() -> Member:
+        """For a script that is restarted as a whole."""
+        agent = script.connected()
+        if script.session:
+            return Member(agent.worker.agent, agent.worker.form, agent.worker.retire)
+        agent.read_in_background()
+        place = {"rank": "RANK", "worldSize": "WORLD_SIZE", "localRank": "LOCAL_RANK"}
+        return Member(agent, {"generation": agent.generation, **{field: int(os.environ[name]) for field, name in place.items()}})
 
     def announce(self, number: int, world_sizes: Sequence[int], reason: str, durable: bool = True) -> None:
         """The snapshots of this group follow the one of this number."""

@@ -13,12 +13,16 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.regex.Pattern;
 import org.junit.jupiter.api.Tag;
-import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 
-/** A named run without {@code --elastic}, whose hosts lose their power before any checkpoint. */
+/**
+ * A named run of a script that resumes from memory, whose hosts lose their power before any
+ * checkpoint.
+ */
 @Timeout(Await.TEST_SECONDS)
 @Tag("hosts")
 class CopiesOnHostsTest {
@@ -35,11 +39,14 @@ class CopiesOnHostsTest {
   @RegisterExtension final HostsOfTest hosts = new HostsOfTest(3);
   @TempDir Path shared;
   private TestHosts up;
+  private String script;
+  private boolean elastic;
 
   private Process start(String host, int nodeRank) throws IOException {
-    var line = "run --name %s --node-rank %d %s".formatted(name, nodeRank, FLAGS);
+    var line =
+        "run --name %s --node-rank %d --elastic=%s %s".formatted(name, nodeRank, elastic, FLAGS);
     var words = new ArrayList<>(List.of(line.split(" ")));
-    words.addAll(List.of(FrameworkRuns.SCRIPTS.resolve("saves_files.py").toString(), "1000000"));
+    words.addAll(List.of(FrameworkRuns.SCRIPTS.resolve(script).toString(), "1000000"));
     var builder =
         new ProcessBuilder(
             up.command(host, shared, JavaCommand.service(words.toArray(String[]::new))));
@@ -75,9 +82,12 @@ class CopiesOnHostsTest {
     return Files.readAllLines(shared.resolve("starts.log")).stream().map(Long::valueOf).toList();
   }
 
-  @Test
-  void givenCopies_whenOneHostAndThenThatOfTheMasterIsLost_thenEachRestartResumesFromMemory()
-      throws Exception {
+  @ParameterizedTest
+  @CsvSource({"saves_files.py, false", "saves_parts.py, false", "saves_parts.py, true"})
+  void givenCopies_whenOneHostAndThenThatOfTheMasterIsLost_thenEachRestartResumesFromMemory(
+      String script, boolean elastic) throws Exception {
+    this.script = script;
+    this.elastic = elastic;
     up = hosts.up(List.of(Files.createDirectory(shared.resolve("runs"))), List.of());
     start("a", 0);
     Await.that(Await.LONG, () -> Files.exists(shared.resolve("saved/.muster/record")));

@@ -195,6 +195,18 @@ class ElasticScriptTest {
   }
 
   @Test
+  void givenScriptThatSavesItsParts_whenItRunsUnderElastic_thenItResumesAfterKill() {
+    muster.environment("PYTHON_EXEC", Torch.python());
+    var script = Torch.script("saves.py").toString();
+    var run =
+        muster.run("--elastic", "--nproc-per-node", "" + RANKS, "--fail", "rank=1@step=43", script);
+    assertThat(run.awaitResult().exitCode()).as(run.output()).isZero();
+    assertThat(run.output())
+        .contains("begins behind step 0", "because it saves with muster.checkpoint")
+        .containsPattern("begins behind step (35|40)\\b");
+  }
+
+  @Test
   @Tag("smoke")
   void givenAPlainScriptThatSavesItsParts_whenARankDies_thenAllGoOnFromWhatWasSaved() {
     muster.environment("PYTHON_EXEC", Torch.python());

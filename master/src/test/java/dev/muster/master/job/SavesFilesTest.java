@@ -183,6 +183,31 @@ class SavesFilesTest {
   }
 
   @Test
+  void givenScriptThatStoresItsOwnSaves_whenItRestarts_thenTheStorageIsListedFirst() {
+    savesAfter(0, false);
+    job.says(NODE, new ToMaster.CheckpointCommitted(NODE, generation(), 10, ""));
+    int listings = job.sent(ToAgent.ListCheckpoints.class).size();
+    failsAfter(12);
+    assertThat(job.sent(ToAgent.ListCheckpoints.class)).hasSize(listings + 1);
+  }
+
+  @Test
+  void givenScriptThatStoresItsOwnSaves_whenTheLastOneFails_thenTheRunDoesNotSucceed() {
+    savesAfter(0, false);
+    job.says(NODE, new ToMaster.CheckpointCommitted(NODE, generation(), 10, "the disk is full"));
+    var members = job.latestForm().group().members();
+    members.forEach(it ->
+        job.says(
+            NODE,
+            new ToMaster.WorkerFinished(it.worker(), generation(), 10, Double.NaN, "", List.of())));
+    members.forEach(it ->
+        job.says(
+            NODE, new ToMaster.WorkerExited(it.worker(), generation(), Exit.code(0), 10, 0, "")));
+    assertThat(job.result().exitCode()).isEqualTo(75);
+    assertThat(job.result().reason()).contains("step 10 is not on storage", "the disk is full");
+  }
+
+  @Test
   void givenOneWorldSize_whenAnotherIsRequested_thenTheAnswerSaysWhyNot() {
     savesAfter(0, true);
     assertThat(job.resized(1, 0).text()).contains("only at a world size of 2, because of ZeRO");

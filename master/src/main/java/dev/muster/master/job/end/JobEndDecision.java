@@ -306,6 +306,8 @@ public final class JobEndDecision {
       if (finish.awaitCheckpoint(fx)) {
         persisting.lastBegins(fx);
       }
+    } else if (!persisting.ownProblem().isEmpty()) {
+      unsaved("the script ended on all ranks", persisting.ownProblem(), fx);
     } else {
       boolean unseen = state.restartsAsWhole() && state.committedStep() == 0;
       boolean unsaved = persisting.behind() && !state.restartsAsWhole();

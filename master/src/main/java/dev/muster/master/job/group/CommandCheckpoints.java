@@ -6,6 +6,7 @@ import dev.muster.master.job.fleet.RollCall;
 import dev.muster.master.job.resume.StateChoice;
 import dev.muster.master.job.resume.StateSearch;
 import dev.muster.master.job.saving.Checkpointing;
+import dev.muster.master.job.saving.ScriptStates;
 import dev.muster.master.job.saving.StorageChecks;
 import dev.muster.master.job.state.JobEvent;
 import dev.muster.master.job.state.JobView;

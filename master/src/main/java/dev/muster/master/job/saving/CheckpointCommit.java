@@ -39,6 +39,7 @@ public final class CheckpointCommit implements Rounds.Port {
   private final StatusLine status;
   private final Rounds rounds;
   private String lastProblem = ""; // why the last step does not get there; empty: nothing is known
+  private final ScriptStates scriptStates = new ScriptStates();
   private String problem = ""; // of the newest state that did not get there; empty: it did
 
   /** Whose last step waits for an earlier one that a former master has ordered. */
@@ -230,6 +231,12 @@ public final class CheckpointCommit implements Rounds.Port {
   /** A commit that is told late counts as well: the checkpoint is there. */
   public void committed(ToMaster.CheckpointCommitted message, Effects<JobEvent> fx) {
     boolean awaited = rounds.isOf(message.generation(), message.step());
+    if (!awaited && job.restartsAsWhole() && !job.files().durable()) {
+      // Each rank of such a script reports its own shard, so only a listing proves the checkpoint.
+      ledger.commits(new Point(message.step(), message.generation()));
+      scriptStates.committed(message, fx);
+      return;
+    }
     if (!message.problem().isEmpty()) {
       failed(message.node(), message.problem());
     } else {
@@ -253,6 +260,11 @@ public final class CheckpointCommit implements Rounds.Port {
       }
     }
     askForLast(fx);
+  }
+
+  /** Returns why the script's own newest save is not on storage; empty if it is. */
+  public String ownProblem() {
+    return scriptStates.problem();
   }
 
   private void lastFailed(NodeId node, String problem) {

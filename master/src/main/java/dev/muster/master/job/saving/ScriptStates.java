@@ -1,6 +1,5 @@
-package dev.muster.master.job.group;
+package dev.muster.master.job.saving;
 
-import dev.muster.master.job.saving.Checkpointing;
 import dev.muster.master.job.state.JobEvent;
 import dev.muster.protocol.NodeId;
 import dev.muster.protocol.core.Effects;
@@ -10,8 +9,9 @@ import java.util.TreeMap;
 import java.util.stream.Collectors;
 
 /** What scripts save by themselves: only whether the newest state of each node got to storage. */
-final class ScriptStates implements Checkpointing {
+public final class ScriptStates implements Checkpointing {
   private final Map<NodeId, String> problems = new TreeMap<>();
+  private long failedStep;
 
   @Override
   public void committed(ToMaster.CheckpointCommitted told, Effects<JobEvent> fx) {
@@ -22,6 +22,10 @@ final class ScriptStates implements Checkpointing {
     var problem =
         "step %d is not on storage: node %s: %s"
             .formatted(told.step(), told.node(), told.problem());
+    if (told.step() == failedStep && problems.containsKey(told.node())) {
+      return; // the first report names the cause
+    }
+    failedStep = told.step();
     if (problems.put(told.node(), problem) == null) { // said once until one gets there
       fx.note(
           "checkpoint.failed",
@@ -30,11 +34,7 @@ final class ScriptStates implements Checkpointing {
   }
 
   /** Returns why the newest state is not on storage; empty if it is, or if no rank saved any. */
-  String problem() {
+  public String problem() {
     return problems.values().stream().collect(Collectors.joining("; "));
-  }
-
-  void forget() {
-    problems.clear();
   }
 }
