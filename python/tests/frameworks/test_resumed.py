@@ -41,7 +41,7 @@ class FolderChoice(choice.Choice):
     """Stands in for the master, with one state that has never failed to load. `TrainedWorkTest` has the real rule."""
 
     def ask(self, facts):
-        if "other_script" in facts.signs:
+        if "has_several" in facts.signs and any(each.startswith("other_") for each in facts.signs):
             return choice.Decision(choice.ANOTHER)
         is_sound = facts.step and not facts.misfit and "other_name" not in facts.signs
         if is_sound and facts.bound_world_size not in (0, int(os.environ["WORLD_SIZE"])):
