@@ -37,6 +37,8 @@ import org.slf4j.LoggerFactory;
  * may be written at the same time.
  */
 final class Shards {
+  static final String GONE = "the snapshot is gone";
+
   private static final Logger LOG = LoggerFactory.getLogger(Shards.class);
 
   private static final int LISTED_MAX = 64;
@@ -72,7 +74,7 @@ final class Shards {
                 .isEmpty();
       }
       if (passed) {
-        problem = "the snapshot is gone: worker=" + a.worker();
+        problem = GONE + ": worker=" + a.worker();
       } else if (a.commits()) {
         commit(storage, run, a.step(), a.generation(), 1, job);
       }
@@ -169,7 +171,7 @@ final class Shards {
       var written =
           write(places, name, generation, step, storage, run, job.checkpoint(), admission);
       if (written.isEmpty()) {
-        return "the snapshot is gone: step=" + step + " snapshot=" + name;
+        return GONE + ": step=" + step + " snapshot=" + name;
       }
       int shards = written.get().worldSize();
       var writer = new CheckpointWriter(storage.get(), run);

@@ -55,6 +55,7 @@ final class StateDesk implements AutoCloseable {
   private final Consumer<AgentEvent> sink;
   private final BatchQueue queue = new BatchQueue("agent-states");
   private final Map<WorkerId, SnapshotWriter> writers = new ConcurrentHashMap<>();
+  private volatile long resuming; // the newest generation whose ranks have asked for a state
   private final SharedSources sources = new SharedSources();
   private final StorageRetries retries = new StorageRetries();
   private final SpaceClaims claims = new SpaceClaims();
@@ -91,7 +92,10 @@ final class StateDesk implements AutoCloseable {
       case FromWorker.Recall recall -> resume(worker, recall);
       case FromWorker.Persist persist -> execute(() -> persist(worker, persist));
       // The listing that follows has the snapshots of all earlier requests.
-      case FromWorker.FindState m -> execute(() -> sink.accept(new AgentEvent.Said(worker, m)));
+      case FromWorker.FindState m -> {
+        resuming = m.generation();
+        yield execute(() -> sink.accept(new AgentEvent.Said(worker, m)));
+      }
       case FromWorker.Note note -> {
         queue.inAnyBatch(worker, () -> note(worker, note));
         yield true;
@@ -149,10 +153,14 @@ final class StateDesk implements AutoCloseable {
         line -> sink.accept(new AgentEvent.Said(worker, new FromWorker.Tuned(line))),
         () -> sink.accept(new AgentEvent.CheckpointCommitted(m.generation(), m.step(), "")),
         problem -> {
-          if (!Boolean.TRUE.equals(m.optional())) {
+          // The rank has resumed from a copy, so no save of this process has failed.
+          boolean isOfOtherHost = m.generation() < resuming && problem.startsWith(Shards.GONE);
+          if (!Boolean.TRUE.equals(m.optional()) && !isOfOtherHost) {
             sink.accept(new AgentEvent.CheckpointCommitted(m.generation(), m.step(), problem));
           }
-          answers.accept(worker, new ToWorker.Persisted(m.generation(), m.step(), problem));
+          answers.accept(
+              worker,
+              new ToWorker.Persisted(m.generation(), m.step(), isOfOtherHost ? "" : problem));
         });
   }
 

@@ -219,8 +219,8 @@ public sealed interface FromWorker extends LocalMessage {
       implements FromWorker {}
 
   /**
-   * A rank of a plain command: the snapshot that was made last of its {@link Keep} is to go to
-   * storage. Answered by {@link ToWorker.Persisted}.
+   * A rank that is restarted with all others: the snapshot that was made last of its {@link Keep}
+   * is to go to storage. Answered by {@link ToWorker.Persisted}.
    *
    * @param optional true: the script has not asked for it, so a failure does not fail the run
    * @param last true: the ranks stop after it, so the script needs no room for saves of its own

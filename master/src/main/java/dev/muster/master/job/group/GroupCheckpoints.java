@@ -21,6 +21,7 @@ public final class GroupCheckpoints implements Checkpointing {
   private final SavePacing saves;
   private final CheckpointCommit persisting;
   private final Copying copying;
+  private boolean hasFiles; // when the rounds began
   private boolean sendsFiles; // the rounds of this group have begun for them
 
   /**
@@ -68,6 +69,7 @@ public final class GroupCheckpoints implements Checkpointing {
   }
 
   private void startRounds(Effects<JobEvent> fx) {
+    hasFiles = job.files().used();
     sendsFiles = job.files().durable();
     persisting.start(fx);
     copying.start(fx);
@@ -75,7 +77,7 @@ public final class GroupCheckpoints implements Checkpointing {
 
   /** A script says what it saves only after its group has begun. */
   void savesFiles(boolean wentBack, Effects<JobEvent> fx) {
-    if (wentBack || sendsFiles != job.files().durable()) {
+    if (wentBack || hasFiles != job.files().used() || sendsFiles != job.files().durable()) {
       stopRounds(fx);
       startRounds(fx);
     }
