@@ -22,7 +22,6 @@
     <dependency><groupId>dev.muster</groupId><artifactId>muster-trainer</artifactId></dependency>
     <dependency><groupId>dev.muster</groupId><artifactId>muster-simulator</artifactId></dependency>
     <dependency><groupId>dev.muster</groupId><artifactId>muster-planner</artifactId></dependency>
-    <dependency><groupId>dev.muster</groupId><artifactId>muster-raft</artifactId><scope>runtime</scope></dependency>
     <!-- shipped, but not on the class path: see BundledModules -->
     <dependency><groupId>dev.muster</groupId><artifactId>muster-storage-s3</artifactId><scope>provided</scope></dependency>
     <dependency><groupId>org.apache.pekko</groupId><artifactId>pekko-actor-testkit-typed_${scala.binary}</artifactId><scope>test</scope></dependency>

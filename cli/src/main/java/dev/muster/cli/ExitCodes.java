@@ -18,6 +18,11 @@ public final class ExitCodes {
 
   private ExitCodes() {}
 
+  /** Of a node that leaves a run: never 0, which a scheduler would take for a finished job. */
+  public static int ofLeaving(int signal) {
+    return signal == 0 ? REQUEUE : signal(signal);
+  }
+
   /** Returns whether a run with this code has trained all its steps, in doubt or not. */
   public static boolean isComplete(int code) {
     return code == SUCCESS || code == ExitCode.IN_DOUBT;

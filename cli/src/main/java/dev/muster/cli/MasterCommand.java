@@ -4,13 +4,16 @@ import static java.nio.file.StandardCopyOption.REPLACE_EXISTING;
 
 import dev.muster.cli.console.Header;
 import dev.muster.cli.console.Screen;
+import dev.muster.cli.process.Interrupts;
 import dev.muster.cli.process.JavaCommand;
-import dev.muster.cli.process.MasterSupervisor;
+import dev.muster.cli.process.MasterPlace;
 import dev.muster.cli.process.MasterView;
+import dev.muster.cli.process.NodeSupervisor;
 import dev.muster.cli.process.ServiceCommands;
+import dev.muster.cli.process.SupervisorConsole;
 import dev.muster.cli.torchrun.PythonClient;
+import dev.muster.master.MasterMain;
 import dev.muster.master.wiring.MasterGroup;
-import dev.muster.os.Signals;
 import dev.muster.protocol.job.JobSpec;
 import dev.muster.protocol.job.UserPath;
 import dev.muster.protocol.run.MasterFile;
@@ -19,8 +22,6 @@ import dev.muster.protocol.run.RunFiles;
 import dev.muster.protocol.run.RunFolder;
 import dev.muster.protocol.run.RunState;
 import java.io.IOException;
-import java.io.OutputStream;
-import java.io.PrintStream;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
@@ -28,6 +29,7 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.Set;
 import java.util.concurrent.Callable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
@@ -113,7 +115,7 @@ final class MasterCommand implements Callable<Integer> {
   @Option(
       names = "--watched",
       hidden = true,
-      description = "Exit immediately when standard input is closed.")
+      description = "As --attached, but exit immediately when standard input is closed.")
   private boolean watched;
 
   @Option(
@@ -162,13 +164,12 @@ final class MasterCommand implements Callable<Integer> {
           "--auto works beside one master that this command watches: leave out --masters,"
               + " --attached and --service-restarts 0");
     }
-    var group = masters.isEmpty() ? null : MasterAddressList.group(masters, listen);
-    if (group != null) {
+    var group = masters.isEmpty() ? MasterGroup.ALONE : MasterAddressList.group(masters, listen);
+    if (!group.isAlone()) {
       listen = HostPort.parse(group.own());
     }
     if (watched) {
-      Thread.ofPlatform().daemon().name("watch").start(MasterCommand::endWithStandardInput);
-      return shown(new RunFolder(runDir), group);
+      return shown(new RunFolder(runDir), MasterMain.Input.WATCHED, group);
     }
     if (serviceRestarts < 0) {
       throw UserError.usage("bad --service-restarts: expected>=0 actual=" + serviceRestarts);
@@ -182,36 +183,32 @@ final class MasterCommand implements Callable<Integer> {
           .forEach(System.out::println);
     }
     if (attached) {
-      return RunningServices.master(folder, listen, true, group);
+      return RunningServices.master(folder, listen, MasterMain.Input.ATTACHED, group);
     }
     if (serviceRestarts == 0) {
-      return shown(folder, group);
+      return shown(folder, MasterMain.Input.UNREAD, group);
     }
+    var job = JobFile.of(folder.job(), Map.of());
+    var console = SupervisorConsole.sharedWithMaster(Screen.standard());
     if (auto.given()) {
-      auto.fly(folder, JobFile.of(folder.job(), Map.of()), line -> say(System.out, line));
+      auto.fly(folder, job, console::say);
     }
-    var watch =
-        new MasterSupervisor(folder, again(folder), serviceRestarts, line -> say(System.err, line));
-    Signals.onEach(watch::passOn);
-    return watch.run();
+    return new NodeSupervisor(
+            new MasterPlace(folder, again(folder), group.all().size() > 1),
+            console,
+            Interrupts.install(),
+            new NodeSupervisor.Terms(job.spec().worker().managed(), Set.of(), serviceRestarts))
+        .run();
   }
 
   /** Runs the master in this process, with its progress on the console and its log in a file. */
-  private int shown(RunFolder folder, MasterGroup group) throws IOException, InterruptedException {
+  private int shown(RunFolder folder, MasterMain.Input input, MasterGroup group)
+      throws IOException, InterruptedException {
     LogSetup.toFile(folder.masterLog());
     boolean loopback =
-        group == null && RunningServices.listening(listen).getAddress().isLoopbackAddress();
+        group.isAlone() && RunningServices.listening(listen).getAddress().isLoopbackAddress();
     return new MasterView(folder, JobFile.read(folder, Map.of()).spec(), loopback)
-        .during(() -> RunningServices.master(folder, listen, false, group));
-  }
-
-  /** On a terminal, overwrites the progress line of the master's process. */
-  private static void say(PrintStream stream, String line) {
-    if (Screen.standard().terminal()) {
-      System.out.print("\r\u001b[2K");
-      System.out.flush();
-    }
-    stream.println(line);
+        .during(() -> RunningServices.master(folder, listen, input, group));
   }
 
   /**
@@ -254,16 +251,6 @@ final class MasterCommand implements Callable<Integer> {
     var command = JavaCommand.master(folder, words.toArray(String[]::new));
     command.add(1, "-D" + Screen.COLUMNS + "=" + Integer.getInteger(Screen.COLUMNS, 0));
     return command;
-  }
-
-  /** Whoever watches is gone: agents and workers go on as if the master had died with him. */
-  private static void endWithStandardInput() {
-    try {
-      System.in.transferTo(OutputStream.nullOutputStream());
-    } catch (IOException ended) {
-      // so it has
-    }
-    Runtime.getRuntime().halt(ExitCodes.signal(Signals.number("KILL")));
   }
 
   private RunFolder fresh() throws IOException {

@@ -43,7 +43,8 @@ final class MasterOnSeat {
                         .formatted(seat, round, folder.masterAddresses())))
             .names();
     var group = new MasterGroup(seat, seats, round);
+    var input = attached ? MasterMain.Input.ATTACHED : MasterMain.Input.UNREAD;
     return MasterMain.run(
-        new MasterMain.Options(folder, RunningServices.listening(listen), attached, null, group));
+        new MasterMain.Options(folder, RunningServices.listening(listen), input, null, group));
   }
 }

@@ -3,9 +3,11 @@ package dev.muster.cli;
 import dev.muster.cli.console.Header;
 import dev.muster.cli.console.Screen;
 import dev.muster.cli.process.Interrupts;
+import dev.muster.cli.process.NamedPlace;
 import dev.muster.cli.process.NodeConsole;
 import dev.muster.cli.process.NodeFolder;
 import dev.muster.cli.process.NodeSupervisor;
+import dev.muster.cli.process.SupervisorConsole;
 import dev.muster.cli.rendezvous.Applicant;
 import dev.muster.cli.rendezvous.Attempt;
 import dev.muster.cli.rendezvous.JobIdentity;
@@ -85,6 +87,7 @@ record NamedRun(
     if (!own.job.equals(job)) {
       return own.run(data, joined);
     }
+    var folder = new AtomicReference<RunFolder>();
     NodeSupervisor supervisor;
     try {
       requireOwn(pointer, record);
@@ -99,7 +102,8 @@ record NamedRun(
       if (record.isPresent()) {
         awaitRoom(pointer);
       }
-      supervisor = arrive(pointer, store, data);
+      supervisor =
+          arrive(pointer, store, data, joined.andThen(inputs::prepare).andThen(folder::set));
     } catch (IOException e) {
       throw unusable(
           store, e, record.isPresent() || Storages.remote(store.place()) && !isDefinite(e));
@@ -108,7 +112,11 @@ record NamedRun(
       boolean local = e.exitCode() == ExitCodes.FAILED && record.isPresent() && setting.retries();
       throw local ? UserError.requeue(e.getMessage()) : e;
     }
-    return follow(supervisor, store, joined);
+    int exitCode = supervisor.run();
+    if (folder.get() != null && ExitCodes.isComplete(exitCode)) {
+      publishInputs(folder.get(), store);
+    }
+    return exitCode;
   }
 
   private void awaitRoom(RunPointer pointer) throws InterruptedException {
@@ -118,18 +126,12 @@ record NamedRun(
     }
   }
 
-  private int follow(NodeSupervisor supervisor, RendezvousStore store, Consumer<RunFolder> joined)
-      throws IOException, InterruptedException {
-    var folder = new AtomicReference<RunFolder>();
-    int exitCode = supervisor.run(joined.andThen(inputs::prepare).andThen(folder::set));
+  private void publishInputs(RunFolder folder, RendezvousStore store) {
     try {
-      if (folder.get() != null && ExitCodes.isComplete(exitCode)) {
-        JobInputs.publish(folder.get(), store);
-      }
+      JobInputs.publish(folder, store);
     } catch (IOException e) {
       screen.line("cannot store the digests of the job, so no later start compares them: " + e);
     }
-    return exitCode;
   }
 
   /** Returns whether a run that has succeeded continues, because its job has changed since. */
@@ -244,7 +246,8 @@ record NamedRun(
     }
   }
 
-  private NodeSupervisor arrive(RunPointer pointer, RendezvousStore unverified, Path data)
+  private NodeSupervisor arrive(
+      RunPointer pointer, RendezvousStore unverified, Path data, Consumer<RunFolder> joined)
       throws IOException, InterruptedException {
     var credential = token(unverified);
     boolean joinable = credential.shared() && setting.admitsOthers();
@@ -273,21 +276,20 @@ record NamedRun(
     var applicant =
         new Applicant(node, name, JobIdentity.of(job.spec()), attempt, setting.expected());
     var files = new NodeFolder(home, pointer.nodeFolder(home, id), id, job.settings(), token);
-    var console =
+    var console = new SupervisorConsole(screen);
+    var shown =
         new NodeConsole(
             files,
-            screen,
+            console,
             torchrun.output(),
             torchrun.logsOf(name + "_" + id + "_" + node.instance().substring(0, 8)),
             header(workload, files),
             setting.expected().together());
     return new NodeSupervisor(
-        files,
-        new Rendezvous(store, applicant, probe),
+        new NamedPlace(files, new Rendezvous(store, applicant, probe), shown, joined),
         console,
         Interrupts.install(),
-        torchrun.signals(),
-        restarts);
+        new NodeSupervisor.Terms(job.spec().worker().managed(), torchrun.signals(), restarts));
   }
 
   private RunToken token(RendezvousStore store) throws IOException {

@@ -1,6 +1,6 @@
 package dev.muster.cli;
 
-import dev.muster.cli.process.RunProcesses;
+import dev.muster.cli.process.NodeProcesses;
 import dev.muster.protocol.job.JobSpecException;
 import dev.muster.protocol.run.AgentFile;
 import dev.muster.protocol.run.RunFolder;
@@ -84,7 +84,7 @@ final class Resizing {
    * @throws UserError agents of the former size live
    */
   static void write(RunFolder run, JobFile job) throws IOException {
-    var living = RunProcesses.livingAgents(run).stream().map(AgentFile::node).toList();
+    var living = NodeProcesses.livingAgents(run).stream().map(AgentFile::node).toList();
     if (!living.isEmpty()) {
       throw UserError.usage(
           "the run's agents are still running with their previous number of slots:"

@@ -7,19 +7,20 @@ import dev.muster.cli.console.Header;
 import dev.muster.cli.console.Screen;
 import dev.muster.cli.container.HealthFlags;
 import dev.muster.cli.process.AttemptFolders;
+import dev.muster.cli.process.FolderPlace;
 import dev.muster.cli.process.Interrupts;
-import dev.muster.cli.process.RunProcesses;
-import dev.muster.cli.process.RunSession;
+import dev.muster.cli.process.NodeSupervisor;
 import dev.muster.cli.process.RunsDirectory;
 import dev.muster.cli.process.ServiceCommands;
+import dev.muster.cli.process.SupervisorConsole;
 import dev.muster.cli.rendezvous.JobIdentity;
+import dev.muster.cli.rendezvous.RunPointer;
 import dev.muster.cli.scheduler.Allocation;
 import dev.muster.cli.ssh.SshFlags;
 import dev.muster.cli.torchrun.RendezvousEndpoint;
 import dev.muster.cli.torchrun.TorchrunFlags;
 import dev.muster.master.JoinLine;
 import dev.muster.master.scheduler.SchedulerDesk;
-import dev.muster.protocol.NodeId;
 import dev.muster.protocol.job.Settings;
 import dev.muster.protocol.job.ShellLine;
 import dev.muster.protocol.run.MasterFile;
@@ -41,8 +42,6 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.Callable;
-import java.util.concurrent.TimeUnit;
-import java.util.stream.IntStream;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Model.CommandSpec;
@@ -78,7 +77,6 @@ import picocli.CommandLine.Spec;
     })
 final class RunCommand implements Callable<Integer> {
   private static final String HIDDEN_TOKEN = "--token TOKEN";
-  private static final long MASTER_START_NS = TimeUnit.SECONDS.toNanos(60);
 
   @Mixin private HelpOption help;
   @Mixin private NameFlags name = new NameFlags();
@@ -173,7 +171,7 @@ final class RunCommand implements Callable<Integer> {
       return ssh.launch(command, screen);
     }
     health.serve();
-    var named = name.named(System.getenv(), torchrun.severalNodes());
+    var named = named();
     if (named.isPresent()) {
       var run = namedRun(name.counted(named.get(), runs.path()), named.get().allocation());
       return run.run(
@@ -197,20 +195,37 @@ final class RunCommand implements Callable<Integer> {
     return resume == null ? start() : resume();
   }
 
+  /**
+   * Returns the run whose nodes meet at its checkpoint location, or nothing for a run that lives in
+   * its folder. The name that Muster has generated for such a run stands for that folder.
+   */
+  private Optional<NameFlags.Named> named() {
+    var named = name.named(System.getenv(), torchrun.severalNodes());
+    if (named.isEmpty() || !name.has("--name")) {
+      return named;
+    }
+    var folder = new RunFolder(runDir == null ? runs.path().resolve(named.get().name()) : runDir);
+    if (!Files.exists(folder.job()) || !folder.root().endsWith(named.get().name())) {
+      return named;
+    }
+    runDir = folder.root();
+    return Optional.empty();
+  }
+
   /** Returns what {@link #call} would do on this node. */
   PlannedJob plan() {
     if (ssh.given()) {
       throw UserError.usage(
           "muster check looks at one node: run it on each host, without the list of hosts");
     }
-    var named = name.named(System.getenv(), torchrun.severalNodes());
+    var named = named();
     if (named.isPresent()) {
       return RunRequirements.ofNamed(
           namedRun(named.get().name(), named.get().allocation()), flags.data());
     }
     torchrun.token(Tokens.given() != null);
     var meeting = torchrun.meeting();
-    var job = resume == null ? job() : Resizing.job(runs.findWithMaster(resume), overrides());
+    var job = resume == null ? job() : Resizing.job(resumed(), overrides());
     var root = runDir == null ? runs.fresh(Instant.now()) : runDir;
     boolean joins = meeting.isPresent() && !meeting.get().first();
     return joins || resume != null || Files.exists(new RunFolder(root).job())
@@ -339,7 +354,7 @@ final class RunCommand implements Callable<Integer> {
           "the built-in GPT is not installed (it comes in muster-…-gpt.tar, for x86-64): using the"
               + " small model");
     }
-    return follow(folder, job, at, interrupts, false);
+    return follow(folder, job, at, interrupts);
   }
 
   private HostPort address(JobFile job) {
@@ -358,7 +373,7 @@ final class RunCommand implements Callable<Integer> {
   }
 
   private int resume() throws IOException, InterruptedException {
-    var folder = runs.findWithMaster(resume);
+    var folder = resumed();
     if (config != null && !Resizing.describes(job(), folder)
         || runDir != null && !new RunFolder(runDir).equals(folder)) {
       throw UserError.usage(
@@ -399,7 +414,19 @@ final class RunCommand implements Callable<Integer> {
     if (meeting.isPresent()) {
       screen.line("this is its first node: repeat the launch command on the others");
     }
-    return follow(folder, job, at, Interrupts.install(), true);
+    return follow(folder, job, at, Interrupts.install());
+  }
+
+  /** One node's folder has only a part of a run whose nodes meet at its checkpoint location. */
+  private RunFolder resumed() {
+    var home = RunPointer.wholeRun(runs.find(resume).root());
+    if (Files.exists(RunPointer.file(home))) {
+      throw UserError.usage(
+          "nothing was started: the run %s was begun with --name, so its own command resumes it;"
+                  .formatted(home.getFileName())
+              + " repeat that command on each node");
+    }
+    return runs.findWithMaster(resume);
   }
 
   /** A run that failed or was stopped goes on from what it, or its script, has saved. */
@@ -411,32 +438,33 @@ final class RunCommand implements Callable<Integer> {
     }
   }
 
-  private int follow(
-      RunFolder folder, JobFile job, HostPort at, Interrupts interrupts, boolean resumed)
+  private int follow(RunFolder folder, JobFile job, HostPort at, Interrupts interrupts)
       throws IOException, InterruptedException {
     inputs.prepare(folder);
-    var processes =
-        new RunProcesses(
-            folder, job.settings().apart() ? services.apart() : services, serviceRestarts);
-    var session =
-        new RunSession(
+    var crew =
+        new FolderPlace.Crew(
+            job.settings().apart() ? services.apart() : services,
+            at.host(),
+            at.port(),
+            startedHere(folder, job.settings()));
+    var console = new SupervisorConsole(screen);
+    var place =
+        new FolderPlace(
             folder,
-            processes,
-            interrupts,
-            screen,
-            job.spec().worker(),
+            job.spec(),
+            crew,
+            console,
             torchrun.output(),
-            attempts(folder));
-    session.passingOn(torchrun.signals()).verifying(job.spec().checkpoint());
-    if (resumed) {
-      session.afterOldEvents();
-    }
+            attempts(folder),
+            master -> opened(folder, job, master));
+    var terms =
+        new NodeSupervisor.Terms(
+            job.spec().worker().managed(), torchrun.signals(), serviceRestarts);
+    return new NodeSupervisor(place, console, interrupts, terms).run();
+  }
+
+  private void opened(RunFolder folder, JobFile job, MasterFile master) throws IOException {
     int slots = job.spec().workers() + job.spec().spares();
-    var nodes =
-        IntStream.range(0, startedHere(folder, job.settings()))
-            .mapToObj(i -> new NodeId("n" + i))
-            .toList();
-    var master = processes.startAll(at.host(), at.port(), nodes, slots, MASTER_START_NS);
     if (Admissions.find(folder).isPresent()) {
       var place = job.spec().checkpoint().folder();
       boolean saves = job.spec().worker().managed();
@@ -452,7 +480,6 @@ final class RunCommand implements Callable<Integer> {
     }
     auto.fly(folder, job, screen::line);
     health.joined(folder);
-    return session.follow();
   }
 
   /** The flag by which an agent gets in. */

@@ -23,13 +23,9 @@ import java.util.List;
 final class RunningServices {
   private RunningServices() {}
 
-  /**
-   * @param group null: it is the only master
-   * @param attached standard input commands it: a line {@code stop} or its end ends the job
-   */
-  static int master(RunFolder folder, HostPort listen, boolean attached, MasterGroup group) {
+  static int master(RunFolder folder, HostPort listen, MasterMain.Input input, MasterGroup group) {
     return MasterMain.run(
-        new MasterMain.Options(folder, listening(listen), attached, Tokens.given(), group));
+        new MasterMain.Options(folder, listening(listen), input, Tokens.given(), group));
   }
 
   static int agent(

@@ -6,10 +6,8 @@ import dev.muster.master.job.end.ExitCode;
 import dev.muster.master.job.state.JobConfig;
 import dev.muster.master.report.TracesOutlet;
 import dev.muster.master.wiring.MasterGroup;
-import dev.muster.master.wiring.MasterProcess;
 import dev.muster.master.wiring.QuorumLostException;
 import dev.muster.master.wiring.RunningMaster;
-import dev.muster.master.wiring.SharedMaster;
 import dev.muster.master.wiring.SupersededException;
 import dev.muster.os.Signals;
 import dev.muster.protocol.Exit;
@@ -52,21 +50,27 @@ public final class MasterMain {
   private static final int SIGNAL_EXIT = 128;
 
   /**
+   * What the standard input is for. A line {@code stop}, with the number of a signal or without,
+   * ends the job.
+   */
+  public enum Input {
+    UNREAD,
+    /** The end of the input ends the job, or makes the master of a seat leave it. */
+    ATTACHED,
+    /** At the end of the input, the master dies with its command, and the workers train on. */
+    WATCHED
+  }
+
+  /**
    * Which run, and where to listen.
    *
    * @param folder with {@code job.conf} and {@code secret}; a journal in it is resumed
    * @param listen port 0 takes the former master's or any
-   * @param attached the process that started this one commands it through standard input: a line
-   *     {@code stop}, with the number of a signal or without, or its end ends the job
    * @param founding token that makes the authority of a new run over several hosts; null: chance
-   * @param group the masters of this run; null: this one alone
+   * @param group the masters of this run
    */
   public record Options(
-      RunFolder folder,
-      InetSocketAddress listen,
-      boolean attached,
-      Token founding,
-      MasterGroup group) {}
+      RunFolder folder, InetSocketAddress listen, Input input, Token founding, MasterGroup group) {}
 
   private MasterMain() {}
 
@@ -80,8 +84,9 @@ public final class MasterMain {
     var listen =
         new InetSocketAddress(
             args[1].substring(0, colon), Integer.parseInt(args[1].substring(colon + 1)));
-    boolean attached = args.length == 3 && args[2].equals("--attached");
-    System.exit(run(new Options(new RunFolder(Path.of(args[0])), listen, attached, null, null)));
+    var input = args.length == 3 && args[2].equals("--attached") ? Input.ATTACHED : Input.UNREAD;
+    System.exit(
+        run(new Options(new RunFolder(Path.of(args[0])), listen, input, null, MasterGroup.ALONE)));
   }
 
   /**
@@ -100,18 +105,15 @@ public final class MasterMain {
           JobConfig.of(folder.run(), StoredJob.started(folder))
               .withRanksPerAgent(wanted.ranksPerAgent());
       master =
-          options.group() == null
-              ? MasterProcess.start(
-                  folder, started, wanted, options.listen(), options.founding(), MasterMain::halt)
-              : SharedMaster.start(
-                  folder,
-                  started,
-                  wanted,
-                  terms,
-                  options.group(),
-                  options.listen(),
-                  options.founding(),
-                  MasterMain::halt);
+          RunningMaster.start(
+              folder,
+              started,
+              wanted,
+              terms,
+              options.group(),
+              options.listen(),
+              options.founding(),
+              MasterMain::halt);
     } catch (JobSpecException | IllegalArgumentException wrong) {
       System.err.println(wrong.getMessage());
       return USAGE;
@@ -170,26 +172,37 @@ public final class MasterMain {
         master.address(),
         options.folder().secret());
     var left = new CompletableFuture<Integer>();
-    boolean seated = options.group() != null && options.group().isSeated();
-    boolean others = seated || options.group() != null && options.group().all().size() > 1;
+    boolean seated = options.group().isSeated();
+    boolean others = seated || options.group().all().size() > 1;
     Signals.onStop(signal -> {
       if (others) { // the host goes, the run does not
         left.complete(SIGNAL_EXIT + Signals.number(signal));
       } else {
-        master.stop("signal " + signal);
+        master.stop(0, "signal " + signal);
       }
     });
-    if (!options.attached()) {
+    if (options.input() != Input.ATTACHED) {
       showToken(options, master);
     }
     Consumer<String> orphaned =
-        seated ? _ -> left.complete(SIGNAL_EXIT + Signals.number("TERM")) : master::stop;
+        reason -> {
+          if (left.isDone() || master.result().isDone()) {
+            return; // This process has interrupted the reading itself.
+          }
+          if (options.input() == Input.WATCHED) {
+            Runtime.getRuntime().halt(SIGNAL_EXIT + Signals.number("KILL"));
+          } else if (seated) {
+            left.complete(SIGNAL_EXIT + Signals.number("TERM"));
+          } else {
+            master.stop(0, reason);
+          }
+        };
     var commands =
         Thread.ofPlatform()
             .daemon()
             .name("commands")
             .unstarted(() -> obeyStandardInput(master, orphaned));
-    if (options.attached()) {
+    if (options.input() != Input.UNREAD) {
       commands.start();
     }
     var ended = master.result().thenApply(Result::exitCode).applyToEither(left, code -> code);
@@ -220,7 +233,7 @@ public final class MasterMain {
       var file = RunFiles.read(folder.master(), MasterFile.class);
       if (admissions.isPresent() && file.isPresent() && !admissions.get().tokens().isEmpty()) {
         var address =
-            options.group() == null
+            options.group().isAlone()
                 ? OwnAddress.text(file.get().host(), master.address().getPort())
                 : String.join(",", options.group().all());
         var token = admissions.get().tokens().getLast();
@@ -250,7 +263,7 @@ public final class MasterMain {
   /** {@code stop}, or {@code stop SIGNAL} with the number of one that the ranks are to hear. */
   private static void obey(String[] words, RunningMaster master) {
     if (words[0].equals("stop") && words.length == 1) {
-      master.stop("stop was asked for");
+      master.stop(0, "stop was asked for");
     } else if (words[0].equals("stop") && words[1].matches("[1-9]\\d?")) {
       int signal = Integer.parseInt(words[1]);
       master.stop(signal, "stop was asked for by " + Exit.signal(signal));

@@ -1,6 +1,5 @@
 package dev.muster.raft;
 
-import dev.muster.master.journal.LockablePath;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -21,10 +20,12 @@ final class FileRecords implements Records {
 
   private final MVStore store;
   private final MVMap<String, byte[]> records;
+  private final boolean syncs;
   private boolean failed;
 
-  private FileRecords(MVStore store) {
+  private FileRecords(MVStore store, boolean syncs) {
     this.store = store;
+    this.syncs = syncs;
     this.records =
         store.openMap(
             "records",
@@ -36,22 +37,25 @@ final class FileRecords implements Records {
   /**
    * Opens it, or makes an empty one.
    *
+   * @param syncs whether a flush waits for the disk; otherwise it survives only this process
    * @throws IOException another process has it open, it cannot be read or written, or a later
    *     version of Muster has written it
    */
-  static FileRecords open(Path file) throws IOException {
+  static FileRecords open(Path file, boolean syncs) throws IOException {
     Files.createDirectories(file.getParent());
+    return open(file, new MVStore.Builder().autoCommitBufferSize(0), syncs);
+  }
+
+  private static FileRecords open(Path file, MVStore.Builder builder, boolean syncs)
+      throws IOException {
     try {
-      var store =
-          new MVStore.Builder()
-              .fileName(LockablePath.of(file.toString()))
-              .autoCommitDisabled()
-              .autoCommitBufferSize(0)
-              .open();
-      var opened = new FileRecords(store);
+      var store = builder.fileName(LockablePath.of(file.toString())).autoCommitDisabled().open();
+      var opened = new FileRecords(store, syncs);
       int actual = store.getStoreVersion();
       if (opened.records.isEmpty() || actual >= OLDEST && actual < FORMAT) {
-        store.setStoreVersion(FORMAT);
+        if (!store.isReadOnly()) {
+          store.setStoreVersion(FORMAT);
+        }
       } else if (actual != FORMAT) {
         store.closeImmediately();
         throw new IOException(
@@ -64,6 +68,11 @@ final class FileRecords implements Records {
       throw new IOException(
           "cannot open the masters' log: file=" + file + " cause=" + e.getMessage(), e);
     }
+  }
+
+  /** Opens it without changing it. */
+  static FileRecords read(Path file) throws IOException {
+    return open(file, new MVStore.Builder().readOnly(), false);
   }
 
   private interface Work<T> {
@@ -114,7 +123,9 @@ final class FileRecords implements Records {
   public void flush() throws IOException {
     done(() -> {
       store.commit();
-      store.sync();
+      if (syncs) {
+        store.sync();
+      }
       return null;
     });
   }

@@ -1,5 +1,7 @@
 package dev.muster.raft;
 
+import io.microraft.model.log.SnapshotChunk;
+import io.microraft.persistence.RestoredRaftState;
 import io.microraft.statemachine.StateMachine;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
@@ -135,6 +137,22 @@ final class JournalStateMachine implements StateMachine {
       in.get();
       leader = in.getLong();
       take(in);
+    }
+  }
+
+  /** Applies all that a member has stored. */
+  void restore(RestoredRaftState stored) {
+    var snapshot = stored.getSnapshotEntry();
+    if (snapshot != null) {
+      var chunks = (List<?>) snapshot.getOperation();
+      installSnapshot(
+          snapshot.getIndex(),
+          chunks.stream().map(each -> ((SnapshotChunk) each).getOperation()).toList());
+    }
+    for (var entry : stored.getLogEntries()) {
+      if (entry.getOperation() instanceof byte[] operation) { // others change the membership
+        runOperation(entry.getIndex(), operation);
+      }
     }
   }
 

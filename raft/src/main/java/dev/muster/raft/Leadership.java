@@ -1,6 +1,5 @@
 package dev.muster.raft;
 
-import dev.muster.master.journal.SharedLog;
 import io.microraft.QueryPolicy;
 import io.microraft.RaftNode;
 import java.util.ArrayDeque;

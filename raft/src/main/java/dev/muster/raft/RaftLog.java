@@ -1,6 +1,5 @@
 package dev.muster.raft;
 
-import dev.muster.master.journal.SharedLog;
 import io.microraft.MembershipChangeMode;
 import io.microraft.RaftEndpoint;
 import io.microraft.RaftNode;

@@ -1,6 +1,5 @@
 package dev.muster.raft;
 
-import dev.muster.master.journal.SharedLog;
 import io.microraft.RaftConfig;
 import io.microraft.executor.RaftNodeExecutor;
 import java.time.Clock;

@@ -1,7 +1,7 @@
 /**
- * High availability: the journal of several masters, replicated with MicroRaft. It implements
- * {@code master.journal.SharedLog} and is loaded as a service. The formats on disk and on the wire
- * are Muster's own, and messages use the agent link with the run's certificates.
+ * The journal of a run: a {@link SharedLog} that its one, three or five masters keep with
+ * MicroRaft. The formats on disk and on the wire are Muster's own, and messages use the agent link
+ * with the run's certificates.
  *
  * <p>An entry counts once a majority has it on disk. The Raft leader runs the job's core, so no
  * second election can disagree. A new leader takes over the agents as a restarted master does: the

@@ -178,7 +178,7 @@ class RaftLogTest {
   void givenAFile_whenItIsClosedInTheMiddle_thenItHasWhatWasFlushed(@TempDir Path folder)
       throws Exception {
     var file = folder.resolve("sub").resolve("log");
-    try (var records = FileRecords.open(file)) {
+    try (var records = FileRecords.open(file, true)) {
       records.put("a/1", "one".getBytes(StandardCharsets.UTF_8));
       records.put("a/2", "two".getBytes(StandardCharsets.UTF_8));
       records.put("b", new byte[100_000]);
@@ -186,7 +186,7 @@ class RaftLogTest {
       records.remove("a/1");
       records.put("a/3", new byte[1]);
     }
-    try (var records = FileRecords.open(file)) {
+    try (var records = FileRecords.open(file, true)) {
       assertThat(records.below("a/").keySet()).containsExactly("a/1", "a/2");
       assertThat(records.get("a/1")).isEqualTo("one".getBytes(StandardCharsets.UTF_8));
       assertThat(records.get("b")).hasSize(100_000);

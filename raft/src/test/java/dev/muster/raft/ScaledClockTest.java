@@ -2,7 +2,6 @@ package dev.muster.raft;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import dev.muster.master.journal.SharedLog;
 import java.util.Comparator;
 import java.util.PriorityQueue;
 import java.util.Queue;

@@ -1,7 +1,7 @@
 package dev.muster.benchmarks.frameworks;
 
+import dev.muster.cli.process.NodeProcesses;
 import dev.muster.cli.process.Programs;
-import dev.muster.cli.process.RunProcesses;
 import dev.muster.protocol.run.RunFolder;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -25,7 +25,7 @@ record HostLoss(RunFolder run) {
   /** The agent is frozen while its memory goes, since its successor would start at once. */
   void strike() throws IOException {
     var agent =
-        RunProcesses.livingAgents(run).stream()
+        NodeProcesses.livingAgents(run).stream()
             .filter(file -> file.node().equals(NODE))
             .flatMap(file -> ProcessHandle.of(file.pid()).stream())
             .findFirst()

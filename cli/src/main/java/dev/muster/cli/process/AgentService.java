@@ -13,10 +13,12 @@ import java.util.function.Consumer;
 /** The agent of one node, which hands this command's standard input on to its ranks. */
 final class AgentService extends Service {
   private static final long ORPHANS_NS = TimeUnit.SECONDS.toNanos(5);
+  private static final long FRESH_NS = TimeUnit.SECONDS.toNanos(10);
   private static final long UNASKED_NS = TimeUnit.SECONDS.toNanos(3);
 
   private final RunFolder folder;
   private final NodeId node;
+  private Long restartedNs; // null: this is the first process
   private boolean asked;
   private boolean gone;
   private Optional<NodeOutcome> outcome = Optional.empty();
@@ -39,14 +41,15 @@ final class AgentService extends Service {
    * Returns whether it has died and has not been given up. An agent that exits with the outcome of
    * a failed run has not died. Reads no file while the agent runs.
    */
-  boolean needsRestart() {
+  private boolean needsRestart() {
     return !gone && !alive() && exitValue() != 0 && !Files.exists(folder.outcome(node));
   }
 
   /** Replaces an agent that has died, unless it has died too often. */
-  void restart(Consumer<String> say) throws IOException {
+  private void restart(Consumer<String> say) throws IOException {
     var died = died();
     if (takeRestart()) {
+      restartedNs = System.nanoTime();
       start();
       say.accept(died + "restarting it");
     } else {
@@ -85,6 +88,16 @@ final class AgentService extends Service {
     return gone;
   }
 
+  /** Returns whether it has left in order, as after a signal to it. */
+  boolean hasLeft() {
+    return !alive() && exitValue() == 0;
+  }
+
+  /** Returns whether it was restarted so recently that it may not have reached a master. */
+  boolean isFreshSuccessor() {
+    return restartedNs != null && System.nanoTime() - restartedNs < FRESH_NS;
+  }
+
   /** Returns why it has ended, if the run is over or the master has rejected this node. */
   Optional<NodeOutcome> outcome() {
     return outcome;
@@ -99,11 +112,13 @@ final class AgentService extends Service {
   }
 
   /**
-   * Waits for it to end, and then kills it; its warden kills its workers. An agent that had not
-   * reached a master when the run ended has to be asked.
+   * Waits for it to end, and then kills it; its warden kills its workers.
+   *
+   * @param asks whether it is asked to leave after a moment, as an agent must be that had not
+   *     reached a master when the run ended
    */
-  void end(long patienceNs) throws InterruptedException {
-    if (patienceNs > 0 && !await(UNASKED_NS)) {
+  void end(long patienceNs, boolean asks) throws InterruptedException {
+    if (asks && patienceNs > 0 && !await(UNASKED_NS)) {
       askToLeave();
     }
     if (await(patienceNs)) {

@@ -1,7 +1,11 @@
 package dev.muster.cli.process;
 
+import dev.muster.protocol.run.MasterFile;
+import dev.muster.protocol.run.RunFiles;
 import dev.muster.protocol.run.RunFolder;
 import java.io.IOException;
+import java.nio.file.Path;
+import java.util.Optional;
 import java.util.function.Consumer;
 
 /** A master, which takes requests on its standard input: see {@link ServiceCommands#master}. */
@@ -9,9 +13,8 @@ final class MasterService extends Service {
   private String stop; // null: the run is to continue
 
   /** Starts the master. */
-  MasterService(RunFolder folder, Command command, RestartLimit limit, Runnable onExit)
-      throws IOException {
-    super(command, folder.masterLog(), limit, onExit);
+  MasterService(Command command, Path log, RestartLimit limit, Runnable onExit) throws IOException {
+    super(command, log, limit, onExit);
     launch(ProcessBuilder.Redirect.PIPE);
   }
 
@@ -24,6 +27,7 @@ final class MasterService extends Service {
    */
   boolean restart(Consumer<String> say) throws IOException {
     if (!takeRestart()) {
+      say.accept("the master " + death() + ": not restarting it; " + lastWords());
       return false;
     }
     say.accept("the master " + death() + ": restarting it while the workers keep training");
@@ -48,8 +52,20 @@ final class MasterService extends Service {
     return stop != null;
   }
 
-  /** Asks a named run's master to exit and leave the run to others; a leader hands over first. */
+  /** Returns where the newest process accepts agents; empty until it does. */
+  Optional<MasterFile> listening(RunFolder folder) throws IOException {
+    return RunFiles.read(folder.master(), MasterFile.class).filter(file -> file.pid() == pid());
+  }
+
+  /**
+   * Asks one of several masters to exit and leave the run to others; a leader hands over first. The
+   * master of {@code muster master} takes the end of its input for the death of that command.
+   */
   void dismiss() {
-    closeInput();
+    if (isShown()) {
+      terminate();
+    } else {
+      closeInput();
+    }
   }
 }

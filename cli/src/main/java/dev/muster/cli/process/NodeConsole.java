@@ -22,12 +22,13 @@ import java.util.List;
  */
 public final class NodeConsole {
   private final NodeFolder files;
+  private final SupervisorConsole console;
   private final Screen screen;
   private final RankOutput choice;
   private final Path logs;
   private final List<String> header;
   private final boolean sharedLog;
-  private volatile RunDisplay display; // null before the node has joined
+  private RunDisplay display; // null before the node has joined
   private Round shown;
   private String launch;
   private boolean first;
@@ -40,13 +41,14 @@ public final class NodeConsole {
    */
   public NodeConsole(
       NodeFolder files,
-      Screen screen,
+      SupervisorConsole console,
       RankOutput choice,
       Path logs,
       List<String> header,
       boolean sharedLog) {
     this.files = files;
-    this.screen = screen;
+    this.console = console;
+    this.screen = console.screen();
     this.choice = choice;
     this.logs = logs;
     this.header = header;
@@ -75,7 +77,7 @@ public final class NodeConsole {
                 opened(place) ? round.reason() : "joining the masters on " + on(round)));
     shown = round;
     opened.showRun(speaks(place));
-    opened.start();
+    console.show(opened);
     display = opened;
   }
 
@@ -112,11 +114,7 @@ public final class NodeConsole {
 
   /** Prints a line without waiting for the console once the run is shown. Any thread. */
   void say(String line) {
-    if (display == null) {
-      screen.line(line);
-    } else {
-      display.say(line);
-    }
+    console.say(line);
   }
 
   /** Returns this node's last words about a run that has ended. */
@@ -162,22 +160,5 @@ public final class NodeConsole {
 
   private boolean managed() {
     return files.job().job().worker().managed();
-  }
-
-  /** Prints what the ranks have left and then these lines, unless the console is stuck for long. */
-  void close(List<String> lines, Interrupts interrupts, boolean hurried)
-      throws InterruptedException {
-    if (display == null) {
-      lines.forEach(screen::line);
-      return;
-    }
-    try {
-      if (!display.finish(lines, interrupts, hurried)) {
-        display.skipTo(lines);
-      }
-    } catch (IOException unreadable) {
-      screen.line("cannot show the rest of the run: cause=" + unreadable);
-      lines.forEach(screen::line);
-    }
   }
 }

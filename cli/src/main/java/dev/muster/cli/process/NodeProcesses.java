@@ -1,189 +1,102 @@
 package dev.muster.cli.process;
 
 import dev.muster.cli.rendezvous.Announcement.Phase;
-import dev.muster.cli.rendezvous.Membership;
-import dev.muster.cli.rendezvous.NodeAddress;
-import dev.muster.cli.rendezvous.NodeStatus;
-import dev.muster.cli.rendezvous.Outcome;
-import dev.muster.cli.rendezvous.Rendezvous;
-import dev.muster.protocol.job.NodeLine;
-import dev.muster.protocol.run.FolderWatch;
-import dev.muster.protocol.run.MasterAddresses;
-import dev.muster.protocol.run.Progress;
+import dev.muster.protocol.NodeId;
+import dev.muster.protocol.run.AgentFile;
 import dev.muster.protocol.run.Result;
 import dev.muster.protocol.run.RunFiles;
 import dev.muster.protocol.run.RunFolder;
-import dev.muster.protocol.run.RunState;
 import java.io.IOException;
 import java.nio.file.Files;
+import java.nio.file.NoSuchFileException;
+import java.nio.file.Path;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
-import java.util.OptionalLong;
-import java.util.Set;
+import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 
-/**
- * Keeps a node's agent, master and master addresses in line with its place in a named run. One
- * thread.
- */
-final class NodeProcesses {
-  private final NodeFolder files;
+/** The master and the agents of one node, which are restarted when they die. One thread. */
+public final class NodeProcesses {
+  private static final long EXIT_NS = TimeUnit.SECONDS.toNanos(20);
+
   private final RunFolder folder;
-  private final NodeAddress own;
-  private final String checkpoints;
+  private final int restarts;
+  private final RestartLimit masterLimit;
   private final Consumer<String> say;
   private final Runnable onExit;
-  private final RestartLimit masterLimit;
-  private final FolderWatch watch;
-  private final AgentService agent;
-  private MasterSeat seat; // null: this node holds no seat
-  private MasterAddresses written;
-  private boolean troubleShown;
-
-  private boolean hasLeader; // this and what follows: as the master has last written it
-  private Progress progress = Progress.NONE;
-  private String console = "";
-  private Result result;
+  private final List<AgentService> agents = new ArrayList<>();
+  private MasterService master; // null: this node runs none
+  private boolean masterGivenUp;
+  private Result result; // null until this node's master has written it
 
   /**
-   * Starts the processes in a prepared folder.
+   * Starts nothing yet.
    *
-   * @param restarts restarts allowed for the master, and for the agent, within {@link
+   * @param restarts restarts allowed for the master, and for each agent, within {@link
    *     RestartLimit#WINDOW_NS}
    * @param onExit runs on any thread when one of them has ended
    */
-  NodeProcesses(
-      NodeFolder files,
-      Rendezvous rendezvous,
-      Membership first,
-      int restarts,
-      Consumer<String> say,
-      Runnable onExit)
-      throws IOException, InterruptedException {
-    this.files = files;
-    this.folder = files.folder();
-    this.own = rendezvous.own();
-    this.checkpoints = rendezvous.store().place();
+  NodeProcesses(RunFolder folder, int restarts, Consumer<String> say, Runnable onExit) {
+    this.folder = folder;
+    this.restarts = restarts;
+    this.masterLimit = new RestartLimit(restarts);
     this.say = say;
     this.onExit = onExit;
-    this.masterLimit = new RestartLimit(restarts);
-    this.watch = new FolderWatch(files.nodes());
-    follow(first);
-    this.agent =
-        new AgentService(
-            folder, files.node(), this::prepareAgent, new RestartLimit(restarts), onExit);
-  }
-
-  /** The agent finds the masters through the folder's master addresses. */
-  private List<String> prepareAgent() throws IOException {
-    RunFiles.write(files.line(), NodeLine.of(files.job(), Set.of()));
-    var job = files.job();
-    int ranks = job.ranksPerAgent() > 0 ? job.ranksPerAgent() : job.job().workers();
-    var command =
-        JavaCommand.agent(
-            own.host(),
-            checkpoints,
-            "agent",
-            "--follow",
-            "--run-dir",
-            folder.root().toString(),
-            "--secret",
-            folder.secret().toString(),
-            "--node",
-            files.node().name(),
-            "--slots",
-            "" + (ranks + job.job().spares()),
-            "--line",
-            files.line().toString(),
-            "--address",
-            own.host(),
-            "--quiet");
-    command.add(1, SupervisorWatch.flag());
-    command.add(1, FolderWatch.flag(files.nodes()));
-    return command;
   }
 
   /**
-   * Starts, replaces and restarts what is due. Processes that run do not need the run folder, so it
-   * may fail for a while.
+   * Starts the node's master.
    *
-   * @param staying false if the agent is not to be restarted
-   * @throws IOException if this node holds a seat and cannot start its master
+   * @param log gets its output; null if the master shows the run on this command's console
    */
-  void supervise(Membership place, boolean staying) throws IOException, InterruptedException {
-    try {
-      if (result == null) {
-        follow(place);
-        readMaster();
-      }
-    } catch (IOException e) {
-      if (seat == null && !place.seat().isEmpty()) {
-        throw e;
-      }
-      watch.again(folder.root());
-      if (!troubleShown) {
-        troubleShown = true;
-        say.accept("cannot use this node's run folder, but training continues: cause=" + e);
-      }
-    }
-    agent.supervise(staying && result == null, say);
+  void startMaster(Service.Command command, Path log) throws IOException {
+    master = new MasterService(command, log, masterLimit, onExit);
   }
 
-  /** A former master is killed, which is as safe as its crash and frees the port at once. */
-  private void follow(Membership place) throws IOException, InterruptedException {
-    long round = place.addresses().round();
-    if (seat != null && !seat.serves(round, place.seat())) {
-      seat.master().awaitOrKill(0);
-      seat = null;
-      hasLeader = false;
-      progress = Progress.NONE;
-      console = "";
-    }
-    if (place.seat().isEmpty()
-        && place.addresses().equals(written)
-        && !watch.changed(folder.root())) {
+  /** Kills the master, which is as safe as its crash and frees the port at once. */
+  void dropMaster() throws InterruptedException {
+    master.awaitOrKill(0);
+    master = null;
+    masterGivenUp = false;
+  }
+
+  void startAgent(NodeId node, Service.Command command) throws IOException {
+    agents.add(new AgentService(folder, node, command, new RestartLimit(restarts), onExit));
+  }
+
+  /** Reads the run's result, and otherwise does with a dead master what the place decides. */
+  void superviseMaster(RunPlace place, Phase phase) throws IOException {
+    if (master == null || result != null || masterGivenUp) {
       return;
     }
-    if (seat == null && Files.notExists(folder.secret())) {
-      files.write(place.record()); // The folder was deleted, and no master here repairs it.
-    }
-    boolean due = !place.addresses().equals(written) || Files.notExists(folder.masterAddresses());
-    if (due && Files.isDirectory(folder.root())) {
-      place.addresses().write(folder);
-      written = place.addresses();
-    }
-    if (seat == null && !place.seat().isEmpty()) {
-      files.takeSeat(place.record());
-      seat = new MasterSeat(folder, own, round, place.seat(), masterLimit, onExit);
+    boolean alive = master.alive(); // A master that is gone has written its result before.
+    result = new RunReader(folder).result().orElse(null);
+    if (!alive && result == null) {
+      masterGivenUp =
+          switch (place.fateOf(master, phase)) {
+            case RESTART -> !master.restart(say);
+            case AWAIT -> false;
+            case GIVE_UP -> true;
+          };
     }
   }
 
-  private void readMaster() throws IOException {
-    if (seat != null) {
-      result = seat.supervise(say).orElse(null);
-      hasLeader = seat.hasLeader();
-      progress = new RunReader(folder).progress();
-      if (Files.exists(folder.remoteConsole())) {
-        console = Files.readString(folder.remoteConsole()).strip();
-      }
-    }
-  }
-
-  AgentService agent() {
-    return agent;
+  /** Restarts the agents that have died, if the node stays in a run without a result. */
+  void superviseAgents(boolean staying) {
+    agents.forEach(agent -> agent.supervise(staying && result == null, say));
   }
 
   Optional<MasterService> master() {
-    return Optional.ofNullable(seat).map(MasterSeat::master);
+    return Optional.ofNullable(master);
   }
 
   boolean masterGivenUp() {
-    return seat != null && seat.givenUp();
+    return masterGivenUp;
   }
 
-  /** Returns whether this node's master knows a leader. */
-  boolean hasLeader() {
-    return hasLeader;
+  List<AgentService> agents() {
+    return agents;
   }
 
   /** Returns the run's result, once this node's master has written it. */
@@ -191,30 +104,49 @@ final class NodeProcesses {
     return Optional.ofNullable(result);
   }
 
-  /** Returns what the other nodes are to know about this one. */
-  NodeStatus status(Phase phase, Outcome outcome) {
-    boolean over = result != null || agent.outcome().isPresent();
-    return new NodeStatus(
-        phase,
-        seat == null ? 0 : seat.round(),
-        hasLeader,
-        seat != null && seat.state() == MasterSeat.State.JOURNAL_LOST,
-        outcome,
-        over || hasLeader && progress.state() == RunState.DRAINING,
-        console,
-        progress.step(),
-        folder.root().toString());
+  /**
+   * Waits until the processes of a run that has its result have exited by themselves. An agent that
+   * has just been restarted may have missed the master, so it is asked to leave.
+   */
+  void awaitExit() throws InterruptedException {
+    long deadlineNs = System.nanoTime() + EXIT_NS;
+    master.awaitOrKill(EXIT_NS);
+    for (var agent : agents) {
+      agent.end(Math.max(1, deadlineNs - System.nanoTime()), agent.isFreshSuccessor());
+    }
   }
 
-  /**
-   * Frees the shared memory of processes that have ended.
-   *
-   * @param finished false keeps the snapshots, from which the run may resume
-   * @return the newest step of which this host keeps all snapshots
-   */
-  OptionalLong cleanUp(boolean finished) throws IOException {
-    var kept = finished ? OptionalLong.empty() : LeftoverSnapshots.keep(folder);
-    LeftoverSnapshots.freeSharedMemory(folder, finished);
-    return kept;
+  /** Ends the agents, at once unless the run has ended and they exit by themselves. */
+  void endAgents(boolean runEnded) throws InterruptedException {
+    for (var agent : agents) {
+      agent.end(runEnded ? EXIT_NS : 0, true);
+    }
+  }
+
+  /** Kills all agents of the run folder, also those that another command started. */
+  void killAgentsOfFolder() throws IOException, InterruptedException {
+    var doomed = new ArrayList<ProcessHandle>();
+    for (var agent : livingAgents(folder)) {
+      Pids.find(agent)
+          .ifPresent(process -> {
+            doomed.add(process);
+            process.descendants().forEach(doomed::add); // before their parent is gone
+            process.destroyForcibly();
+          });
+    }
+    AgentService.endOrphans(doomed);
+  }
+
+  /** Returns the agents of a run that live on this host. */
+  public static List<AgentFile> livingAgents(RunFolder folder) throws IOException {
+    var files = new ArrayList<AgentFile>();
+    try (var paths = Files.newDirectoryStream(folder.agents(), "*.json")) {
+      for (var path : paths) {
+        RunFiles.read(path, AgentFile.class).filter(Pids::lives).ifPresent(files::add);
+      }
+    } catch (NoSuchFileException deleted) {
+      return List.of();
+    }
+    return files;
   }
 }

@@ -15,6 +15,7 @@ import java.util.concurrent.TimeUnit;
  * One thread.
  */
 abstract sealed class Service permits MasterService, AgentService {
+  private static final int LOG_LINES = 20;
   private static final long KILL_NS = TimeUnit.SECONDS.toNanos(5);
 
   /** Is asked before every start, because addresses change and files may have been deleted. */
@@ -23,7 +24,7 @@ abstract sealed class Service permits MasterService, AgentService {
   }
 
   private final Command command;
-  private final Path log;
+  private final Path log; // null: its output goes to this command's console
   private final RestartLimit limit;
   private final Runnable onExit;
   private Process process;
@@ -44,12 +45,14 @@ abstract sealed class Service permits MasterService, AgentService {
 
   /** Starts the first process, or the successor of one that has ended. */
   protected void launch(ProcessBuilder.Redirect input) throws IOException {
-    process =
-        new ProcessBuilder(ownSession(command.prepare()))
-            .redirectInput(input)
-            .redirectErrorStream(true)
-            .redirectOutput(ProcessBuilder.Redirect.appendTo(log.toFile()))
-            .start();
+    var builder =
+        new ProcessBuilder(ownSession(command.prepare())).inheritIO().redirectInput(input);
+    if (log != null) {
+      builder
+          .redirectErrorStream(true)
+          .redirectOutput(ProcessBuilder.Redirect.appendTo(log.toFile()));
+    }
+    process = builder.start();
     memory = new OutOfMemory();
     death = null;
     process.onExit().thenRun(onExit);
@@ -140,8 +143,23 @@ abstract sealed class Service permits MasterService, AgentService {
     }
   }
 
-  /** The last lines of its log, for a message about its death. */
-  String logTail(int lines) {
+  /** Returns whether its output goes to this command's console. */
+  protected boolean isShown() {
+    return log == null;
+  }
+
+  /** Returns the end of its log, for a message about its death. */
+  String lastWords() {
+    if (isShown()) {
+      return "see its output above";
+    }
+    var tail = logTail(LOG_LINES);
+    return "see "
+        + log
+        + (tail.isEmpty() ? "" : ", which ends with\n" + tail.indent(2).stripTrailing());
+  }
+
+  private String logTail(int lines) {
     try {
       var all = Files.readAllLines(log);
       return String.join("\n", all.subList(Math.max(0, all.size() - lines), all.size()));

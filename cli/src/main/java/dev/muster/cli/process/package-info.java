@@ -1,14 +1,11 @@
 /**
- * Starts, observes and ends the processes of a run: one master, its agents. All else goes through
- * the run folder.
+ * Starts, observes and ends the processes of one node of a run. All else goes through the run
+ * folder.
  *
- * <p>Every {@code muster run} starts, restarts and ends its processes through {@code MasterService}
- * and {@code AgentService}, and shows the run through {@code RunDisplay}. Two loops decide when,
- * because the same event means different things to them. {@code RunSession} owns a whole run: a
- * signal stops the run, and if the master is lost, the agents stay for {@code --resume}. {@code
- * NodeSupervisor} owns one node of a named run: a signal makes only this node leave, its master
- * comes and goes with a seat, and its agent never outlives it. {@code MasterSupervisor} restarts a
- * {@code muster master}, which has no agents here and shares this command's console and signals.
+ * <p>{@code NodeSupervisor} serves every way to start: it restarts the node's master and agents,
+ * answers signals, and ends them in order. A {@code RunPlace} tells it which processes are due. A
+ * {@code NamedPlace} learns that from the rendezvous at the checkpoint location. A {@code
+ * FolderPlace} holds the run's only master for good, and a {@code MasterPlace} has no ranks.
  *
  * <p>The command validates the job and writes the run folder. Master and agent then start
  * concurrently, unless the master listens beyond loopback or the run is resumed; then the agent

@@ -29,7 +29,10 @@ class LookPaceTest {
     var interrupts = Interrupts.none();
     var service =
         new MasterService(
-            RunFolder.complete(temp), () -> List.of("true"), new RestartLimit(0), interrupts::wake);
+            () -> List.of("true"),
+            RunFolder.complete(temp).masterLog(),
+            new RestartLimit(0),
+            interrupts::wake);
     assertThat(interrupts.await(Long.MAX_VALUE)).isZero();
     assertThat(service.alive()).isFalse();
   }

@@ -51,14 +51,16 @@ class ServiceTest {
   @Test
   void givenMasterThatDiesWhileStopping_thenItsSuccessorIsAskedToStopToo() throws Exception {
     var master =
-        new MasterService(folder, shell("head -n 1; exit 9"), new RestartLimit(1), exits::release);
+        new MasterService(
+            shell("head -n 1; exit 9"), folder.masterLog(), new RestartLimit(1), exits::release);
     master.stopRun(10);
     exits.acquire();
     assertThat(master.restart(said::add)).isTrue();
     exits.acquire();
     assertThat(master.restart(said::add)).isFalse();
     assertThat(folder.masterLog()).hasContent("stop 10\nstop 10");
-    assertThat(said).singleElement().asString().startsWith("the master died (exit value 9)");
+    assertThat(said).hasSize(2).allMatch(line -> line.startsWith("the master died (exit value 9)"));
+    assertThat(said.getLast()).contains("not restarting it; see " + folder.masterLog());
   }
 
   @Test
@@ -103,7 +105,7 @@ class ServiceTest {
   @Test
   void givenAgentThatStays_whenEndedWithoutPatience_thenItIsKilled() throws Exception {
     var agent = agent("exec sleep 100");
-    agent.end(0);
+    agent.end(0, true);
     assertThat(agent.exitValue()).isEqualTo(137);
   }
 }

@@ -29,7 +29,7 @@ final class RunFolderRepair {
     this.folder = folder;
     this.copies = FileCopies.of(folder);
     this.addresses = new FileCopies(List.of(folder.console(), folder.jmx()));
-    this.journal = folder.journal().resolve("master.mv.db");
+    this.journal = folder.journalOfRound(0);
     remember();
   }
 

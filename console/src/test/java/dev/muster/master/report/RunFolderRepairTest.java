@@ -34,7 +34,7 @@ class RunFolderRepairTest {
   void start() throws IOException {
     folder = RunFolder.create(runs.resolve("r1"));
     Files.writeString(folder.job(), "muster {}");
-    Files.writeString(folder.journal().resolve("master.mv.db"), "");
+    Files.writeString(folder.journalOfRound(0), "");
     outlet = new RunFolderOutlet(folder);
     outlet.event(Event.of(1, new Observation("first", "before", Map.of())));
   }
@@ -80,7 +80,7 @@ class RunFolderRepairTest {
     delete(folder.logs());
     delete(folder.journal());
 
-    assertThat(finish().getLast()).contains("deleted: logs, journal/master.mv.db", "--resume");
+    assertThat(finish().getLast()).contains("deleted: logs, journal/epoch-0.mv", "--resume");
     assertThat(folder.logs()).isDirectory();
   }
 

@@ -52,18 +52,7 @@ public final class MasterLinks {
   }
 
   /**
-   * Connects in the background, and again whenever a link is lost.
-   *
-   * @param identity with TLS
-   * @param others HOST:PORT
-   */
-  public static MasterLinks start(
-      ActorSystem<?> system, LinkIdentity identity, List<String> others) {
-    return start(system, identity, others, 0, Optional::of);
-  }
-
-  /**
-   * Connects to masters that are known by seat.
+   * Connects to the other masters in the background, and again whenever a link is lost.
    *
    * @param round is sent with everything, for {@link #ofOwnRound}; 0 unless the run is a named one
    * @param addresses returns the HOST:PORT of a seat, or nothing; asked before every attempt

@@ -20,6 +20,7 @@ import java.nio.channels.Pipe;
 import java.nio.channels.SelectionKey;
 import java.time.Instant;
 import java.util.List;
+import java.util.Optional;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.LinkedBlockingQueue;
@@ -125,7 +126,8 @@ class FleetLinksTest {
 
   private MasterLinks linkedTo(LinkServer master) throws InterruptedException {
     var other =
-        MasterLinks.start(links.system, identity(Role.MASTER, () -> {}), List.of(name(master)));
+        MasterLinks.start(
+            links.system, identity(Role.MASTER, () -> {}), List.of(name(master)), 0, Optional::of);
     do { // What is sent before there is a link is lost.
       other.say(ToMasters.Subject.EVENT, new byte[0]);
     } while (links.fromMasters.poll(50, TimeUnit.MILLISECONDS) == null);

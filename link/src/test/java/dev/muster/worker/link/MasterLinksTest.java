@@ -64,8 +64,10 @@ class MasterLinksTest {
   @Test
   void givenAMasterAndAnAgent_whenBothSpeakAsMasters_thenOnlyTheMasterIsHeardAndWholly()
       throws Exception {
-    var agent = MasterLinks.start(links.system, identity(Role.AGENT), List.of(address()));
-    var master = MasterLinks.start(links.system, identity(Role.MASTER), List.of(address()));
+    var agent =
+        MasterLinks.start(links.system, identity(Role.AGENT), List.of(address()), 0, Optional::of);
+    var master =
+        MasterLinks.start(links.system, identity(Role.MASTER), List.of(address()), 0, Optional::of);
     String heard = null;
     while (heard == null) { // what is said before there is a link is lost
       agent.say(Subject.STOP, new byte[1]);
@@ -173,7 +175,9 @@ class MasterLinksTest {
     try (var port = new ServerSocket(0)) {
       ended = "127.0.0.1:" + port.getLocalPort();
     }
-    var another = MasterLinks.start(links.system, identity(Role.MASTER), List.of(ended, address()));
+    var another =
+        MasterLinks.start(
+            links.system, identity(Role.MASTER), List.of(ended, address()), 0, Optional::of);
     var alone = attemptUntil(identity(Role.MASTER), ended, MasterLinks::nobodyListens);
     assertThat(another.nobodyListens()).isFalse();
     alone.close("end");

@@ -1,5 +1,5 @@
 /**
- * Storage for the journal: an H2 file with its plugin for Pekko Persistence, the interface of a
- * replicated log ({@link SharedLog}), and the serializer for snapshots of the job's core.
+ * The serializer for snapshots of the job's core, and the reader of the journal files of earlier
+ * releases. The journal itself is in the module {@code raft}.
  */
 package dev.muster.master.journal;

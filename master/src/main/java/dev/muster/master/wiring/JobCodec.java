@@ -3,7 +3,6 @@ package dev.muster.master.wiring;
 import dev.muster.master.job.journal.JobJournal;
 import dev.muster.master.job.journal.JournalEntry;
 import dev.muster.master.job.journal.JournalSnapshot;
-import dev.muster.master.journal.EntryCodec;
 import dev.muster.protocol.frame.MalformedFrameException;
 import dev.muster.protocol.wire.RecordSchemas;
 import dev.muster.protocol.wire.WireCodec;
@@ -18,7 +17,7 @@ import java.util.Arrays;
  * first entry of each master also has the shapes of all that it writes, so that every later version
  * can read them. One for each journal, which reads before it writes.
  */
-final class JobCodec implements EntryCodec {
+final class JobCodec {
   /** Entries of version 0.1, whose shapes are in a resource. */
   static final byte SHAPES_11 = 11;
 
@@ -41,8 +40,7 @@ final class JobCodec implements EntryCodec {
   private WireCodec reads; // entries of the shapes that were read last; null before the first
   private boolean wrote;
 
-  @Override
-  public synchronized byte[] encode(Object entry) {
+  synchronized byte[] encode(Object entry) {
     if (entry instanceof JournalSnapshot balance) {
       return encode(balance);
     }
@@ -73,13 +71,12 @@ final class JobCodec implements EntryCodec {
         .array();
   }
 
-  @Override
-  public boolean begins(Object entry) {
-    return entry instanceof JournalSnapshot;
+  /** Returns whether no entry before this one is needed. */
+  static boolean isBalance(byte[] entry) {
+    return entry.length > 0 && entry[0] == BALANCE;
   }
 
-  @Override
-  public synchronized Object decode(byte[] bytes) {
+  synchronized Object decode(byte[] bytes) {
     try {
       var reader = reads(bytes);
       return bytes[0] == BALANCE

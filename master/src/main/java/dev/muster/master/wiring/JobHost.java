@@ -61,32 +61,21 @@ record JobHost(
     SchedulerDesk scheduler,
     Consumer<Throwable> fatal) {
   /**
-   * Of a run's journal.
+   * After all entries of the run's journal have been read.
    *
    * @param count told how many entries it has
-   * @param ifLost what precedes the start if the journal turns out empty; none in a new run
+   * @param ifLost what precedes the start if the journal is empty; none in a new run
    */
-  JournalReader<JobEvent> reading(JournalCount count, List<JobEvent> ifLost) {
-    var read = new JobJournalReplay(config);
-    return new JournalReader<>() {
-      @Override
-      public void read(Object entry) {
-        read.read(entry);
-      }
-
-      @Override
-      public Hosted<JobEvent> end(Journal journal) {
-        var hosted =
-            start(read.clock(), count.of(journal, read.entries()), read.job(), read.entries());
-        boolean lost = read.entries() == 0 && !ifLost.isEmpty();
-        var first = new ArrayList<>(lost ? withoutJournal(ifLost) : hosted.first());
-        if (revision.number() > 0) {
-          first.addFirst(new JobEvent.Revised(revision));
-        }
-        first.addAll(scheduler.first());
-        return new Hosted<>(hosted.shell(), first);
-      }
-    };
+  Hosted<JobEvent> resume(
+      JobJournalReplay read, Journal journal, JournalCount count, List<JobEvent> ifLost) {
+    var hosted = start(read.clock(), count.of(journal, read.entries()), read.job(), read.entries());
+    boolean lost = read.entries() == 0 && !ifLost.isEmpty();
+    var first = new ArrayList<>(lost ? withoutJournal(ifLost) : hosted.first());
+    if (revision.number() > 0) {
+      first.addFirst(new JobEvent.Revised(revision));
+    }
+    first.addAll(scheduler.first());
+    return new Hosted<>(hosted.shell(), first);
   }
 
   /** With an empty journal. */

@@ -1,9 +1,9 @@
 package dev.muster.master.wiring;
 
-import dev.muster.master.journal.SharedLog;
 import dev.muster.protocol.PeerId;
 import dev.muster.protocol.message.Message;
 import dev.muster.protocol.message.ToAgent;
+import dev.muster.raft.SharedLog;
 import dev.muster.worker.actor.Transport;
 import java.util.ArrayDeque;
 import java.util.Queue;

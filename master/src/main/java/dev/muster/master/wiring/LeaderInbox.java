@@ -6,7 +6,7 @@ import dev.muster.protocol.message.ToMaster;
 import java.util.HashSet;
 import java.util.Set;
 
-/** What the job's core hears at a master of several while this one leads. */
+/** What the job's core hears while its master leads. */
 public final class LeaderInbox {
   /** Where the core is. */
   public interface Place {

@@ -1,11 +1,11 @@
 package dev.muster.master.wiring;
 
 import dev.muster.master.job.state.JobEvent;
-import dev.muster.master.journal.SharedLog;
 import dev.muster.protocol.NodeId;
 import dev.muster.protocol.PeerId;
 import dev.muster.protocol.message.ToAgent;
 import dev.muster.protocol.message.ToMaster;
+import dev.muster.raft.SharedLog;
 import dev.muster.worker.link.LinkHandler;
 import dev.muster.worker.link.NodeLinks;
 import java.io.IOException;
@@ -45,6 +45,7 @@ public final class LeaderTracker implements SharedLog.Listener, LinkHandler {
   private volatile NodeLinks server; // null before there is one
   private volatile Consumer<byte[]> notes = _ -> {};
   private LeaderInbox leading; // null: another master leads, or none
+  private LeaderInbox awaiting; // of a master without rivals, until it leads
   private String leader = ""; // empty: not known
 
   /**
@@ -78,6 +79,14 @@ public final class LeaderTracker implements SharedLog.Listener, LinkHandler {
     notes = to;
   }
 
+  /**
+   * Says that no other master can lead, so agents and operators need not wait for the first term.
+   * Call before agents can connect.
+   */
+  synchronized void hasNoRivals() {
+    awaiting = new LeaderInbox();
+  }
+
   // ---- the log says
 
   @Override
@@ -107,13 +116,18 @@ public final class LeaderTracker implements SharedLog.Listener, LinkHandler {
 
   private void lead(SharedLog.Term term) {
     follow("");
-    LOG.info("this master leads: term={} entries={}", term.number(), term.entries().size());
-    var next = new LeaderInbox();
-    List<NodeId> before; // what others say from now on the core hears
+    LeaderInbox next;
+    List<NodeId> before = List.of(); // what others say from now on the core hears
     synchronized (this) {
+      next = awaiting;
+      awaiting = null;
+      if (next == null) {
+        LOG.info("this master leads: term={} entries={}", term.number(), term.entries().size());
+        next = new LeaderInbox();
+        before = List.copyOf(linked);
+      }
       leading = next;
       leader = own;
-      before = List.copyOf(linked);
     }
     try {
       next.start(cores.start(term));
@@ -163,7 +177,7 @@ public final class LeaderTracker implements SharedLog.Listener, LinkHandler {
 
   /** The core while this master leads; null: it does not. */
   synchronized LeaderInbox leading() {
-    return leading;
+    return leading == null ? awaiting : leading;
   }
 
   /** Whether this master does. */
@@ -228,7 +242,7 @@ public final class LeaderTracker implements SharedLog.Listener, LinkHandler {
     String other = "";
     LeaderInbox now;
     synchronized (this) {
-      now = leading;
+      now = leading();
       if (message instanceof ToMaster.Register) {
         linked.add(node);
         other = leader;
@@ -246,7 +260,7 @@ public final class LeaderTracker implements SharedLog.Listener, LinkHandler {
     LeaderInbox now;
     synchronized (this) {
       linked.remove(node);
-      now = leading;
+      now = leading();
     }
     if (now != null) {
       now.lost(node, reason);

@@ -1,7 +1,7 @@
 package dev.muster.master.wiring;
 
-import dev.muster.master.journal.SharedLog;
 import dev.muster.protocol.message.ToMasters;
+import dev.muster.raft.SharedLog;
 import dev.muster.worker.link.MasterLinks;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.ScheduledThreadPoolExecutor;

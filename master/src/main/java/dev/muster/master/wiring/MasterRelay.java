@@ -1,6 +1,7 @@
 package dev.muster.master.wiring;
 
 import dev.muster.master.jmx.Operator;
+import dev.muster.master.jmx.Operator.Answer;
 import dev.muster.master.job.state.JobEvent;
 import dev.muster.master.report.RunReport;
 import dev.muster.protocol.NodeId;
@@ -40,6 +41,9 @@ final class MasterRelay implements Operator, RunReport.Outlet {
   record Wanted(
       String by, long request, String worker, boolean errors, long from, @Nullable Boolean stack) {}
 
+  /** A request to end the run; the ranks of a plain command hear the signal, unless it is 0. */
+  record Stop(int signal, String reason) {}
+
   /** A piece of a worker's output, or why there is none. */
   record Piece(long request, byte[] bytes, String problem) {}
 
@@ -48,7 +52,8 @@ final class MasterRelay implements Operator, RunReport.Outlet {
   private final LeaderTracker who;
   private final Answers answers;
   private final WorkerOutputRequests outputs;
-  private final SharedTokens tokens;
+  private final SharedTokens tokens; // null if the master is alone
+  private final FolderSettings settings; // null unless it is alone
   private final AtomicLong requests = new AtomicLong();
   private final Map<Long, CompletableFuture<byte[]>> awaited = new ConcurrentHashMap<>();
 
@@ -66,13 +71,15 @@ final class MasterRelay implements Operator, RunReport.Outlet {
       LeaderTracker who,
       Answers answers,
       WorkerOutputRequests outputs,
-      SharedTokens tokens) {
+      SharedTokens tokens,
+      FolderSettings settings) {
     this.own = own;
     this.links = links;
     this.who = who;
     this.answers = answers;
     this.outputs = outputs;
     this.tokens = tokens;
+    this.settings = settings;
   }
 
   /** Another one says this, which is no message of the log. */
@@ -82,7 +89,7 @@ final class MasterRelay implements Operator, RunReport.Outlet {
         case EVENT -> report.relay(RunJson.value(whole, Event.class));
         case PROGRESS -> report.publish(RunJson.value(whole, Progress.class));
         case RESULT -> report.relay(RunJson.value(whole, Result.class));
-        case STOP -> stop(text(whole));
+        case STOP -> stop(RunJson.value(whole, Stop.class));
         case CHECKPOINT -> answers.checkpoint(text(whole));
         case REPLACE, DRAIN -> act(subject, text(whole));
         case OUTPUT_WANTED -> read(RunJson.value(whole, Wanted.class));
@@ -137,19 +144,21 @@ final class MasterRelay implements Operator, RunReport.Outlet {
   // ---- operators on this host
 
   /** Sends a stop request to the leader or, if there is none, to the next one. */
-  void stop(String reason) {
+  void stop(Stop stop) {
     who.whenKnown(() -> {
-      if (who.here()) {
-        who.tellCore(new JobEvent.StopRequested(reason));
+      if (!who.here()) {
+        tell(who.leader(), Subject.STOP, stop);
+      } else if (stop.signal() == 0) {
+        who.tellCore(new JobEvent.StopRequested(stop.reason()));
       } else {
-        links.say(who.leader(), Subject.STOP, bytes(reason));
+        who.tellCore(new JobEvent.Signalled(stop.signal(), stop.reason()));
       }
     });
   }
 
   @Override
   public void stop(String job, long generation, String reason) {
-    stop(reason);
+    stop(new Stop(0, reason));
   }
 
   @Override
@@ -260,25 +269,34 @@ final class MasterRelay implements Operator, RunReport.Outlet {
     return who.here() ? answers.rest(node, on, reason) : elsewhere();
   }
 
-  /** Each of several masters would have to keep it. */
   @Override
   public CompletionStage<Answer> resize(int workers, int spares, String reason) {
-    return CompletableFuture.completedFuture(
-        new Answer(false, "a run of several masters keeps its size; stop it, then resume it"));
+    if (settings == null) { // Each of the masters would have to keep the size.
+      return CompletableFuture.completedFuture(
+          new Answer(false, "a run of several masters keeps its size; stop it, then resume it"));
+    }
+    return answers
+        .resize(workers, spares, reason)
+        .thenApply(
+            answer -> answer.accepted() ? settings.resized(answer, workers, spares) : answer);
   }
 
   @Override
   public CompletionStage<Answer> rotateToken(String reason) {
-    return replaceTokens(List.of(tokens.another()), reason);
+    return replaceTokens(true, reason);
   }
 
   @Override
   public CompletionStage<Answer> withdrawToken(String reason) {
-    return replaceTokens(List.of(), reason);
+    return replaceTokens(false, reason);
   }
 
-  /** Has the leader write the new tokens into the log, from which every master reads them. */
-  private CompletionStage<Answer> replaceTokens(List<Token> next, String reason) {
+  /** Among several masters, the leader writes the new tokens into the log, which all read. */
+  private CompletionStage<Answer> replaceTokens(boolean rotate, String reason) {
+    if (settings != null) {
+      return CompletableFuture.completedFuture(settings.replaceTokens(rotate, reason));
+    }
+    List<Token> next = rotate ? List.of(tokens.another()) : List.of();
     var to = who.leader();
     if (to.isEmpty()) {
       return CompletableFuture.completedFuture(

@@ -6,11 +6,14 @@ import dev.muster.master.job.journal.JournalSnapshot;
 import dev.muster.master.job.state.JobConfig;
 import dev.muster.master.journal.JournalFile;
 import dev.muster.protocol.run.RunFolder;
+import dev.muster.protocol.run.SeatStatus;
+import dev.muster.raft.RaftLogs;
 import java.io.IOException;
 import java.nio.file.Files;
-import java.sql.SQLException;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.Consumer;
 
 /** The journal of a run, read from its folder without a master. */
 public final class RunJournal {
@@ -54,50 +57,55 @@ public final class RunJournal {
   }
 
   /**
-   * All that there is.
+   * Hands over the entries of a log, after those of an earlier release that the log continues.
+   *
+   * @throws IOException an entry is damaged or of another format; the message says which
+   */
+  static void read(RunFolder folder, List<byte[]> log, Consumer<Object> entries)
+      throws IOException {
+    var codec = new JobCodec();
+    var number = new AtomicInteger();
+    Consumer<byte[]> decoding =
+        bytes -> {
+          number.incrementAndGet();
+          entries.accept(codec.decode(bytes));
+        };
+    var earlier = new JournalFile(folder.journal());
+    try {
+      if (earlier.exists() && (log.isEmpty() || !JobCodec.isBalance(log.getFirst()))) {
+        earlier.read(decoding);
+      }
+      log.forEach(decoding);
+    } catch (IllegalStateException damaged) {
+      throw new IOException(damaged.getMessage() + "; entry=" + number, damaged);
+    }
+  }
+
+  /**
+   * All that there is; of a named run, the journal of this node's newest round.
    *
    * @throws IOException the journal is missing, in use by a living master, damaged, or of another
    *     format; the message says which
    */
   public static Kept kept(RunFolder folder) throws IOException {
-    var file = folder.journal().resolve("master.mv.db");
-    if (!Files.isRegularFile(file)) {
+    long round = SeatStatus.read(folder).map(SeatStatus::round).orElse(0L);
+    var file =
+        Files.exists(folder.journalOfMasters())
+            ? folder.journalOfMasters()
+            : folder.journalOfRound(round);
+    if (!Files.exists(file) && !new JournalFile(folder.journal()).exists()) {
       throw new IOException("no journal: file=" + file);
     }
-    return Kept.of(decoded(payloads(folder)));
-  }
-
-  private static List<byte[]> payloads(RunFolder folder) throws IOException {
-    try {
-      return new JournalFile(folder.journal()).read();
-    } catch (SQLException unreadable) {
-      throw new IOException(
-          "the journal cannot be opened: folder="
-              + folder.journal()
-              + " reason="
-              + unreadable.getMessage()
-              + "; either a running master has locked it, or it is damaged",
-          unreadable);
-    }
-  }
-
-  private static List<Object> decoded(List<byte[]> payloads) throws IOException {
-    var codec = new JobCodec();
     var entries = new ArrayList<Object>();
-    int number = 0;
-    for (var payload : payloads) {
-      number++;
-      try {
-        var entry = codec.decode(payload);
-        if (codec.begins(entry)) {
-          entries.clear();
-        }
-        entries.add(entry);
-      } catch (IllegalStateException damaged) {
-        throw new IOException(
-            damaged.getMessage() + "; entry=" + number + " of " + payloads.size(), damaged);
-      }
-    }
-    return entries;
+    read(
+        folder,
+        Files.exists(file) ? RaftLogs.entries(file) : List.of(),
+        entry -> {
+          if (entry instanceof JournalSnapshot) {
+            entries.clear();
+          }
+          entries.add(entry);
+        });
+    return Kept.of(entries);
   }
 }

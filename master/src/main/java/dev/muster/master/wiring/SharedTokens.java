@@ -1,11 +1,11 @@
 package dev.muster.master.wiring;
 
 import dev.muster.master.jmx.Operator.Answer;
-import dev.muster.master.journal.SharedLog;
 import dev.muster.protocol.run.RunJson;
 import dev.muster.protocol.tls.Admissions;
 import dev.muster.protocol.tls.Token;
 import dev.muster.protocol.wire.Handshake;
+import dev.muster.raft.SharedLog;
 import java.io.IOException;
 import java.util.List;
 import java.util.Optional;

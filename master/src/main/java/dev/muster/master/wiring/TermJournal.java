@@ -1,6 +1,6 @@
 package dev.muster.master.wiring;
 
-import dev.muster.master.journal.SharedLog;
+import dev.muster.raft.SharedLog;
 import dev.muster.worker.actor.Journal;
 import java.util.function.Consumer;
 
@@ -21,6 +21,7 @@ public final class TermJournal implements Journal {
 
   @Override
   public void append(Object entry, Runnable durable) {
-    term.append(codec.encode(entry), codec.begins(entry), durable);
+    var bytes = codec.encode(entry);
+    term.append(bytes, JobCodec.isBalance(bytes), durable);
   }
 }

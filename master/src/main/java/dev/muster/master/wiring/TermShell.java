@@ -1,8 +1,10 @@
 package dev.muster.master.wiring;
 
 import dev.muster.master.job.state.JobEvent;
-import dev.muster.master.journal.SharedLog;
+import dev.muster.protocol.run.RunFolder;
+import dev.muster.raft.SharedLog;
 import dev.muster.worker.actor.CoreShell;
+import java.io.IOException;
 import java.util.List;
 import org.apache.pekko.actor.PoisonPill;
 import org.apache.pekko.actor.typed.ActorRef;
@@ -18,14 +20,15 @@ record TermShell(ActorRef<JobEvent> core) implements LeaderInbox.Place {
    */
   static TermShell start(
       ActorSystem<?> system,
+      RunFolder folder,
       SharedLog.Term term,
       JobHost host,
       JournalCount count,
-      List<JobEvent> ifEmpty) {
-    var journal = new TermJournal(term);
-    var reading = host.reading(count, ifEmpty);
-    journal.read(reading::read);
-    var hosted = reading.end(journal);
+      List<JobEvent> ifEmpty)
+      throws IOException {
+    var read = new JobJournalReplay(host.config());
+    RunJournal.read(folder, term.entries(), read::read);
+    var hosted = host.resume(read, new TermJournal(term), count, ifEmpty);
     var core =
         system.systemActorOf(hosted.shell(), "job-" + term.number(), CoreShell.ownThread(system));
     hosted.first().forEach(core::tell);

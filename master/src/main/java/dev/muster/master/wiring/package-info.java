@@ -1,5 +1,5 @@
 /**
- * Connects the job's core to sockets, the journal and Pekko. {@code MasterProcess} is the only
- * master of a run, and {@code SharedMaster} is one master of a highly available run.
+ * Connects the job's core to sockets, the journal and Pekko. {@code RunningMaster} is a master in
+ * its own process, alone or as one of several.
  */
 package dev.muster.master.wiring;

@@ -70,7 +70,8 @@ class JobCodecTest {
     assertThat(balance).startsWith(JobCodec.BALANCE);
     var reader = new JobCodec();
     var read = (JournalSnapshot) reader.decode(balance);
-    assertThat(reader.begins(read)).isTrue();
+    assertThat(JobCodec.isBalance(balance)).isTrue();
+    assertThat(JobCodec.isBalance(after)).isFalse();
     assertThat(read.carried()).isEqualTo(ENTRY);
     assertThat(read.state()).containsExactly(1, 2, 3);
     assertThat(reader.decode(after)).isEqualTo(ENTRY);

@@ -2,11 +2,11 @@ package dev.muster.master.wiring;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import dev.muster.master.journal.SharedLog;
 import dev.muster.protocol.NodeId;
 import dev.muster.protocol.PeerId;
 import dev.muster.protocol.message.Message;
 import dev.muster.protocol.message.ToAgent;
+import dev.muster.raft.SharedLog;
 import java.util.ArrayList;
 import java.util.List;
 import org.junit.jupiter.api.Test;

@@ -5,8 +5,8 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import dev.muster.master.job.journal.JobJournal;
 import dev.muster.master.job.journal.JournalEntry;
+import dev.muster.master.job.journal.JournalSnapshot;
 import dev.muster.master.job.state.JobEvent;
-import dev.muster.master.journal.JournalFile;
 import dev.muster.protocol.NodeId;
 import dev.muster.protocol.run.RunFolder;
 import dev.muster.protocol.wire.WireCodec;
@@ -14,7 +14,9 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
+import java.sql.DriverManager;
 import java.sql.SQLException;
+import java.util.ArrayList;
 import java.util.List;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -35,15 +37,16 @@ class RunJournalTest {
     folder = RunFolder.create(directory.resolve("r1"));
   }
 
+  /** As releases up to a9c69ac7 did, with the columns that are read. */
   private void write(byte[]... payloads) throws SQLException {
-    var sql =
-        """
-        INSERT INTO "event_journal" ("persistence_id", "sequence_number", "writer", "write_timestamp",
-          "adapter_manifest", "event_payload", "event_ser_id", "event_ser_manifest")
-        VALUES ('master', ?, 'w', 0, '', ?, 4, '')\
-        """;
-    try (var open = new JournalFile(folder.journal()).open();
-        var insert = open.prepareStatement(sql)) {
+    var table =
+        "CREATE TABLE \"event_journal\" (\"sequence_number\" BIGINT, \"event_payload\" BLOB)";
+    try (var open =
+            DriverManager.getConnection(
+                "jdbc:h2:file:" + folder.journal().resolve("master"), "", "");
+        var create = open.createStatement()) {
+      create.execute(table);
+      var insert = open.prepareStatement("INSERT INTO \"event_journal\" VALUES (?, ?)");
       for (int n = 0; n < payloads.length; n++) {
         insert.setLong(1, n + 1L);
         insert.setBytes(2, payloads[n]);
@@ -69,6 +72,30 @@ class RunJournalTest {
   }
 
   @Test
+  void givenALogThatContinuesAnEarlierFile_whenRead_thenBothComeInOrder() throws Exception {
+    write(encoded(STARTED));
+    var entries = new ArrayList<>();
+    RunJournal.read(folder, List.of(encoded(LOST)), entries::add);
+    assertThat(entries).containsExactly(STARTED, LOST);
+  }
+
+  @Test
+  void givenALogThatBeginsWithABalance_whenRead_thenTheEarlierFileIsNotOpened() throws Exception {
+    Files.writeString(folder.journal().resolve("master.mv.db"), "damaged");
+    var balance = new JobCodec().encode(new JournalSnapshot(STARTED, new byte[] {1}));
+    var entries = new ArrayList<>();
+    RunJournal.read(folder, List.of(balance), entries::add);
+    assertThat(entries).singleElement().isInstanceOf(JournalSnapshot.class);
+  }
+
+  @Test
+  void givenAnEarlierFileWithoutItsTable_whenRead_thenTheJournalIsEmpty() throws Exception {
+    DriverManager.getConnection("jdbc:h2:file:" + folder.journal().resolve("master"), "", "")
+        .close();
+    assertThat(RunJournal.read(folder)).isEmpty();
+  }
+
+  @Test
   void givenNoJournal_whenRead_thenItSaysWhereItLooked() {
     assertUnreadable("no journal", folder.journal().toString());
   }
@@ -78,7 +105,7 @@ class RunJournalTest {
     var other = encoded(LOST);
     other[0] = JobCodec.BALANCE + 1;
     write(encoded(STARTED), other);
-    assertUnreadable("expected format=11 to 14 actual=15", "another version", "entry=2 of 2");
+    assertUnreadable("expected format=11 to 14 actual=15", "another version", "entry=2");
   }
 
   @Test
@@ -91,7 +118,7 @@ class RunJournalTest {
   void givenADamagedEntry_whenRead_thenItsNumberIsSaid() throws Exception {
     var torn = encoded(STARTED);
     write(encoded(STARTED), java.util.Arrays.copyOf(torn, torn.length / 2));
-    assertUnreadable("it is damaged", "entry=2 of 2");
+    assertUnreadable("it is damaged", "entry=2");
   }
 
   @Test

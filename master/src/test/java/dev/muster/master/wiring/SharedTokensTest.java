@@ -2,12 +2,12 @@ package dev.muster.master.wiring;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import dev.muster.master.journal.SharedLog;
 import dev.muster.protocol.run.RunFolder;
 import dev.muster.protocol.tls.Admissions;
 import dev.muster.protocol.tls.CertificateApplicant;
 import dev.muster.protocol.tls.Token;
 import dev.muster.protocol.wire.Secret;
+import dev.muster.raft.SharedLog;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;

@@ -221,7 +221,7 @@ public record RunFolder(Path root) {
     return journal().resolve("masters.mv");
   }
 
-  /** Of a named run: what this master has of the log of a round. */
+  /** What this master has of the log of a round; a master that is alone has only round 0. */
   public Path journalOfRound(long round) {
     return journal().resolve("epoch-" + round + ".mv");
   }

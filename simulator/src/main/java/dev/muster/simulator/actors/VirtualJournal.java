@@ -1,84 +1,63 @@
 package dev.muster.simulator.actors;
 
+import dev.muster.raft.SharedLog;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.Optional;
-import java.util.function.Consumer;
-import org.apache.pekko.actor.ActorRef;
-import org.apache.pekko.dispatch.Futures;
-import org.apache.pekko.persistence.AtomicWrite;
-import org.apache.pekko.persistence.PersistentRepr;
-import org.apache.pekko.persistence.PersistentRepr$;
-import org.apache.pekko.persistence.journal.japi.AsyncWriteJournal;
-import scala.collection.Iterator;
-import scala.concurrent.Future;
 
 /**
- * Where Pekko Persistence writes in virtual time: memory that outlives the simulated process. Weeks
- * of a large cluster have millions of entries, so only their bytes are kept, and not even these in
- * a world that never resumes a master. One persistent actor writes, the log of the master.
+ * The log of a single master in virtual time: the bytes of its entries, which outlive the simulated
+ * process as a file would.
  */
-final class VirtualJournal extends AsyncWriteJournal {
-  private final VirtualTime time =
-      context().system().settings().setup().get(VirtualTime.class).orElseThrow();
+final class VirtualJournal implements SharedLog.Term {
   private final List<byte[]> entries = new ArrayList<>();
-  private long newest;
+  private boolean kept = true;
 
-  @Override
-  public Future<Iterable<Optional<Exception>>> doAsyncWriteMessages(Iterable<AtomicWrite> writes) {
-    var written = new ArrayList<Optional<Exception>>();
-    for (var write : writes) {
-      for (Iterator<PersistentRepr> all = write.payload().iterator(); all.hasNext(); ) {
-        append(all.next());
-      }
-      written.add(Optional.empty());
-    }
-    return Futures.successful(written);
+  /** Weeks of a large cluster have millions of entries, which no master will read in this world. */
+  void neverRead() {
+    kept = false;
   }
 
-  private void append(PersistentRepr entry) {
-    if (entry.sequenceNr() != newest + 1) {
-      throw new IllegalStateException(
-          "entries out of order: expected=%d actual=%d writer=%s"
-              .formatted(newest + 1, entry.sequenceNr(), entry.persistenceId()));
-    }
-    newest = entry.sequenceNr();
-    if (time.resumes()) {
-      entries.add((byte[]) entry.payload());
-    }
+  /** The next master finds only so many entries. */
+  void tear(int left) {
+    entries.subList(Math.min(left, entries.size()), entries.size()).clear();
   }
 
   @Override
-  public Future<Long> doAsyncReadHighestSequenceNr(String persistenceId, long from) {
-    if (time.resumes()) {
-      entries.subList(time.takeLeft(entries.size()), entries.size()).clear();
-      newest = entries.size();
-    }
-    return Futures.successful(newest);
+  public long number() {
+    return 1;
   }
 
   @Override
-  public Future<Void> doAsyncReplayMessages(
-      String persistenceId, long from, long to, long most, Consumer<PersistentRepr> replay) {
-    if (entries.size() < newest) {
-      throw new IllegalStateException(
-          "a master is resumed in a world that keeps no journal: entries=" + newest);
-    }
-    long last = Math.min(Math.min(to, newest), most > newest ? newest : from + most - 1);
-    for (long number = from; number <= last; number++) {
-      replay.accept(entry(persistenceId, number));
-    }
-    return Futures.successful(null);
+  public List<byte[]> entries() {
+    return List.copyOf(entries);
   }
 
-  private PersistentRepr entry(String persistenceId, long number) {
-    var bytes = entries.get((int) number - 1);
-    return PersistentRepr$.MODULE$.apply(
-        bytes, number, persistenceId, "", false, ActorRef.noSender(), "");
+  /** Keeps the entries before a balance too, as the world's copy of the journal does. */
+  @Override
+  public void append(byte[] entry, boolean begins, Runnable durable) {
+    if (kept) {
+      entries.add(entry);
+    }
+    durable.run();
   }
 
   @Override
-  public Future<Void> doAsyncDeleteMessagesTo(String persistenceId, long to) {
-    return Futures.failed(new UnsupportedOperationException("the log of the master is kept whole"));
+  public byte[] note() {
+    return new byte[0];
+  }
+
+  @Override
+  public void note(byte[] note) {
+    throw new UnsupportedOperationException("a single master keeps its tokens in its folder");
+  }
+
+  @Override
+  public boolean alone() {
+    return true;
+  }
+
+  @Override
+  public void whenConfirmed(Runnable task) {
+    task.run();
   }
 }

@@ -10,33 +10,11 @@ import org.apache.pekko.actor.setup.Setup;
 final class VirtualTime extends Setup {
   final World world;
   final ReadyQueue ready = new ReadyQueue();
-  private boolean resumes = true;
-  private int left = Integer.MAX_VALUE; // of the journal, when it was torn
+  final VirtualJournal journal = new VirtualJournal();
   private ActorHost<?> current; // null: the actor system itself
 
   VirtualTime(World world) {
     this.world = world;
-  }
-
-  /** No master will be resumed in this world, so nobody will read its journal. */
-  void neverResumes() {
-    resumes = false;
-  }
-
-  boolean resumes() {
-    return resumes;
-  }
-
-  /** The next master finds only so many entries in the journal. */
-  void tearJournal(int entries) {
-    left = entries;
-  }
-
-  /** How many entries are left of so many, told once. */
-  int takeLeft(int entries) {
-    int those = Math.min(entries, left);
-    left = Integer.MAX_VALUE;
-    return those;
   }
 
   /** Runs a part of a process; what it arms belongs to it. */

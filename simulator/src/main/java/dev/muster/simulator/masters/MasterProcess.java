@@ -1,6 +1,5 @@
 package dev.muster.simulator.masters;
 
-import dev.muster.master.journal.SharedLog;
 import dev.muster.master.wiring.LeaderTracker;
 import dev.muster.master.wiring.LeaderlessTimeout;
 import dev.muster.protocol.NodeId;
@@ -10,6 +9,7 @@ import dev.muster.protocol.message.Message;
 import dev.muster.protocol.message.ToMaster;
 import dev.muster.raft.MemoryRecords;
 import dev.muster.raft.RaftLogs;
+import dev.muster.raft.SharedLog;
 import dev.muster.simulator.World;
 import dev.muster.worker.link.NodeLinks;
 import java.io.IOException;
@@ -84,7 +84,7 @@ final class MasterProcess implements SharedLog.Host, SharedLog.Listener, NodeLin
     }
   }
 
-  /** Again and again, as {@code SharedMaster} does. */
+  /** Again and again, as {@code RunningMaster} does. */
   private void look(LeaderlessTimeout leaderless) {
     if (leaderless.isTooLong(nowNs(), !who.leader().isEmpty())) {
       who.sendAway();

@@ -1,13 +1,13 @@
 package dev.muster.simulator.masters;
 
 import dev.muster.master.job.state.JobEvent;
-import dev.muster.master.journal.SharedLog;
 import dev.muster.protocol.NodeId;
 import dev.muster.protocol.PeerId;
 import dev.muster.protocol.core.Effects;
 import dev.muster.protocol.message.Message;
 import dev.muster.protocol.message.ToAgent;
 import dev.muster.protocol.run.Result;
+import dev.muster.raft.SharedLog;
 import dev.muster.simulator.LinkQuality;
 import dev.muster.simulator.World;
 import dev.muster.simulator.cluster.Cluster;

@@ -1,6 +1,6 @@
 package dev.muster.simulator.masters;
 
-import dev.muster.master.journal.SharedLog;
+import dev.muster.raft.SharedLog;
 import java.util.List;
 
 /** A term whose entries the world hears of once they count. */

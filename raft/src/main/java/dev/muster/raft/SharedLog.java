@@ -1,13 +1,11 @@
-package dev.muster.master.journal;
+package dev.muster.raft;
 
-import java.io.IOException;
-import java.nio.file.Path;
 import java.util.List;
 import java.util.concurrent.CompletionStage;
 
 /**
- * One member's end of the replicated journal of a run with several masters. An entry is committed
- * once a majority has it on disk, and the leader has all committed entries.
+ * One member's end of the journal of a run, which its masters replicate. An entry is committed once
+ * a majority has it on disk, and the leader has all committed entries.
  */
 public interface SharedLog {
   /** What surrounds a member, so that it can live in virtual time. */
@@ -80,29 +78,6 @@ public interface SharedLog {
 
     /** Runs it by a task of the host once that was confirmed anew; never, if another one leads. */
     void whenConfirmed(Runnable task);
-  }
-
-  /** Opens the log of a member. Found as a service. */
-  interface Maker {
-    /**
-     * Goes on with what the file has, or begins once all members are there.
-     *
-     * @param file the log file, which this member alone uses
-     * @param own one of the members
-     * @param members addresses, the same for each
-     * @param terms on which all must agree, as lines of NAME=VALUE
-     * @param seed the seed for this member's random numbers
-     * @throws IOException the file is in use, cannot be written, or is of other members
-     */
-    SharedLog open(
-        Path file,
-        String own,
-        List<String> members,
-        String terms,
-        long seed,
-        Host host,
-        Listener listener)
-        throws IOException;
   }
 
   /** Returns the committed entries that this member knows of, as in {@link Term#entries}. */

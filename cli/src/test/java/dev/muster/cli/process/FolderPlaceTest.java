@@ -7,9 +7,8 @@ import dev.muster.cli.UserError;
 import dev.muster.cli.console.Screen;
 import dev.muster.cli.torchrun.RankOutput;
 import dev.muster.protocol.NodeId;
-import dev.muster.protocol.job.SpecFixtures;
+import dev.muster.protocol.job.JobSpecReader;
 import dev.muster.protocol.run.AgentFile;
-import dev.muster.protocol.run.MasterFile;
 import dev.muster.protocol.run.RunFiles;
 import dev.muster.protocol.run.RunFolder;
 import java.io.ByteArrayOutputStream;
@@ -18,11 +17,12 @@ import java.io.OutputStream;
 import java.io.PrintStream;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import java.util.concurrent.CountDownLatch;
-import java.util.concurrent.TimeUnit;
+import java.util.concurrent.Future;
+import java.util.concurrent.FutureTask;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -32,14 +32,24 @@ import org.junit.jupiter.api.io.TempDir;
 /** The command's side of a run against processes that keep or break the contract of a master. */
 @Timeout(120)
 @Tag("slow")
-class RunSessionTest {
+class FolderPlaceTest {
   private static final int RESTARTS = 2;
 
   @TempDir Path temp;
-  private final ByteArrayOutputStream out = new ByteArrayOutputStream();
+  private final ByteArrayOutputStream out =
+      new ByteArrayOutputStream() {
+        @Override
+        public synchronized void write(byte[] bytes, int from, int length) {
+          super.write(bytes, from, length);
+          notifyAll();
+        }
+      };
   private final Interrupts interrupts = Interrupts.none();
   private RunFolder folder;
   private List<String> agent = List.of("true");
+  private String host =
+      "192.0.2.1"; // Agents wait for a master beyond loopback. No socket is opened.
+  private FolderPlace.Opening opening = _ -> {};
 
   @BeforeEach
   void makeFolder() throws Exception {
@@ -70,9 +80,9 @@ class RunSessionTest {
     assertThat(follow("die", true)).isEqualTo(75);
     assertThat(out.toString())
         .contains(
-            "the master has died 3 times within 5 minutes",
+            "the master died (exit value 137): not restarting it",
             "./muster run --resume " + folder.root());
-    assertThat(out.toString().split("the master died", -1)).hasSize(1 + RESTARTS);
+    assertThat(out.toString().split(": restarting it", -1)).hasSize(1 + RESTARTS);
   }
 
   @Test
@@ -88,7 +98,7 @@ class RunSessionTest {
         List.of(
             "sh",
             "-c",
-            "if mkdir \"$0/first-agent\"; then exit 9; fi; touch \"$0/second-agent\"; sleep 1000",
+            "if mkdir \"$0/first-agent\"; then exit 9; fi; touch \"$0/second-agent\"; exec sleep 1000",
             folder.root().toString());
     assertThat(follow("await-agent", true)).isZero();
     assertThat(out.toString())
@@ -96,17 +106,22 @@ class RunSessionTest {
   }
 
   @Test
-  void givenAnAgentThatDiesAgainAndAgain_whenLookedAfter_thenThatIsSaidAndNoOtherIsStarted()
+  void givenAnAgentThatDiesAgainAndAgain_whenFollowed_thenItIsGivenUpAndTheRunGoesOn()
       throws Exception {
     agent = List.of("sh", "-c", "exit 9");
-    var processes = processes("succeed");
-    processes.startAgent(new NodeId("n0"), 1, new MasterFile(1, "127.0.0.1", 1, 1, 1));
-    var said = new ArrayList<String>();
-    while (said.stream().noneMatch(line -> line.contains("not restarting it"))) {
-      said.addAll(processes.restartAgents());
-    }
-    assertThat(said).hasSize(RESTARTS + 1);
-    assertThat(processes.restartAgents()).as("said once").isEmpty();
+    var run = inBackground("await-agent");
+    awaitOutput("not restarting it");
+    Files.createFile(folder.root().resolve("second-agent"));
+    assertThat(run.get()).isZero();
+    assertThat(out.toString().lines().filter(line -> line.startsWith("agent n0 died")))
+        .hasSize(RESTARTS + 1);
+    assertThat(out.toString()).doesNotContain("stopping");
+  }
+
+  @Test
+  void givenAgentsThatLeaveInOrder_whenFollowed_thenTheRunIsStopped() throws Exception {
+    assertThat(follow("obey", true)).isZero();
+    assertThat(out.toString()).contains("all agents of this run have left", "cancelled: because");
   }
 
   @Test
@@ -120,10 +135,9 @@ class RunSessionTest {
   void givenASecondCtrlC_whenTheMasterIgnoresTheFirst_thenAllIsKilled() throws Exception {
     interrupts.raise(2);
     interrupts.raise(2);
-    var processes = processes("ignore");
-    processes.startMaster("127.0.0.1", 0, TimeUnit.MINUTES.toNanos(1));
-    assertThat(session(processes, true).follow()).isEqualTo(130);
-    assertThat(processes.masterAlive()).isFalse();
+    assertThat(follow("ignore", true)).isEqualTo(130);
+    assertThat(out.toString()).contains("killed; files " + folder.root());
+    assertNoProcessWith(folder.root().toString());
   }
 
   @Test
@@ -140,10 +154,7 @@ class RunSessionTest {
     var logs = Files.createDirectories(folder.logs().resolve("n0-0"));
     Files.writeString(logs.resolve("stdout.log"), "old\n");
     Files.writeString(logs.resolve("stderr.log"), "old, too\n");
-    var processes = processes("succeed");
-    var session = session(processes, false).afterOldEvents();
-    processes.startMaster("127.0.0.1", 0, TimeUnit.MINUTES.toNanos(1));
-    assertThat(session.follow()).isZero();
+    assertThat(follow("succeed", false)).isZero();
     assertThat(out.toString()).contains("[rank 0] hello from a worker").doesNotContain("old");
   }
 
@@ -153,21 +164,17 @@ class RunSessionTest {
     RunFiles.write(
         folder.agent(new NodeId("n0")),
         new AgentFile(former.pid(), "n0", System.currentTimeMillis()));
-    var processes = processes("succeed");
-    var master = new MasterFile(1, "127.0.0.1", 1, 1, 1);
-    processes.startAgent(new NodeId("n0"), 1, master);
-    processes.restartAgents();
+    agent = List.of("touch", folder.root().resolve("second-agent").toString());
+    var run = inBackground("await-agent");
+    awaitOutput("hello from a worker");
     assertThat(folder.agentLog(new NodeId("n0"))).doesNotExist();
     former.destroyForcibly().waitFor();
-    processes.restartAgents();
-    assertThat(folder.agentLog(new NodeId("n0"))).exists();
+    assertThat(run.get()).isZero();
   }
 
   /** A pager that nobody pages, Ctrl-S. */
   @Test
   void givenAConsoleThatStandsStill_whenCtrlC_thenTheRunIsStoppedAllTheSame() throws Exception {
-    var processes = processes("obey");
-    processes.startMaster("127.0.0.1", 0, TimeUnit.MINUTES.toNanos(1));
     var never = new CountDownLatch(1);
     var still =
         new OutputStream() {
@@ -180,16 +187,15 @@ class RunSessionTest {
             }
           }
         };
-    interrupts.raise(2);
+    opening = _ -> interrupts.raise(2);
     var screen = new Screen(new PrintStream(still, true), 0);
-    assertThat(session(processes, false, screen).follow()).isEqualTo(130);
-    assertThat(processes.masterAlive()).isFalse();
+    assertThat(follow("obey", false, screen)).isEqualTo(130);
+    assertNoProcessWith(folder.root().toString());
   }
 
   @Test
   void givenAMasterThatCannotStart_whenStarted_thenItsLastWordsAreInTheError() {
-    assertThatThrownBy(
-            () -> processes("refuse").startMaster("127.0.0.1", 0, TimeUnit.MINUTES.toNanos(1)))
+    assertThatThrownBy(() -> follow("refuse", true))
         .isInstanceOf(UserError.class)
         .hasMessageContaining("exitCode=1")
         .hasMessageContaining("port in use");
@@ -199,61 +205,79 @@ class RunSessionTest {
   void givenAgentsThatStartWithTheMaster_whenItCannotStart_thenTheyAreEnded() {
     var mark = temp.resolve("agent").toString();
     agent = List.of("sh", "-c", "kill -STOP $$", mark);
-    var nodes = List.of(new NodeId("n0"));
-    assertThatThrownBy(() ->
-            processes("refuse").startAll("127.0.0.1", 0, nodes, 1, TimeUnit.MINUTES.toNanos(1)))
-        .hasMessageContaining("port in use");
-    assertThat(folder.agentLog(nodes.getFirst())).exists();
+    host = "127.0.0.1";
+    assertThatThrownBy(() -> follow("refuse", true)).hasMessageContaining("port in use");
+    assertThat(folder.agentLog(new NodeId("n0"))).exists();
+    assertNoProcessWith(mark);
+  }
+
+  private static void assertNoProcessWith(String mark) {
     assertThat(ProcessHandle.current().children())
         .noneMatch(child -> child.info().commandLine().orElse("").contains(mark));
   }
 
+  private void awaitOutput(String text) throws InterruptedException {
+    synchronized (out) {
+      while (!out.toString().contains(text)) {
+        out.wait();
+      }
+    }
+  }
+
+  private Future<Integer> inBackground(String what) {
+    var run = new FutureTask<>(() -> follow(what, false));
+    Thread.ofPlatform().daemon().start(run);
+    return run;
+  }
+
   private int follow(String what, boolean reportsSteps) throws Exception {
-    var processes = processes(what);
-    var master = processes.startMaster("127.0.0.1", 0, TimeUnit.MINUTES.toNanos(1));
-    processes.startAgent(new NodeId("n0"), 1, master);
-    return session(processes, reportsSteps).follow();
+    return follow(what, reportsSteps, new Screen(new PrintStream(out, true), 0));
   }
 
-  private RunSession session(RunProcesses processes, boolean reportsSteps) throws IOException {
-    return session(processes, reportsSteps, new Screen(new PrintStream(out, true), 0));
+  private int follow(String what, boolean reportsSteps, Screen screen) throws Exception {
+    var settings =
+        Map.of(
+            "muster.job.workers",
+            "1",
+            "muster.worker.command",
+            "[x]",
+            "muster.worker.managed",
+            "" + reportsSteps);
+    var console = new SupervisorConsole(screen);
+    var place =
+        new FolderPlace(
+            folder,
+            JobSpecReader.read(List.of(), settings).job(),
+            new FolderPlace.Crew(commands(what), host, 0, 1),
+            console,
+            RankOutput.ALL,
+            new AttemptFolders(folder, null),
+            opening);
+    return new NodeSupervisor(
+            place, console, interrupts, new NodeSupervisor.Terms(reportsSteps, Set.of(), RESTARTS))
+        .run();
   }
 
-  private RunSession session(RunProcesses processes, boolean reportsSteps, Screen screen)
-      throws IOException {
-    return new RunSession(
-        folder,
-        processes,
-        interrupts,
-        screen,
-        SpecFixtures.cpuWorker(reportsSteps, List.of("x"), Map.of(), Map.of(), 1 << 20),
-        RankOutput.ALL,
-        new AttemptFolders(folder, null));
-  }
-
-  private RunProcesses processes(String what) {
+  private ServiceCommands commands(String what) {
     var java = Path.of(System.getProperty("java.home"), "bin", "java").toString();
     var classPath = System.getProperty("java.class.path");
-    return new RunProcesses(
-        folder,
-        new ServiceCommands() {
-          @Override
-          public List<String> master(RunFolder run, String host, int port) {
-            return List.of(
-                java,
-                "-XX:TieredStopAtLevel=1",
-                "-cp",
-                classPath,
-                FakeMaster.class.getName(),
-                run.root().toString(),
-                what);
-          }
+    return new ServiceCommands() {
+      @Override
+      public List<String> master(RunFolder run, String host, int port) {
+        return List.of(
+            java,
+            "-XX:TieredStopAtLevel=1",
+            "-cp",
+            classPath,
+            FakeMaster.class.getName(),
+            run.root().toString(),
+            what);
+      }
 
-          @Override
-          public List<String> agent(RunFolder run, NodeId node, int slots, String host, int port) {
-            return agent;
-          }
-        },
-        RESTARTS);
+      @Override
+      public List<String> agent(RunFolder run, NodeId node, int slots, String host, int port) {
+        return agent;
+      }
+    };
   }
 }

@@ -1,4 +1,4 @@
-package dev.muster.master.journal;
+package dev.muster.raft;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
@@ -11,14 +11,16 @@ import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
 import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
+/** The log of a master that is alone, in a real file and a real process. */
 @Tag("slow")
-class PersistentJournalTest {
+class SoleMemberTest {
   @TempDir Path folder;
 
   @Test
@@ -26,12 +28,13 @@ class PersistentJournalTest {
       throws Exception {
     List<Integer> acknowledged = Collections.synchronizedList(new ArrayList<>());
     var all = new CountDownLatch(200);
-    try (var first = new OpenJournal(folder)) {
-      assertThat(first.replayed).isEmpty();
+    try (var first = new SoleLog(folder)) {
+      assertThat(first.entries()).isEmpty();
       for (int i = 0; i < 200; i++) {
         int entry = i;
-        first.journal.append(
+        first.append(
             "entry " + i,
+            false,
             () -> {
               acknowledged.add(entry);
               all.countDown();
@@ -41,8 +44,8 @@ class PersistentJournalTest {
     }
     assertThat(acknowledged).containsExactlyElementsOf(IntStream.range(0, 200).boxed().toList());
 
-    try (var second = new OpenJournal(folder)) {
-      assertThat(second.replayed)
+    try (var second = new SoleLog(folder)) {
+      assertThat(second.entries())
           .containsExactlyElementsOf(IntStream.range(0, 200).mapToObj(i -> "entry " + i).toList());
     }
   }
@@ -54,11 +57,12 @@ class PersistentJournalTest {
     int acknowledged = appendUntilKilled(150);
     acknowledged = Math.max(acknowledged, appendUntilKilled(150));
 
-    try (var open = new OpenJournal(folder)) {
-      assertThat(open.replayed).hasSizeGreaterThan(acknowledged);
-      assertThat(open.replayed)
+    var stored = SoleLog.stored(folder);
+    try (var open = new SoleLog(folder)) {
+      assertThat(open.entries()).isEqualTo(stored).hasSizeGreaterThan(acknowledged);
+      assertThat(open.entries())
           .containsExactlyElementsOf(
-              IntStream.range(0, open.replayed.size()).mapToObj(Integer::toString).toList());
+              IntStream.range(0, open.entries().size()).mapToObj(Integer::toString).toList());
     }
   }
 
@@ -68,19 +72,25 @@ class PersistentJournalTest {
     try (var lines = new BufferedReader(new InputStreamReader(child.getInputStream()))) {
       assertThat(lines.readLine()).startsWith("ack");
 
-      assertThatThrownBy(() -> new JournalFile(folder).open()).hasMessageContaining("in use");
-      assertThatThrownBy(() -> new JournalFile(folder).read()).hasMessageContaining("in use");
+      assertThatThrownBy(() -> new SoleLog(folder)).hasMessageContaining("locked");
+      assertThatThrownBy(() -> SoleLog.stored(folder)).hasMessageContaining("locked");
     } finally {
       child.destroyForcibly().waitFor();
     }
   }
 
   @Test
-  void givenAnEntryTheCodecDoesNotKnow_whenAppended_thenTheCallerLearnsItAtOnce() throws Exception {
-    try (var open = new OpenJournal(folder)) {
-      assertThatThrownBy(() -> open.journal.append(5, () -> {}))
-          .isInstanceOf(ClassCastException.class);
+  void givenMoreCommitsThanOneSnapshotCovers_whenTheFileIsRead_thenItHasAllSinceTheBalance()
+      throws Exception {
+    var expected = IntStream.range(100, 5_200).mapToObj(Integer::toString).toList();
+    try (var log = new SoleLog(folder)) {
+      var durable = new Semaphore(0);
+      for (int number = 0; number < 5_200; number++) {
+        log.append(Integer.toString(number), number == 100, durable::release);
+        durable.acquire();
+      }
     }
+    assertThat(SoleLog.stored(folder)).isEqualTo(expected);
   }
 
   /** Returns the last acknowledged number; the kill comes in the middle of further writes. */

@@ -1,4 +1,4 @@
-package dev.muster.master.journal;
+package dev.muster.raft;
 
 import java.nio.file.Path;
 import java.util.concurrent.Semaphore;
@@ -11,13 +11,14 @@ final class AppendForever {
   private AppendForever() {}
 
   public static void main(String[] args) throws Exception {
-    var open = new OpenJournal(Path.of(args[0]));
+    var open = new SoleLog(Path.of(args[0]));
     var inFlight = new Semaphore(8);
-    for (int number = open.replayed.size(); ; number++) {
+    for (int number = open.entries().size(); ; number++) {
       inFlight.acquire();
       int entry = number;
-      open.journal.append(
+      open.append(
           Integer.toString(entry),
+          false,
           () -> {
             System.out.println("ack " + entry);
             inFlight.release();

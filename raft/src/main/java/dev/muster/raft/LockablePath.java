@@ -1,4 +1,4 @@
-package dev.muster.master.journal;
+package dev.muster.raft;
 
 import dev.muster.protocol.run.FileLocks;
 import java.io.IOException;
