@@ -1,6 +1,7 @@
 package dev.muster.cli;
 
 import dev.muster.cli.process.RunsDirectory;
+import dev.muster.cli.rendezvous.RunPointer;
 import dev.muster.master.job.Job;
 import dev.muster.master.job.journal.JournalEntry;
 import dev.muster.master.job.state.JobConfig;
@@ -12,6 +13,7 @@ import dev.muster.simulator.replay.JournalReplay;
 import dev.muster.simulator.replay.Replayed;
 import java.io.IOException;
 import java.io.PrintWriter;
+import java.util.Comparator;
 import java.util.List;
 import java.util.Locale;
 import java.util.concurrent.Callable;
@@ -49,9 +51,9 @@ final class DrillReplayCommand implements Callable<Integer> {
   private boolean verbose;
 
   @Override
-  public Integer call() {
+  public Integer call() throws IOException {
     var out = spec.commandLine().getOut();
-    var folder = RunsDirectory.standard().find(run);
+    var folder = withJournal(RunsDirectory.standard().find(run));
     var config = config(folder);
     var kept = journal(folder);
     var journal = kept.entries();
@@ -76,6 +78,16 @@ final class DrillReplayCommand implements Callable<Integer> {
   }
 
   private static final String ROW = "%6s %9s %4s %-6s %-14s %s%n";
+
+  /** Returns, for a named run, the folder of the node here that has last run a master. */
+  private static RunFolder withJournal(RunFolder run) throws IOException {
+    var pointer = RunPointer.read(run.root());
+    return pointer.isEmpty()
+        ? run
+        : pointer.get().nodeFolders(run.root()).stream()
+            .max(Comparator.comparingLong(node -> node.seatStatus().toFile().lastModified()))
+            .orElse(run);
+  }
 
   private static JobConfig config(RunFolder folder) {
     try {

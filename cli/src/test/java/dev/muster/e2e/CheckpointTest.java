@@ -9,7 +9,9 @@ import dev.muster.protocol.run.Recovery;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.Comparator;
+import java.util.List;
 import java.util.Optional;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -248,6 +250,22 @@ class CheckpointTest {
     assertThat(number(formed, "startStep")).isGreaterThanOrEqualTo(55);
     assertSameTraining(again);
     assertThat(run.folder().shared()).as("taken along by the agent").doesNotExist();
+  }
+
+  @Test
+  void givenARunWithoutAName_whenItsLineIsRepeatedWithTheGeneratedOne_thenItContinues() {
+    var run = start("--spares", "0");
+    run.awaitProgress("some steps", progress -> progress.step() >= 10);
+    ProcessTable.signal(run.pid(), "TERM");
+    assertThat(run.awaitExit()).isEqualTo(143);
+    final long stopped = run.awaitResult().steps();
+    var line = new ArrayList<>(List.of("run", "--name", run.folder().run().name()));
+    line.addAll(List.of(SmallModel.flags(WORKERS, STEPS, "--spares", "0")));
+    var again = muster.command(run.folder(), line.toArray(String[]::new));
+    assertThat(again.awaitExit()).as(again.output()).isZero();
+    assertThat(number(again.awaitGroup(g -> g.source().equals("storage")), "startStep"))
+        .isEqualTo(stopped);
+    assertSameTraining(again);
   }
 
   @Test

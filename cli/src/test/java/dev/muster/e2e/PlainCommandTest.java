@@ -3,6 +3,7 @@ package dev.muster.e2e;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.muster.protocol.run.Event;
+import dev.muster.protocol.run.RunFolder;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.time.Duration;
@@ -138,6 +139,37 @@ class PlainCommandTest {
     assertThat(run.awaitExit()).isEqualTo(138);
     assertThat(run.output()).contains("[rank 0] heard", "[rank 1] heard");
     assertThat(run.processes()).isEmpty();
+  }
+
+  @Test
+  void givenANamedRun_whenItsOnlyNodeHearsASignalToHandle_thenTheRanksDoAndItsJournalReplays() {
+    var name = ProcessTable.unique("named");
+    var nowhere = new RunFolder(muster.directory().resolve(name));
+    var script = "trap 'echo heard; exit 0' USR1; echo ready; while :; do sleep 0.1; done";
+    var run =
+        muster.command(
+            nowhere,
+            "run",
+            "--name",
+            name,
+            "--workers",
+            "1",
+            "--signals-to-handle",
+            "SIGUSR1",
+            "--",
+            "sh",
+            "-c",
+            script);
+    run.await("it is ready", () -> Optional.of(1).filter(_ -> run.output().contains("] ready")));
+    ProcessTable.signal(run.pid(), "USR1");
+    assertThat(run.awaitExit()).isEqualTo(138);
+    assertThat(run.output()).contains("[rank 0] heard");
+
+    var replay = muster.command(nowhere, "drill", "replay", name);
+    assertThat(replay.awaitExit()).as(replay.output()).isZero();
+    var resumed = muster.command(nowhere, "run", "--resume", name);
+    assertThat(resumed.awaitExit()).isEqualTo(2);
+    assertThat(resumed.output()).contains("repeat that command");
   }
 
   @Test
