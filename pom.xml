@@ -36,35 +36,35 @@
     <scala.binary>2.13</scala.binary>
     <pekko.version>1.7.0</pekko.version>
     <microraft.version>0.9</microraft.version>
-    <h2.version>2.5.252</h2.version>
-    <kryo.version>5.6.2</kryo.version>
-    <config.version>1.4.9</config.version>
+    <h2.version>2.6.260</h2.version>
+    <kryo.version>5.7.1</kryo.version>
+    <config.version>1.4.10</config.version>
     <commons-text.version>1.15.0</commons-text.version>
-    <jackson.version>2.21.6</jackson.version>
-    <aeron.version>1.51.0</aeron.version>
-    <agrona.version>2.6.0</agrona.version>
-    <javacpp.version>1.5.13</javacpp.version>
-    <pytorch.version>2.10.0-1.5.13</pytorch.version>
-    <cuda.version>13.1-9.19-1.5.13</cuda.version>
-    <openblas.version>0.3.31-1.5.13</openblas.version>
-    <fabric8.version>7.9.0</fabric8.version>
-    <awssdk.version>2.57.8</awssdk.version>
-    <s3proxy.version>4.1.0</s3proxy.version>
-    <slf4j.version>2.0.17</slf4j.version>
-    <logback.version>1.5.38</logback.version>
+    <jackson.version>2.23.1</jackson.version>
+    <aeron.version>1.54.4</aeron.version>
+    <agrona.version>2.7.2</agrona.version>
+    <javacpp.version>1.5.14</javacpp.version>
+    <pytorch.version>2.13.0-1.5.14</pytorch.version>
+    <cuda.version>13.3-9.25-1.5.14</cuda.version>
+    <openblas.version>0.3.34-1.5.14</openblas.version>
+    <fabric8.version>8.0.0</fabric8.version>
+    <awssdk.version>2.61.10</awssdk.version>
+    <s3proxy.version>4.4.0</s3proxy.version>
+    <slf4j.version>2.0.20</slf4j.version>
+    <logback.version>1.6.10</logback.version>
     <picocli.version>4.7.7</picocli.version>
-    <jline.version>4.6.0</jline.version>
+    <jline.version>4.7.1</jline.version>
     <prometheus.version>1.10.0</prometheus.version>
-    <opentelemetry.version>1.68.0</opentelemetry.version>
+    <opentelemetry.version>1.69.1</opentelemetry.version>
     <opentelemetry.proto.version>1.11.0-alpha</opentelemetry.proto.version>
-    <google.auth.version>1.58.0</google.auth.version>
+    <google.auth.version>1.61.0</google.auth.version>
     <pickle.version>1.5</pickle.version>
     <snakeyaml.version>2.7</snakeyaml.version>
     <jmh.version>1.37</jmh.version>
     <junit.version>6.1.3</junit.version>
-    <assertj.version>3.27.6</assertj.version>
-    <archunit.version>1.5.0</archunit.version>
-    <checkstyle.version>14.4.0</checkstyle.version>
+    <assertj.version>3.27.7</assertj.version>
+    <archunit.version>1.5.1</archunit.version>
+    <checkstyle.version>14.6.0</checkstyle.version>
     <google.java.format.version>2.0.0</google.java.format.version>
     <native.classifier>linux-x86_64</native.classifier>
     <jvm.flags>--add-exports=java.base/jdk.internal.misc=ALL-UNNAMED --add-modules=jdk.incubator.vector --enable-native-access=ALL-UNNAMED --sun-misc-unsafe-memory-access=allow</jvm.flags>
@@ -206,11 +206,11 @@
       <build>
         <plugins>
           <plugin>
-            <groupId>org.apache.maven.plugins</groupId><artifactId>maven-source-plugin</artifactId><version>3.3.1</version>
+            <groupId>org.apache.maven.plugins</groupId><artifactId>maven-source-plugin</artifactId><version>3.5.0</version>
             <executions><execution><goals><goal>jar-no-fork</goal></goals></execution></executions>
           </plugin>
           <plugin>
-            <groupId>org.apache.maven.plugins</groupId><artifactId>maven-javadoc-plugin</artifactId><version>3.11.3</version>
+            <groupId>org.apache.maven.plugins</groupId><artifactId>maven-javadoc-plugin</artifactId><version>3.12.0</version>
             <configuration>
               <doclint>none</doclint>
               <quiet>true</quiet>
@@ -229,7 +229,7 @@
     <pluginManagement>
       <plugins>
         <plugin><artifactId>maven-clean-plugin</artifactId><version>3.5.0</version></plugin>
-        <plugin><artifactId>maven-resources-plugin</artifactId><version>3.4.0</version></plugin>
+        <plugin><artifactId>maven-resources-plugin</artifactId><version>3.5.0</version></plugin>
         <plugin>
           <artifactId>maven-compiler-plugin</artifactId><version>3.16.0</version>
           <configuration>
@@ -246,7 +246,7 @@
           </executions>
         </plugin>
         <plugin>
-          <artifactId>maven-surefire-plugin</artifactId><version>3.6.1</version>
+          <artifactId>maven-surefire-plugin</artifactId><version>3.7.0</version>
           <configuration>
             <argLine>${jvm.flags} ${test.jvm.flags} ${test.jit} -Xmx1g -XX:+UseSerialGC</argLine>
             <forkCount>${test.forks}</forkCount>
@@ -258,10 +258,10 @@
           </configuration>
         </plugin>
         <plugin><artifactId>maven-jar-plugin</artifactId><version>3.5.1</version></plugin>
-        <plugin><groupId>org.codehaus.mojo</groupId><artifactId>exec-maven-plugin</artifactId><version>3.6.2</version></plugin>
+        <plugin><groupId>org.codehaus.mojo</groupId><artifactId>exec-maven-plugin</artifactId><version>3.8.1</version></plugin>
         <plugin><artifactId>maven-install-plugin</artifactId><version>3.2.0</version></plugin>
-        <plugin><artifactId>maven-deploy-plugin</artifactId><version>3.1.4</version></plugin>
-        <plugin><artifactId>maven-dependency-plugin</artifactId><version>3.8.1</version></plugin>
+        <plugin><artifactId>maven-deploy-plugin</artifactId><version>3.2.0</version></plugin>
+        <plugin><artifactId>maven-dependency-plugin</artifactId><version>3.11.0</version></plugin>
         <plugin><!-- .ci/lint says which files -->
           <groupId>org.apache.maven.plugins</groupId><artifactId>maven-checkstyle-plugin</artifactId><version>3.6.0</version>
           <configuration>
@@ -281,6 +281,16 @@
       </plugins>
     </pluginManagement>
     <plugins>
+      <plugin>
+        <artifactId>maven-enforcer-plugin</artifactId><version>3.8.0</version>
+        <inherited>false</inherited>
+        <executions>
+          <execution>
+            <goals><goal>enforce</goal></goals>
+            <configuration><rules><requireMavenVersion><version>[3.10,)</version></requireMavenVersion></rules></configuration>
+          </execution>
+        </executions>
+      </plugin>
       <plugin>
         <groupId>org.apache.maven.plugins</groupId><artifactId>maven-toolchains-plugin</artifactId><version>3.3.0</version>
         <executions>

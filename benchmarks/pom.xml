@@ -89,7 +89,7 @@
         <dependency><groupId>dev.muster</groupId><artifactId>muster-cli</artifactId><version>${project.version}</version><type>test-jar</type><scope>test</scope></dependency>
         <dependency><groupId>org.gaul</groupId><artifactId>s3proxy</artifactId><scope>test</scope></dependency>
         <!-- S3Proxy needs a newer one than the command has -->
-        <dependency><groupId>com.fasterxml.jackson.core</groupId><artifactId>jackson-annotations</artifactId><version>2.22</version></dependency>
+        <dependency><groupId>com.fasterxml.jackson.core</groupId><artifactId>jackson-annotations</artifactId><version>2.23</version></dependency>
       </dependencies>
     </profile>
   </profiles>

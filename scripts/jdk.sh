@@ -39,7 +39,7 @@ find_jdk() {
     fi
   done
   jdk_also=
-  command -v mvn >/dev/null 2>&1 || jdk_also=" Maven 3.8 or newer is missing, too."
+  command -v mvn >/dev/null 2>&1 || jdk_also=" Maven 3.10 or newer is missing, too."
   echo "Muster needs a JDK 25 or newer and found none: looked in MUSTER_JAVA_HOME (not set), JAVA_HOME (${JAVA_HOME:-not set}), the PATH," \
     "/usr/lib/jvm, /usr/java, /opt/java, /opt/jdk, /usr/local, ~/.jdks, ~/.sdkman and /Library/Java; install one there or set MUSTER_JAVA_HOME.$jdk_also" >&2
   exit 2
@@ -47,7 +47,7 @@ find_jdk() {
 
 find_maven() {
   command -v mvn >/dev/null 2>&1 || {
-    echo "Muster is built by Maven and there is no mvn on the PATH; install Maven 3.8 or newer." >&2
+    echo "Muster is built by Maven and there is no mvn on the PATH; install Maven 3.10 or newer." >&2
     exit 2
   }
 }

@@ -103,7 +103,6 @@ final class AeronMedia implements AutoCloseable {
         .aeronDirectoryName(folder.driver().toString())
         .dirDeleteOnStart(true)
         .threadingMode(ThreadingMode.INVOKER)
-        .asyncExecutorEnabled(false)
         .clientLivenessTimeoutNs(NEVER_NS)
         .publicationUnblockTimeoutNs(2 * NEVER_NS)
         .imageLivenessTimeoutNs(NEVER_NS)
