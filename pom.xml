@@ -194,7 +194,7 @@
                 <id>test-class-path</id>
                 <phase>package</phase>
                 <goals><goal>build-classpath</goal></goals>
-                <configuration><outputFile>${project.build.directory}/test.classpath</outputFile><silent>true</silent></configuration>
+                <configuration><outputFile>${project.build.directory}/test.classpath</outputFile></configuration>
               </execution>
             </executions>
           </plugin>
