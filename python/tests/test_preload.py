@@ -212,7 +212,7 @@ class ParentTest(unittest.TestCase):
 
     def test_a_library_that_leaves_nvml_open_is_preloaded_unless_it_keeps_a_handle(self) -> None:
         device = self.write(self.folder / "nvidiactl", "")
-        source = f"""int open(), close(), users, file;
+        source = f"""int open(const char *, int), close(int), users, file;
             int nvmlInit_v2() {{ if (!users++) file = open("{device}", 0); return 0; }}
             int nvmlShutdown() {{ if (!users) return 1; if (!--users) close(file); return 0; }}
             int count() {{ return users; }}"""

@@ -23,7 +23,7 @@ FOLDER = os.path.dirname(os.path.abspath(__file__))
 SCANNED_FILES_MAX = 500
 USAGE = 2
 
-IMPORTS_MUSTER = re.compile(rb"^[ \t]*(import [\w., ]*\bmuster\b|from muster\b)", re.MULTILINE)
+IMPORTS_MUSTER = re.compile(rb"^[ \t]*(lazy +)?(import [\w., ]*\bmuster\b|from muster\b)", re.MULTILINE)
 
 _launcher: list[types.ModuleType] = []  # keeps the former `__main__` alive
 
@@ -92,7 +92,9 @@ class Program:
         located.has_location = True  # so that preload learns of the file
         main: Any = importlib.util.module_from_spec(located)
         vars(main).update(__file__=path, __spec__=spec, __loader__=loader, __builtins__=builtins, __annotations__={})
-        vars(main).update(__package__=spec and spec.parent, __cached__=spec and spec.cached)
+        vars(main).update(__package__=spec and spec.parent)
+        if sys.version_info < (3, 15):
+            vars(main).update(__cached__=spec and spec.cached)
         _launcher.append(sys.modules["__main__"])
         sys.modules["__main__"] = main
         if spec:

@@ -96,7 +96,8 @@ def _copy_database(source: str, target: str) -> None:
             raise OSError("a transaction holds the database's lock")
 
     try:
-        with contextlib.closing(sqlite3.connect(source, LOCKED_SECONDS)) as read, contextlib.closing(sqlite3.connect(target, LOCKED_SECONDS)) as written:
+        with contextlib.ExitStack() as stack:
+            read, written = (stack.enter_context(contextlib.closing(sqlite3.connect(path, timeout=LOCKED_SECONDS))) for path in (source, target))
             read.backup(written, progress=give_up_if_locked)
     except sqlite3.Error as problem:
         raise OSError(str(problem)) from problem

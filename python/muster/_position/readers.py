@@ -17,7 +17,6 @@ from torch.utils.data import DataLoader, IterableDataset, get_worker_info
 from .._patching import Patches
 from .._state import records
 from .._state.collective_state_dict import collectives
-from . import seed_hooks
 from .draws import Draws, parts_of, set_state, state_of
 from .marks import chained, mark_of_indices
 
@@ -351,10 +350,8 @@ class _InWorker:
 
     def __init__(self, begin: Any, collate: Any, drawn: dict[int, bytes]) -> None:
         self._begin, self._collate, self._drawn = begin, collate, dict(drawn)
-        self._seeds = seed_hooks.thread.log
 
     def begin(self, worker: int) -> None:
-        seed_hooks.enter_worker(self._seeds)
         if self._begin:
             self._begin(worker)
         info: Any = get_worker_info()

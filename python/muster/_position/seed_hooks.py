@@ -6,6 +6,7 @@ import contextlib
 import functools
 import importlib
 import inspect
+import multiprocessing.process
 import numbers
 import random
 import sys
@@ -21,6 +22,7 @@ from .seeds import SeedLog
 
 # Their frames lie between the code that asks for a seed and the hook.
 BETWEEN = ("random", "numpy.", "torch.random", "torch._", "muster._patching", __name__)
+LOADERS = ("torch", "torchdata")  # the packages whose processes are loader workers
 SYSTEM_DRAWS = ("shuffle", "sample", "choice", "choices", "randrange", "random")
 
 
@@ -40,7 +42,7 @@ def prepare() -> None:
 
 @contextlib.contextmanager
 def opening(log: SeedLog) -> Iterator[None]:
-    """Encloses the beginning of a pass, in this thread and in the workers that it forks."""
+    """Encloses the beginning of a pass, in this thread and in the loader workers that it starts."""
     global _is_hooked
     outer, thread.log, was_hooked = thread.log, log, _is_hooked
     try:
@@ -48,6 +50,7 @@ def opening(log: SeedLog) -> Iterator[None]:
             if not was_hooked:
                 _is_hooked = True
                 _hook_all(patches)
+                patches.wrap(multiprocessing.process.BaseProcess, "__init__", _hand_over)
             yield
     finally:
         thread.log, _is_hooked = outer, was_hooked
@@ -61,9 +64,23 @@ def keep_hooks() -> None:
         _hook(LASTING)
 
 
-def enter_worker(log: SeedLog | None) -> None:
-    """For a worker that has not been forked within `opening`."""
-    if log and not _is_hooked:
+def _hand_over(plain: Callable[..., None], process: Any, *arguments: Any, **named: Any) -> None:
+    """Since Python 3.14, a loader's worker is not forked by default. It gets its `Process` object pickled, and the log with it."""
+    plain(process, *arguments, **named)
+    if thread.log and package(str(getattr(named.get("target"), "__module__", ""))) in LOADERS:
+        process.muster_seeds = _Handover(thread.log)
+
+
+class _Handover:
+    def __init__(self, log: SeedLog) -> None:
+        self._log = log
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return _enter_worker, (self._log,)
+
+
+def _enter_worker(log: SeedLog) -> None:
+    if not _is_hooked:
         thread.log = log
         prepare()
         _hook_all(LASTING)

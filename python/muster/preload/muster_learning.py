@@ -54,15 +54,24 @@ def writer(frame: Any, working: str) -> str:
 def on_module(action: Callable[[Any, Any], None]) -> None:
     """Calls the action with the spec and the current frame before the code of a module's file runs.
 
-    Python reads `ModuleSpec.cached` then, whatever the finder and the loader. A wrapped loader would show in tracebacks."""
+    Python reads `ModuleSpec.cached` then, whatever the finder and the loader; from 3.15 on, an import reads only `has_location`.
+    A wrapped loader would show in tracebacks."""
     kind: Any = type(sys.__spec__)
-    plain = kind.cached
 
-    def cached(spec: Any) -> object:
-        action(spec, sys._getframe().f_back)
-        return plain.fget(spec)
+    def watch(name: str) -> None:
+        plain = getattr(kind, name)
 
-    kind.cached = property(cached, plain.fset)
+        def read(spec: Any) -> object:
+            value = plain.fget(spec)
+            if value is not False:  # a built-in module has no location
+                action(spec, sys._getframe().f_back)
+            return value
+
+        setattr(kind, name, property(read, plain.fset))
+
+    watch("cached")
+    if sys.version_info >= (3, 15):
+        watch("has_location")
 
 
 def importers() -> list[str]:

@@ -27,7 +27,8 @@ public final class ElasticCommand {
       Pattern.compile("#! *(?:/usr/bin/env +)?(\\S*python[0-9.]*) *\\R");
 
   private static final Pattern IMPORTS_MUSTER =
-      Pattern.compile("^[ \\t]*(import [\\w., ]*\\bmuster\\b|from muster\\b)", Pattern.MULTILINE);
+      Pattern.compile(
+          "^[ \\t]*(lazy +)?(import [\\w., ]*\\bmuster\\b|from muster\\b)", Pattern.MULTILINE);
   private static final Pattern CALLS_ELASTIC =
       Pattern.compile("^[ \\t]*(muster\\.)?elastic\\s*\\(", Pattern.MULTILINE);
 
