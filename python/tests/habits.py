@@ -1,5 +1,6 @@
 """Where ordinary scripts keep state. Each habit acts at the points of a step, and has a value that must not depend on failures."""
 
+import builtins
 import collections
 import functools
 import itertools
@@ -243,6 +244,35 @@ class PartialStateDict(Habit):
 
     def value(self):
         return self.average.tolist(), self.updates
+
+
+if sys.version_info >= (3, 15):
+
+    class InFrozenDict(Habit):
+        def __init__(self, model):
+            self.parts = builtins.frozendict(average=torch.zeros(1), steps=[])
+
+        def after_update(self, model, optimizer, step, rank):
+            self.parts["average"].lerp_(torch.tensor([float(step)]), 0.5)
+            self.parts["steps"].append(step)
+
+        def value(self):
+            return self.parts["average"].tolist(), self.parts["steps"]
+
+    class LazyImport(Habit):
+        """The first use of the name replaces the value of a global variable."""
+
+        def __init__(self, model):
+            exec("lazy import colorsys\nlazy from statistics import fmean", globals())  # noqa: S102 - older Pythons cannot parse it
+            self.weight = 1.0
+
+        def forward(self, model, step, rank):
+            if step > 1:
+                self.weight = fmean([self.weight, colorsys.ONE_THIRD * step])  # noqa: F821
+            return self.weight
+
+        def value(self):
+            return self.weight
 
 
 ALL = Habit.__subclasses__()

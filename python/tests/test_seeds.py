@@ -125,13 +125,14 @@ class Sharded(IterableDataset):
         self.read = state["read"]
 
 
+FORKED: dict[str, Any] = {"multiprocessing_context": "fork"}  # the default up to Python 3.13
 LOADERS: dict[str, Callable[[], Any]] = {
     **{name: lambda name=name: DataLoader(Stream(name), BATCH) for name in SHUFFLES},
-    "workers": lambda: DataLoader(Stream("clock"), BATCH, num_workers=2),
-    "persistent workers": lambda: DataLoader(Stream("Generator"), BATCH, num_workers=2, persistent_workers=True),
-    "hidden workers": lambda: Wrapped(DataLoader(Stream("default_rng"), BATCH, num_workers=2, persistent_workers=True)),
+    "workers": lambda: DataLoader(Stream("clock"), BATCH, num_workers=2, **FORKED),
+    "persistent workers": lambda: DataLoader(Stream("Generator"), BATCH, num_workers=2, persistent_workers=True, **FORKED),
+    "hidden workers": lambda: Wrapped(DataLoader(Stream("default_rng"), BATCH, num_workers=2, persistent_workers=True, **FORKED)),
     "list of the constructor": lambda: DataLoader(Constructed(), BATCH),
-    "array of the constructor": lambda: DataLoader(Constructed(numpy.array), BATCH, num_workers=1),
+    "array of the constructor": lambda: DataLoader(Constructed(numpy.array), BATCH, num_workers=1, **FORKED),
     "tensor of the constructor": lambda: DataLoader(Constructed(torch.tensor), BATCH),
     "sampler": lambda: DataLoader(SeededByIndex(), BATCH, sampler=Unseeded()),
     "own state": lambda: DataLoader(Sharded(), BATCH),
@@ -184,6 +185,15 @@ def test_a_worker_that_is_spawned_replays_its_seeds_too() -> None:
 
     batches, states = zip(*steps(make(), entered()))
     assert next(steps(make(), entered(), states[16]))[0] == batches[17]
+
+
+@pytest.mark.parametrize("hide", [Wrapped, lambda loader: loader], ids=["hidden", "visible"])
+def test_a_worker_of_a_fork_server_replays_its_seeds_too(hide: Callable[[DataLoader], Any]) -> None:
+    def make() -> Any:
+        return hide(DataLoader(Stream("default_rng"), BATCH, num_workers=1, multiprocessing_context="forkserver", persistent_workers=True))
+
+    batches, states = zip(*steps(make(), entered()))
+    assert next(steps(make(), entered(), states[4]))[0] == batches[5]
 
 
 def test_epochs_and_runs_still_get_orders_of_their_own() -> None:

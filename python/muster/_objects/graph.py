@@ -30,7 +30,7 @@ from .ownership import (
     is_wiring,
     owner_of,
 )
-from .walker import Walker, unused
+from .walker import FROZEN_DICTS, Walker, unused
 
 ENTRIES_MAX = 1024  # of a container whose entries are walked
 REFERENCES_MAX = 10_000  # in the containers that each sweep compares; those that are farther from the roots are quiet
@@ -144,7 +144,7 @@ class Graph(Walker):
 
     def _admit(self, path: str, value: Any, slot: Any) -> str | None:
         kind = type(value)
-        if issubclass(kind, (tuple, frozenset)):
+        if issubclass(kind, (tuple, frozenset, *FROZEN_DICTS)):
             return path
         owner = owner_of(kind)
         is_opaque = is_iterator(kind) and (owner is Owner.FRAMEWORK or (owner is Owner.SCRIPT and attributes_of(value) is None))

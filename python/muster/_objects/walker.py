@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import builtins
 import collections
 import functools
 import itertools
@@ -17,6 +18,7 @@ from .ownership import PLAIN, Owner, owner_of
 
 CODE = (type, types.FunctionType, types.BuiltinFunctionType, types.ModuleType)
 REFILLED = (list, dict, set, collections.deque)
+FROZEN_DICTS: tuple[Any, ...] = (vars(builtins)["frozendict"],) if sys.version_info >= (3, 15) else ()
 BOUND = (types.MethodType, functools.partial, property, staticmethod, classmethod)
 
 
@@ -79,6 +81,10 @@ class Walker:
     def _add_tuple(self, path: str, value: Any, context: Any) -> None:
         self._add_entries(path, tuple.__getitem__(value, slice(self.tuple_entries_max)), context)
 
+    def _add_frozen_dict(self, path: str, value: Any, context: Any) -> None:
+        items = itertools.islice(FROZEN_DICTS[0].items(value), self.tuple_entries_max)
+        self._add_entries(path, [each for item in items for each in item], context, is_dict=True)
+
     def _add_container(self, path: str, container: Any, context: Any) -> None:
         self._add_entries(path, content_of(container), context, issubclass(type(container), dict))
 
@@ -126,6 +132,8 @@ def _adder_of(kind: type) -> str:
         return "_add_value"
     if issubclass(kind, tuple):
         return "_add_tuple"
+    if issubclass(kind, FROZEN_DICTS):
+        return "_add_frozen_dict"
     if issubclass(kind, REFILLED):
         return "_add_container"
     if issubclass(kind, torch.Tensor) or is_numpys(kind):

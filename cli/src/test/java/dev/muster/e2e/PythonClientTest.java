@@ -111,9 +111,9 @@ class PythonClientTest {
   }
 
   @ParameterizedTest
-  @ValueSource(strings = {"python-3.12", "python-3.13", "python-3.14"})
+  @ValueSource(strings = {"python-3.11", "python-3.12", "python-3.13", "python-3.14"})
   @Tag("pythons")
-  void givenLaterPython_whenTheQuickTestsAndThoseOfTheWalkRun_thenAllPass(String set)
+  void givenEarlierPython_whenTheQuickTestsAndThoseOfTheWalkRun_thenAllPass(String set)
       throws Exception {
     pytest(Libraries.python(set), "tests", "-k", "not slow or test_walk", report(set));
   }

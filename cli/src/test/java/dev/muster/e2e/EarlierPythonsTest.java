@@ -11,11 +11,12 @@ import org.junit.jupiter.params.provider.CsvSource;
 /** Tracking a script's objects relies on details of CPython that change between its releases. */
 @Timeout(Await.TEST_SECONDS)
 @Tag("pythons")
-class LaterPythonsTest {
+class EarlierPythonsTest {
   @RegisterExtension final MusterRuns muster = new MusterRuns();
 
   @ParameterizedTest
   @CsvSource({
+    "python-3.11, trainer_habits.py",
     "python-3.12, lightning_habits.py",
     "python-3.13, trainer_habits.py",
     "python-3.14, lightning_habits.py",
