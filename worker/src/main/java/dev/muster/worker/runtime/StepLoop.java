@@ -1,4 +1,6 @@
 package dev.muster.worker.runtime;
+import java.util.concurrent.locks.LockSupport;
+import java.util.concurrent.TimeUnit;
 
 import dev.muster.collectives.Communicator;
 import dev.muster.collectives.GroupRevokedException;
@@ -111,6 +113,7 @@ final class StepLoop {
     final boolean applies = checks.admits(step, loss);
     page.phase(Phase.AGREEING);
     fence();
+    requireLease();
     communicator.agree(number);
     loader.log().committed(communicator.generation(), number, loss);
     page.phase(Phase.APPLYING);
@@ -134,6 +137,14 @@ final class StepLoop {
     }
     page.addOverhead(0, System.nanoTime() - beganNs);
     saver.takeProblem().ifPresent(agent::send);
+  }
+
+  /** After a freeze, this thread may run before {@link Watch} has ended the worker. */
+  private void requireLease() {
+    while (page.leaseDeadlineNs() != 0 && System.nanoTime() - page.leaseDeadlineNs() > 0) {
+      agent.mailbox().requireUnfenced();
+      LockSupport.parkNanos(TimeUnit.MILLISECONDS.toNanos(1));
+    }
   }
 
   private Step deliver(long number) {

@@ -197,6 +197,21 @@ class WorkerRuntimeTest {
     assertThat(thrownBy(worker)).isInstanceOf(FencedException.class);
   }
 
+  /** As after a freeze: the thread that looks at the lease has not had its turn yet. */
+  @Test
+  void givenAWorkerThatComputes_whenItsLeaseRunsOut_thenItDoesNotCommitThatStep() throws Exception {
+    var inside = new CountDownLatch(1);
+    var thawed = new CountDownLatch(1);
+    final var worker = start("n/0", (settings, seed) -> blockingAt(3, seed, inside, thawed));
+    until(FromWorker.Ready.class);
+    agent.tell("n/0", new ToWorker.Form(1, 0, 1, 0, 0, -1, List.of()));
+    inside.await();
+    agent.page("n/0").leaseDeadlineNs(System.nanoTime() - 1);
+    thawed.countDown();
+    assertThat(thrownBy(worker)).isInstanceOf(FencedException.class).hasMessageContaining("lease");
+    assertThat(agent.page("n/0").appliedStep()).isEqualTo(2);
+  }
+
   @Test
   void givenAWorkerInsideACollective_whenItsLeaseRunsOut_thenItCommitsNothingAndEnds()
       throws Exception {
