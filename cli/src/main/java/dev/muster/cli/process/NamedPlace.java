@@ -298,12 +298,12 @@ public final class NamedPlace implements RunPlace {
 
   @Override
   public List<String> farewell(Parting parting, NodeProcesses processes, OptionalLong kept) {
-    return List.of(
-        name()
-            + switch (parting) {
-              case BEFORE_START -> " has left before the run started";
-              case LEFT, MASTER_LOST -> " has left the run; the same command joins or resumes it";
-              case KILLED -> " was killed; the same command resumes the run";
-            });
+    var what =
+        switch (parting) {
+          case BEFORE_START -> " has left before the run started";
+          case LEFT, MASTER_LOST -> " has left the run; the same command joins or resumes it";
+          case KILLED -> " was killed; the same command resumes the run";
+        };
+    return List.of(name() + what);
   }
 }

@@ -98,7 +98,8 @@ class FolderPlaceTest {
         List.of(
             "sh",
             "-c",
-            "if mkdir \"$0/first-agent\"; then exit 9; fi; touch \"$0/second-agent\"; exec sleep 1000",
+            "if mkdir \"$0/first-agent\"; then exit 9; fi;"
+                + " touch \"$0/second-agent\"; exec sleep 1000",
             folder.root().toString());
     assertThat(follow("await-agent", true)).isZero();
     assertThat(out.toString())
@@ -165,7 +166,7 @@ class FolderPlaceTest {
         folder.agent(new NodeId("n0")),
         new AgentFile(former.pid(), "n0", System.currentTimeMillis()));
     agent = List.of("touch", folder.root().resolve("second-agent").toString());
-    var run = inBackground("await-agent");
+    final var run = inBackground("await-agent");
     awaitOutput("hello from a worker");
     assertThat(folder.agentLog(new NodeId("n0"))).doesNotExist();
     former.destroyForcibly().waitFor();

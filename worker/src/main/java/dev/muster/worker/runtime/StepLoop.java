@@ -1,6 +1,4 @@
 package dev.muster.worker.runtime;
-import java.util.concurrent.locks.LockSupport;
-import java.util.concurrent.TimeUnit;
 
 import dev.muster.collectives.Communicator;
 import dev.muster.collectives.GroupRevokedException;
@@ -12,6 +10,8 @@ import dev.muster.worker.FencedException;
 import dev.muster.worker.Step;
 import dev.muster.worker.Trainer;
 import dev.muster.worker.checks.StepChecks;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.locks.LockSupport;
 
 /**
  * The steps of one generation on one rank: compute, agree, apply. Nothing stands between a
