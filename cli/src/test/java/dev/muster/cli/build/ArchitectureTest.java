@@ -153,7 +153,7 @@ class ArchitectureTest {
   void givenTheFloorsOfAJob_thenNoneDependsOnOneAboveIt() {
     var job = "dev.muster.master.job";
     var floors =
-        Stream.of("fleet", "state", "saving", "data", "journal", "end", "group")
+        Stream.of("fleet", "state", "saving", "data", "journal", "end", "resume", "group")
             .map(floor -> job + "." + floor)
             .toList();
     assertThat(MUSTER.that(describe("of a job", t -> t.getPackageName().startsWith(job + "."))))

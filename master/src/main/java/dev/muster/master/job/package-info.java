@@ -4,6 +4,7 @@
  * which nodes and workers exist.
  *
  * <p>The sub-packages are layered, and each depends only on those before it: {@code fleet}, {@code
- * state}, {@code saving}, {@code data}, {@code journal}, {@code end}, {@code group}.
+ * state}, {@code saving}, {@code data}, {@code journal}, {@code end}, {@code resume}, {@code
+ * group}.
  */
 package dev.muster.master.job;
