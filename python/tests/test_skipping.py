@@ -82,17 +82,17 @@ def _imports() -> None:
     Script()
 
 
-def dataset(*bad: int) -> Any:
-    class Numbers(torch.utils.data.Dataset):
-        def __len__(self) -> int:
-            return 8
+class Numbers(torch.utils.data.Dataset):
+    def __init__(self, *bad: int) -> None:
+        self.bad = bad
 
-        def __getitem__(self, index: int) -> torch.Tensor:
-            if index in bad:
-                raise ValueError(f"record {index} is corrupt")
-            return torch.tensor([index])
+    def __len__(self) -> int:
+        return 8
 
-    return Numbers()
+    def __getitem__(self, index: int) -> torch.Tensor:
+        if index in self.bad:
+            raise ValueError(f"record {index} is corrupt")
+        return torch.tensor([index])
 
 
 def test_all_ranks_drop_the_update_when_the_loss_of_one_spikes(tmp_path: Path) -> None:
@@ -150,7 +150,7 @@ def test_one_rank_with_samples_is_enough_for_all_to_update(tmp_path: Path) -> No
 def test_all_ranks_skip_the_bad_batches_of_one(tmp_path: Path, workers: int) -> None:
     def work(rank: int) -> None:
         run, script = enter(tmp_path, {"bad-batches": "3"}, rank, 2), Script()
-        script.train(run, run.batches(DataLoader(dataset(0, 1, 7) if rank else dataset(), num_workers=workers)), steps=8)
+        script.train(run, run.batches(DataLoader(Numbers(0, 1, 7) if rank else Numbers(), num_workers=workers)), steps=8)
         assert script.unchanged(8) == [0, 1, 7]
         assert [step for _, step in anomalies(run)] == ([1, 2, 8] if rank else [])
 
@@ -160,7 +160,7 @@ def test_all_ranks_skip_the_bad_batches_of_one(tmp_path: Path, workers: int) -> 
 def test_past_the_budget_the_run_fails_with_the_exception(tmp_path: Path) -> None:
     run = enter(tmp_path, {"bad-batches": "1"})
     with pytest.raises(StateError, match=r"step 6: ValueError: record 5 is corrupt\. --max-bad-batches 1 allows no"):
-        Script().train(run, run.batches(DataLoader(dataset(2, 5))), steps=8)
+        Script().train(run, run.batches(DataLoader(Numbers(2, 5))), steps=8)
 
 
 def test_a_stream_that_an_exception_has_ended_is_not_continued(tmp_path: Path) -> None:
@@ -185,7 +185,7 @@ def test_an_adapter_resumes_at_any_position_among_bad_batches(tmp_path: Path, wo
         state = position.state(run).value
         state.load_state_dict(saved)
         run.begin_step()
-        batches = position.iterate(DataLoader(dataset(0, 4, 5), num_workers=workers), 0)
+        batches = position.iterate(DataLoader(Numbers(0, 4, 5), num_workers=workers), 0)
         for _, batch in zip(range(count), batches):
             seen.append(None if run.skipping._error else int(batch))
             run.skipping._error = None
@@ -202,7 +202,7 @@ def test_an_adapter_resumes_at_any_position_among_bad_batches(tmp_path: Path, wo
 def test_the_step_of_a_bad_batch_of_samples_is_known(tmp_path: Path, workers: int) -> None:
     samples = muster.Samples(enter(tmp_path, {}, startStep=1), 8, 2)
     with pytest.raises(ValueError, match="corrupt") as raised:
-        list(DataLoader(dataset(samples.indices(3)[0]), batch_sampler=samples, num_workers=workers))
+        list(DataLoader(Numbers(samples.indices(3)[0]), batch_sampler=samples, num_workers=workers))
     assert bad_batches.step_of(raised.value) == 4
     assert bad_batches.headline(raised.value) == f"ValueError: record {samples.indices(3)[0]} is corrupt"
     traceback.clear_frames(raised.tb)
