@@ -232,6 +232,11 @@ class ParentTest(unittest.TestCase):
         self.agent.end()
         self.assertEqual(self.parent("import pynvml, keeps", "pynvml keeps"), ["unsafe", f"keeps opens {device}"])
 
+    def test_a_native_library_sees_that_python_has_started(self) -> None:
+        self.write(self.libraries / "native.py", "import ctypes\nstarted = ctypes.pythonapi.Py_IsInitialized()")
+        self.assertEqual(self.parent("import native\nprint(native.started)", "native")[0], "ready")
+        self.assertEqual(self.agent.rank()[1], "1\n")
+
     def test_a_parent_says_which_file_is_out_of_date(self) -> None:
         library = self.write(self.libraries / "library.py", "version = 1")
         self.assertEqual(self.parent("import library\nprint(library.version)", "library csv")[0], "ready")

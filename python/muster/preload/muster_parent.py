@@ -7,9 +7,12 @@ import os
 import sys
 
 import muster_newborn
+import muster_startup
 from muster_frames import Link
 from muster_loading import Loading
 from muster_standby import Standby
+
+HAS_STARTED = muster_startup.announce()  # now, so that `sitecustomize` withdraws the modules that this needs
 
 standby: Standby | None = None  # in a forked process that is one
 
@@ -32,6 +35,8 @@ def serve(place: str, folder: str) -> None:
 def _serve(link: Link, place: str, folder: str) -> BaseException | None:
     global standby
     own, doubts, watched, excluded, names, program, changes = link.receive()
+    if not HAS_STARTED:
+        _end(link, "unsafe", "sitecustomize runs before this Python counts as started")
     loading = Loading(folder, own, excluded.split(), watched.split(), changes.splitlines())
     if doubts:
         loading.on_unsafe = lambda: link.send("doubt")
