@@ -41,6 +41,17 @@ class Global(Habit):
         return seen
 
 
+class Counting(Habit):
+    def __init__(self, model):
+        self.steps, self.warm_up = itertools.count(1, 0.5), itertools.repeat(0.5, 4)
+
+    def forward(self, model, step, rank):
+        return next(self.warm_up, 1.0) + 1 / next(self.steps)
+
+    def value(self):
+        return next(self.steps), list(self.warm_up)
+
+
 class Closure(Habit):
     def __init__(self, model):
         count = 0

@@ -67,6 +67,7 @@ model = LlamaForCausalLM(LlamaConfig(attention_dropout=NOISE, **sizes))
 rows, average = [{"input_ids": row} for row in torch.randint(32, (32, 8))], Average()
 options = {"max_steps": 11, "per_device_train_batch_size": 2, "gradient_accumulation_steps": 2, "learning_rate": 0.01}
 options |= {"logging_steps": 3, "save_steps": 5, "save_total_limit": 2, "disable_tqdm": True, "report_to": []}
+torch.multiprocessing.set_start_method("fork")  # or a loader's worker would run this script
 options |= {"use_cpu": not torch.cuda.is_available(), "dataloader_num_workers": int("workers" in WORDS)}
 if "unsaved" in WORDS:
     options["save_strategy"] = "no"

@@ -165,25 +165,26 @@ def kept(model, optimizer, data):
             update(model, optimizer, batch, epoch * len(loader) + index + 1)
 
 
-parser = argparse.ArgumentParser()
-parser.add_argument("shape")
-parser.add_argument("parallelism")
-options = parser.parse_args()
-dist.init_process_group("gloo")
-network, updater = build(options.parallelism)
-random.seed(dist.get_rank())
-torch.manual_seed(0 if options.parallelism == "tp" else dist.get_rank())
-samples = torch.randn(32, 8)
-if options.shape == "module":
-    done, inputs, result = 0, torch.randn(4, 8), []
-    while resumable():
-        if done == STEPS:
-            break
-        done += 1
-        outputs = update(network, updater, inputs, done)
-        inputs = torch.randn(4, 8)
-        result.append(outputs.sum().item())
-else:
-    result = globals()[options.shape](network, updater, samples)
-probe.done(network, result)
-dist.destroy_process_group()
+if __name__ == "__main__":  # from Python 3.14 on, a loader's worker imports the script
+    parser = argparse.ArgumentParser()
+    parser.add_argument("shape")
+    parser.add_argument("parallelism")
+    options = parser.parse_args()
+    dist.init_process_group("gloo")
+    network, updater = build(options.parallelism)
+    random.seed(dist.get_rank())
+    torch.manual_seed(0 if options.parallelism == "tp" else dist.get_rank())
+    samples = torch.randn(32, 8)
+    if options.shape == "module":
+        done, inputs, result = 0, torch.randn(4, 8), []
+        while resumable():
+            if done == STEPS:
+                break
+            done += 1
+            outputs = update(network, updater, inputs, done)
+            inputs = torch.randn(4, 8)
+            result.append(outputs.sum().item())
+    else:
+        result = globals()[options.shape](network, updater, samples)
+    probe.done(network, result)
+    dist.destroy_process_group()

@@ -15,6 +15,7 @@ class Net(torch.nn.Module):
         return {"loss": self.layer(rows[:, 0]).square().mean()}
 
 
+torch.multiprocessing.set_start_method("fork")  # or the loader's worker would run this script
 args = TrainingArguments(
     "runs/out",
     max_steps=34,

@@ -17,7 +17,7 @@ dist.all_reduce(own, group=groups[rank % 2])
 print(f"rank {rank} of {world}: {t.sum().item():.0f} {own.item():.0f}", flush=True)
 
 data = TensorDataset(torch.arange(64.0))
-loader = DataLoader(data, batch_size=8, num_workers=2, sampler=DistributedSampler(data, shuffle=False))
+loader = DataLoader(data, batch_size=8, num_workers=2, multiprocessing_context="fork", sampler=DistributedSampler(data, shuffle=False))
 total = torch.zeros(1)
 for (batch,) in loader:
     total += batch.sum()

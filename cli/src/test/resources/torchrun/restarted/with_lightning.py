@@ -45,8 +45,9 @@ def train(folder, epochs, every):
     return faults.digest(model)
 
 
-print("same parameters:", train("killed", 3, 7) == train("calm", 3, 7))
-try:
-    train("stopped", 10_000, 100_000)
-finally:
-    print("exported")
+if __name__ == "__main__":  # from Python 3.14 on, a loader's worker imports the script
+    print("same parameters:", train("killed", 3, 7) == train("calm", 3, 7))
+    try:
+        train("stopped", 10_000, 100_000)
+    finally:
+        print("exported")

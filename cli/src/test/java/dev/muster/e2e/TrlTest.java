@@ -21,6 +21,8 @@ class TrlTest {
 
   private static final String DOWNLOAD =
       """
+      import os
+      os.environ["HF_HUB_ETAG_TIMEOUT"] = "300"  # its client overflows on a timeout of years
       import huggingface_hub as hub
       files = ["config.json", "generation_config.json", "model.safetensors", "tokenizer*.json"]
       hub.snapshot_download("distilbert/distilgpt2", allow_patterns=files)
