@@ -23,7 +23,7 @@ import torch
 from .._overhead.identities import are_same
 from .._state import records
 from .._tensors import readback
-from . import arrays, counting
+from . import arrays, iterator_copies
 from .nodes import UNCOPYABLE, Content, Gone
 from .ownership import PLAIN, Owner, is_scripts, owner_of
 from .sweep import Slot
@@ -181,8 +181,8 @@ class Writer(records._Pickler):
             return torch.nn.Parameter, (value.detach(), value.requires_grad)
         if issubclass(kind, types.ModuleType):
             return importlib.import_module, (value.__name__,)
-        if kind in counting.KINDS:
-            return counting.reduced(value)
+        if kind in iterator_copies.KINDS:
+            return iterator_copies.reduced(value)
         return super().reducer_override(value)
 
 

@@ -16,7 +16,7 @@ from torch.utils.data import Dataset, Sampler
 
 from .._data.batch_norms import is_norm
 from .._state import rng, scalers
-from . import arrays, counting, nodes
+from . import arrays, iterator_copies, nodes
 from .nodes import Attributes, Gone, Node, attributes_of
 from .ownership import (
     CONTAINERS,
@@ -292,7 +292,7 @@ def is_copyable_iterator(iterator: Any) -> bool:
     kind = type(iterator)
     inner = [each for each in gc.get_referents(iterator) if is_iterator(type(each))]
     is_pickled = kind.__module__ in ("builtins", "itertools") and "__reduce__" in vars(kind)
-    return (is_pickled or kind in counting.KINDS) and all(map(is_copyable_iterator, inner))
+    return (is_pickled or kind in iterator_copies.KINDS) and all(map(is_copyable_iterator, inner))
 
 
 def _holds_handles(wiring: Any) -> bool:

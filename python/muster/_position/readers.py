@@ -376,12 +376,13 @@ def _replaced(loader: Any, attributes: dict[str, Any]) -> Iterator[None]:
 
 @contextlib.contextmanager
 def _resuming_once(dataset: Any, loaded: bool) -> Iterator[None]:
-    """A `datasets.IterableDataset` would begin each later iteration at the loaded state too."""
+    """Before datasets 5.3, an `IterableDataset` would begin each later iteration at the loaded state too."""
     try:
         yield
     finally:
         if loaded:
-            dataset.load_state_dict(None)
+            with contextlib.suppress(TypeError):  # later releases forget the state by themselves, and refuse None
+                dataset.load_state_dict(None)
 
 
 def length_of(loader: Any) -> int | None:
