@@ -46,6 +46,7 @@ class JudgeTest(unittest.TestCase):
 class Slow(Dataset):
     def __init__(self, draws):
         self.draws = draws
+        self.transform = lambda sample: sample  # a script without workers need not be able to pickle its data
 
     def __len__(self):
         return 1000

@@ -84,15 +84,16 @@ class Feeding:
 
     def batches(self, loader: DataLoader[Any]) -> Iterator[Any]:
         """With as many processes as load now."""
-        was = loader.num_workers, loader.prefetch_factor
+        was = loader.multiprocessing_context, loader.num_workers, loader.prefetch_factor
         if self.count:
             loader.num_workers, loader.prefetch_factor = self.count, 2
+            loader.multiprocessing_context = "fork"  # any other worker would run the script, which does not expect workers
         try:
             with warnings.catch_warnings():
                 warnings.simplefilter("ignore")  # more processes than cores: they wait for a disk
                 return self._plain(loader)
         finally:
-            loader.num_workers, loader.prefetch_factor = was
+            loader.multiprocessing_context, loader.num_workers, loader.prefetch_factor = was
 
 
 class Feed:

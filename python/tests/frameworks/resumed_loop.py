@@ -12,6 +12,7 @@ from torch import nn
 from torch.utils.data import DataLoader, TensorDataset
 
 WORDS = set(sys.argv[1:])
+torch.multiprocessing.set_start_method("fork")  # or the workers of DeepSpeed's loader would run this script
 
 
 def train():
