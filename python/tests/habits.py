@@ -41,17 +41,6 @@ class Global(Habit):
         return seen
 
 
-class Counting(Habit):
-    def __init__(self, model):
-        self.steps, self.warm_up = itertools.count(1, 0.5), itertools.repeat(0.5, 4)
-
-    def forward(self, model, step, rank):
-        return next(self.warm_up, 1.0) + 1 / next(self.steps)
-
-    def value(self):
-        return next(self.steps), list(self.warm_up)
-
-
 class Closure(Habit):
     def __init__(self, model):
         count = 0
@@ -257,6 +246,20 @@ class PartialStateDict(Habit):
         return self.average.tolist(), self.updates
 
 
+ALL = Habit.__subclasses__()  # seeds choose from these, and mean the same script on each Python
+
+
+class Counting(Habit):
+    def __init__(self, model):
+        self.steps, self.warm_up = itertools.count(1, 0.5), itertools.repeat(0.5, 4)
+
+    def forward(self, model, step, rank):
+        return next(self.warm_up, 1.0) + 1 / next(self.steps)
+
+    def value(self):
+        return next(self.steps), list(self.warm_up)
+
+
 if sys.version_info >= (3, 15):
 
     class InFrozenDict(Habit):
@@ -286,4 +289,4 @@ if sys.version_info >= (3, 15):
             return self.weight
 
 
-ALL = Habit.__subclasses__()
+EVERY = Habit.__subclasses__()

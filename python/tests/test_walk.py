@@ -141,7 +141,7 @@ def compare(folder, kills, kinds, optimizer=torch.optim.Adam):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("kind", habits.ALL)
+@pytest.mark.parametrize("kind", habits.EVERY)
 def test_a_habit_survives_a_kill_at_each_point_of_a_step(tmp_path, kind):
     def work(rank):
         kills = [("forward", 1, 0), ("forward", 3, 0), ("tail", 4, 1), ("backward", 6, 1), ("update", 7, 0), ("update", 8, 1), ("tail", 9, 0)]

@@ -49,6 +49,7 @@ public final class CheckpointLedger {
   private Generation begun = Generation.NONE; // the newest that this ledger has seen begin
   private long limit = Long.MAX_VALUE; // newer states are given up, until a group begins
   private Point committing; // the newest whose commit was ordered; null: none is in doubt
+  private Point salvaged; // the newest whose commit was ordered at the job's end; null: none
   private boolean discards; // since the newest group began
 
   /** All that is in the memory of {@code node}; a node that tells of nothing keeps what it told. */
@@ -86,6 +87,16 @@ public final class CheckpointLedger {
   /** A node is told to commit this checkpoint. Its answer may be lost. */
   public void commits(Point point) {
     committing = point;
+  }
+
+  /** A node is told to commit this checkpoint, of which the job's end has written all shards. */
+  public void salvages(Point point) {
+    salvaged = point;
+  }
+
+  /** Returns whether a report of this checkpoint answers that order. */
+  public boolean isSalvaged(Point point) {
+    return point.equals(salvaged);
   }
 
   /**

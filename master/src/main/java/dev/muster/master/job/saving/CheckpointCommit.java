@@ -231,7 +231,8 @@ public final class CheckpointCommit implements Rounds.Port {
   /** A commit that is told late counts as well: the checkpoint is there. */
   public void committed(ToMaster.CheckpointCommitted message, Effects<JobEvent> fx) {
     boolean awaited = rounds.isOf(message.generation(), message.step());
-    if (!awaited && job.restartsAsWhole() && !job.files().durable()) {
+    boolean ordered = awaited || ledger.isSalvaged(new Point(message.step(), message.generation()));
+    if (!ordered && job.restartsAsWhole() && !job.files().durable()) {
       // Each rank of such a script reports its own shard, so only a listing proves the checkpoint.
       ledger.commits(new Point(message.step(), message.generation()));
       scriptStates.committed(message, fx);

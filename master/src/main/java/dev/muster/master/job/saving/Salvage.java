@@ -362,6 +362,7 @@ public final class Salvage {
             .findFirst()
             .orElse(null);
     if (committer != null) {
+      ledger.salvages(point);
       orders.send(
           committer, new ToAgent.CommitCheckpoint(point.generation(), point.step(), shards), fx);
     }
