@@ -63,7 +63,8 @@ def stacked(rows):
 
 def records(folder, workers):
     data = mosaic().StreamingDataset(local=str(folder / "mds"), shuffle=True, batch_size=2)
-    return mosaic().StreamingDataLoader(data, batch_size=2, num_workers=workers, collate_fn=stacked)
+    forked = {"multiprocessing_context": "fork"} if workers else {}  # any other worker would import torchvision
+    return mosaic().StreamingDataLoader(data, batch_size=2, num_workers=workers, collate_fn=stacked, **forked)
 
 
 LOADERS = {
