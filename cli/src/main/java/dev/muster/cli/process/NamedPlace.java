@@ -291,7 +291,11 @@ public final class NamedPlace implements RunPlace {
     var kept = finished ? OptionalLong.empty() : LeftoverSnapshots.keep(folder);
     LeftoverSnapshots.freeSharedMemory(folder, finished);
     if (recorded != null && recorded.node().equals(files.node().name())) {
-      files.publish(recorded.result(), rendezvous.store());
+      try {
+        files.publish(recorded.result(), rendezvous.store());
+      } catch (IOException e) { // The user still has to learn of the snapshots.
+        console.say("cannot copy the run's last files: " + e);
+      }
     }
     return kept;
   }
