@@ -63,8 +63,8 @@ final class Mutations {
           new Mutation(
               "decisions count before most masters have them",
               "master/src/main/java/dev/muster/master/wiring/TermJournal.java",
-              "codec.begins(entry), durable);",
-              "codec.begins(entry), () -> {});\n    durable.run();"),
+              "JobCodec.isBalance(bytes), durable);",
+              "JobCodec.isBalance(bytes), () -> {});\n    durable.run();"),
           new Mutation(
               "what is appended is not on the disk",
               "raft/src/main/java/dev/muster/raft/LogStore.java",
