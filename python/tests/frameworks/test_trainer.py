@@ -295,6 +295,7 @@ def test_each_step_has_the_same_samples_when_the_group_shrinks_and_grows(tmp_pat
     def work(rank: int) -> None:
         os.environ.update(RANK=str(rank), LOCAL_RANK=str(rank), WORLD_SIZE="2", LOCAL_WORLD_SIZE="2", OMP_NUM_THREADS="1")
         torch.set_num_threads(1)
+        torch.multiprocessing.set_start_method("fork", force=True)  # the collator cannot be pickled
         calm, job = made(Job(rank, []), "reference"), Job(rank, [])
         calm.train()
         first, later = made(job, "out"), made(job, "out")
