@@ -131,7 +131,7 @@ class GradientCheck:
         """After an overflow under a gradient scaler, a fused, wrapped or second optimizer is still called."""
         state = self._run.state
         flags = [getattr(optimizer, "found_inf", None) for optimizer in state.optimizers]
-        scalers = [*state.objects.values(), *(getattr(optimizer, "scaler", None) for optimizer in state.optimizers)]
+        scalers: list[Any] = [*state.objects.values(), *(getattr(optimizer, "scaler", None) for optimizer in state.optimizers)]
         is_scaled = any(hasattr(each, "_per_optimizer_states") and each.is_enabled() for each in scalers)
         return is_scaled or any(flag is not None and bool(flag) for flag in flags)
 

@@ -18,6 +18,7 @@ def rebind(run: Run, *states: Any) -> None:
 
     states: `PartialState` objects that may have been detached from the shared state
     """
+    shared: Any
     for shared in (PartialState._shared_state, AcceleratorState._shared_state, *map(vars, states)):
         if shared:
             shared.update(process_index=run.rank, local_process_index=run.local_rank, num_processes=run.world_size, device=run.device)

@@ -6,7 +6,7 @@ import json
 import os
 from collections.abc import Iterable
 from pathlib import Path
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from .._recovery.run_note import RunNote
 
@@ -44,7 +44,8 @@ class Footprint(NamedTuple):
     @staticmethod
     def of(note: bytes | None) -> Footprint:
         """The inverse of `dumps`."""
-        absent, made, dated, native = [*json.loads(note), ()][:4] if note else NO_FOOTPRINT
+        parts: Any = [*json.loads(note), ()][:4] if note else NO_FOOTPRINT
+        absent, made, dated, native = parts
         return Footprint(tuple(absent), tuple(made), tuple(map(tuple, dated)), tuple(map(tuple, native)))
 
     def dumps(self) -> bytes:

@@ -140,7 +140,7 @@ class _Shape:
         self.base = getattr(loader, "__dict__", {}).get("base_dataloader", loader)
         self.is_wrapped = self.base is not loader
         self.dispatches = self.is_wrapped and hasattr(loader, "_fetch_batches")  # rank 0 reads for all
-        parts = [getattr(self.base, name, None) for name in ("batch_sampler", "sampler")]
+        parts: list[Any] = [getattr(self.base, name, None) for name in ("batch_sampler", "sampler")]
         size = next((part.batch_size for part in (*parts, self.base) if isinstance(getattr(part, "batch_size", None), int)), 1)
         split = loader.split_batches if self.dispatches else any(getattr(part, "split_batches", False) for part in parts)
         self.unit = size * (1 if split else world_size)

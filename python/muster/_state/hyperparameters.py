@@ -64,7 +64,8 @@ class Hyperparameters:
 
         saved: the attribute of that name in the process that has saved the state
         is_new_start: the user has started the run again. A difference is then the user's, unless the script may have derived it"""
-        former_revision, former, *origin = json.loads(saved) if saved else (revision(), {})
+        stored: Any = json.loads(saved) if saved else (revision(), {})
+        former_revision, former, *origin = stored
         holders = self._holders()
         before = {label: _settings(holder) for label, holder in holders.items()}
         own = json.loads(self.saved)[1]
