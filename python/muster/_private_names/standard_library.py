@@ -31,5 +31,5 @@ TRANSIENT = ("multiprocessing.process:BaseProcess._inheriting", "importlib.machi
 # A standby only compares these with the names of called functions and their modules. Not every Python has them.
 COMPARED = ("_sqlite3", "posixpath:_joinrealpath")
 
-# Symbols of the C++ runtime.
-NATIVE = ("_ZSt13set_terminatePFvvE",)
+# Symbols of the C++ runtime and of the interpreter.
+NATIVE = ("_ZSt13set_terminatePFvvE", "_PyRuntime")
