@@ -31,7 +31,7 @@ class Progress:
         self._agent = agent = script.connected()
         self.by_script = False  # the script calls `muster.step`, and its numbers win over those of a hook
         self._of: int | None = None
-        self._ends_recovery = script.session is not None  # under --elastic, the master waits for the first step
+        self._ends_recovery = True  # the master waits for the first step
         self._losses = LossWatch()
         remark = CANNOT_SKIP if agent.checks.get("loss-spike") in ("skip", "back") else ""
         self._spikes = SpikeReport(agent, agent.generation, remark=remark)

@@ -7,6 +7,7 @@ import dev.muster.master.job.state.JobAction;
 import dev.muster.master.job.state.JobConfig;
 import dev.muster.master.job.state.JobEvent;
 import dev.muster.protocol.Exit;
+import dev.muster.protocol.Generation;
 import dev.muster.protocol.NodeId;
 import dev.muster.protocol.PeerId;
 import dev.muster.protocol.RunId;
@@ -29,7 +30,15 @@ class CommandJobTest {
   private static final NodeId NODE = new NodeId("n0");
 
   private final World world = new World(1);
-  private final List<ToAgent.Launch> launches = new ArrayList<>();
+
+  /** The start of a process. */
+  private record Start(
+      WorkerId worker, long generation, int rank, int worldSize, ToAgent.Meeting meeting) {}
+
+  private final List<Start> launches = new ArrayList<>();
+  private final List<WorkerId> idle = new ArrayList<>();
+  private Generation formed = Generation.NONE;
+  private boolean isRevoked;
   private final List<WorkerId> running = new ArrayList<>();
   private final List<ToAgent.OpenStore> opened = new ArrayList<>();
   private final List<ToAgent.CloseStore> closed = new ArrayList<>();
@@ -39,13 +48,13 @@ class CommandJobTest {
   private Result result;
 
   /** Runs the job on one node whose commands end after a second as {@code ends} says. */
-  private Result run(int workers, int minWorkers, int slots, Function<ToAgent.Launch, Exit> ends) {
+  private Result run(int workers, int minWorkers, int slots, Function<Start, Exit> ends) {
     start(workers, minWorkers, slots, ends);
     assertThat(world.runUntil(() -> result != null, 600 * SECOND)).isTrue();
     return result;
   }
 
-  private void start(int workers, int minWorkers, int slots, Function<ToAgent.Launch, Exit> ends) {
+  private void start(int workers, int minWorkers, int slots, Function<Start, Exit> ends) {
     var spec =
         SpecFixtures.unsavedJob(
             "test",
@@ -93,9 +102,7 @@ class CommandJobTest {
             (from, m) -> m,
             a -> {}));
     master.on(new JobEvent.Started(1, false, 0, false));
-    tell(
-        new ToMaster.Register(
-            NODE, 1, "localhost", slots, dev.muster.protocol.Generation.NONE, List.of()));
+    tell(new ToMaster.Register(NODE, 1, "localhost", slots, Generation.NONE, List.of()));
     beat();
   }
 
@@ -104,8 +111,7 @@ class CommandJobTest {
       tell(
           new ToMaster.Beat(
               List.of(
-                  new ToMaster.NodeDigest(
-                      NODE, 1, 1, dev.muster.protocol.Generation.NONE, -1, -1, Double.NaN, 0))));
+                  new ToMaster.NodeDigest(NODE, 1, 1, Generation.NONE, -1, -1, Double.NaN, 0))));
       world.after(SECOND / 2, this::beat);
     }
   }
@@ -114,19 +120,56 @@ class CommandJobTest {
     world.send(PeerId.agent(NODE), PeerId.MASTER, message);
   }
 
-  private void obey(ToAgent order, Function<ToAgent.Launch, Exit> ends) {
+  private void obey(ToAgent order, Function<Start, Exit> ends) {
     switch (order) {
-      case ToAgent.Launch launch -> {
-        launches.add(launch);
-        running.add(launch.worker());
-        world.after(SECOND + launch.place().rank(), () -> end(launch.worker(), ends.apply(launch)));
+      case ToAgent.Launch(var worker, _) -> {
+        idle.add(worker);
+        tell(new ToMaster.WorkerReady(worker, 0, "", false, ""));
       }
+      case ToAgent.Form form -> enter(form, ends);
+      case ToAgent.Revoke revoke -> revoke(revoke.generation());
       case ToAgent.OpenStore open -> open(open);
       case ToAgent.CloseStore close -> closed.add(close);
       case ToAgent.Kill kill -> world.after(SECOND / 10, () -> end(kill.worker(), Exit.signal(15)));
-      case ToAgent.Shutdown shutdown -> List.copyOf(running).forEach(w -> end(w, Exit.signal(15)));
+      case ToAgent.Shutdown _ -> {
+        isRevoked = true;
+        running.addAll(idle);
+        List.copyOf(running).forEach(w -> end(w, Exit.signal(15)));
+      }
       default -> {}
     }
+  }
+
+  private void enter(ToAgent.Form form, Function<Start, Exit> ends) {
+    formed = form.group().generation();
+    isRevoked = false;
+    for (var member : form.group().members()) {
+      var start =
+          new Start(
+              member.worker(),
+              formed.number(),
+              member.rank(),
+              form.group().worldSize(),
+              form.meeting());
+      launches.add(start);
+      idle.remove(member.worker());
+      running.add(member.worker());
+      world.after(SECOND + member.rank(), () -> end(member.worker(), ends.apply(start)));
+    }
+    for (var milestone : ToMaster.Milestone.values()) {
+      tell(new ToMaster.Reached(NODE, formed, milestone, 0));
+    }
+  }
+
+  private void revoke(Generation generation) {
+    isRevoked = true;
+    var members = List.copyOf(running);
+    world.after(
+        SECOND / 10,
+        () -> {
+          members.forEach(member -> end(member, Exit.signal(15)));
+          tell(new ToMaster.Revoked(NODE, generation, List.of()));
+        });
   }
 
   private void open(ToAgent.OpenStore order) {
@@ -143,14 +186,17 @@ class CommandJobTest {
   }
 
   private void end(WorkerId worker, Exit exit) {
-    if (exit != null && running.remove(worker)) {
-      tell(
-          new ToMaster.WorkerExited(
-              worker, new dev.muster.protocol.Generation(1), exit, -1, 0, ""));
+    if (exit == null || !running.contains(worker)) {
+      return;
+    }
+    if (exit.success() && !isRevoked) {
+      tell(new ToMaster.WorkerFinished(worker, formed, 0, Double.NaN, "", List.of()));
+    } else {
+      running.remove(worker);
+      tell(new ToMaster.WorkerExited(worker, formed, exit, -1, 0, ""));
     }
   }
 
-  /** Plain commands never say that they are ready. */
   @Test
   void givenTheLinkWasBroken_whenItsNodeRegistersAgain_thenItsCommandsAreNotTakenForLateOnes() {
     start(2, 2, 2, launch -> null);
@@ -158,13 +204,9 @@ class CommandJobTest {
     master.on(new JobEvent.LinkLost(NODE, "reset"));
     var reports =
         running.stream()
-            .map(w ->
-                new ToMaster.WorkerReport(
-                    w, 1, false, new dev.muster.protocol.Generation(1), -1, ""))
+            .map(w -> new ToMaster.WorkerReport(w, 1, true, new Generation(1), -1, ""))
             .toList();
-    tell(
-        new ToMaster.Register(
-            NODE, 1, "localhost", 2, new dev.muster.protocol.Generation(1), reports));
+    tell(new ToMaster.Register(NODE, 1, "localhost", 2, new Generation(1), reports));
     world.runUntil(60 * SECOND);
     assertThat(running).hasSize(2);
     assertThat(master.notes()).extracting(note -> note.topic()).doesNotContain("worker.late");
@@ -174,12 +216,12 @@ class CommandJobTest {
   void givenAllRanksExitWithZero_whenRun_thenSuccessWithTheRanksOfTheEnvironment() {
     var r = run(3, 3, 8, launch -> Exit.code(0));
     assertThat(r.exitCode()).isZero();
-    assertThat(launches).extracting(l -> l.place().rank()).containsExactly(0, 1, 2);
+    assertThat(launches).extracting(l -> l.rank()).containsExactly(0, 1, 2);
     assertThat(launches)
         .allSatisfy(l -> {
-          assertThat(l.place().worldSize()).isEqualTo(3);
-          assertThat(l.place().localRank()).isEqualTo(l.place().rank());
-          assertThat(l.place().restarts()).isZero();
+          assertThat(l.worldSize()).isEqualTo(3);
+
+          assertThat(l.meeting().restarts()).isZero();
         });
   }
 
@@ -191,22 +233,20 @@ class CommandJobTest {
             3,
             3,
             launch ->
-                launch.place().restarts() == 0
-                    ? (launch.place().rank() == 1 ? Exit.code(3) : null)
+                launch.meeting().restarts() == 0
+                    ? (launch.rank() == 1 ? Exit.code(3) : null)
                     : Exit.code(0));
     assertThat(r.exitCode()).isZero();
-    assertThat(launches)
-        .extracting(l -> l.place().generation().number())
-        .containsExactly(1L, 1L, 1L, 2L, 2L, 2L);
-    assertThat(launches).extracting(ToAgent.Launch::worker).doesNotHaveDuplicates();
+    assertThat(launches).extracting(l -> l.generation()).containsExactly(1L, 1L, 1L, 2L, 2L, 2L);
+    assertThat(launches).extracting(Start::worker).doesNotHaveDuplicates();
   }
 
   @Test
   void givenRanksThatTellTheirSteps_whenOneHangs_thenAllAreRestarted() {
-    start(2, 2, 2, launch -> launch.place().restarts() == 0 ? null : Exit.code(0));
+    start(2, 2, 2, launch -> launch.meeting().restarts() == 0 ? null : Exit.code(0));
     world.runUntil(2 * SECOND);
     var stuck = launches.getLast().worker();
-    var one = new dev.muster.protocol.Generation(1);
+    var one = new Generation(1);
     tell(new ToMaster.WorkerHung(stuck, one, 7, 2 * SECOND, "phase=COMPUTING"));
     assertThat(world.runUntil(() -> result != null, 600 * SECOND)).isTrue();
     assertThat(result.exitCode()).isZero();
@@ -219,7 +259,7 @@ class CommandJobTest {
 
   @Test
   void givenARankThatAlwaysFails_whenBudgetIsSpent_thenExitCodeOneAndItsFirstCause() {
-    var r = run(2, 2, 2, launch -> launch.place().rank() == 1 ? Exit.code(3) : null);
+    var r = run(2, 2, 2, launch -> launch.rank() == 1 ? Exit.code(3) : null);
     assertThat(r.exitCode()).isEqualTo(1);
     assertThat(r.firstCause().text()).contains("rank 1").contains("exit code 3");
     assertThat(launches).hasSize(6);
@@ -243,24 +283,18 @@ class CommandJobTest {
   /** It was given up with its ranks, which live on; they must end before the next ones start. */
   @Test
   void givenALostNodeThatComesBackWithItsRanks_whenRun_thenTheyAreEndedAndTheGroupStartsAnew() {
-    start(2, 2, 2, launch -> launch.place().restarts() == 0 ? null : Exit.code(0));
+    start(2, 2, 2, launch -> launch.meeting().restarts() == 0 ? null : Exit.code(0));
     world.runUntil(SECOND);
     master.on(new JobEvent.NodeSilent(NODE, "test", 0, ""));
     world.runUntil(2 * SECOND);
     var reports =
         running.stream()
-            .map(w ->
-                new ToMaster.WorkerReport(
-                    w, 100, false, new dev.muster.protocol.Generation(1), -1, ""))
+            .map(w -> new ToMaster.WorkerReport(w, 100, true, new Generation(1), -1, ""))
             .toList();
-    tell(
-        new ToMaster.Register(
-            NODE, 1, "localhost", 2, new dev.muster.protocol.Generation(1), reports));
+    tell(new ToMaster.Register(NODE, 1, "localhost", 2, new Generation(1), reports));
     assertThat(world.runUntil(() -> result != null, 600 * SECOND)).isTrue();
     assertThat(result.exitCode()).as(master.notes().toString()).isZero();
-    assertThat(launches)
-        .extracting(l -> l.place().generation().number())
-        .containsExactly(1L, 1L, 2L, 2L);
+    assertThat(launches).extracting(l -> l.generation()).containsExactly(1L, 1L, 2L, 2L);
   }
 
   @Test
@@ -287,11 +321,10 @@ class CommandJobTest {
         2,
         2,
         2,
-        launch -> launch.place().restarts() < 2 ? Exit.code(launch.place().rank()) : Exit.code(0));
+        launch -> launch.meeting().restarts() < 2 ? Exit.code(launch.rank()) : Exit.code(0));
     assertThat(result.exitCode()).isZero();
     assertThat(launches)
-        .allSatisfy(l ->
-            assertThat(l.place().store()).isEqualTo(endpoint(l.place().generation().number())));
+        .allSatisfy(l -> assertThat(l.meeting().store()).isEqualTo(endpoint(l.generation())));
     assertThat(opened).extracting(o -> o.generation().number()).containsExactly(1L, 2L, 3L);
     assertThat(opened)
         .allSatisfy(o -> {
@@ -306,15 +339,15 @@ class CommandJobTest {
     store = JobSpec.Store.TRAINER;
     assertThat(run(2, 2, 2, launch -> Exit.code(0)).exitCode()).isZero();
     assertThat(opened).isEmpty();
-    assertThat(launches).allSatisfy(l -> assertThat(l.place().store()).isEmpty());
+    assertThat(launches).allSatisfy(l -> assertThat(l.meeting().store()).isEmpty());
   }
 
   @Test
   void givenTheStoreCannotBeOpened_whenRun_thenAnotherGenerationTriesAndSaysWhatToDo() {
     opens = order -> order.generation().number() < 3 ? "no free port" : "";
     assertThat(run(2, 2, 2, launch -> Exit.code(0)).exitCode()).isZero();
-    assertThat(launches).extracting(l -> l.place().generation().number()).containsExactly(3L, 3L);
-    assertThat(launches).allSatisfy(l -> assertThat(l.place().restarts()).isZero());
+    assertThat(launches).extracting(l -> l.generation()).containsExactly(3L, 3L);
+    assertThat(launches).allSatisfy(l -> assertThat(l.meeting().restarts()).isZero());
     assertThat(note("store.failed"))
         .contains("generation 1")
         .contains("node n0")
@@ -327,7 +360,7 @@ class CommandJobTest {
     opens = order -> order.generation().number() == 1 ? null : "";
     assertThat(run(2, 2, 2, launch -> Exit.code(0)).exitCode()).isZero();
     assertThat(note("store.failed")).contains("no answer in 10 s");
-    assertThat(launches).extracting(l -> l.place().generation().number()).containsExactly(2L, 2L);
+    assertThat(launches).extracting(l -> l.generation()).containsExactly(2L, 2L);
   }
 
   @Test
@@ -350,7 +383,7 @@ class CommandJobTest {
   void givenRanksThatDoNotCome_whenTheAgentTells_thenTheyAreNamedWithTheirNode() {
     start(3, 3, 3, launch -> null);
     assertThat(world.runUntil(() -> launches.size() == 3, SECOND)).isTrue();
-    var generation = launches.getFirst().place().generation();
+    var generation = formed;
     tell(
         new ToMaster.RanksMissing(
             NODE, generation, 1, List.of(0, 2), "1 for /default_pg/0//cpu//0/2", 43 * SECOND));

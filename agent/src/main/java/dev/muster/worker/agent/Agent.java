@@ -63,7 +63,7 @@ public final class Agent implements Core<AgentEvent> {
   private final JoinDuty joining;
   private final RangeDuty ranges;
   private final StoreDuty store;
-  private final CommandDuty commands;
+  private final StandInDuty standIns;
   private final ResumeDuty resumes;
   private final TimesDuty times;
   private final PreludeDuty preludes;
@@ -93,7 +93,8 @@ public final class Agent implements Core<AgentEvent> {
     this.current = new CurrentGroup(crew);
     this.faults = new FaultDuty(link, crew);
     var node = settings.node();
-    this.revoking = new RevokeDuty(node, link, crew, current, hangs, checkpoints, faults);
+    this.standIns = new StandInDuty(link, crew, current, devices, hangs, faults, checkpoints);
+    this.revoking = new RevokeDuty(node, link, crew, current, hangs, checkpoints, faults, standIns);
     this.gpus = new GpuDuty(node, link, crew, devices, revoking);
     this.cudaErrors = new CudaErrorExits(crew, this::ended);
     this.joining =
@@ -108,10 +109,11 @@ public final class Agent implements Core<AgentEvent> {
             revoking,
             devices,
             gpus,
-            handover);
+            handover,
+            standIns);
     this.ranges = new RangeDuty(current, link);
     this.store = new StoreDuty(settings.node(), link);
-    this.commands = new CommandDuty(node, link, crew, hangs, faults, checkpoints);
+
     this.resumes = new ResumeDuty(node, link);
     this.times = new TimesDuty(settings.node(), link);
     this.preludes = new PreludeDuty(settings.node(), link);
@@ -185,13 +187,13 @@ public final class Agent implements Core<AgentEvent> {
     }
   }
 
-  private boolean isCommand() {
-    return !link.terms().job().worker().managed();
+  private boolean hasStandIns() {
+    return link.terms().job().worker().hasStandIns();
   }
 
   private void connected(WorkerId worker, Effects<AgentEvent> fx) {
     crew.update(worker, LocalWorker::withConnected);
-    crew.find(worker).ifPresent(rank -> commands.tellInterval(rank, fx));
+    crew.find(worker).ifPresent(rank -> standIns.tellInterval(rank, fx));
   }
 
   private boolean lives(WorkerId worker) {
@@ -264,6 +266,7 @@ public final class Agent implements Core<AgentEvent> {
       case ToAgent.Launch o -> launch(o, fx);
       case ToAgent.Form o -> {
         preludes.withdraw(fx);
+        store.overtaken(o.group().generation(), fx);
         joining.form(o, fx);
       }
       case ToAgent.OfferPrelude o -> preludes.offer(o.text(), fx);
@@ -274,18 +277,17 @@ public final class Agent implements Core<AgentEvent> {
       case ToAgent.Reload o -> {
         preludes.withdraw(fx);
         crew.reload(o, graceNs(), fx);
-        commands.repeatFirstStep(fx); // this order follows each welcome of a reloaded run
       }
       case ToAgent.Revoke o -> revoking.revoke(o, fx);
-      case ToAgent.Halt o when isCommand() -> commands.halt(o, fx);
+
       case ToAgent.Halt o -> revoking.halt(o, fx);
       case ToAgent.SaveLast o -> revoking.saveLast(o, fx);
-      case ToAgent.SaveEvery o when isCommand() -> commands.saveEvery(o, fx);
+      case ToAgent.SaveEvery o when hasStandIns() -> standIns.saveEvery(o, fx);
       case ToAgent.SaveEvery o -> checkpoints.saveEvery(o, fx);
       case ToAgent.Persist o -> checkpoints.persist(o, fx);
       case ToAgent.Copy o -> checkpoints.copy(o, fx);
       case ToAgent.HoldSnapshots o -> checkpoints.hold(o, fx);
-      case ToAgent.Fetch o when isCommand() -> resumes.fetch(o, fx);
+      case ToAgent.Fetch o when hasStandIns() -> resumes.fetch(o, fx);
       case ToAgent.Fetch o -> joining.fetch(o, fx);
       case ToAgent.StateChosen o -> resumes.chosen(o, fx);
       case ToAgent.ResumeChosen o -> resumes.chosen(o, fx);
@@ -295,7 +297,7 @@ public final class Agent implements Core<AgentEvent> {
       case ToAgent.CommitCheckpoint o -> checkpoints.commit(o, fx);
       case ToAgent.ListCheckpoints _ -> checkpoints.list(fx);
       case ToAgent.OpenStore o -> store.open(o, fx);
-      case ToAgent.CloseStore _ when stopping && commands.halted() -> {} // it ends with the agent
+      case ToAgent.CloseStore _ when stopping && standIns.isHalted() -> {} // it ends with the agent
       case ToAgent.CloseStore o -> store.close(o, fx);
       case ToAgent.TryPeers(var trial, var peers) -> {
         var others = peers.stream().filter(p -> !p.node().equals(settings.node())).toList();
@@ -359,14 +361,7 @@ public final class Agent implements Core<AgentEvent> {
     if (stopping) {
       link.refuse(link.seen(), "launch of " + order.worker() + ": the agent is stopping", fx);
     } else {
-      if (order.place() != null) {
-        store.overtaken(order.place().generation(), fx);
-      }
       crew.launch(order, fx);
-      if (order.place() != null) {
-        commands.launched(order.place());
-        gpus.requireDevice(order.worker(), fx);
-      }
     }
   }
 
@@ -377,7 +372,7 @@ public final class Agent implements Core<AgentEvent> {
     }
   }
 
-  /** A plain command says nothing by itself: that it runs is all there is to know. */
+  /** The master shows the pid of a stand-in, whose process may never say anything. */
   private void started(AgentEvent.WorkerStarted event, Effects<AgentEvent> fx) {
     crew.update(event.worker(), w -> w.started(event.pid()));
     crew.find(event.worker())
@@ -386,14 +381,17 @@ public final class Agent implements Core<AgentEvent> {
   }
 
   private void startFailed(AgentEvent.StartFailed event, Effects<AgentEvent> fx) {
-    history.failed(event.worker());
     crew.startFailed(event.worker(), event.reason(), fx);
+    if (hasStandIns()) {
+      revoking.lost(event.worker(), event.reason(), fx);
+      revoking.answerIfKnown(fx);
+    }
     exitIfDone(fx);
   }
 
   /** A command that exits with 0 after a signal to its whole node has not finished its work. */
   private AgentEvent.WorkerEnded unlessCutShort(AgentEvent.WorkerEnded end) {
-    if (!notice.bySignal() || !isCommand() || !end.exit().success()) {
+    if (!notice.bySignal() || !hasStandIns() || !end.exit().success()) {
       return end;
     }
     var exit = Exit.signal(ToAgent.Shutdown.SIGTERM);
@@ -402,13 +400,13 @@ public final class Agent implements Core<AgentEvent> {
   }
 
   private void ended(AgentEvent.WorkerEnded end, Effects<AgentEvent> fx) {
-    if (!end.exit().success() || link.leaseExpired(fx)) {
-      history.failed(end.worker());
+    if (hasStandIns() && !stopping && standIns.finishes(end, fx)) {
+      resumes.ended(end.worker());
+      return;
     }
     var generation = current.generationOf(end.worker());
     crew.ended(end, generation, stopping, fx)
         .ifPresent(worker -> {
-          commands.ended(worker, fx);
           resumes.ended(worker.id());
           if (worker.finished() == null) {
             revoking.lost(worker.id(), end.exit().toString(), fx);
@@ -462,10 +460,7 @@ public final class Agent implements Core<AgentEvent> {
       case FromWorker.TakeRange m -> ranges.take(worker, m, fx);
       case FromWorker.DatasetRequest m -> ranges.ask(worker, m, fx);
       case FromWorker.SaveFailed m -> checkpoints.saveFailed(worker, m, fx);
-      case FromWorker.RestoreFailed m -> {
-        joining.restoreFailed(worker, m, fx);
-        commands.restoreFailed(m, fx);
-      }
+      case FromWorker.RestoreFailed m -> joining.restoreFailed(worker, m, fx);
       case FromWorker.FindState m -> resumes.find(worker, m, ranksOf(m.generation()), fx);
       case FromWorker.ChooseResume m -> resumes.choose(worker, m, fx);
       case FromWorker.Left m -> revoking.left(worker, m, fx);
@@ -497,6 +492,7 @@ public final class Agent implements Core<AgentEvent> {
   private List<WorkerId> ranksOf(long generation) {
     return crew.all().stream()
         .filter(worker -> current.reportedGeneration(worker).number() == generation)
+        .filter(worker -> crew.hasProcess(worker.id()))
         .map(LocalWorker::id)
         .toList();
   }
@@ -508,7 +504,7 @@ public final class Agent implements Core<AgentEvent> {
   private void ready(WorkerId id, FromWorker.Ready ready, Effects<AgentEvent> fx) {
     crew.find(id)
         .filter(w -> w.place() != null)
-        .ifPresentOrElse(plain -> commands.ready(plain, fx), () -> joinable(id, ready, fx));
+        .ifPresentOrElse(rank -> standIns.ready(rank, fx), () -> joinable(id, ready, fx));
   }
 
   private void joinable(WorkerId id, FromWorker.Ready ready, Effects<AgentEvent> fx) {
@@ -560,13 +556,14 @@ public final class Agent implements Core<AgentEvent> {
 
   /**
    * It can do no more for its group: the group ends now, the process is given a moment to tell how
-   * it ends.
+   * it ends. A stand-in's group ends only with the exit, which the master has to see before those
+   * of its peers.
    */
   private void lost(WorkerId id, String reason, Effects<AgentEvent> fx) {
     crew.find(id)
         .ifPresent(worker -> {
           crew.lose(id, fx);
-          if (worker.finished() == null) {
+          if (worker.finished() == null && !hasStandIns()) {
             revoking.lost(id, reason, fx);
           }
         });
@@ -580,9 +577,8 @@ public final class Agent implements Core<AgentEvent> {
     }
   }
 
-  /** Returns the group of managed workers, or else that of ranks that report their steps. */
   private Optional<LocalGroup> group() {
-    return current.any().or(commands::group);
+    return current.any();
   }
 
   private void look(Reading.Purpose purpose, Effects<AgentEvent> fx) {
@@ -594,13 +590,7 @@ public final class Agent implements Core<AgentEvent> {
       case REGISTER ->
           link.register(reports(event.readings()), event.snapshots(), history.report(), fx);
       case BEAT -> beat(event.readings(), fx);
-      case SNAPSHOTS -> {
-        if (isCommand()) {
-          commands.counted(event.snapshots(), fx);
-        } else {
-          revoking.counted(event.snapshots(), fx);
-        }
-      }
+      case SNAPSHOTS -> revoking.counted(event.snapshots(), fx);
       case HANG -> {
         group().flatMap(g -> hangs.looked(g, event, fx)).ifPresent(why -> revoking.end(why, fx));
         joining.restoring(fx);
@@ -637,7 +627,7 @@ public final class Agent implements Core<AgentEvent> {
             new ToMaster.WorkerReport(
                 w.id(),
                 w.pid(),
-                w.ready(),
+                w.ready() || hasStandIns(),
                 current.reportedGeneration(w),
                 current.appliedStep(w, readings),
                 w.endpoint()))

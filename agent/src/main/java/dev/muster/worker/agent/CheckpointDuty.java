@@ -65,8 +65,7 @@ final class CheckpointDuty {
             m.step(),
             m.worldSizes(),
             m.reason(),
-            m.durable(),
-            true);
+            m.durable());
     if (!report.equals(files) && (group == null || current(m.generation()))) {
       files = report;
       link.tell(report, fx);
@@ -328,11 +327,11 @@ final class CheckpointDuty {
   }
 
   private boolean isCommand() {
-    return !link.terms().job().worker().managed();
+    return link.terms().job().worker().hasStandIns();
   }
 
   /** Returns whether the master has the files of the newest group copied, and stored if durable. */
-  boolean isPaced() {
+  private boolean isPaced() {
     return files != null;
   }
 

@@ -12,10 +12,12 @@ import dev.muster.protocol.job.JobSpec;
 import dev.muster.protocol.job.Revision;
 import dev.muster.protocol.job.StopBudget;
 import dev.muster.protocol.local.ToWorker;
+import dev.muster.protocol.message.Retirement;
 import dev.muster.protocol.message.ToAgent;
 import dev.muster.protocol.message.ToMaster;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import java.util.NavigableMap;
 import java.util.Optional;
 import java.util.OptionalInt;
@@ -24,7 +26,10 @@ import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.function.UnaryOperator;
 
-/** The worker processes of this node, from order to exit notice. */
+/**
+ * The workers of this node, from order to exit notice. A {@linkplain StandInDuty stand-in} has a
+ * process for only a part of that time.
+ */
 final class Crew {
   /** How long a process may outlive its socket, or its trainer's failure, before it is killed. */
   static final long LINGER_NS = 2_000_000_000L;
@@ -43,7 +48,10 @@ final class Crew {
   private final NavigableMap<WorkerId, Long> hinderedSinceNs = new TreeMap<>();
   private final Set<Integer> used = new TreeSet<>();
   private final Set<WorkerId> dismissed = new TreeSet<>();
-  private final Set<WorkerId> asked = new TreeSet<>(); // by a signal, with a grace period
+  private final Map<WorkerId, String> asked =
+      new TreeMap<>(); // to end within a grace period, and why
+  private final Set<WorkerId> overdue = new TreeSet<>(); // killed at the end of that period
+  private final Set<WorkerId> idle = new TreeSet<>(); // stand-ins without a process
   private final Set<WorkerId> endingItself = new TreeSet<>();
   private int askedBy = ToAgent.Shutdown.SIGTERM; // plain commands
   private Revision revision = Revision.NONE;
@@ -61,28 +69,64 @@ final class Crew {
       fx.note("worker.launched", "already runs: worker=" + id); // an order sent again
       return;
     }
-    var generation = order.place() == null ? Generation.NONE : order.place().generation();
     if (!id.node().equals(settings.node()) || used.contains(id.number())) {
-      link.refuse(generation, "launch of " + id + ": not a new worker of this node", fx);
-      if (order.place() == null) { // a former master's journal may lack that it was started
-        link.tell(new ToMaster.WorkerExited(id, generation, Exit.FENCED, 0, 0, ""), fx);
-      }
-    } else if (order.place() != null && !link.admit(generation)) {
-      link.refuse(generation, "launch of " + id, fx);
-    } else if (free() <= 0) {
-      used.add(id.number());
-      full(order, generation, fx);
-    } else {
-      used.add(id.number());
-      workers.put(id, LocalWorker.launched(id, order.place()));
-      var place = order.place();
-      var gpus =
-          devices.launched(
-              id, place == null ? OptionalInt.empty() : OptionalInt.of(place.localRank()));
-      unstarted.put(
-          id, new AgentAction.LaunchProcess(id, place, link.terms().run(), job(order), gpus));
-      launchAdmitted(fx);
+      link.refuse(Generation.NONE, "launch of " + id + ": not a new worker of this node", fx);
+      // A former master's journal may lack that it was started.
+      link.tell(new ToMaster.WorkerExited(id, Generation.NONE, Exit.FENCED, 0, 0, ""), fx);
+      return;
     }
+    used.add(id.number());
+    if (free() <= 0) {
+      // Orders of several links met here. The master starts another worker when this one is late.
+      link.refuse(
+          Generation.NONE, "launch of " + id + ": no free slot: slots=" + settings.slots(), fx);
+    } else if (link.terms().job().worker().hasStandIns()) {
+      workers.put(id, LocalWorker.launched(id, null));
+      idle.add(id);
+      link.tell(new ToMaster.WorkerReady(id, 0, "", false, ""), fx);
+    } else {
+      start(id, null, job(order.firstWorldSize()), fx);
+    }
+  }
+
+  /** Returns whether it is a stand-in whose process has yet to start. */
+  boolean awaitsRank(WorkerId id) {
+    return idle.contains(id) && workers.get(id).place() == null && !workers.get(id).lost();
+  }
+
+  boolean hasProcess(WorkerId id) {
+    return workers.containsKey(id) && !idle.contains(id);
+  }
+
+  /** Starts the process of a stand-in. */
+  void start(WorkerId id, ToAgent.Place place, Effects<AgentEvent> fx) {
+    idle.remove(id);
+    start(id, place, job(0), fx);
+  }
+
+  private void start(WorkerId id, ToAgent.Place place, JobSpec job, Effects<AgentEvent> fx) {
+    workers.put(id, LocalWorker.launched(id, place));
+    var gpus =
+        devices.launched(
+            id, place == null ? OptionalInt.empty() : OptionalInt.of(place.localRank()));
+    unstarted.put(id, new AgentAction.LaunchProcess(id, place, link.terms().run(), job, gpus));
+    launchAdmitted(fx);
+  }
+
+  /** The process of a stand-in has exited with 0. */
+  void finished(ToMaster.WorkerFinished report, Effects<AgentEvent> fx) {
+    var id = report.worker();
+    fx.note("worker.ended", "worker=" + id + " pid=" + workers.get(id).pid() + " " + Exit.code(0));
+    update(id, w -> LocalWorker.launched(id, w.place()).finished(report));
+    idle.add(id);
+    devices.ended(id);
+    cancelSignals(id, fx);
+    link.tell(report, fx);
+  }
+
+  private static void cancelSignals(WorkerId id, Effects<AgentEvent> fx) {
+    fx.cancel(due(AgentEvent.Timer.TERM, id).key());
+    fx.cancel(due(AgentEvent.Timer.KILL, id).key());
   }
 
   /** Starts the processes that have no GPU to wait for. */
@@ -112,23 +156,10 @@ final class Crew {
     return true;
   }
 
-  private JobSpec job(ToAgent.Launch order) {
+  private JobSpec job(int size) {
     var job = revision.applyTo(link.terms().job());
-    int size = order.firstWorldSize();
-    return size == 0 ? job : job.resized(size, Math.min(size, job.minWorkers()), job.spares());
-  }
 
-  /**
-   * Orders of several links met here, so the master does not know all that runs: nobody's error.
-   * Another worker is started when this one does not get ready; nobody waits for a plain command.
-   */
-  private void full(ToAgent.Launch order, Generation generation, Effects<AgentEvent> fx) {
-    String why = "no free slot: slots=" + settings.slots();
-    if (order.place() == null) {
-      link.refuse(generation, "launch of " + order.worker() + ": " + why, fx);
-    } else {
-      neverRan(order.worker(), generation, "cannot start worker: " + why, fx);
-    }
+    return size == 0 ? job : job.resized(size, Math.min(size, job.minWorkers()), job.spares());
   }
 
   private long free() {
@@ -137,6 +168,7 @@ final class Crew {
 
   void startFailed(WorkerId id, String reason, Effects<AgentEvent> fx) {
     LocalWorker worker = workers.remove(id);
+    asked.remove(id);
     hinderedSinceNs.remove(id);
     devices.ended(id);
     if (worker != null) {
@@ -163,11 +195,16 @@ final class Crew {
     }
     hinderedSinceNs.remove(worker.id());
     dismissed.remove(worker.id());
+    final String error =
+        isRetired(worker, end.exit()) && !stopping
+            ? Retirement.tagged(asked.get(worker.id()))
+            : worker.error();
     asked.remove(worker.id());
+    overdue.remove(worker.id());
+    idle.remove(worker.id());
     endingItself.remove(worker.id());
     devices.ended(worker.id());
-    fx.cancel(due(AgentEvent.Timer.TERM, worker.id()).key());
-    fx.cancel(due(AgentEvent.Timer.KILL, worker.id()).key());
+    cancelSignals(worker.id(), fx);
     long detectNs = worker.faultAtNs() == 0 ? 0 : Math.max(1, end.noticedNs() - worker.faultAtNs());
     var in = worker.place() == null ? generation : worker.place().generation();
     boolean endedHere = stopping || link.leaseExpired(fx);
@@ -179,10 +216,18 @@ final class Crew {
             stopping ? goneAlong(worker, end) : end.exit(),
             end.appliedStep(),
             detectNs,
-            worker.error(),
+            error,
             endedHere || end.exit().success() ? null : end.evidence()),
         fx);
     return Optional.of(worker);
+  }
+
+  /**
+   * Returns whether a stand-in ends as this agent has asked it to, and not by an error of its own.
+   */
+  private boolean isRetired(LocalWorker worker, Exit exit) {
+    boolean obeys = exit.success() || exit.terminated() || overdue.contains(worker.id());
+    return link.terms().job().worker().hasStandIns() && wasAsked(worker.id()) && obeys;
   }
 
   /** One that goes because its agent goes has not failed, however it ends. */
@@ -201,10 +246,15 @@ final class Crew {
     }
     fx.note(
         "worker.killed", "worker=" + id + " graceMs=" + graceNs / 1_000_000 + " reason=" + reason);
-    if (unstarted.containsKey(id)) { // it never ran, so no exit notice will come
-      unstarted.remove(id);
-      var exit = Exit.signal(graceNs <= 0 ? 9 : askedBy);
-      var end = new AgentEvent.WorkerEnded(id, exit, fx.nowNs(), 0, ExitEvidence.NONE);
+    if (unstarted.remove(id) != null || idle.contains(id)) { // no exit notice will come
+      idle.add(id);
+      if (graceNs > 0) {
+        asked.put(id, reason);
+      }
+      var finished = worker.finished();
+      var exit = finished != null ? Exit.code(0) : Exit.signal(graceNs <= 0 ? 9 : askedBy);
+      long step = finished != null ? finished.step() : 0;
+      var end = new AgentEvent.WorkerEnded(id, exit, fx.nowNs(), step, ExitEvidence.NONE);
       fx.timer("unstarted:" + id, 0, end);
       update(id, LocalWorker::withLost);
     } else if (graceNs <= 0) {
@@ -215,7 +265,8 @@ final class Crew {
         var revoke = new ToWorker.Revoke(worker.place().generation().number(), reason);
         fx.perform(new AgentAction.Tell(id, revoke));
       }
-      if (asked.add(id)) { // a second signal would interrupt the script's handler
+      if (asked.putIfAbsent(id, reason)
+          == null) { // a second signal would interrupt the script's handler
         fx.perform(
             worker.place() == null && !dismissed(id)
                 ? new AgentAction.Signal(id, TERM)
@@ -243,7 +294,7 @@ final class Crew {
 
   /** Whether it has been sent a signal, which it is given time to handle. */
   boolean wasAsked(WorkerId id) {
-    return asked.contains(id);
+    return asked.containsKey(id);
   }
 
   boolean isEndingItself(WorkerId id) {
@@ -272,10 +323,6 @@ final class Crew {
           .ifPresentOrElse(
               worker -> stop(worker, graceNs, reason, fx), () -> kill(id, 0, reason, fx));
     }
-  }
-
-  boolean isReloaded() {
-    return revision.number() > 0;
   }
 
   /** Ends all workers within the grace. */
@@ -329,7 +376,10 @@ final class Crew {
   }
 
   void signalDue(AgentEvent.Due due, Effects<AgentEvent> fx) {
-    if (workers.containsKey(due.worker())) {
+    if (hasProcess(due.worker())) {
+      if (due.timer() == AgentEvent.Timer.KILL && !workers.get(due.worker()).lost()) {
+        overdue.add(due.worker());
+      }
       fx.perform(
           new AgentAction.Signal(due.worker(), due.timer() == AgentEvent.Timer.TERM ? TERM : KILL));
     }

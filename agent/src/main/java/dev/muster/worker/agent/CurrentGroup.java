@@ -8,8 +8,8 @@ import java.util.List;
 import java.util.Optional;
 
 /**
- * This node's part of the newest group of managed workers, also after its end, and what its members
- * hold. {@link JoinDuty} begins it, {@link RevokeDuty} ends it, others ask who is in it.
+ * This node's part of the newest group, also after its end, and what its members hold. {@link
+ * JoinDuty} begins it, {@link RevokeDuty} ends it, others ask who is in it.
  */
 final class CurrentGroup {
   private final Crew crew;
@@ -66,7 +66,7 @@ final class CurrentGroup {
     return group.member(worker).isPresent() ? group.generation() : Generation.NONE;
   }
 
-  /** For the registration: plain commands are in the generation of their place. */
+  /** For the registration: the process of a stand-in stays in the generation of its place. */
   Generation reportedGeneration(LocalWorker worker) {
     return worker.place() == null ? generationOf(worker.id()) : worker.place().generation();
   }

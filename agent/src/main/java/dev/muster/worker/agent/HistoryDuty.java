@@ -1,13 +1,11 @@
 package dev.muster.worker.agent;
 
 import dev.muster.protocol.Generation;
-import dev.muster.protocol.WorkerId;
 import dev.muster.protocol.local.FromWorker;
 import dev.muster.protocol.message.NodeHistory;
 import dev.muster.protocol.message.ToAgent;
 import dev.muster.protocol.message.ToMaster;
 import dev.muster.protocol.run.MasterAddresses;
-import java.util.ArrayList;
 import java.util.List;
 
 /**
@@ -16,7 +14,6 @@ import java.util.List;
  */
 final class HistoryDuty {
   private final CurrentGroup current;
-  private final List<ToAgent.Launch> ranks = new ArrayList<>();
 
   private long round; // of the masters that the link leads to; 0 unless the run is a named one
   private long groupRound; // of the masters that formed the remembered group
@@ -26,7 +23,6 @@ final class HistoryDuty {
   private List<Integer> parts = List.of();
   private boolean sharded;
   private String unit = "";
-  private boolean ranksEnded;
 
   HistoryDuty(CurrentGroup current) {
     this.current = current;
@@ -59,10 +55,7 @@ final class HistoryDuty {
         parts = List.of();
       }
       case ToAgent.SaveEvery told when isRemembered(told.generation()) -> saveEvery = told.steps();
-      case ToAgent.SaveEvery told when isOfRanks(told.generation()) -> saveEvery = told.steps();
-      case ToAgent.Launch launch -> launched(launch);
-      case ToAgent.Kill kill -> ranksEnded |= isRank(kill.worker());
-      case ToAgent.Shutdown _ -> ranksEnded = true;
+      case ToAgent.Launch launch -> numbersUsed(launch.worker().number() + 1);
       default -> {}
     }
   }
@@ -75,31 +68,6 @@ final class HistoryDuty {
     return form != null && form.group().generation().equals(generation);
   }
 
-  private boolean isOfRanks(Generation generation) {
-    return !ranks.isEmpty() && ranks.getFirst().place().generation().equals(generation);
-  }
-
-  private void launched(ToAgent.Launch launch) {
-    numbersUsed(launch.worker().number() + 1);
-    if (launch.place() == null || ranks.contains(launch)) {
-      return;
-    }
-    var generation = launch.place().generation();
-    if (ranks.isEmpty() || ranks.getFirst().place().generation().isBefore(generation)) {
-      ranks.clear();
-      ranksEnded = false;
-      saveEvery = 0;
-      groupRound = round;
-    }
-    if (ranks.isEmpty() || ranks.getFirst().place().generation().equals(generation)) {
-      ranks.add(launch);
-    }
-  }
-
-  private boolean isRank(WorkerId worker) {
-    return ranks.stream().anyMatch(rank -> rank.worker().equals(worker));
-  }
-
   void said(FromWorker message) {
     if (message instanceof FromWorker.Ready ready && !ready.unit().isEmpty()) {
       unit = ready.unit();
@@ -108,11 +76,6 @@ final class HistoryDuty {
         && isRemembered(new Generation(told.generation()))) {
       parts = told.byRank();
     }
-  }
-
-  /** A worker could not start, or has ended with an error. */
-  void failed(WorkerId worker) {
-    ranksEnded |= isRank(worker);
   }
 
   /** Returns what the registration says; null unless the run is a named one. */
@@ -129,7 +92,6 @@ final class HistoryDuty {
         saveEvery,
         earlier ? parts : List.of(),
         sharded,
-        unit,
-        earlier && !ranksEnded ? List.copyOf(ranks) : List.of());
+        unit);
   }
 }

@@ -28,6 +28,7 @@ final class JoinDuty {
   private final RevokeDuty revoking;
   private final MemberForms forms;
   private final GpuDuty gpus;
+  private final StandInDuty standIns;
   private final GpuHandover handover;
   private final AwaitedFetch fetch = new AwaitedFetch();
   private final List<LocalGroup> retired = new ArrayList<>();
@@ -48,7 +49,8 @@ final class JoinDuty {
       RevokeDuty revoking,
       Devices devices,
       GpuDuty gpus,
-      GpuHandover handover) {
+      GpuHandover handover,
+      StandInDuty standIns) {
     this.node = node;
     this.link = link;
     this.crew = crew;
@@ -60,6 +62,7 @@ final class JoinDuty {
     this.forms = new MemberForms(link, checkpoints, devices);
     this.gpus = gpus;
     this.handover = handover;
+    this.standIns = standIns;
   }
 
   void form(ToAgent.Form order, Effects<AgentEvent> fx) {
@@ -70,14 +73,15 @@ final class JoinDuty {
       link.refuse(generation, "form group: revokedUpTo=" + revoking.revokedUpTo(), fx);
     } else {
       revoking.supersede(generation, fx);
-      if (!ownGroups()) {
+      if (!link.terms().job().worker().script()) {
         retired.add(current.get());
       }
-      enter(LocalGroup.of(order, node), AgentAction.Span.of(order), fx);
+      enter(order, fx);
     }
   }
 
-  private void enter(LocalGroup next, AgentAction.Span span, Effects<AgentEvent> fx) {
+  private void enter(ToAgent.Form form, Effects<AgentEvent> fx) {
+    var next = LocalGroup.of(form, node);
     current.becomes(next);
     scriptStep = -1;
     awaitsGpus = false;
@@ -96,6 +100,11 @@ final class JoinDuty {
     if (next.members().isEmpty()) {
       return;
     }
+    if (form.meeting() != null) {
+      standIn(next, form.meeting(), fx);
+      return;
+    }
+    var span = AgentAction.Span.of(form);
     fx.perform(
         ownGroups()
             ? new AgentAction.CallRoll(span)
@@ -106,6 +115,21 @@ final class JoinDuty {
             order -> fx.perform(new AgentAction.FetchSnapshots(order)), () -> passOn(fx));
     faults.arm(next, fx);
     revokeIfMemberMissing(fx);
+  }
+
+  /** As for any script that is restarted as a whole, the group begins before its first step. */
+  private void standIn(LocalGroup group, ToAgent.Meeting meeting, Effects<AgentEvent> fx) {
+    if (!standIns.start(meeting, fx)) {
+      revoking.end("a member is gone", fx);
+      return;
+    }
+    for (var milestone : Milestone.values()) {
+      group
+          .members()
+          .forEach(
+              member -> passed(member.worker(), group.generation().number(), milestone, 0, fx));
+    }
+    group.members().forEach(member -> gpus.requireDevice(member.worker(), fx));
   }
 
   private boolean ownGroups() {

@@ -13,7 +13,7 @@ import dev.muster.protocol.message.ToMaster;
  *   any of them -> lost (socket closed, trainer failed, being killed) -> ended
  * </pre>
  *
- * @param place of a plain command, else null
+ * @param place of a stand-in whose process has been ordered, else null
  * @param pid 0 until the process runs
  * @param lost can take part in nothing any more, though the process may still live
  * @param heldStep committed step whose state it holds, -1 for none

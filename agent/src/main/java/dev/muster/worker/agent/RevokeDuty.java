@@ -35,6 +35,7 @@ final class RevokeDuty {
   private final CheckpointDuty checkpoints;
   private final FaultDuty faults;
   private final Leavers leavers;
+  private final StandInDuty standIns;
   private final FinalStepHalt lastStep;
   private Generation told = Generation.NONE; // newest that its members know of
   private Generation revokedUpTo = Generation.NONE;
@@ -53,7 +54,8 @@ final class RevokeDuty {
       CurrentGroup current,
       HangWatch hangs,
       CheckpointDuty checkpoints,
-      FaultDuty faults) {
+      FaultDuty faults,
+      StandInDuty standIns) {
     this.node = node;
     this.link = link;
     this.crew = crew;
@@ -61,6 +63,7 @@ final class RevokeDuty {
     this.hangs = hangs;
     this.checkpoints = checkpoints;
     this.faults = faults;
+    this.standIns = standIns;
     this.leavers = new Leavers(link, crew);
     this.lastStep = new FinalStepHalt(node, link, crew, checkpoints);
   }
@@ -151,6 +154,11 @@ final class RevokeDuty {
     fx.note("group.revoked", "generation=" + ended.generation() + " reason=" + reason);
     hangs.end(fx);
     faults.disarm(fx);
+    if (hasStandIns()) {
+      standIns.end(reason, fx);
+      considerLeft(fx);
+      return;
+    }
     if (ownGroups() && !told.equals(ended.generation())) {
       leavers.noneEntered();
       considerLeft(fx);
@@ -169,10 +177,20 @@ final class RevokeDuty {
     return link.terms().job().worker().ownGroups();
   }
 
+  private boolean hasStandIns() {
+    return link.terms().job().worker().hasStandIns();
+  }
+
   // ---- the end of the job
 
   /** The job is to end, and no step is to be half done then. */
   void halt(ToAgent.Halt order, Effects<AgentEvent> fx) {
+    if (hasStandIns() && order.generation().equals(current.get().generation())) {
+      standIns.halt(order, fx);
+      answerDue |= !current.get().active();
+      answerIfKnown(fx);
+      return;
+    }
     boolean halts =
         current.active(order.generation().number()) && lastStep.halts(current.get(), order, fx);
     if (halts) {
@@ -205,7 +223,7 @@ final class RevokeDuty {
 
   /** As far as the master has told. */
   boolean jobEnds() {
-    return lastStep.begun();
+    return lastStep.begun() || standIns.isHalted();
   }
 
   void ready(WorkerId worker, FromWorker.Ready ready) {
@@ -222,10 +240,10 @@ final class RevokeDuty {
 
   /** Takes a heartbeat's readings, and has the master wait for members that leave or save. */
   void looked(List<Reading> readings, ProgressReports progress, Effects<AgentEvent> fx) {
-    if (!ownGroups()) {
+    if (!link.terms().job().worker().script()) {
       return;
     }
-    if (leavers.looked(readings, fx.nowNs())) {
+    if (hasStandIns() ? current.is(Status.REVOKING) : leavers.looked(readings, fx.nowNs())) {
       progress.leave(current.get().generation(), fx);
     }
     progress.saving(current.get().generation(), lastStep.unsaved(), readings, fx);
@@ -243,7 +261,9 @@ final class RevokeDuty {
 
   /** What they hold may be nothing, or less than the memory of this host. */
   private void considerLeft(Effects<AgentEvent> fx) {
-    if (current.is(Status.REVOKING) && ownGroups() && !lastCount && leavers.allLeft(fx)) {
+    if (current.is(Status.REVOKING)
+        && !lastCount
+        && (hasStandIns() ? standIns.haveEnded() : ownGroups() && leavers.allLeft(fx))) {
       lastCount = true;
       count(fx);
     }
@@ -256,7 +276,8 @@ final class RevokeDuty {
 
   private void allLeft(List<ToMaster.Snapshot> snapshots, Effects<AgentEvent> fx) {
     long newest = current.survivors().stream().mapToLong(LocalWorker::heldStep).max().orElse(-1);
-    current.becomes(current.get().revoked(newest, snapshots, leavers.inDoubt(newest)));
+    boolean inDoubt = ownGroups() && leavers.inDoubt(newest);
+    current.becomes(current.get().revoked(newest, snapshots, inDoubt));
     answerIfKnown(fx);
     countAgain(fx);
   }
@@ -395,7 +416,7 @@ final class RevokeDuty {
   }
 
   private boolean dying(Member member) {
-    return crew.find(member.worker()).filter(LocalWorker::lost).isPresent();
+    return !hasStandIns() && crew.find(member.worker()).filter(LocalWorker::lost).isPresent();
   }
 
   private void answer(Generation generation, Effects<AgentEvent> fx) {

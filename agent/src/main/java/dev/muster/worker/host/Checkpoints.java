@@ -473,6 +473,7 @@ final class Checkpoints implements AutoCloseable {
       of(welcome.job());
       recordsStarts = true;
     } else if (order instanceof ToAgent.Form form
+        && form.meeting() == null // such ranks learn only later from which step they continue
         && form.group().nodes().getFirst().equals(node)
         && job.checkpoint().persists()) {
       execute(() -> starts.record(form));

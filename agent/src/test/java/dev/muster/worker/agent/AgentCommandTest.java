@@ -1,7 +1,6 @@
 package dev.muster.worker.agent;
 
 import static dev.muster.worker.agent.AgentFixture.worker;
-import static dev.muster.worker.agent.AgentFixtures.launchWorker;
 import static dev.muster.worker.agent.AgentFixtures.replicaReady;
 import static dev.muster.worker.agent.AgentFixtures.workerEnded;
 import static org.assertj.core.api.Assertions.assertThat;
@@ -29,9 +28,8 @@ class AgentCommandTest {
     agent.managed = false;
     agent.faults = List.of(new JobSpec.Fault(1, 8), new JobSpec.Fault(1, 9));
     agent.welcomed();
+    agent.standIns(3, 0, 1);
     for (int rank = 0; rank < 2; rank++) {
-      var place = new ToAgent.Place(new Generation(3), rank, 2, rank, 2, 0, 1, 0, "");
-      agent.order(launchWorker(worker(rank), place));
       agent.on(new AgentEvent.WorkerStarted(worker(rank), 1000 + rank));
     }
     agent.clear();

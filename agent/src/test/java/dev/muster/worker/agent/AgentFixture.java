@@ -41,6 +41,8 @@ final class AgentFixture {
   List<Standing> standings = List.of();
   List<JobSpec.Fault> faults = List.of();
   boolean managed = true;
+  long graceNs = 5_000 * MS;
+  Map<String, String> settings = Map.of();
   JobSpec.Checkpoint checkpoint = JobSpec.Checkpoint.OFF;
   JobSpec.Gpus gpus = JobSpec.Gpus.OFF;
   JobSpec.Groups groups = JobSpec.Groups.AGENT;
@@ -68,7 +70,7 @@ final class AgentFixture {
             managed,
             List.of("true"),
             Map.of(),
-            Map.of(),
+            settings,
             1 << 20,
             gpus,
             JobSpec.Store.AGENT,
@@ -86,7 +88,7 @@ final class AgentFixture {
         0,
         0,
         60_000 * MS,
-        5_000 * MS,
+        graceNs,
         JobSpec.STOP_WITHIN_NS,
         new JobSpec.Hang(3, 2_000 * MS),
         faults,
@@ -148,7 +150,7 @@ final class AgentFixture {
 
   AgentFixture launchReady(int number) {
     WorkerId id = worker(number);
-    order(launchWorker(id, null));
+    order(launchWorker(id));
     on(new AgentEvent.WorkerStarted(id, 1000 + number));
     on(new AgentEvent.Connected(id));
     return on(new AgentEvent.Said(id, replicaReady("tokens")));
@@ -166,6 +168,13 @@ final class AgentFixture {
       long generation, long startStep, int source, List<Integer> needState, int... numbers) {
     return order(
         new ToAgent.Form(group(generation, numbers), startStep, source, needState).saving(10));
+  }
+
+  /** Launches these stand-ins, and starts their processes in a group. */
+  AgentFixture standIns(long generation, int... numbers) {
+    IntStream.of(numbers).forEach(number -> order(launchWorker(worker(number))));
+    var form = new ToAgent.Form(group(generation, numbers), 0, -1, List.of());
+    return order(form.meeting(new ToAgent.Meeting(0, "")));
   }
 
   /** A group of workers 0 to n-1 that has joined and restored, fresh. */

@@ -292,28 +292,27 @@ class AgentGroupTest {
   @Test
   void givenNoFreeSlotOrUsedNumber_whenLaunched_thenReportedAndNothingStarts() {
     a.welcomed().ready(8).clear();
-    a.order(launchWorker(worker(8), null));
+    a.order(launchWorker(worker(8)));
     assertThat(a.sent(ToMaster.Refused.class))
         .singleElement()
         .satisfies(r -> assertThat(r.what()).contains("no free slot: slots=8"));
-    a.order(launchWorker(worker(3), null)); // runs: an order sent again
+    a.order(launchWorker(worker(3))); // runs: an order sent again
     ended(3);
-    a.order(launchWorker(worker(3), null));
+    a.order(launchWorker(worker(3)));
     assertThat(a.sent(ToMaster.Refused.class)).hasSize(2);
     assertThat(a.fx.performed(AgentAction.LaunchProcess.class)).isEmpty();
   }
 
   @Test
-  void
-      givenPlainCommands_whenOneDies_thenItIsReportedWithItsGenerationAndOlderLaunchesAreRefused() {
+  void givenPlainCommands_whenOneDies_thenItIsReportedWithItsGenerationAndOlderGroupsAreRefused() {
     a.managed = false;
     a.welcomed();
-    a.order(launchWorker(worker(0), new ToAgent.Place(new Generation(3), 0, 1, 0, 1, 0, 1, 2, "")));
+    a.standIns(3, 0);
     ended(0);
     assertThat(a.sent(ToMaster.WorkerExited.class))
         .singleElement()
         .satisfies(e -> assertThat(e.generation()).isEqualTo(new Generation(3)));
-    a.order(launchWorker(worker(1), new ToAgent.Place(new Generation(2), 0, 1, 0, 1, 0, 1, 1, "")));
+    a.standIns(2, 1);
     assertThat(a.sent(ToMaster.Refused.class)).hasSize(1);
   }
 

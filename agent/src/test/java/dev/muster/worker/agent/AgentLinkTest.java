@@ -115,7 +115,7 @@ class AgentLinkTest {
   void givenLeaseRanOut_whenAnOrderToRunRanksIsRead_thenItIsRefusedAndOneToEndThemIsNot() {
     a.welcomed().ready(2).clear();
     a.advanceMs(LEASE_NS / MS);
-    a.clear().order(launchWorker(worker(5), null)).form(1, 0, -1, List.of(), 0, 1);
+    a.clear().order(launchWorker(worker(5))).form(1, 0, -1, List.of(), 0, 1);
     assertThat(a.sent(ToMaster.Refused.class))
         .hasSize(2)
         .allSatisfy(r -> assertThat(r.what()).contains("after the lease ran out"));
@@ -164,7 +164,7 @@ class AgentLinkTest {
     a.welcomed().ready(1);
     a.on(workerEnded(worker(0), Exit.signal(9), a.fx.nowNs(), 0));
     a.on(new AgentEvent.LinkDown("reset")).welcomed(2).clear();
-    a.order(launchWorker(worker(0), null));
+    a.order(launchWorker(worker(0)));
     assertThat(a.fx.performed(AgentAction.LaunchProcess.class)).isEmpty();
     assertThat(a.sent(ToMaster.WorkerExited.class))
         .singleElement()

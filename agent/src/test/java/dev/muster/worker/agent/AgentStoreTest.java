@@ -1,6 +1,5 @@
 package dev.muster.worker.agent;
 
-import static dev.muster.worker.agent.AgentFixtures.launchWorker;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.muster.protocol.Generation;
@@ -70,9 +69,7 @@ class AgentStoreTest {
     a.order(new ToAgent.CloseStore(SEVEN)).order(new ToAgent.CloseStore(SEVEN));
     assertThat(closed()).containsExactly(new AgentAction.CloseStore(7));
     a.order(new ToAgent.OpenStore(new Generation(8), 3, List.of()));
-    a.order(
-        launchWorker(
-            AgentFixture.worker(0), new ToAgent.Place(new Generation(9), 0, 1, 0, 1, 0, 1, 2, "")));
+    a.standIns(9, 0);
     assertThat(closed()).hasSize(2).last().isEqualTo(new AgentAction.CloseStore(8));
   }
 

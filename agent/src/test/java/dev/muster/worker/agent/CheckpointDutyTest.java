@@ -324,7 +324,8 @@ class CheckpointDutyTest {
             0,
             List.of(),
             List.of(),
-            Map.of()));
+            Map.of(),
+            null));
     assertThat(agent.fx.performed(AgentAction.FetchSnapshots.class))
         .containsExactly(new AgentAction.FetchSnapshots(order));
     assertThat(forms()).as("not before the snapshots are here").isEmpty();
@@ -437,7 +438,8 @@ class CheckpointDutyTest {
             0,
             List.of(),
             List.of(),
-            Map.of()));
+            Map.of(),
+            null));
     agent.on(new AgentEvent.Said(worker(0), new FromWorker.RestoreFailed(1, "damaged")));
     assertThat(agent.sent(ToMaster.RestoreFailed.class))
         .singleElement()

@@ -2,10 +2,10 @@ package dev.muster.worker.agent;
 
 import static dev.muster.worker.agent.AgentFixture.NODE;
 import static dev.muster.worker.agent.AgentFixture.worker;
-import static dev.muster.worker.agent.AgentFixtures.launchWorker;
+import static dev.muster.worker.agent.AgentFixtures.workerEnded;
 import static org.assertj.core.api.Assertions.assertThat;
 
-import dev.muster.protocol.Generation;
+import dev.muster.protocol.Exit;
 import dev.muster.protocol.WorkerId;
 import dev.muster.protocol.job.JobSpec;
 import dev.muster.protocol.local.ToWorker;
@@ -49,12 +49,6 @@ class FailedGpuTest {
     return performed(AgentAction.Tell.class)
         .flatMap(t -> t.message() instanceof ToWorker.Form f ? Stream.of(f.device()) : Stream.of())
         .toList();
-  }
-
-  private void launchRank(int number, long generation, int localRank) {
-    var place =
-        new ToAgent.Place(new Generation(generation), localRank, 2, localRank, 2, 0, 1, 0, "");
-    agent.order(launchWorker(worker(number), place));
   }
 
   @Test
@@ -125,16 +119,18 @@ class FailedGpuTest {
     agent.managed = false;
     agent.gpus = JobSpec.Gpus.OFF;
     agent.welcomed();
-    launchRank(0, 1, 0);
-    launchRank(1, 1, 1);
+    agent.standIns(1, 0, 1);
     fails(0, 2, false, null);
-    assertThat(killed()).containsExactly(worker(0));
-    agent.clear();
-    launchRank(2, 2, 0);
-    launchRank(3, 2, 1);
+    assertThat(performed(AgentAction.Signal.class))
+        .containsExactly(
+            new AgentAction.Signal(worker(0), AgentAction.Signal.Kind.KILL),
+            new AgentAction.Signal(worker(1), AgentAction.Signal.Kind.TERM, 15));
+    IntStream.of(0, 1)
+        .forEach(n -> agent.on(workerEnded(worker(n), Exit.signal(9), agent.fx.nowNs(), 0)));
+    agent.clear().standIns(2, 2, 3);
     assertThat(performed(AgentAction.LaunchProcess.class))
         .allSatisfy(launch -> assertThat(launch.gpus()).contains(List.of("GPU-1")));
-    assertThat(killed()).containsExactly(worker(3));
+    assertThat(killed()).startsWith(worker(3));
   }
 
   @Test

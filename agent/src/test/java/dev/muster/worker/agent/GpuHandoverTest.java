@@ -1,12 +1,10 @@
 package dev.muster.worker.agent;
 
 import static dev.muster.worker.agent.AgentFixture.worker;
-import static dev.muster.worker.agent.AgentFixtures.launchWorker;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.muster.protocol.Exit;
 import dev.muster.protocol.ExitEvidence;
-import dev.muster.protocol.Generation;
 import dev.muster.protocol.job.JobSpec;
 import dev.muster.protocol.local.ToWorker;
 import dev.muster.protocol.message.ToAgent;
@@ -59,12 +57,17 @@ class GpuHandoverTest {
   }
 
   private void launch(int number) {
-    var place = new ToAgent.Place(new Generation(number), 1, 2, 1, 2, 0, 1, 0, "");
-    agent.order(launchWorker(worker(number), place));
+    agent.standIns(number, number + 2, number);
   }
 
   private <A> List<A> performed(Class<A> type) {
     return agent.fx.performed.stream().filter(type::isInstance).map(type::cast).toList();
+  }
+
+  private List<AgentAction.LaunchProcess> startsOnSecondGpu() {
+    return performed(AgentAction.LaunchProcess.class).stream()
+        .filter(start -> start.place().localRank() == 1)
+        .toList();
   }
 
   private boolean told() {
@@ -143,9 +146,9 @@ class GpuHandoverTest {
   @Test
   void givenRestart_whenTheMemoryIsReleased_thenTheProcessStarts() {
     restart();
-    assertThat(performed(AgentAction.LaunchProcess.class)).isEmpty();
+    assertThat(startsOnSecondGpu()).isEmpty();
     read(0, true);
-    assertThat(performed(AgentAction.LaunchProcess.class)).hasSize(1);
+    assertThat(startsOnSecondGpu()).hasSize(1);
   }
 
   @Test
@@ -153,7 +156,9 @@ class GpuHandoverTest {
     restart();
     agent.order(new ToAgent.Kill(worker(2), 1, "stop")).advanceMs(10);
     read(0, true);
-    assertThat(performed(AgentAction.LaunchProcess.class)).isEmpty();
-    assertThat(agent.sent(ToMaster.WorkerExited.class)).hasSize(1);
+    assertThat(startsOnSecondGpu()).isEmpty();
+    assertThat(agent.sent(ToMaster.WorkerExited.class))
+        .extracting(ToMaster.WorkerExited::worker)
+        .containsExactly(worker(2));
   }
 }

@@ -19,7 +19,7 @@ class HinderedStartTest {
 
   @BeforeEach
   void launchWithoutRoom() {
-    node.order(launchWorker(worker(0), null));
+    node.order(launchWorker(worker(0)));
     hinder();
   }
 

@@ -47,7 +47,7 @@ class HistoryDutyTest {
     trainsInFirstRound();
     registersIn(2);
 
-    agent.welcomed(MasterAddresses.incarnation(1, 4)).order(launchWorker(worker(2), null));
+    agent.welcomed(MasterAddresses.incarnation(1, 4)).order(launchWorker(worker(2)));
 
     assertThat(agent.fx.performed).noneMatch(AgentAction.LaunchProcess.class::isInstance);
     assertThat(agent.fx.sent(ToMaster.Refused.class)).isNotEmpty();

@@ -163,7 +163,7 @@ class SlowRanksTest {
   @Test
   void givenAWorkerThatStartsSlowly_whenItProgresses_thenTheMasterHearsOnlyOfThatOne() {
     trainUntilStepTen();
-    node.order(launchWorker(worker(2), null)).order(launchWorker(worker(3), null));
+    node.order(launchWorker(worker(2))).order(launchWorker(worker(3)));
     node.page(3, 0, 0, Phase.STARTING, 0);
     passSeconds(
         130,

@@ -96,7 +96,7 @@ class AgentDrillTest {
 
   private void launch(int... numbers) {
     for (int number : numbers) {
-      agent.order(launchWorker(worker(number), null));
+      agent.order(launchWorker(worker(number)));
     }
     for (int i = 0; i < numbers.length; i++) {
       agent.heard(ToMaster.WorkerReady.class, r -> true);

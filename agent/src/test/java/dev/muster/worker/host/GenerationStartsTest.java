@@ -65,7 +65,17 @@ class GenerationStartsTest {
     var restore = new ToAgent.Restore(ToAgent.Medium.STORAGE, new Generation(1));
     starts.record(
         new ToAgent.Form(
-            group, 40, -1, List.of(0), restore, List.of(), 0, List.of(), List.of(), Map.of()));
+            group,
+            40,
+            -1,
+            List.of(0),
+            restore,
+            List.of(),
+            0,
+            List.of(),
+            List.of(),
+            Map.of(),
+            null));
     assertThat(starts.addTo(LISTED).starts()).containsExactly(at(1, 0), at(3, 90));
 
     starts.record(new ToAgent.DiscardStates(new Generation(2), 40));

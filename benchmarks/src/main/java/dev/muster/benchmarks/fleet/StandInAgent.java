@@ -120,7 +120,7 @@ final class StandInAgent {
         unansweredNs.headMap(answered, true).clear();
       }
       case ToAgent.Welcome welcome -> welcomed(welcome);
-      case ToAgent.Launch(var worker, _, _) -> {
+      case ToAgent.Launch(var worker, _) -> {
         workers.add(worker);
         master.accept(
             new ToMaster.WorkerReady(worker, pid(worker), "tokens", false, endpoint(worker)));

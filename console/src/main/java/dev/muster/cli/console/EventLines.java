@@ -35,6 +35,7 @@ public final class EventLines {
           "job.ending",
           "worker.launched",
           "worker.retired",
+          "worker.finished",
           "reload.error",
           "failure.charged",
           "generation.fenced",
@@ -45,6 +46,10 @@ public final class EventLines {
           "transport.chosen",
           "checkpoint.interval",
           "shutdown.overdue");
+
+  /** The line that announces the restart of a command has said this already. */
+  private static final Set<String> REPEAT_RESTART =
+      Set.of("recovery.restarted", "recovery.done", "group.grown", "group.changed");
 
   private final boolean managed;
   private final Predicate<String> lostPeer;
@@ -70,6 +75,9 @@ public final class EventLines {
   /** The lines that this event adds, often none. */
   public List<String> of(Event event) {
     if (QUIET.contains(event.topic()) || event.text().isBlank()) {
+      return List.of();
+    }
+    if (!managed && REPEAT_RESTART.contains(event.topic())) {
       return List.of();
     }
     if (event.topic().startsWith(Anomaly.TOPIC)) {

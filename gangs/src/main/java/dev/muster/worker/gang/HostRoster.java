@@ -247,7 +247,7 @@ public final class HostRoster implements Core<HostRoster.Event> {
     for (int device = 0; device < place.devices; device++) {
       var worker = new WorkerId(agent.node, nextWorker++);
       agent.devices.put(worker, null);
-      send(agent, new ToAgent.Launch(worker, null, 0), fx);
+      send(agent, new ToAgent.Launch(worker, 0), fx);
     }
   }
 

@@ -2,6 +2,7 @@ package dev.muster.master.budget;
 
 import dev.muster.protocol.Exit;
 import dev.muster.protocol.GpuFault;
+import dev.muster.protocol.job.JobSpec;
 import java.util.Optional;
 
 /** Whom a failure is charged to. Each kind has its own count in {@link RestartBudget}. */
@@ -37,12 +38,13 @@ public enum FailureKind {
   }
 
   /**
-   * Kind of an exit of a managed worker that nobody asked for. It leaves only when it is told to,
-   * so even an exit with 0 is a failure; with {@link Exit#FENCED} its agent went or was gone, or
-   * its lease had run out.
+   * Kind of an exit of a worker that nobody asked for. It leaves only when it is told to, so even
+   * an exit with 0 is a failure; with {@link Exit#FENCED} its agent went or was gone, or its lease
+   * had run out. The process of a stand-in does not know that code, and may use it for its own
+   * errors.
    */
-  public static FailureKind ofManaged(Exit exit, String error) {
-    boolean fenced = error.isEmpty() && exit.equals(Exit.FENCED);
+  public static FailureKind of(JobSpec.WorkerSpec worker, Exit exit, String error) {
+    boolean fenced = !worker.hasStandIns() && error.isEmpty() && exit.equals(Exit.FENCED);
     return fenced ? INFRASTRUCTURE : classify(exit, error, false).orElse(USER_ERROR);
   }
 }

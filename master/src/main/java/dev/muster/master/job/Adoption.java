@@ -3,7 +3,7 @@ package dev.muster.master.job;
 import dev.muster.master.checkpoint.CheckpointLedger;
 import dev.muster.master.job.fleet.Fleet;
 import dev.muster.master.job.group.AdoptedGroup;
-import dev.muster.master.job.group.GroupLife;
+import dev.muster.master.job.group.TrainingGroup;
 import dev.muster.master.job.state.Heartbeats;
 import dev.muster.master.job.state.JobEvent;
 import dev.muster.master.job.state.JobState;
@@ -35,7 +35,7 @@ final class Adoption {
   private final TrainingFigures figures;
   private final Set<WorkerId> doomed;
   private final Registration registration;
-  private final GroupLife groupLife;
+  private final TrainingGroup groupLife;
 
   private final Set<NodeId> known = new TreeSet<>(); // have registered in this round
   private boolean done;
@@ -54,7 +54,7 @@ final class Adoption {
       TrainingFigures figures,
       Set<WorkerId> doomed,
       Registration registration,
-      GroupLife groupLife) {
+      TrainingGroup groupLife) {
     this.state = state;
     this.fleet = fleet;
     this.heartbeats = heartbeats;
@@ -68,9 +68,7 @@ final class Adoption {
   /** Learns of all these nodes at once. Their registrations are handled afterwards. */
   void takeOver(Collection<ToMaster.Register> nodes, Effects<JobEvent> fx) {
     done = true;
-    boolean managed = state.spec().worker().managed();
-    adopted =
-        (managed ? AdoptedGroup.ofWorkers(nodes) : AdoptedGroup.ofCommands(nodes)).orElse(null);
+    adopted = AdoptedGroup.of(nodes).orElse(null);
     state.gathersSince(fx.nowNs());
     state.masterReplaced();
     if (adopted != null) {
@@ -79,12 +77,12 @@ final class Adoption {
     for (var register : nodes) {
       known.add(register.node());
       learn(register);
-      if (managed && (adopted == null || !adopted.follows(register))) {
+      if (adopted == null || !adopted.follows(register)) {
         doomHolders(register);
       }
       registration.meet(register, fx);
     }
-    if (adopted != null && managed && adopted.trained()) {
+    if (adopted != null && adopted.trained()) {
       passMilestones(fx);
     }
   }
@@ -97,11 +95,9 @@ final class Adoption {
       fleet.numberFrom(member.worker().node(), member.worker().number() + 1);
     }
     state.masterReplaced();
-    if (state.spec().worker().managed()) {
-      adopted.group().nodes().stream()
-          .filter(node -> !known.contains(node))
-          .forEach(node -> awaitMembers(node, fx.nowNs()));
-    }
+    adopted.group().nodes().stream()
+        .filter(node -> !known.contains(node))
+        .forEach(node -> awaitMembers(node, fx.nowNs()));
   }
 
   /** The node's agent may have learned of this round just now, and extended its lease. */
@@ -130,7 +126,7 @@ final class Adoption {
   /** Regroups if the new round wants fewer workers than the adopted group has. */
   void fitSize(Effects<JobEvent> fx) {
     if (state.grouped() && state.group().worldSize() > state.spec().workers()) {
-      groupLife.regroup("the run continues with fewer workers", fx);
+      groupLife.ending().regroup("the run continues with fewer workers", fx);
     }
   }
 
@@ -151,7 +147,7 @@ final class Adoption {
     if (!isExpected(register)) {
       doomHolders(register);
       // The ranks of a command go back only by saving, which their own snapshots then prove.
-      if (!state.group().isEmpty() && state.spec().worker().managed()) {
+      if (!state.group().isEmpty() && !state.hasStandIns()) {
         register.snapshots().forEach(snapshot -> disown(register.node(), snapshot));
       }
     }
@@ -169,7 +165,7 @@ final class Adoption {
   /** As long as no group has been formed, nothing was rolled back, and a late group is as good. */
   private void adoptLate(ToMaster.Register register, Effects<JobEvent> fx) {
     var late =
-        AdoptedGroup.ofWorkers(List.of(register))
+        AdoptedGroup.of(List.of(register))
             .filter(_ -> state.group().isEmpty() && state.phase() == Phase.GATHERING)
             .filter(found -> found.group().members().stream().noneMatch(this::isNameTaken));
     if (late.isEmpty()) {
@@ -181,7 +177,7 @@ final class Adoption {
     learn(register);
     registration.meet(register, fx);
     if (broken) { // those nodes have reported no member
-      groupLife.regroup("some of its members are gone", fx);
+      groupLife.ending().regroup("some of its members are gone", fx);
     } else if (adopted.trained()) {
       passMilestones(fx);
     }

@@ -69,8 +69,8 @@ final class EpochStart {
   void begin(List<NodeId> nodes) {
     living.addAll(nodes);
     waiting = true;
-    // Managed workers have their Inventory. A script's own saves carry generations too.
-    storageAwaited = !state.spec().worker().managed() && state.spec().checkpoint().persists();
+    // Other workers have their Inventory. A script's own saves carry generations too.
+    storageAwaited = state.hasStandIns() && state.spec().checkpoint().persists();
   }
 
   /** Passes an event on, now or when the wait is over. */

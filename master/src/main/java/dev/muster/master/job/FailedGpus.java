@@ -4,7 +4,7 @@ import dev.muster.master.job.fleet.AgentCommands;
 import dev.muster.master.job.fleet.Fleet;
 import dev.muster.master.job.fleet.Node;
 import dev.muster.master.job.fleet.Worker;
-import dev.muster.master.job.group.GroupLife;
+import dev.muster.master.job.group.TrainingGroup;
 import dev.muster.master.job.state.JobEvent;
 import dev.muster.master.job.state.JobView;
 import dev.muster.protocol.core.Effects;
@@ -24,14 +24,14 @@ final class FailedGpus {
   private final Fleet fleet;
   private final AgentCommands orders;
   private final WorkerLifecycle workers;
-  private final GroupLife groupLife;
+  private final TrainingGroup groupLife;
 
   FailedGpus(
       JobView job,
       Fleet fleet,
       AgentCommands orders,
       WorkerLifecycle workers,
-      GroupLife groupLife) {
+      TrainingGroup groupLife) {
     this.workers = workers;
     this.job = job;
     this.fleet = fleet;

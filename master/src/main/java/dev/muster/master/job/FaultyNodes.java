@@ -2,7 +2,7 @@ package dev.muster.master.job;
 
 import dev.muster.master.job.fleet.Fleet;
 import dev.muster.master.job.fleet.Node;
-import dev.muster.master.job.group.GroupLife;
+import dev.muster.master.job.group.TrainingGroup;
 import dev.muster.master.job.state.JobEvent;
 import dev.muster.master.job.state.JobView;
 import dev.muster.master.job.state.Phase;
@@ -32,7 +32,7 @@ final class FaultyNodes {
   private final JobView job;
   private final Fleet fleet;
   private final RiskyNodes risks;
-  private final GroupLife groupLife;
+  private final TrainingGroup groupLife;
   private final Stragglers stragglers;
   private final WorkerDevices devices;
   private final Map<NodeId, Fault> faults = new TreeMap<>();
@@ -44,7 +44,7 @@ final class FaultyNodes {
       JobView job,
       Fleet fleet,
       RiskyNodes risks,
-      GroupLife groupLife,
+      TrainingGroup groupLife,
       Stragglers stragglers,
       WorkerDevices devices) {
     this.job = job;

@@ -2,7 +2,7 @@ package dev.muster.master.job;
 
 import dev.muster.master.health.LastHeard;
 import dev.muster.master.job.end.JobEndDecision;
-import dev.muster.master.job.group.GroupLife;
+import dev.muster.master.job.group.TrainingGroup;
 import dev.muster.master.job.journal.Entries;
 import dev.muster.master.job.journal.JournalEntry;
 import dev.muster.master.job.journal.RecordedDecisions;
@@ -38,14 +38,13 @@ import java.util.Optional;
  *   the last three: an operator wants to go on         GATHERING   unless it has its last step
  * </pre>
  *
- * A plain command has no steps to watch: JOINING lasts until the store is open at which its ranks
- * meet, and is left out where it needs none; a node that is lost before any rank runs leads back to
- * GATHERING; REVOKING means ending all its ranks. {@code JobState.enter} asserts that there is no
- * other way.
+ * A group of stand-ins stays ORDERED until the store is open at which their processes meet. It
+ * trains once these have been started, and is revoked once they have all ended. {@code
+ * JobState.enter} asserts that there is no other way.
  *
  * <p>This class keeps the journal and replays it. {@link JobEventRouter} takes each event to the
  * part of the job that it concerns: {@link NodeLiveness} and {@link WorkerLifecycle}, {@link
- * GroupLife} for the group, {@link JobEndDecision} for the end.
+ * TrainingGroup} for the group, {@link JobEndDecision} for the end.
  */
 public final class Job implements Core<JobEvent> {
   private static final long LATE_NS = 100_000_000L;

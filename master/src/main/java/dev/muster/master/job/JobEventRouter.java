@@ -19,15 +19,13 @@ import dev.muster.master.job.fleet.Node;
 import dev.muster.master.job.group.AbsentStateHolders;
 import dev.muster.master.job.group.AnomalyHandler;
 import dev.muster.master.job.group.BadStepHandler;
-import dev.muster.master.job.group.CommandCheckpoints;
-import dev.muster.master.job.group.CommandGroup;
 import dev.muster.master.job.group.ConnectivityChecks;
 import dev.muster.master.job.group.CordonedNodes;
+import dev.muster.master.job.group.DataRequests;
 import dev.muster.master.job.group.DeviceStrikes;
 import dev.muster.master.job.group.DrainHandover;
 import dev.muster.master.job.group.GroupCheckpoints;
 import dev.muster.master.job.group.GroupFormation;
-import dev.muster.master.job.group.GroupLife;
 import dev.muster.master.job.group.GroupRevocation;
 import dev.muster.master.job.group.GroupStartup;
 import dev.muster.master.job.group.HealthCheckScheduler;
@@ -36,8 +34,8 @@ import dev.muster.master.job.group.LayoutHandover;
 import dev.muster.master.job.group.LeftOut;
 import dev.muster.master.job.group.MeshSeating;
 import dev.muster.master.job.group.QuorumWait;
-import dev.muster.master.job.group.ReloadHandover;
 import dev.muster.master.job.group.Reloads;
+import dev.muster.master.job.group.ScriptFiles;
 import dev.muster.master.job.group.SnapshotHalt;
 import dev.muster.master.job.group.Successors;
 import dev.muster.master.job.group.TaintRemoval;
@@ -123,7 +121,7 @@ final class JobEventRouter {
   private final JobShutdown closing;
   private final StateSearch search;
   private final ScriptResumes resumes;
-  private final GroupLife groupLife;
+  private final TrainingGroup groupLife;
   private final WorkerLifecycle workers;
   private final FailureAccounting blame;
   private final NodeLiveness nodes;
@@ -171,25 +169,13 @@ final class JobEventRouter {
 
     var shares = new WorkersPerNode(state, fleet);
     var copying = new Copying(state, fleet, orders, saves, risk, persisting.rounds());
-    var checkpoints = new GroupCheckpoints(state, exposure, saves, persisting, copying, ending);
+
     search = new StateSearch(state, fleet, orders, ledger, choice);
     resumes = new ScriptResumes(state, orders, choice, search);
-    if (config.job().worker().managed()) {
-      groupLife = training(orders, shares, status, losses, checkpoints);
-    } else {
-      var reach = new ConnectivityChecks(state, fleet, orders);
-      var fitness = new HealthCheckScheduler(state, fleet, orders, reach);
-      var snapshots =
-          new CommandCheckpoints(
-              state, steps, fleet, saves, storageChecks, checkpoints, ledger, choice, search);
-      var reloads =
-          new Reloads(
-              state, fleet, orders, drain, status, new ReloadHandover.OfCommand(), anomalies);
-      groupLife =
-          new CommandGroup(
-              state, steps, fleet, orders, shares, status, losses, ending, restarts, reach, fitness,
-              drain, anomalies, snapshots, resumes, reloads);
-    }
+    var files = new ScriptFiles(state, steps, fleet, storageChecks, ledger, choice, search);
+    var checkpoints =
+        new GroupCheckpoints(state, exposure, saves, persisting, copying, ending, files);
+    groupLife = training(orders, shares, status, losses, checkpoints);
 
     workers =
         new WorkerLifecycle(state, steps, fleet, orders, hung, figures, groupLife, ending, closing);
@@ -235,7 +221,7 @@ final class JobEventRouter {
             this::route);
   }
 
-  private GroupLife training(
+  private TrainingGroup training(
       AgentCommands orders,
       WorkersPerNode shares,
       StatusLine status,
@@ -300,7 +286,7 @@ final class JobEventRouter {
             orders,
             drain,
             status,
-            new WorkerHandover(state, fleet, recoveries, gathering, handover),
+            new WorkerHandover(state, recoveries, gathering, handover),
             anomalies),
         new GroupStartup(
             state, steps, fleet, orders, formation, recoveries, status, reach, fitness, layouts),
@@ -316,8 +302,11 @@ final class JobEventRouter {
             new DeviceStrikes(fleet, orders, devices),
             ending),
         checkpoints,
-        new Lending(state, orders, this::mayStep),
-        new Datasets(state, orders, this::mayStep));
+        new DataRequests(
+            state,
+            new Lending(state, orders, this::mayStep),
+            new Datasets(state, orders, this::mayStep)),
+        resumes);
   }
 
   /** Whether members of the group may make a step: one that halts still ends the one it is at. */
@@ -387,7 +376,7 @@ final class JobEventRouter {
         state.seen(generation); // The replay of an older version's journal may not have formed it.
         groupLife.durable(generation, fx);
       }
-      case JobEvent.EndUntold(var worker) -> workers.endUntold(worker, fx);
+
       case JobEvent.RangesUnknown(var generation) -> groupLife.rangesUnknown(generation, fx);
       case JobEvent.Recheck() -> groupLife.gather(fx);
       case JobEvent.Overdue(var generation, var wait) -> groupLife.overdue(generation, wait, fx);
@@ -396,7 +385,7 @@ final class JobEventRouter {
         closing.passOn(signal);
         ending.stop(reason, fx);
       }
-      case JobEvent.StopDue() -> {}
+      case JobEvent.StopDue _, JobEvent.EndUntold _ -> {} // only in stored journals
       case JobEvent.LeaveDue(var node) -> departures.due(node, fx);
       case JobEvent.CheckpointRequested request -> groupLife.checkpoints().requested(request, fx);
       case JobEvent.PauseRequested request -> adjustments.pause(request, fx);
@@ -461,7 +450,7 @@ final class JobEventRouter {
       // The former nodes have nothing that storage lacks, and may never come back.
       fleet.nodes().forEach(node -> ledger.lost(node.id));
       ledger.newestStored().ifPresent(point -> lostHolders.forgetUpTo(point.step()));
-      groupLife.membersGone(fx);
+      groupLife.ending().membersGone(fx);
     }
   }
 
@@ -520,7 +509,7 @@ final class JobEventRouter {
 
   private void savesFiles(ToMaster.SavesFiles report, Effects<JobEvent> fx) {
     // The masters of a new round may have started a command again before they hear of its files.
-    boolean isNews = !state.spec().worker().managed() && report.paced() && !state.files().used();
+    boolean isNews = state.hasStandIns() && !state.files().used();
     if (state.isNewest(report.generation()) || state.group().isEmpty() || isNews) {
       state.savesFiles(report);
       groupLife.reloads().trainingBegins();
@@ -552,12 +541,12 @@ final class JobEventRouter {
       case ToMaster.WorkerHung told -> workers.hung(told, fx);
       case ToMaster.Revoked revoked -> {
         ledger.holds(revoked.node(), revoked.snapshots());
-        groupLife.revoked(revoked, fx);
+        groupLife.ending().revoked(revoked, fx);
         salvage.revoked(revoked, fx);
       }
       case ToMaster.Halted halted -> {
         salvage.halted(halted, fx);
-        groupLife.halted(halted, fx);
+        groupLife.ending().halted(halted, fx);
       }
       case ToMaster.SnapshotsHeld held -> {
         ledger.holds(held.node(), held.snapshots());
@@ -647,19 +636,13 @@ final class JobEventRouter {
       case ToMaster.NodeTried told -> groupLife.nodeTried(told, fx);
       case ToMaster.TakeRange take -> {
         heartbeats.lives(node.id, fx.nowNs());
-        groupLife.take(take, fx);
+        groupLife.data().take(take, fx);
       }
       case ToMaster.DatasetRequest ask -> {
         heartbeats.lives(node.id, fx.nowNs());
-        groupLife.asked(ask, fx);
+        groupLife.data().asked(ask, fx);
       }
-      case ToMaster.WorkerFinished finished -> {
-        if (state.isNewest(finished.generation()) && groupLife.reloads().failsByEarlyEnd(fx)) {
-          groupLife.gather(fx);
-        } else {
-          ending.finished(finished, fx);
-        }
-      }
+      case ToMaster.WorkerFinished finished -> groupLife.exits().finished(finished, fx);
       case ToMaster.Refused refused ->
           fx.note(
               "order.refused",

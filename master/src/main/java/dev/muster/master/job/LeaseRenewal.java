@@ -52,7 +52,7 @@ final class LeaseRenewal {
       heartbeats.beat(digest.node(), renewed, fx.nowNs());
       if (job.isNewest(digest.generation()) && digest.maxStep() >= 0) {
         steps.reached(digest.maxStep());
-        if (steps.asWhole() || !job.spec().worker().managed()) {
+        if (steps.asWhole()) {
           steps.reportedByScript(digest.maxStep());
         }
         figures.beat(digest);

@@ -3,7 +3,7 @@ package dev.muster.master.job;
 import dev.muster.master.job.fleet.AgentCommands;
 import dev.muster.master.job.fleet.Fleet;
 import dev.muster.master.job.fleet.Node;
-import dev.muster.master.job.group.GroupLife;
+import dev.muster.master.job.group.TrainingGroup;
 import dev.muster.master.job.state.Drain;
 import dev.muster.master.job.state.JobEvent;
 import dev.muster.master.job.state.JobView;
@@ -16,7 +16,7 @@ import dev.muster.protocol.run.Result;
 
 /**
  * Takes the notices of nodes, and lets a node go once {@link Drain} has released it or its time is
- * up. The {@link GroupLife} moves the ranks away in between.
+ * up. The {@link TrainingGroup} moves the ranks away in between.
  */
 final class LeavingNodes {
   private final JobView job;
@@ -24,7 +24,7 @@ final class LeavingNodes {
   private final AgentCommands orders;
   private final Drain drain;
   private final NodeLiveness nodes;
-  private final GroupLife groupLife;
+  private final TrainingGroup groupLife;
   private final Recoveries recoveries;
 
   LeavingNodes(
@@ -33,7 +33,7 @@ final class LeavingNodes {
       AgentCommands orders,
       Drain drain,
       NodeLiveness nodes,
-      GroupLife groupLife,
+      TrainingGroup groupLife,
       Recoveries recoveries) {
     this.job = job;
     this.fleet = fleet;

@@ -3,8 +3,8 @@ package dev.muster.master.job;
 import dev.muster.master.job.end.JobEndDecision;
 import dev.muster.master.job.fleet.AgentCommands;
 import dev.muster.master.job.fleet.Fleet;
-import dev.muster.master.job.group.GroupLife;
 import dev.muster.master.job.group.Reloads;
+import dev.muster.master.job.group.TrainingGroup;
 import dev.muster.master.job.state.JobAction;
 import dev.muster.master.job.state.JobEvent;
 import dev.muster.master.job.state.JobState;
@@ -23,7 +23,7 @@ final class OperatorChanges {
   private final Fleet fleet;
   private final AgentCommands orders;
   private final WorkersPerNode shares;
-  private final GroupLife groupLife;
+  private final TrainingGroup groupLife;
   private final JobEndDecision ending;
 
   OperatorChanges(
@@ -31,7 +31,7 @@ final class OperatorChanges {
       Fleet fleet,
       AgentCommands orders,
       WorkersPerNode shares,
-      GroupLife groupLife,
+      TrainingGroup groupLife,
       JobEndDecision ending) {
     this.state = state;
     this.fleet = fleet;
@@ -92,8 +92,8 @@ final class OperatorChanges {
         fx);
     boolean waits = state.phase() == Phase.GATHERING;
     int surplus = state.group().worldSize() - request.workers();
-    // A managed group grows when its new workers are ready.
-    if (!waits && (surplus > 0 || surplus < 0 && !spec.worker().managed())) {
+    // A group grows when its new workers are ready.
+    if (!waits && surplus > 0) {
       regroup("resized: " + request.reason(), fx);
     } else {
       endSurplus(request, fx);
@@ -103,7 +103,7 @@ final class OperatorChanges {
 
   /** The group of a node that is to rest ends; one that is too small grows by a node that wakes. */
   void rest(JobEvent.RestRequested request, Effects<JobEvent> fx) {
-    var refusal = refusal().or(() -> groupLife.rest(request, fx));
+    var refusal = refusal().or(this::withoutState).or(() -> groupLife.rest(request, fx));
     var done = "node " + request.node() + (request.rest() ? " is cordoned" : " is uncordoned");
     answer(request.request(), refusal.isEmpty(), refusal.orElse(done), fx);
     if (refusal.isPresent()) {
@@ -134,7 +134,7 @@ final class OperatorChanges {
   }
 
   private Optional<String> withoutState() {
-    return state.spec().worker().managed() || state.haltsAtSnapshot()
+    return !state.hasStandIns() || state.haltsAtSnapshot()
         ? Optional.empty()
         : Optional.of(Reloads.NO_STATE);
   }
@@ -145,7 +145,7 @@ final class OperatorChanges {
       return Optional.of(
           "impossible size: workers=%d spares=%d".formatted(wanted.workers(), wanted.spares()));
     }
-    if (wanted.spares() > 0 && !state.spec().worker().managed()) {
+    if (wanted.spares() > 0 && state.hasStandIns()) {
       return Optional.of("a spare runs the beginning of the script, which only --elastic allows");
     }
     try {
@@ -165,7 +165,7 @@ final class OperatorChanges {
 
   private void regroup(String cause, Effects<JobEvent> fx) {
     if (state.grouped() || state.phase() == Phase.ORDERED) {
-      groupLife.regroup(cause, fx);
+      groupLife.ending().regroup(cause, fx);
     }
   }
 

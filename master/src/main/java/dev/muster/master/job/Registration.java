@@ -6,7 +6,7 @@ import dev.muster.master.job.fleet.AgentCommands;
 import dev.muster.master.job.fleet.Fleet;
 import dev.muster.master.job.fleet.LostHolders;
 import dev.muster.master.job.fleet.Node;
-import dev.muster.master.job.group.GroupLife;
+import dev.muster.master.job.group.TrainingGroup;
 import dev.muster.master.job.state.Heartbeats;
 import dev.muster.master.job.state.JobAction;
 import dev.muster.master.job.state.JobEvent;
@@ -38,7 +38,7 @@ final class Registration {
   private final LostHolders lostHolders;
   private final CheckpointLedger ledger;
   private final WorkerReconciler adoption;
-  private final GroupLife groupLife;
+  private final TrainingGroup groupLife;
   private final JobEndDecision ending;
   private final Set<NodeId> met = new TreeSet<>(); // whose registration is still to be handled
   private final String firstNodes; // a node may repeat its line after the run was resized
@@ -59,7 +59,7 @@ final class Registration {
       LostHolders lostHolders,
       CheckpointLedger ledger,
       WorkerReconciler adoption,
-      GroupLife groupLife,
+      TrainingGroup groupLife,
       JobEndDecision ending) {
     this.state = state;
     this.steps = steps;

@@ -132,7 +132,7 @@ final class RiskyNodes {
 
   /** A command without snapshots would lose its steps since its last checkpoint. */
   boolean losesNoStep() {
-    return job.spec().worker().managed() || job.files().durable();
+    return !job.hasStandIns() || job.files().durable();
   }
 
   private boolean mayHandOver() {
@@ -160,8 +160,7 @@ final class RiskyNodes {
   }
 
   private int room(Node spare) {
-    boolean startsOnDemand =
-        !job.spec().worker().managed() || !shares.followsNodes() && job.spec().replace();
+    boolean startsOnDemand = !shares.followsNodes() && job.spec().replace();
     return Math.min(shares.capacity(spare), startsOnDemand ? spare.slots() : spare.prepared());
   }
 

@@ -4,7 +4,7 @@ import dev.muster.master.job.end.JobEndDecision;
 import dev.muster.master.job.end.JobShutdown;
 import dev.muster.master.job.fleet.AgentCommands;
 import dev.muster.master.job.fleet.Fleet;
-import dev.muster.master.job.group.GroupLife;
+import dev.muster.master.job.group.TrainingGroup;
 import dev.muster.master.job.state.JobEvent;
 import dev.muster.master.job.state.JobState;
 import dev.muster.master.job.state.Phase;
@@ -27,7 +27,7 @@ final class WorkerLifecycle {
   private final AgentCommands orders;
   private final Set<WorkerId> hung;
   private final TrainingFigures figures;
-  private final GroupLife groupLife;
+  private final TrainingGroup groupLife;
   private final JobEndDecision ending;
   private final JobShutdown closing;
 
@@ -44,7 +44,7 @@ final class WorkerLifecycle {
       AgentCommands orders,
       Set<WorkerId> hung,
       TrainingFigures figures,
-      GroupLife groupLife,
+      TrainingGroup groupLife,
       JobEndDecision ending,
       JobShutdown closing) {
     this.state = state;
@@ -60,6 +60,7 @@ final class WorkerLifecycle {
 
   void ready(ToMaster.WorkerReady ready, Effects<JobEvent> fx) {
     var worker = fleet.add(ready.worker(), fx.nowNs());
+    final boolean hasStarted = state.hasStandIns() && worker.ready() && ready.pid() > 0;
     fleet.ready(worker, true, fx.nowNs());
     worker.reached(ready.pid(), ready.endpoint());
     worker.loading(ready.unit().isEmpty() && state.spec().worker().ownGroups(), fx.nowNs());
@@ -71,7 +72,9 @@ final class WorkerLifecycle {
       }
     }
     fx.cancel("start/" + ready.worker());
-    groupLife.workerReady(worker.id, fx);
+    if (!hasStarted) { // else only its pid is news
+      groupLife.workerReady(worker.id, fx);
+    }
   }
 
   void exited(ToMaster.WorkerExited exited, Effects<JobEvent> fx) {
@@ -82,7 +85,7 @@ final class WorkerLifecycle {
       closing.faultFired(exited.worker());
     }
     if (state.ending()) {
-      boolean endsItself = !state.spec().worker().managed() || state.files().used();
+      boolean endsItself = state.hasStandIns() || state.files().used();
       if (endsItself && state.group().contains(exited.worker())) {
         steps.reached(exited.appliedStep()); // it may have made a step since its last heartbeat
       }
@@ -94,20 +97,13 @@ final class WorkerLifecycle {
           "worker %s was already declared dead; its exit (%s) is ignored"
               .formatted(exited.worker(), exited.exit()));
     } else if (worker.isPresent() && !worker.get().finished()) {
-      groupLife.exited(exited, worker.get(), fx);
+      groupLife.exits().exited(exited, worker.get(), fx);
     }
   }
 
   void hung(ToMaster.WorkerHung told, Effects<JobEvent> fx) {
     if (!state.ending()) { // then it is no failure any more
-      groupLife.hung(told, fx);
-    }
-  }
-
-  /** Its agent, which is there again, has had time to tell how it ended. */
-  void endUntold(WorkerId worker, Effects<JobEvent> fx) {
-    if (fleet.worker(worker).isPresent()) {
-      lost(worker, "worker " + worker + " ended while its node was disconnected", 0, fx);
+      groupLife.exits().hung(told, fx);
     }
   }
 
@@ -121,7 +117,7 @@ final class WorkerLifecycle {
     if (state.ending()) { // then it is no failure any more, unless it had work to do
       gone.ifPresent(w -> closing.exited(w, Exit.signal(9), "", fx));
     } else {
-      gone.ifPresent(w -> groupLife.lost(w, text, detectNs, fx));
+      gone.ifPresent(w -> groupLife.exits().lost(w, text, detectNs, fx));
     }
   }
 

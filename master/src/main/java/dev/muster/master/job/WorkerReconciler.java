@@ -15,7 +15,6 @@ import java.util.Set;
 
 /** Takes over the workers that an agent says it runs, and gives up those that it no longer has. */
 final class WorkerReconciler {
-  private static final long NEWS_NS = 2_000_000_000L;
 
   private final JobView job;
   private final Fleet fleet;
@@ -48,13 +47,13 @@ final class WorkerReconciler {
     for (var report : register.workers()) {
       var worker = fleet.add(report.worker(), fx.nowNs());
       worker.reached(report.pid(), report.endpoint());
-      boolean ready = report.ready() || !job.spec().worker().managed(); // a plain command only runs
+      boolean ready = report.ready();
       fleet.ready(worker, ready, fx.nowNs());
       fleet.holds(worker, report.appliedStep());
       if (hung.contains(worker.id)) { // its node was given up before it obeyed
         fleet.condemn(worker);
       }
-      if (inUnknownGroup(report)) {
+      if (inUnknownGroup(report) || hasOutlivedGroup(report)) {
         fleet.condemn(worker);
       }
       if (worker.pardonable()) { // what it holds is known again
@@ -70,6 +69,14 @@ final class WorkerReconciler {
             fx);
       }
     }
+  }
+
+  /** The process of a stand-in cannot join another group. */
+  private boolean hasOutlivedGroup(ToMaster.WorkerReport report) {
+    var generation = report.generation();
+    return job.hasStandIns()
+        && !generation.equals(Generation.NONE)
+        && (!job.isNewest(generation) || job.ended(generation));
   }
 
   /**
@@ -99,10 +106,7 @@ final class WorkerReconciler {
       if (met && !worker.member()) {
         continue;
       }
-      if (!has(register, worker.id) && sameProcess && !job.spec().worker().managed()) {
-        // it kept the news, which follow: a rank that is through is no failure
-        fx.timer("end/" + worker.id, NEWS_NS, new JobEvent.EndUntold(worker.id));
-      } else if (!has(register, worker.id)) {
+      if (!has(register, worker.id)) {
         String how =
             sameProcess
                 ? "ended while its node was disconnected"

@@ -7,6 +7,8 @@ import dev.muster.master.job.journal.JournalSummary;
 import dev.muster.master.job.state.JobConfig;
 import dev.muster.master.job.state.JobEvent;
 import dev.muster.master.journal.ObjectGraph;
+import dev.muster.protocol.Generation;
+import dev.muster.protocol.run.WorkerLaunched;
 import dev.muster.worker.actor.Clock;
 import java.io.IOException;
 import java.util.List;
@@ -22,7 +24,8 @@ final class JobJournalReplay {
 
   private final JobConfig config;
   private Job job;
-  private JobEvent.Carried inShort; // null: the core itself knows all
+  private boolean usesSummary; // false: the core itself knows all
+  private JobEvent.Carried summary; // of all entries so far
   private long atNs;
   private int entries;
   private int different;
@@ -30,6 +33,7 @@ final class JobJournalReplay {
   JobJournalReplay(JobConfig config) {
     this.config = config;
     this.job = new Job(config);
+    this.summary = new JobEvent.Carried(Generation.NONE, 0, List.of(), List.of(), config.size());
   }
 
   /** The next one of the journal. */
@@ -45,15 +49,16 @@ final class JobJournalReplay {
   private void begin(JournalSnapshot balance) {
     entries = 1;
     atNs = balance.carried().atNs();
+    summary = (JobEvent.Carried) balance.carried().event();
     try {
       job = JournalSnapshots.job(balance, config);
-      inShort = null;
+      usesSummary = false;
     } catch (ObjectGraph.ChangedException other) {
       LOG.info(
           "another version wrote the job's state snapshot; using the journal's summary instead:"
               + " {}",
           other.getMessage());
-      inShort = (JobEvent.Carried) balance.carried().event();
+      usesSummary = true;
     } catch (IOException damaged) {
       throw new IllegalStateException(
           "the journal cannot be read: reason=" + damaged.getMessage() + "; it is damaged",
@@ -63,9 +68,21 @@ final class JobJournalReplay {
 
   private void replay(JournalEntry entry) {
     atNs = entry.atNs();
-    if (inShort != null) {
-      inShort = JournalSummary.with(inShort, entry.event());
-    } else if (!job.replay(entry).same() && different++ == 0) {
+    if (usesSummary && config.job().worker().hasStandIns() && beginsMaster(entry.event())) {
+      continueFromSummary(); // as that master has, if it was of this version
+    }
+    summary = JournalSummary.with(summary, entry.event());
+    if (usesSummary) {
+      return;
+    }
+    var replayed = job.replay(entry);
+    if (config.job().worker().hasStandIns()
+        && launches(replayed.decisions())
+        && !launches(entry.decisions())) {
+      // Earlier releases started a command without stand-ins, so its events form no group here.
+      LOG.info("another version wrote the journal of this command; using its summary instead");
+      usesSummary = true;
+    } else if (!replayed.same() && different++ == 0) {
       LOG.warn(
           "a replayed decision differs from the journal: event={} journal={}",
           entry.event(),
@@ -88,11 +105,25 @@ final class JobJournalReplay {
     if (different > 1) {
       LOG.warn("the decisions of {} more entries differ too", different - 1);
     }
-    if (inShort != null) {
-      job = new Job(config);
-      job.replay(new JournalEntry(atNs, inShort, List.of()));
-      inShort = null;
+    if (usesSummary) {
+      continueFromSummary();
     }
     return job;
+  }
+
+  private static boolean launches(List<String> decisions) {
+    return decisions.stream().anyMatch(decision -> WorkerLaunched.decided(decision).isPresent());
+  }
+
+  private static boolean beginsMaster(JobEvent event) {
+    return event instanceof JobEvent.Revised
+        || event instanceof JobEvent.Started
+        || event instanceof JobEvent.Reopened;
+  }
+
+  private void continueFromSummary() {
+    job = new Job(config);
+    job.replay(new JournalEntry(atNs, summary, List.of()));
+    usesSummary = false;
   }
 }

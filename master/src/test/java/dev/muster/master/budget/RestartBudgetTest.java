@@ -6,10 +6,12 @@ import static dev.muster.master.budget.FailureKind.PREEMPTION;
 import static dev.muster.master.budget.FailureKind.USER_ERROR;
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.muster.master.job.DrivenJob;
 import dev.muster.protocol.Exit;
 import dev.muster.protocol.Generation;
 import dev.muster.protocol.NodeId;
 import dev.muster.protocol.WorkerId;
+import dev.muster.protocol.job.JobSpec;
 import org.junit.jupiter.api.Test;
 
 final class RestartBudgetTest {
@@ -203,10 +205,13 @@ final class RestartBudgetTest {
   /** Found by a drill: a master that stood still for longer than a lease ended the job. */
   @Test
   void givenAManagedWorker_whenItExits_thenOnlyOneThatFencedItselfIsNobodysFault() {
-    assertThat(FailureKind.ofManaged(Exit.FENCED, "")).isEqualTo(INFRASTRUCTURE);
-    assertThat(FailureKind.ofManaged(Exit.FENCED, OOM)).isEqualTo(USER_ERROR);
-    assertThat(FailureKind.ofManaged(Exit.code(0), "")).isEqualTo(USER_ERROR);
-    assertThat(FailureKind.ofManaged(KILLED, "")).isEqualTo(INFRASTRUCTURE);
+    var command = DrivenJob.plain(1, 1).job().worker();
+    assertThat(FailureKind.of(command, Exit.FENCED, "")).isEqualTo(USER_ERROR);
+    var trainer = DrivenJob.config(1, 1, 1, JobSpec.Checkpoint.OFF).job().worker();
+    assertThat(FailureKind.of(trainer, Exit.FENCED, "")).isEqualTo(INFRASTRUCTURE);
+    assertThat(FailureKind.of(trainer, Exit.FENCED, OOM)).isEqualTo(USER_ERROR);
+    assertThat(FailureKind.of(trainer, Exit.code(0), "")).isEqualTo(USER_ERROR);
+    assertThat(FailureKind.of(trainer, KILLED, "")).isEqualTo(INFRASTRUCTURE);
   }
 
   @Test

@@ -52,7 +52,7 @@ class AdoptionTest {
   }
 
   private static NodeHistory history(ToAgent.Form form) {
-    return new NodeHistory(5, form, true, 0, List.of(), false, "tokens", List.of());
+    return new NodeHistory(5, form, true, 0, List.of(), false, "tokens");
   }
 
   private static void member(DrivenJob job, NodeId node, ToAgent.Form form, long step) {
@@ -143,7 +143,7 @@ class AdoptionTest {
   @Test
   void givenShardsWithReplicas_whenOneNodeIsLost_thenTheOtherReplicaContinues() {
     var job = round(2, B);
-    member(job, B, new NodeHistory(5, FOURTH, true, 0, List.of(0, 0), true, "x", List.of()), 50);
+    member(job, B, new NodeHistory(5, FOURTH, true, 0, List.of(0, 0), true, "x"), 50);
     job.passes(3 * SECOND);
     leaves(job, B, 50, false);
     job.says(B, workerReady(job.launched().getLast(), 1, "x", true));
@@ -300,20 +300,23 @@ class AdoptionTest {
     }
   }
 
-  private static void rank(DrivenJob job, NodeId node, int rank, boolean runs) {
-    var second = new Generation(2);
-    var place = new ToAgent.Place(second, rank, 2, 0, 1, rank, 2, 1, "");
-    var ranks = List.of(new ToAgent.Launch(worker(node), place, 0));
-    var report = workerReport(worker(node), 1, false, second, 0);
-    var history = new NodeHistory(5, null, false, 0, List.of(), false, "", ranks);
-    job.registers(node, second, history, runs ? List.of(report) : List.of());
+  private static void rank(DrivenJob job, NodeId node) {
+    var form = form(2, 0, A, B).meeting(new ToAgent.Meeting(1, ""));
+    var second = form.group().generation();
+    job.runs(node, form);
+    job.registers(
+        node,
+        second,
+        new NodeHistory(5, form, true, 0, List.of(), false, ""),
+        List.of(workerReport(worker(node), 1, true, second, 0)));
   }
 
   @Test
   void givenUnmanagedRanksThatRunOrHaveSucceeded_thenNoneIsRestarted() {
     var job = DrivenJob.ofRound(DrivenJob.plain(2, 2), A, B);
-    rank(job, A, 0, false);
-    rank(job, B, 1, true);
+    rank(job, A);
+    job.says(A, new ToMaster.WorkerExited(worker(A), new Generation(2), Exit.code(0), 0, 0, ""));
+    rank(job, B);
     job.passes(30 * SECOND);
     job.says(B, new ToMaster.WorkerExited(worker(B), new Generation(2), Exit.code(0), 0, 0, ""));
 
@@ -325,12 +328,15 @@ class AdoptionTest {
   @Test
   void givenUnmanagedRankThatWasLostWithItsNode_thenTheOthersAreRestarted() {
     var job = DrivenJob.ofRound(DrivenJob.plain(2, 1, 2), B);
-    rank(job, B, 1, true);
+    rank(job, B);
+    job.passes(10 * SECOND);
     assertThat(job.killed()).contains(worker(B));
 
     job.says(B, new ToMaster.WorkerExited(worker(B), new Generation(2), Exit.signal(15), 0, 0, ""));
     job.passes(5 * SECOND);
     assertThat(job.notes()).contains("generation 3:");
-    assertThat(job.launched()).first().isEqualTo(new WorkerId(B, 5));
+    assertThat(job.launched()).first().extracting(WorkerId::node).isEqualTo(B);
+    assertThat(job.launched()).allMatch(worker -> worker.number() >= 5);
+    assertThat(job.latestForm().meeting().restarts()).isEqualTo(2);
   }
 }

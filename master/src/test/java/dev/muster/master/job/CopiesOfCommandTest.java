@@ -9,6 +9,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 import dev.muster.master.job.state.JobConfig;
 import dev.muster.protocol.Exit;
 import dev.muster.protocol.Generation;
+import dev.muster.protocol.Group;
+import dev.muster.protocol.Member;
 import dev.muster.protocol.NodeId;
 import dev.muster.protocol.WorkerId;
 import dev.muster.protocol.job.JobSpec.Checkpoint;
@@ -52,13 +54,9 @@ class CopiesOfCommandTest {
   }
 
   private void savesFiles(boolean durable) {
-    savesFiles(durable, durable);
-  }
 
-  private void savesFiles(boolean durable, boolean paced) {
     for (var node : nodes) {
-      job.says(
-          node, new ToMaster.SavesFiles(node, generation, START, worldSizes, "", durable, paced));
+      job.says(node, new ToMaster.SavesFiles(node, generation, START, worldSizes, "", durable));
     }
   }
 
@@ -199,19 +197,16 @@ class CopiesOfCommandTest {
     assertThat(job.notes()).contains("snapshots stay in memory");
   }
 
-  /** Durable files that are not paced are those of earlier releases, and of their journals. */
-  @ParameterizedTest
-  @ValueSource(booleans = {false, true})
-  void givenFilesThatTheRanksStoreThemselves_thenNothingIsOrderedOrNoted(boolean durable) {
+  @Test
+  void givenFilesThatTheRanksStoreThemselves_thenOnlyCopiesAreOrdered() {
     starts();
-    var before = job.notes();
-    savesFiles(durable, false);
+    savesFiles(false);
     trains(60);
 
-    assertThat(job.notes()).isEqualTo(before);
+    assertThat(job.notes()).doesNotContain("checkpoint");
     assertThat(job.storageChecks()).isEmpty();
     assertThat(job.saveOrders()).isEmpty();
-    assertThat(job.copies()).isEmpty();
+    assertThat(job.copies()).extracting(ToAgent.Copy::step).containsOnly(1L);
     assertThat(job.persists()).isEmpty();
   }
 
@@ -248,7 +243,7 @@ class CopiesOfCommandTest {
     assertThat(job.fetches())
         .as(job.notes())
         .containsExactly(new ToAgent.Fetch(second, FIRST, 5008, 2, List.of(fromA)));
-    assertThat(job.saveOrders().getLast()).isEqualTo(new ToAgent.SaveEvery(second, every));
+    assertThat(job.latestForm().saveEvery()).isEqualTo(every);
     assertThat(job.differentInReplay()).isEmpty();
   }
 
@@ -368,7 +363,7 @@ class CopiesOfCommandTest {
 
     assertThat(job.reloaded(null).accepted()).isTrue();
     job.passes(2 * SECOND);
-    job.says(A, new ToMaster.Reached(A, generation.next(), ToMaster.Milestone.STEPPED, 0));
+    job.says(A, new ToMaster.Reached(A, generation.next(), ToMaster.Milestone.STEPPED, step + 1));
     assertThat(job.notes()).contains("reload 2 took over").doesNotContain("failure.charged");
     assertThat(job.differentInReplay()).isEmpty();
   }
@@ -377,11 +372,13 @@ class CopiesOfCommandTest {
   void givenMastersOfNewRound_whenTheyAdoptTheRanks_thenIntervalAndCopiesContinue() {
     job = DrivenJob.ofRound(command(), A, B);
     step = 90_000;
-    for (int rank = 0; rank < 2; rank++) {
-      var worker = new WorkerId(nodes.get(rank), 0);
-      var place = new ToAgent.Place(FIRST, rank, 2, 0, 1, rank, 2, 0, "");
-      var ranks = List.of(new ToAgent.Launch(worker, place, 0));
-      var history = new NodeHistory(1, null, false, 16, List.of(), false, "", ranks);
+    var members = List.of(new Member(new WorkerId(A, 0), 0), new Member(new WorkerId(B, 0), 1));
+    var form =
+        new ToAgent.Form(new Group(FIRST, members), 0, -1, List.of())
+            .meeting(new ToAgent.Meeting(0, ""));
+    for (var member : members) {
+      var worker = member.worker();
+      var history = new NodeHistory(1, form, true, 16, List.of(), false, "");
       job.registers(
           worker.node(), FIRST, history, List.of(workerReport(worker, 1, true, FIRST, step)));
     }

@@ -87,6 +87,8 @@ public final class DrivenJob {
   private final List<ToAgent.Launch> launches = new ArrayList<>();
   private final List<Message> sent = new ArrayList<>();
   private final List<ToAgent.Reload> reloads = new ArrayList<>();
+  private final DrivenStandIns standIns = new DrivenStandIns(this::tellSoon, launched, killed);
+  private long told;
   private Job core;
   private long beats;
 
@@ -95,6 +97,10 @@ public final class DrivenJob {
         @Override
         public void send(PeerId to, Message message) {
           sent.add(message);
+          var addressee = new NodeId(to.name().substring("agent:".length()));
+          if (config.job().worker().hasStandIns() && beating.containsKey(addressee)) {
+            standIns.obeys(addressee, message);
+          }
           if (message instanceof ToAgent.Form form && !forms.contains(form)) {
             forms.add(form);
           } else if (message instanceof ToAgent.Kill kill) {
@@ -122,7 +128,9 @@ public final class DrivenJob {
             if (!welcomed.contains(to)) {
               refused.add(launch.worker());
             }
-            launched.add(launch.worker());
+            if (!config.job().worker().hasStandIns()) {
+              launched.add(launch.worker());
+            }
             launches.add(launch);
           } else if (message instanceof ToAgent.TryPeers order) {
             var node = new NodeId(to.name().substring("agent:".length()));
@@ -335,7 +343,7 @@ public final class DrivenJob {
     return journal.size();
   }
 
-  /** Whom agents were told to start. */
+  /** Whose processes agents were told to start. */
   public List<WorkerId> launched() {
     return launched;
   }
@@ -379,6 +387,7 @@ public final class DrivenJob {
   }
 
   public void beats(NodeId node, Generation generation, long step) {
+    standIns.beats(node);
     var digest =
         new ToMaster.NodeDigest(
             node, beating.get(node), ++beats, generation, step, step, Double.NaN, 0);
@@ -403,6 +412,7 @@ public final class DrivenJob {
       List<ToMaster.WorkerReport> workers,
       List<ToMaster.Snapshot> snapshots) {
     beating.put(node, incarnation);
+    standIns.registers(node, workers);
     var seen = Generation.NONE;
     says(
         node,
@@ -513,7 +523,21 @@ public final class DrivenJob {
   }
 
   public void says(NodeId node, ToMaster message) {
-    happens(new JobEvent.FromAgent(node, message));
+    if (config.job().worker().hasStandIns()) {
+      standIns.says(node, message);
+      passNs(0);
+    } else {
+      happens(new JobEvent.FromAgent(node, message));
+    }
+  }
+
+  private void tellSoon(NodeId node, ToMaster message) {
+    fx.timer("told/" + ++told, 0, new JobEvent.FromAgent(node, message));
+  }
+
+  /** The node of a named run has started these stand-ins under earlier masters. */
+  void runs(NodeId node, ToAgent.Form form) {
+    standIns.runs(node, form);
   }
 
   public void ready(WorkerId worker) {

@@ -2,7 +2,6 @@ package dev.muster.master.job;
 
 import static dev.muster.master.job.JobFixtures.revokedHolding;
 import static org.assertj.core.api.Assertions.assertThat;
-import static org.assertj.core.api.Assertions.tuple;
 
 import dev.muster.master.job.state.JobConfig;
 import dev.muster.master.job.state.JobEvent;
@@ -173,11 +172,11 @@ class NodesOfJobTest {
     job = new DrivenJob(DrivenJob.plain(22, 11).withRanksPerAgent(2));
     IntStream.range(0, 11).forEach(rank -> joins(new NodeId("n" + rank), rank == 0 ? 2 : 1));
 
-    assertThat(job.launches())
-        .filteredOn(launch -> launch.worker().node().name().matches("n0|n10"))
-        .extracting(ToAgent.Launch::place)
-        .extracting("rank", "worldSize", "localWorldSize", "groupRank")
-        .containsExactly(tuple(0, 12, 2, 0), tuple(1, 12, 2, 0), tuple(11, 12, 1, 10));
+    var group = job.latestForm().group();
+    assertThat(group.members())
+        .extracting(member -> member.worker().node().name())
+        .containsExactly("n0", "n0", "n1", "n2", "n3", "n4", "n5", "n6", "n7", "n8", "n9", "n10");
+    assertThat(group.positionOf(new NodeId("n10"))).isEqualTo(10);
   }
 
   @Test

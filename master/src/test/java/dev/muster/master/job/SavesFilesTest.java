@@ -45,8 +45,7 @@ class SavesFilesTest {
 
   private void savesAfter(long step, boolean durable) {
     job.says(
-        NODE,
-        new ToMaster.SavesFiles(NODE, generation(), step, List.of(2), "of ZeRO", durable, durable));
+        NODE, new ToMaster.SavesFiles(NODE, generation(), step, List.of(2), "of ZeRO", durable));
   }
 
   private ToMaster.Snapshot shard(long step, int rank) {

@@ -240,7 +240,7 @@ class TakenOverTest {
     var job = plain();
     var ranks = List.copyOf(job.launched());
     for (var rank : ranks) {
-      job.registers(rank.node(), 1);
+      back(job, rank, 0); // its stand-in has stayed
       job.says(rank.node(), new ToMaster.WorkerExited(rank, FIRST, Exit.code(0), 0, 0, ""));
     }
     job.passes(5 * SECOND);

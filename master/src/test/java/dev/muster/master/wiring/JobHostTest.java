@@ -8,6 +8,7 @@ import dev.muster.master.report.RunReport;
 import dev.muster.master.scheduler.SchedulerDesk;
 import dev.muster.protocol.Generation;
 import dev.muster.protocol.NodeId;
+import dev.muster.protocol.WorkerId;
 import dev.muster.protocol.job.Revision;
 import dev.muster.protocol.message.ToMaster;
 import dev.muster.protocol.run.Event;
@@ -48,6 +49,9 @@ class JobHostTest {
     for (var node : List.of(new NodeId("n0"), new NodeId("n1"))) {
       var register = new ToMaster.Register(node, 1, node.name(), 1, Generation.NONE, List.of());
       core.run(new JobEvent.FromAgent(node, register));
+      core.run(
+          new JobEvent.FromAgent(
+              node, new ToMaster.WorkerReady(new WorkerId(node, 0), 0, "", false, "")));
       core.run(new JobEvent.HealthCheck(Clock.SYSTEM.nowNs()));
     }
     report.close();

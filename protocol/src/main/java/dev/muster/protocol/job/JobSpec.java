@@ -260,6 +260,14 @@ public record JobSpec(
       return managed && groups == Groups.TRAINER;
     }
 
+    /**
+     * Returns whether the agent stands in for each worker: the process needs its rank in its
+     * environment, so it starts with its group and ends with it.
+     */
+    public boolean hasStandIns() {
+      return !managed;
+    }
+
     /** Whether it is a script or a command of the user, and no Java trainer. */
     public boolean script() {
       return !managed || ownGroups();

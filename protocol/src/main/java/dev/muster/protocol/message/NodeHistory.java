@@ -8,14 +8,12 @@ import java.util.List;
  * describes a group only if masters of an earlier round formed it.
  *
  * @param nextWorker the lowest number that no worker of this node has had
- * @param form the command that formed the node's newest group of managed workers; null if none
+ * @param form the command that formed the node's newest group; null if none
  * @param trained whether the node's members have committed a step in that group
  * @param saveEvery steps between two snapshots in that group, as last commanded
  * @param parts which shard each rank of that group holds; empty if no worker has said
  * @param sharded whether each worker holds only a shard of the state
  * @param unit what the workers' throughput counts; empty if no worker has said
- * @param ranks the node's ranks in its newest group of unmanaged commands; empty if one of them
- *     failed or was told to end
  */
 public record NodeHistory(
     int nextWorker,
@@ -24,10 +22,8 @@ public record NodeHistory(
     int saveEvery,
     List<Integer> parts,
     boolean sharded,
-    String unit,
-    List<ToAgent.Launch> ranks) {
+    String unit) {
 
   /** The history of an agent that has none. */
-  public static final NodeHistory NONE =
-      new NodeHistory(0, null, false, 0, List.of(), false, "", List.of());
+  public static final NodeHistory NONE = new NodeHistory(0, null, false, 0, List.of(), false, "");
 }

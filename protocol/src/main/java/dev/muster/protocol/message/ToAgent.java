@@ -61,16 +61,23 @@ public sealed interface ToAgent extends Message {
   record Interrupt(int signal) implements ToAgent {}
 
   /**
-   * Start one worker process.
+   * Start one worker, which joins groups later.
    *
-   * @param place for a plain command its fixed place; absent (null) for workers that join groups
-   *     later
    * @param firstWorldSize that the run began with, if its nodes differ in size; 0: as the job says
    */
-  record Launch(WorkerId worker, @Nullable Place place, int firstWorldSize) implements ToAgent {}
+  record Launch(WorkerId worker, int firstWorldSize) implements ToAgent {}
 
   /**
-   * Place of a plain command in its group: becomes RANK, LOCAL_RANK, WORLD_SIZE and so on.
+   * How the processes of a group meet whose members are stand-ins.
+   *
+   * @param restarts how many groups of the job have started their processes before
+   * @param store as in {@link Place}
+   */
+  record Meeting(int restarts, String store) {}
+
+  /**
+   * Place of a plain command in its group: becomes RANK, LOCAL_RANK, WORLD_SIZE and so on. An agent
+   * derives it from a {@link Form}. It has a wire id because earlier releases journaled it.
    *
    * @param restarts how many times the whole group was restarted
    * @param store HOST:PORT where its ranks meet; of port 0, or empty for this host: rank 0 serves
@@ -114,6 +121,8 @@ public sealed interface ToAgent extends Message {
    * @param keepers if the nodes share no storage, those that each write whole checkpoints;
    *     otherwise empty, and every node writes a share
    * @param checks settings that replace those of the job's checks in this group
+   * @param meeting null unless the members are stand-ins, whose processes start with this order and
+   *     ask for their state later
    */
   record Form(
       Group group,
@@ -125,7 +134,8 @@ public sealed interface ToAgent extends Message {
       int saveEvery,
       List<Long> skipped,
       List<NodeId> keepers,
-      Map<String, String> checks)
+      Map<String, String> checks,
+      @Nullable Meeting meeting)
       implements ToAgent {
 
     /** From members that live, or afresh. */
@@ -140,7 +150,24 @@ public sealed interface ToAgent extends Message {
           0,
           List.of(),
           List.of(),
-          Map.of());
+          Map.of(),
+          null);
+    }
+
+    /** Returns the same for stand-ins. */
+    public Form meeting(Meeting at) {
+      return new Form(
+          group,
+          startStep,
+          sourceRank,
+          needState,
+          restore,
+          hosts,
+          saveEvery,
+          skipped,
+          keepers,
+          checks,
+          at);
     }
 
     /** The same, over these machines. */
@@ -155,13 +182,24 @@ public sealed interface ToAgent extends Message {
           saveEvery,
           skipped,
           keepers,
-          checks);
+          checks,
+          meeting);
     }
 
     /** The same, with snapshots. */
     public Form saving(int every) {
       return new Form(
-          group, startStep, sourceRank, needState, restore, hosts, every, skipped, keepers, checks);
+          group,
+          startStep,
+          sourceRank,
+          needState,
+          restore,
+          hosts,
+          every,
+          skipped,
+          keepers,
+          checks,
+          meeting);
     }
 
     /** The same, without these batches. */
@@ -176,7 +214,8 @@ public sealed interface ToAgent extends Message {
           saveEvery,
           batches.pairs(),
           keepers,
-          checks);
+          checks,
+          meeting);
     }
 
     /** The same, with whole checkpoints on these nodes. */
@@ -191,7 +230,8 @@ public sealed interface ToAgent extends Message {
           saveEvery,
           skipped,
           nodes,
-          checks);
+          checks,
+          meeting);
     }
 
     /** Returns the same with settings that replace those of the job's checks. */
@@ -206,7 +246,8 @@ public sealed interface ToAgent extends Message {
           saveEvery,
           skipped,
           keepers,
-          changed);
+          changed,
+          meeting);
     }
 
     /** Whether {@code rank} must take the state from the source. */

@@ -141,8 +141,8 @@ public sealed interface ToMaster extends Message {
       double unitsPerSecond) {}
 
   /**
-   * The process is connected, its libraries are loaded, it can join a group; a plain command: it
-   * runs.
+   * The process is connected, its libraries are loaded, it can join a group. A stand-in is ready at
+   * once, and again with the pid when its process runs.
    *
    * @param unit what its throughput counts, empty for a plain command
    * @param sharded whether it holds a part of the state only, so that no worker can go on from
@@ -211,9 +211,6 @@ public sealed interface ToMaster extends Message {
    * @param worldSizes that can load the files; empty: any; null: as told before
    * @param reason why no other size can; follows "because"
    * @param durable false: the script saves when it likes, and writes to storage by itself
-   * @param paced whether the ranks leave the copies to the master, and the interval and the
-   *     checkpoints of durable files too. Unmanaged ranks of earlier releases, also in stored
-   *     journals, see to the latter themselves.
    */
   record SavesFiles(
       NodeId node,
@@ -221,8 +218,7 @@ public sealed interface ToMaster extends Message {
       long step,
       @Nullable List<Integer> worldSizes,
       String reason,
-      boolean durable,
-      boolean paced)
+      boolean durable)
       implements ToMaster {}
 
   /**

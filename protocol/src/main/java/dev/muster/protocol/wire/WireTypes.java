@@ -125,6 +125,7 @@ final class WireTypes {
           new Registration(ToAgent.Lease.class, 101),
           new Registration(ToAgent.Launch.class, 102),
           new Registration(ToAgent.Place.class, 103),
+          new Registration(ToAgent.Meeting.class, 41),
           new Registration(ToAgent.Form.class, 104),
           new Registration(ToAgent.Revoke.class, 105),
           new Registration(ToAgent.Kill.class, 106),

@@ -308,7 +308,7 @@ public final class SimulatedNode {
   // ---- what the agent hears and does
 
   private AgentEvent inbound(PeerId from, Message message) {
-    if (message instanceof ToAgent.Form form) {
+    if (message instanceof ToAgent.Form form && form.meeting() == null) {
       cluster.groups().opened(form);
     } else if (message instanceof ToAgent.Lease) {
       calm.leased();

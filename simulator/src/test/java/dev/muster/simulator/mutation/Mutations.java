@@ -81,9 +81,9 @@ final class Mutations {
               "return ("),
           new Mutation(
               "a member that ends is not missed while its group forms",
-              JOB + "group/TrainingGroup.java",
-              "boolean lives = state.grouped() || state.phase() == Phase.ORDERED;",
-              "boolean lives = state.phase() == Phase.TRAINING;"),
+              JOB + "group/MemberExits.java",
+              "boolean lives = job.grouped() || job.phase() == Phase.ORDERED;",
+              "boolean lives = job.phase() == Phase.TRAINING;"),
           new Mutation(
               "whoever comes first gives the state",
               JOB + "group/StartChoice.java",

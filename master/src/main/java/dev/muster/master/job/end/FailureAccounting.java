@@ -117,8 +117,7 @@ public final class FailureAccounting {
   }
 
   private Verdict ownError(Verdict verdict, Failure failure) {
-    boolean holdsState =
-        job.spec().worker().managed() && !job.restartsAsWhole() && job.committedStep() > 0;
+    boolean holdsState = !job.restartsAsWhole() && job.committedStep() > 0;
     boolean saved = job.startStep() > 0 || ledger.newestStored().isPresent();
     boolean isSpare = failure.rank() < 0 && job.grouped(); // its end restarts no rank
     return OwnErrorRule.judge(
@@ -169,7 +168,7 @@ public final class FailureAccounting {
     var worker = job.spec().worker();
     String arguments = worker.environment().get("MUSTER_RESUME_ARGS");
     boolean restarted =
-        failure.generation().number() > 1 && (!worker.managed() || job.startStep() == 0);
+        failure.generation().number() > 1 && (job.hasStandIns() || job.startStep() == 0);
     boolean early = failure.kind() == FailureKind.USER_ERROR && failure.step() <= 0;
     return arguments != null && restarted && early
         ? "; no step was seen after this restart: check that the script takes --resume-args '%s'"
@@ -213,10 +212,7 @@ public final class FailureAccounting {
   }
 
   private Failure actual(Failure assumed, ToMaster.WorkerExited exited) {
-    var kind =
-        job.spec().worker().managed()
-            ? FailureKind.ofManaged(exited.exit(), exited.error())
-            : FailureKind.classify(exited.exit(), exited.error(), false).orElse(assumed.kind());
+    var kind = FailureKind.of(job.spec().worker(), exited.exit(), exited.error());
     boolean same = assumed.worker().equals(exited.worker());
     return new Failure(
         exited.worker(),

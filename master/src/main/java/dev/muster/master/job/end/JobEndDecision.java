@@ -253,7 +253,7 @@ public final class JobEndDecision {
   }
 
   /** All that was asked for is done. */
-  public void completed(String why, Effects<JobEvent> fx) {
+  private void completed(String why, Effects<JobEvent> fx) {
     succeeds(why, SAVES_NOTHING, fx);
   }
 
@@ -264,8 +264,17 @@ public final class JobEndDecision {
     }
   }
 
+  /** The processes of all stand-ins have exited with 0. */
+  public void allExited(String text, Effects<JobEvent> fx) {
+    if (persisting.ownProblem().isEmpty()) {
+      completed(text, fx);
+    } else {
+      unsaved(text, persisting.ownProblem(), fx);
+    }
+  }
+
   /** All is done, and what a script saved last is in memory alone. */
-  public void unsaved(String why, String problem, Effects<JobEvent> fx) {
+  private void unsaved(String why, String problem, Effects<JobEvent> fx) {
     closing.keepSnapshots();
     var text =
         "%s, but the result is not on storage: %s; it stays in the memory of its"

@@ -132,7 +132,7 @@ public final class JobShutdown {
       outcome = outcome.with(unsavedSteps(fx));
     }
     boolean whole = state.phase() == Phase.TRAINING && outcome.state() == RunState.CANCELLED;
-    if (whole && !state.spec().worker().managed()) {
+    if (whole && state.hasStandIns()) {
       orders.send(state.group(), new ToAgent.Halt(state.group().generation()), fx);
     }
     state.enter(Phase.ENDING);

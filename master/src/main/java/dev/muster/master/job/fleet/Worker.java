@@ -6,7 +6,7 @@ import dev.muster.protocol.WorkerId;
 public final class Worker {
   public final WorkerId id;
   final Node node;
-  public final long launchedNs;
+  private long launchedNs;
   private long pid;
   private String endpoint = "";
   boolean ready;
@@ -24,6 +24,16 @@ public final class Worker {
     this.id = id;
     this.node = node;
     this.launchedNs = launchedNs;
+  }
+
+  /** Returns when its process was ordered. */
+  public long launchedNs() {
+    return launchedNs;
+  }
+
+  /** The process of a stand-in is ordered with its group. */
+  public void launched(long nowNs) {
+    launchedNs = nowNs;
   }
 
   /** As its agent tells. */

@@ -16,8 +16,8 @@ import java.util.List;
 import java.util.Optional;
 
 /**
- * Carries out what {@link AnomalyPolicy} decides about the silent failures of managed workers. A
- * report may arrive while its group ends for another reason, or after the next one was formed.
+ * Carries out what {@link AnomalyPolicy} decides about the silent failures of workers. A report may
+ * arrive while its group ends for another reason, or after the next one was formed.
  */
 public final class AnomalyHandler {
   private final JobState job;
@@ -49,6 +49,9 @@ public final class AnomalyHandler {
     if (firstKnown == null || found.generation().isBefore(firstKnown)) {
       return Optional.empty(); // an agent repeats what masters with another journal have handled
     }
+    if (job.hasStandIns()) {
+      return ofStandIns(found, fx);
+    }
     switch (found.kind()) {
       case Anomaly.REPLICAS_DIFFER, Anomaly.DEVICE_WRONG -> {
         if (!taints.isUndone(found)) {
@@ -78,6 +81,21 @@ public final class AnomalyHandler {
       default -> log.report(found, fx);
     }
     return Optional.empty();
+  }
+
+  /** A restart is the only remedy for their processes. */
+  private Optional<String> ofStandIns(ToMaster.Anomaly found, Effects<JobEvent> fx) {
+    if (!found.kind().equals(Anomaly.COLLECTIVE_MISMATCH)) {
+      log.report(found, fx);
+      return Optional.empty();
+    }
+    long number = log.record(found, "", fx);
+    if (!job.grouped() || !job.isNewest(found.generation())) {
+      return Optional.empty();
+    }
+    var cause = Mismatches.charge(found, job.group(), ending, fx);
+    cause.ifPresent(_ -> log.amend(number, "all ranks are restarted"));
+    return cause;
   }
 
   /** The ranks have trained nothing, and wait for the end of their group. */

@@ -14,6 +14,7 @@ import dev.muster.protocol.message.ToMaster;
 import dev.muster.protocol.run.Anomaly;
 import java.util.LinkedHashSet;
 import java.util.Optional;
+import java.util.OptionalLong;
 import java.util.Set;
 
 /**
@@ -59,6 +60,9 @@ public final class BadStepHandler {
       return Optional.empty();
     }
     losses.told(told).ifPresent(text -> fx.note("loss.not-finite", text));
+    if (job.hasStandIns()) {
+      return stopOrGoOn(losses.decide(job.config().lossRule(), _ -> OptionalLong.empty()), fx);
+    }
     return switch (losses.decide(job.config().lossRule(), ledger::savedUpTo)) {
       case BadStepPolicy.Decision.GoOn _, BadStepPolicy.Decision.Regroup _ -> Optional.empty();
       case BadStepPolicy.Decision.Stop(var reason) -> {
@@ -74,6 +78,14 @@ public final class BadStepHandler {
     };
   }
 
+  /** The processes of stand-ins cannot be told to roll back or to skip a batch. */
+  private Optional<String> stopOrGoOn(BadStepPolicy.Decision decision, Effects<JobEvent> fx) {
+    if (decision instanceof BadStepPolicy.Decision.Stop(var reason)) {
+      ending.diverged(reason, fx);
+    }
+    return Optional.empty();
+  }
+
   /** Returns whether {@link #found} takes anomalies of this kind. */
   static boolean handles(String kind) {
     return KINDS.contains(kind);
@@ -83,6 +95,13 @@ public final class BadStepHandler {
   Optional<String> found(ToMaster.Anomaly found, Effects<JobEvent> fx) {
     var checks = job.spec().checks();
     boolean spike = found.kind().equals(Anomaly.LOSS_SPIKE);
+    if (job.hasStandIns()) {
+      log.report(found, fx);
+      return spike
+          ? stopOrGoOn(
+              losses.spiked(found, checks.lossSpike(), false, _ -> OptionalLong.empty()), fx)
+          : Optional.empty();
+    }
     if (found.kind().equals(Anomaly.UPDATE_SKIPPED) || found.evidence().containsKey("inPlace")) {
       recordOnce(found, "all ranks skip the update of this step", fx);
       return Optional.empty();

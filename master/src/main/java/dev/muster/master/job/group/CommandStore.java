@@ -1,11 +1,14 @@
 package dev.muster.master.job.group;
 
+import dev.muster.master.budget.Failure;
+import dev.muster.master.budget.FailureKind;
 import dev.muster.master.job.fleet.AgentCommands;
 import dev.muster.master.job.fleet.Fleet;
 import dev.muster.master.job.state.JobEvent;
 import dev.muster.master.job.state.JobView;
 import dev.muster.master.job.state.Phase;
 import dev.muster.master.job.state.StatusLine;
+import dev.muster.protocol.Exit;
 import dev.muster.protocol.Generation;
 import dev.muster.protocol.NodeId;
 import dev.muster.protocol.core.Effects;
@@ -18,7 +21,7 @@ import java.util.TreeMap;
 import java.util.stream.Collectors;
 
 /**
- * The store at which the ranks of a plain group meet: each generation has one of its own, served by
+ * The store at which the processes of stand-ins meet: each generation has one of its own, served by
  * the agent on the node of rank 0, so that no rank of a former one is taken for one of this.
  */
 final class CommandStore {
@@ -35,6 +38,7 @@ final class CommandStore {
   private final StatusLine status;
   private int failures; // since one was open
   private long nextNs;
+  private int starts; // how many groups have started their processes
 
   CommandStore(JobView job, Fleet fleet, AgentCommands orders, StatusLine status) {
     this.job = job;
@@ -43,14 +47,38 @@ final class CommandStore {
     this.status = status;
   }
 
-  /** Whether an agent serves it; otherwise rank 0 does. */
-  boolean wanted() {
-    return job.spec().worker().store() == JobSpec.Store.AGENT;
+  /**
+   * A script must not take the first start under masters with an empty journal for its first of
+   * all.
+   */
+  void countFormerStarts() {
+    if (starts == 0 && job.nodesReturn()) {
+      starts = (int) job.highest().number();
+    }
   }
 
-  /** How long the next try has to wait, ns; 0: no time. */
-  long heldBackNs(long nowNs) {
-    return failures == 0 ? 0 : Math.max(0, nextNs - nowNs);
+  /** Takes the meeting of an adopted group; null if its members are no stand-ins. */
+  void adopt(ToAgent.Meeting meeting) {
+    starts = meeting == null ? 0 : meeting.restarts() + 1;
+  }
+
+  ToAgent.Meeting nextMeeting(String endpoint) {
+    failures = 0;
+    return new ToAgent.Meeting(starts++, endpoint);
+  }
+
+  /** Whether an agent serves it; otherwise rank 0 does. */
+  boolean wanted() {
+    return job.hasStandIns() && job.spec().worker().store() == JobSpec.Store.AGENT;
+  }
+
+  /** Returns whether the next try has to wait; {@link JobEvent.Recheck} follows then. */
+  boolean backsOff(Effects<JobEvent> fx) {
+    boolean waits = failures > 0 && fx.nowNs() < nextNs;
+    if (waits) {
+      fx.timer(TIMER, nextNs - fx.nowNs(), new JobEvent.Recheck());
+    }
+    return waits;
   }
 
   void open(Effects<JobEvent> fx) {
@@ -97,15 +125,18 @@ final class CommandStore {
   }
 
   boolean opening(Generation generation) {
-    return job.phase() == Phase.JOINING && generation.equals(job.group().generation());
+    return job.phase() == Phase.ORDERED && generation.equals(job.group().generation());
   }
 
   private boolean serves(Generation generation) {
-    return job.phase() == Phase.TRAINING && generation.equals(job.group().generation());
+    return job.grouped() && generation.equals(job.group().generation());
   }
 
-  void opened() {
-    failures = 0;
+  /** Returns the failure of a store that has not been opened, which is charged to rank 0. */
+  Failure failure() {
+    var group = job.group();
+    return new Failure(
+        group.worker(0), 0, group.generation(), -1, FailureKind.INFRASTRUCTURE, Exit.FENCED, "");
   }
 
   /** What happened and what to do; the next try waits, longer each time. */

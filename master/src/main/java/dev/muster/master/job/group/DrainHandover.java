@@ -18,7 +18,7 @@ import java.util.function.IntToLongFunction;
 import java.util.stream.IntStream;
 
 /**
- * Moves the ranks of managed workers off the nodes that have given notice.
+ * Moves the ranks off the nodes that have given notice.
  *
  * <pre>
  *   the group trains  successors start elsewhere; once they are ready, or none can be, it halts
@@ -97,7 +97,8 @@ public final class DrainHandover {
       return halts();
     }
     if (halts()) {
-      return halt.stands() || haltOverdue(fx);
+      // The agent of a stand-in limits the halt, and its process answers by exiting.
+      return halt.stands() || !state.hasStandIns() && haltOverdue(fx);
     }
     if (state.phase() == Phase.TRAINING) {
       prepare(checking, fx);
@@ -125,6 +126,13 @@ public final class DrainHandover {
     successors.launch(fx);
     boolean awaited = checking || successors.starting() || fleet.count().suspects() > 0;
     if (hurries(fx) || !awaited && drain.settled(fx)) {
+      halt.begin(fx);
+    }
+  }
+
+  /** The signal that gave notice has ended a rank, so the others get their time to save at once. */
+  void haltNow(Effects<JobEvent> fx) {
+    if (state.phase() == Phase.TRAINING && !halt.begun()) {
       halt.begin(fx);
     }
   }
@@ -157,8 +165,8 @@ public final class DrainHandover {
     return halt.stands();
   }
 
-  void nodeBack(NodeId node, Effects<JobEvent> fx) {
-    if (halts()) {
+  void repeatHalt(NodeId node, Effects<JobEvent> fx) {
+    if (halt.begun()) {
       halt.ask(node, fx);
     }
   }

@@ -3,8 +3,8 @@ package dev.muster.master.job.group;
 import dev.muster.master.checkpoint.Exposure;
 import dev.muster.master.job.end.JobEndDecision;
 import dev.muster.master.job.saving.CheckpointCommit;
-import dev.muster.master.job.saving.Checkpointing;
 import dev.muster.master.job.saving.Copying;
+import dev.muster.master.job.state.JobAction;
 import dev.muster.master.job.state.JobEvent;
 import dev.muster.master.job.state.JobView;
 import dev.muster.master.job.state.SavePacing;
@@ -14,13 +14,15 @@ import dev.muster.protocol.message.ToAgent;
 import dev.muster.protocol.message.ToMaster;
 
 /** Rounds of checkpoints and of copies of the group that trains; between groups there are none. */
-public final class GroupCheckpoints implements Checkpointing {
+public final class GroupCheckpoints {
   private final JobView job;
   private final Exposure exposure;
   private final JobEndDecision ending;
   private final SavePacing saves;
   private final CheckpointCommit persisting;
   private final Copying copying;
+  private final ScriptFiles files;
+  private boolean isRunning;
   private boolean hasFiles; // when the rounds began
   private boolean sendsFiles; // the rounds of this group have begun for them
 
@@ -35,13 +37,15 @@ public final class GroupCheckpoints implements Checkpointing {
       SavePacing saves,
       CheckpointCommit persisting,
       Copying copying,
-      JobEndDecision ending) {
+      JobEndDecision ending,
+      ScriptFiles files) {
     this.job = job;
     this.exposure = exposure;
     this.ending = ending;
     this.saves = saves;
     this.persisting = persisting;
     this.copying = copying;
+    this.files = files;
   }
 
   /** The clock is another one. */
@@ -51,19 +55,32 @@ public final class GroupCheckpoints implements Checkpointing {
 
   /** The group trains on under another master. */
   void goOn(Effects<JobEvent> fx) {
-    persisting.rounds().masterReplaced(fx);
-    copying.rounds().masterReplaced(fx);
+    files.masterReplaced();
+    if (isRunning) {
+      persisting.rounds().masterReplaced(fx);
+      copying.rounds().masterReplaced(fx);
+    }
+  }
+
+  ScriptFiles files() {
+    return files;
   }
 
   /** A node of the group is linked again. */
   void nodeBack(NodeId node, Effects<JobEvent> fx) {
     saves.nodeBack(node, fx);
-    persisting.nodeBack(node, ending.finishing(), fx);
-    copying.nodeBack(node, fx);
+    if (isRunning) {
+      persisting.nodeBack(node, ending.finishing(), fx);
+      copying.nodeBack(node, fx);
+    }
   }
 
-  /** The group trains. */
+  /** Begins the rounds of a group that trains, when they are due. */
   void start(Effects<JobEvent> fx) {
+    if (isRunning || job.hasStandIns() && !files.beginsRounds(fx)) {
+      return;
+    }
+    isRunning = true;
     exposure.trains(job.group().nodes().size(), fx.nowNs());
     startRounds(fx);
   }
@@ -77,7 +94,8 @@ public final class GroupCheckpoints implements Checkpointing {
 
   /** A script says what it saves only after its group has begun. */
   void savesFiles(boolean wentBack, Effects<JobEvent> fx) {
-    if (wentBack || hasFiles != job.files().used() || sendsFiles != job.files().durable()) {
+    boolean hasChanged = hasFiles != job.files().used() || sendsFiles != job.files().durable();
+    if (isRunning && (wentBack || hasChanged)) {
       stopRounds(fx);
       startRounds(fx);
     }
@@ -85,6 +103,8 @@ public final class GroupCheckpoints implements Checkpointing {
 
   /** The group ends. */
   void stop(Effects<JobEvent> fx) {
+    isRunning = false;
+    files.stop();
     exposure.rests(fx.nowNs());
     stopRounds(fx);
   }
@@ -94,27 +114,37 @@ public final class GroupCheckpoints implements Checkpointing {
     copying.rounds().stop(fx);
   }
 
-  @Override
+  /** An operator wants a checkpoint now. */
   public void requested(JobEvent.CheckpointRequested request, Effects<JobEvent> fx) {
-    persisting.requested(request, fx);
+    if (lacksSnapshots()) {
+      fx.perform(new JobAction.Answer(request.request(), false, Reloads.NO_STATE));
+    } else {
+      persisting.requested(request, fx);
+    }
   }
 
-  @Override
+  private boolean lacksSnapshots() {
+    return job.hasStandIns() && !(isRunning && job.files().durable());
+  }
+
+  /** The checkpoints on storage were deleted. */
   public void deleted(Effects<JobEvent> fx) {
-    persisting.deleted(fx);
+    if (!lacksSnapshots()) {
+      persisting.deleted(fx);
+    }
   }
 
-  @Override
+  /** The next checkpoint is due. */
   public void persistDue(Effects<JobEvent> fx) {
     persisting.rounds().due(fx);
   }
 
-  @Override
+  /** The next copies are due. */
   public void copyDue(Effects<JobEvent> fx) {
     copying.rounds().due(fx);
   }
 
-  @Override
+  /** A node has sent its shards of a round, or failed to. */
   public void shardsWritten(ToMaster.ShardsWritten written, Effects<JobEvent> fx) {
     if (written.to() == ToAgent.Medium.MEMORY) {
       copying.rounds().told(written, fx);
@@ -124,7 +154,7 @@ public final class GroupCheckpoints implements Checkpointing {
     }
   }
 
-  @Override
+  /** A node has made a checkpoint of the shards, or failed to. */
   public void committed(ToMaster.CheckpointCommitted committed, Effects<JobEvent> fx) {
     persisting.committed(committed, fx);
     ending.considerDone(fx);

@@ -3,6 +3,7 @@ package dev.muster.master.job.group;
 import dev.muster.master.checkpoint.CheckpointLedger;
 import dev.muster.master.job.fleet.Fleet;
 import dev.muster.master.job.fleet.HostParts;
+import dev.muster.master.job.fleet.Worker;
 import dev.muster.master.job.resume.LoadReport;
 import dev.muster.master.job.resume.ResumeRule;
 import dev.muster.master.job.resume.StateChoice;
@@ -24,6 +25,7 @@ import dev.muster.protocol.NodeId;
 import dev.muster.protocol.SkippedBatches;
 import dev.muster.protocol.WorkerId;
 import dev.muster.protocol.core.Effects;
+import dev.muster.protocol.core.Observation;
 import dev.muster.protocol.local.RestoreProblem;
 import dev.muster.protocol.message.ToAgent;
 import dev.muster.protocol.run.GroupFormed;
@@ -31,8 +33,10 @@ import dev.muster.protocol.run.Recovery;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Locale;
+import java.util.Map;
 import java.util.Optional;
 import java.util.TreeMap;
+import java.util.stream.IntStream;
 
 /**
  * Makes a group of the workers that were chosen: at which rank, and whose state they go on from.
@@ -181,6 +185,10 @@ public final class GroupFormation {
    * @param workers as they were chosen: survivors first, or by rank if the job has a mesh
    */
   void form(List<WorkerId> workers, String reason, Effects<JobEvent> fx) {
+    if (state.hasStandIns()) {
+      formOfStandIns(workers, reason, fx);
+      return;
+    }
     var former = state.group();
     var survivors = new ArrayList<WorkerId>(workers.size());
     var newcomers = new ArrayList<WorkerId>();
@@ -228,6 +236,47 @@ public final class GroupFormation {
     }
   }
 
+  /** Their processes ask for a state later, so no saved state is chosen or given up yet. */
+  private void formOfStandIns(List<WorkerId> workers, String reason, Effects<JobEvent> fx) {
+    final var former = state.group();
+    var members =
+        IntStream.range(0, workers.size()).mapToObj(rank -> new Member(workers.get(rank), rank));
+    state.regroup(new Group(state.highest().next(), members.toList()));
+    saves.formed();
+    start =
+        StartChoice.Start.unread(
+            new ToAgent.Form(state.group(), 0, -1, List.of()).saving(saves.every()));
+    choice.formed(null);
+    ledger.begins(state.highest(), Long.MAX_VALUE);
+    noteStandIns(reason, fx);
+    seating.formed(former, fx);
+    if (recoveries.underWay()) {
+      recoveries.formed(Recovery.Kind.RESTART, steps.committed(), 0);
+    }
+  }
+
+  private void noteStandIns(String reason, Effects<JobEvent> fx) {
+    int ranks = state.group().worldSize();
+    fx.note(
+        new Observation(
+            "generation.formed",
+            "generation %s: %d ranks: %s".formatted(state.highest(), ranks, reason),
+            Map.of(
+                "generation",
+                state.highest().number(),
+                "workers",
+                ranks,
+                "members",
+                state.memberNames())));
+  }
+
+  /** The processes of the stand-ins start now, and count their steps from the beginning. */
+  void meetAt(ToAgent.Meeting meeting, long nowNs) {
+    start = StartChoice.Start.unread(start.order().meeting(meeting));
+    steps.goOnFrom(0);
+    fleet.workers(Worker::member).forEach(member -> member.launched(nowNs));
+  }
+
   /**
    * A script that is restarted as a whole has chosen its step. Returns whether that is before the
    * group's start, whose state is then given up.
@@ -251,6 +300,11 @@ public final class GroupFormation {
     choice.formed(null);
     hasStepped = false;
     saves.adopt(adopted.saveEvery(), order.saveEvery());
+    if (state.hasStandIns()) {
+      steps.reached(adopted.step());
+      noteStandIns(AdoptedGroup.REASON, fx);
+      return;
+    }
     parts.told(group, adopted.parts());
     ledger.begins(group.generation(), order.startStep());
     steps.skip(new SkippedBatches(order.skipped()));

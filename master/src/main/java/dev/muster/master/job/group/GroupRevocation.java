@@ -103,7 +103,8 @@ public final class GroupRevocation {
   private void tellNodes(String cause, Effects<JobEvent> fx) {
     var generation = state.group().generation();
     revocation = new Revocation(state.group(), fleet);
-    fx.note("generation.revoked", "generation %s ends: %s".formatted(generation, cause));
+    String restart = state.hasStandIns() ? "; all its ranks are restarted" : "";
+    fx.note("generation.revoked", "generation %s ends: %s%s".formatted(generation, cause, restart));
     status.says(Doing.REGROUPING, "generation %s ends".formatted(generation), fx);
     var order = new ToAgent.Revoke(generation, cause);
     for (var id : state.group().nodes()) {
@@ -169,7 +170,9 @@ public final class GroupRevocation {
 
   /** Whether it is over; waits for the other live nodes to know what they hold. */
   boolean done() {
-    return revocation.answered() && (!revocation.acknowledged().isEmpty() || fenced);
+    // The processes of stand-ins commit nothing that the next group would have to wait for.
+    return revocation.answered()
+        && (!revocation.acknowledged().isEmpty() || fenced || state.hasStandIns());
   }
 
   /**
@@ -194,7 +197,7 @@ public final class GroupRevocation {
       leftOut.add(revocation.acknowledged());
       return true;
     }
-    boolean ownGroups = state.spec().worker().ownGroups();
+    boolean ownGroups = state.spec().worker().script();
     if (!ownGroups) {
       heartbeats.outlast(revocation);
     }

@@ -45,6 +45,7 @@ public final class GroupStartup {
   private final ConnectivityChecks reach;
   private final HealthCheckScheduler fitness;
   private final LayoutChoice layouts;
+  private final CommandStore store;
   private final Map<Milestone, RollCall> reached = new EnumMap<>(Milestone.class);
 
   /**
@@ -76,11 +77,13 @@ public final class GroupStartup {
     this.reach = reach;
     this.fitness = fitness;
     this.layouts = layouts;
+    this.store = new CommandStore(state, fleet, orders, status);
   }
 
   /** The next group is decided; {@link #begin} follows once the journal holds it. */
   void form(List<WorkerId> workers, String reason, Effects<JobEvent> fx) {
     reached.clear();
+    store.countFormerStarts();
     formation.form(workers, reason, fx);
     state.enter(Phase.ORDERED);
     state.awaitDurable(state.group().generation());
@@ -89,11 +92,27 @@ public final class GroupStartup {
   /** Earlier masters have told the nodes, which repeat how far they are. */
   void adopt(AdoptedGroup adopted, Effects<JobEvent> fx) {
     formation.adopt(adopted, fx);
+    store.adopt(adopted.form().meeting());
     state.enter(Phase.ORDERED);
     state.enter(Phase.JOINING);
     steps.begin();
     status.says(Doing.REGROUPING, "generation " + state.group().generation() + " is adopted", fx);
     limit(fx);
+  }
+
+  CommandStore store() {
+    return store;
+  }
+
+  /**
+   * Tells the nodes of a group of stand-ins, which start their processes.
+   *
+   * @param endpoint of the store, as in {@link ToAgent.Place}
+   */
+  void beginAt(String endpoint, Effects<JobEvent> fx) {
+    formation.meetAt(store.nextMeeting(endpoint), fx.nowNs());
+    reach.runs();
+    begin(fx);
   }
 
   /** Its nodes are told. */
@@ -186,7 +205,7 @@ public final class GroupStartup {
       state.restored();
     }
     if (milestone == Milestone.STEPPED) {
-      steps.asWhole(step == 0 && state.spec().worker().ownGroups());
+      steps.asWhole(state.hasStandIns() || step == 0 && state.spec().worker().ownGroups());
     }
   }
 
@@ -215,7 +234,8 @@ public final class GroupStartup {
   void says(Effects<JobEvent> fx) {
     var other = layouts.words(state.group().worldSize());
     var layout = other.isEmpty() ? "" : " in the layout " + other;
-    status.says(Doing.TRAINING, "training" + layout + fitness.remark(), fx);
+    String doing = state.hasStandIns() ? "running" : "training";
+    status.says(Doing.TRAINING, doing + layout + fitness.remark(), fx);
   }
 
   /**

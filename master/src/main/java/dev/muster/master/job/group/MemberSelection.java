@@ -54,9 +54,15 @@ final class MemberSelection {
     this.seating = seating;
   }
 
-  /** With a mesh, the workers of a group that forms are in the order of their ranks. */
+  /**
+   * With a mesh or with stand-ins, the workers of a group that forms are in the order of their
+   * ranks.
+   */
   Rendezvous.Decision decide(Effects<JobEvent> fx) {
     var decision = count(fx);
+    if (job.hasStandIns() && decision instanceof Rendezvous.Decision.Form(var chosen, var reason)) {
+      return new Rendezvous.Decision.Form(seating.seatByNode(chosen, offered(chosen)), reason);
+    }
     if (!(decision instanceof Rendezvous.Decision.Form(var chosen, var reason))
         || !seating.applies(chosen.size())) {
       return decision;
@@ -109,7 +115,7 @@ final class MemberSelection {
     if (job.firstGroup() && nowNs < lastCallNs && count.nodesWithSpares() < nodesWanted) {
       return lastCall(lastCallNs - nowNs);
     }
-    boolean first = job.firstGroup() || resumesOnNodes();
+    boolean first = job.firstGroup() || resumesOnNodes() || nodesCome();
     int starting = awaited(first);
     var fewer = meanwhile.decides() ? fewerThanWanted() : List.<Integer>of();
     if (!fewer.isEmpty()) {
@@ -141,6 +147,33 @@ final class MemberSelection {
           spread(form, nowNs);
       case Rendezvous.Decision other -> other;
     };
+  }
+
+  /**
+   * Returns whether a node has registered since the group ended, so that others may be on their way
+   * too. To take them in later would restart all processes of stand-ins again.
+   */
+  private boolean nodesCome() {
+    return job.hasStandIns() && newestArrivalNs() >= job.gatheringSinceNs();
+  }
+
+  /**
+   * Returns for how long stand-ins train on, so that one restart takes in all nodes that come
+   * together.
+   */
+  long lastCallLeftNs(long nowNs) {
+    boolean mayCome =
+        job.hasStandIns()
+            && spares().stream().anyMatch(spare -> !job.group().spans(spare.id.node()));
+    return mayCome ? Math.max(0, newestArrivalNs() + job.spec().lastCallNs() - nowNs) : 0;
+  }
+
+  private long newestArrivalNs() {
+    return fleet.nodes().stream()
+        .filter(Node::takesPart)
+        .mapToLong(Node::registeredNs)
+        .max()
+        .orElse(Long.MIN_VALUE);
   }
 
   /** The nodes of a resumed run arrive one by one, as at its start, and get the same last call. */

@@ -14,6 +14,7 @@ import dev.muster.protocol.WorkerId;
 import dev.muster.protocol.core.Effects;
 import dev.muster.protocol.topology.Placement;
 import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -21,9 +22,9 @@ import java.util.function.IntPredicate;
 import java.util.stream.IntStream;
 
 /**
- * Seats managed workers by the job's mesh. A tensor-parallel group that spans nodes slows every
- * step of all ranks, so keeping it whole is worth one process start or one transfer of its shards.
- * It is never worth a committed step.
+ * Seats workers by the job's mesh. A tensor-parallel group that spans nodes slows every step of all
+ * ranks, so keeping it whole is worth one process start or one transfer of its shards. It is never
+ * worth a committed step.
  */
 public final class MeshSeating {
   private final JobView job;
@@ -73,6 +74,15 @@ public final class MeshSeating {
             .map(Member::worker)
             .toList();
     return continuesFrom(unmoved) > step ? unmoved : placed;
+  }
+
+  /** Returns the worker of each rank, with consecutive ranks on each node, as under torchrun. */
+  List<WorkerId> seatByNode(List<WorkerId> chosen, List<WorkerId> offered) {
+    Comparator<NodeId> order =
+        shares.followsNodes() ? WorkersPerNode.BY_NODE_RANK : Comparator.naturalOrder();
+    return mesh.seatConsecutively(chosen.size(), offered)
+        .orElseGet(() ->
+            chosen.stream().sorted().sorted(Comparator.comparing(WorkerId::node, order)).toList());
   }
 
   /** Returns the step that these workers hold together at these ranks; 0 if none. */

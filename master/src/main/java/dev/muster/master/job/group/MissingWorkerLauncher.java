@@ -248,7 +248,7 @@ final class MissingWorkerLauncher {
   void launchOn(Node node, Effects<JobEvent> fx) {
     var worker = fleet.add(new WorkerId(node.id, node.nextWorkerNumber()), fx.nowNs());
     fx.note(new WorkerLaunched(worker.id).observation());
-    orders.send(node.id, new ToAgent.Launch(worker.id, null, firstWorldSize), fx);
+    orders.send(node.id, new ToAgent.Launch(worker.id, firstWorldSize), fx);
     fx.timer(
         "start/" + worker.id, startTimeoutNs(worker.id, fx), new JobEvent.StartOverdue(worker.id));
   }

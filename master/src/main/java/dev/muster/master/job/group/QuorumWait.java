@@ -120,9 +120,12 @@ public final class QuorumWait {
     fleet.worker(worker).filter(Worker::ready).ifPresent(meanwhile::ready);
   }
 
-  /** Returns whether more workers are starting than replace the loss of a few nodes. */
+  /**
+   * Returns whether more workers are starting than replace the loss of a few nodes. Stand-ins are
+   * all replaced, one after the other.
+   */
   boolean manyStarting() {
-    return fleet.count().starting() > FEW_WORKERS;
+    return state.hasStandIns() || fleet.count().starting() > FEW_WORKERS;
   }
 
   /**
@@ -174,7 +177,11 @@ public final class QuorumWait {
 
   /** Starts a worker in the place of one that has retired, even if lost ones are not replaced. */
   void replace(NodeId node, Effects<JobEvent> fx) {
-    if (fleet.node(node).takesPart() && !fleet.node(node).leaves() && !state.launchesWithheld()) {
+    boolean hasRoom = fleet.node(node).freeSlots() > 0;
+    if (fleet.node(node).takesPart()
+        && !fleet.node(node).leaves()
+        && hasRoom
+        && !state.launchesWithheld()) {
       launching.launchOn(fleet.node(node), fx);
     }
   }
@@ -192,8 +199,9 @@ public final class QuorumWait {
           fx);
       return Optional.empty();
     }
-    // Ranks that save files could not pass their state on, even if they came back.
-    var holder = holders.awaited(fx.nowNs()).filter(_ -> !state.files().used());
+    // Ranks that end with their group could not pass their state on, even if they came back.
+    var holder =
+        holders.awaited(fx.nowNs()).filter(_ -> !state.files().used() && !state.hasStandIns());
     if (holder.isPresent()) {
       status.says(
           Doing.WAITING,
@@ -283,7 +291,10 @@ public final class QuorumWait {
 
   /** For whose sake the group ends now; empty: it goes on until others are ready, too. */
   Optional<WorkerId> newcomer(Effects<JobEvent> fx) {
-    long waitNs = Growth.waitNs(selection.growth(), state.spec().startTimeoutNs(), fx.nowNs());
+    long waitNs =
+        Math.max(
+            Growth.waitNs(selection.growth(), state.spec().startTimeoutNs(), fx.nowNs()),
+            selection.lastCallLeftNs(fx.nowNs()));
     if (waitNs > 0) {
       fx.timer(RECHECK, waitNs, new JobEvent.Recheck());
       return Optional.empty();
@@ -295,14 +306,23 @@ public final class QuorumWait {
         : Optional.empty();
   }
 
+  /** Returns the members and the spares that may take a rank. */
+  Stream<WorkerId> candidates() {
+    return Stream.concat(
+        fleet.survivors().stream(), selection.spares().stream().map(spare -> spare.id));
+  }
+
   /** Returns whether the group that trains should end to bring split tensor groups together. */
   boolean rejoinsTensorGroups() {
-    return state.spec().replace() && selection.rejoinsTensorGroups();
+    return state.spec().replace() && !state.hasStandIns() && selection.rejoinsTensorGroups();
   }
 
   /** Why the group that trains ends for the sake of a faster node; empty: it goes on. */
   Optional<String> faster(Effects<JobEvent> fx) {
-    var node = state.spec().replace() ? selection.replaceable() : Optional.<Node>empty();
+    var node =
+        state.spec().replace() && !state.hasStandIns()
+            ? selection.replaceable()
+            : Optional.<Node>empty();
     if (node.isEmpty()) {
       return Optional.empty();
     }

@@ -38,7 +38,7 @@ import java.util.Set;
  * <p>If the snapshot cannot be saved, the former workers continue.
  */
 public final class Reloads {
-  /** Why a run cannot be reloaded, paused or resized. */
+  /** Why a run cannot be reloaded, paused or resized, and why no node of it can be cordoned. */
   public static final String NO_STATE =
       "Muster holds no state of this run: its training has not begun, or its script uses neither"
           + " muster.resumable, muster.elastic nor a framework with an adapter";
@@ -64,7 +64,7 @@ public final class Reloads {
   private final Fleet fleet;
   private final Drain drain;
   private final StatusLine status;
-  private final ReloadHandover handover;
+  private final WorkerHandover handover;
   private final AnomalyLog anomalies;
   private final DrainHalt halt;
   private final OutdatedWorkers outdated;
@@ -83,7 +83,7 @@ public final class Reloads {
       AgentCommands orders,
       Drain drain,
       StatusLine status,
-      ReloadHandover handover,
+      WorkerHandover handover,
       AnomalyLog anomalies) {
     this.state = state;
     this.fleet = fleet;
@@ -165,11 +165,6 @@ public final class Reloads {
   }
 
   // ---- while there is a group
-
-  /** Returns whether the workers that run are to end for a reload. */
-  boolean wantsEnd() {
-    return stage == Stage.SAVING || state.launchesWithheld();
-  }
 
   /** Returns whether the members have been told to halt, and their group has not ended yet. */
   boolean halts() {

@@ -76,7 +76,7 @@ final class ShrinkOrWait {
   }
 
   void ready(Worker worker) {
-    starts.add((worker.readyNs() - worker.launchedNs) / SECOND);
+    starts.add((worker.readyNs() - worker.launchedNs()) / SECOND);
   }
 
   void lost(NodeId node, long nowNs) {

@@ -28,7 +28,8 @@ public final class SnapshotHalt {
 
   /** Returns false if the group can end at once, because a halt would save nothing. */
   boolean begin(String cause, Effects<JobEvent> fx) {
-    if (state.phase() == Phase.TRAINING && state.haltsAtSnapshot() && !halt.begun()) {
+    boolean maySave = state.haltsAtSnapshot() || state.hasStandIns(); // in the script's own way
+    if (state.phase() == Phase.TRAINING && maySave && !halt.begun()) {
       this.cause = cause;
       halt.begin(fx);
     }
@@ -58,8 +59,8 @@ public final class SnapshotHalt {
     return halt.begun() && worker.member() && (exit.terminated() || exit.success());
   }
 
-  void nodeBack(NodeId node, Effects<JobEvent> fx) {
-    if (halts()) {
+  void repeat(NodeId node, Effects<JobEvent> fx) {
+    if (halt.begun()) {
       halt.ask(node, fx);
     }
   }

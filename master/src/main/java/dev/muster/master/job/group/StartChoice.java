@@ -37,7 +37,7 @@ final class StartChoice {
    * @param fetches by node, what lies elsewhere
    */
   record Start(ToAgent.Form order, Choice saved, SortedMap<NodeId, ToAgent.Fetch> fetches) {
-    private static Start unread(ToAgent.Form order) {
+    static Start unread(ToAgent.Form order) {
       return new Start(order, null, new TreeMap<>());
     }
 
@@ -176,7 +176,8 @@ final class StartChoice {
             0,
             List.of(),
             List.of(),
-            Map.of());
+            Map.of(),
+            null);
     return new Start(form, saved, memory ? plan.fetches(saved.point()) : new TreeMap<>());
   }
 }

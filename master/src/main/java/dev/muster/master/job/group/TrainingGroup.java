@@ -1,14 +1,9 @@
 package dev.muster.master.job.group;
 
-import dev.muster.master.job.data.Datasets;
-import dev.muster.master.job.data.Lending;
 import dev.muster.master.job.end.JobEndDecision;
 import dev.muster.master.job.fleet.Node;
-import dev.muster.master.job.fleet.Worker;
-import dev.muster.master.job.group.WorkerFailures.Casualty;
 import dev.muster.master.job.resume.LoadReport;
-import dev.muster.master.job.saving.Checkpointing;
-import dev.muster.master.job.state.GroupEndCause;
+import dev.muster.master.job.resume.ScriptResumes;
 import dev.muster.master.job.state.JobEvent;
 import dev.muster.master.job.state.JobState;
 import dev.muster.master.job.state.Phase;
@@ -19,25 +14,22 @@ import dev.muster.protocol.NodeId;
 import dev.muster.protocol.WorkerId;
 import dev.muster.protocol.core.Buggify;
 import dev.muster.protocol.core.Effects;
-import dev.muster.protocol.core.Observation;
 import dev.muster.protocol.local.RestoreProblem;
 import dev.muster.protocol.message.ToMaster;
 import dev.muster.protocol.run.Anomaly;
 import java.util.List;
-import java.util.Map;
 import java.util.Optional;
 import java.util.stream.Stream;
 
 /**
- * A group of managed workers, which keep their processes: gather, form, train, revoke, gather again
- * (ULFM: revoke, agree, shrink). The agreement itself is made in the data plane; here the nodes
- * only report which step it ended with.
+ * The group of a job: gather, form, train, revoke, gather again (ULFM: revoke, agree, shrink). The
+ * agreement itself is made in the data plane; here the nodes only report which step it ended with.
  *
  * <p>Each stage is a class: {@link QuorumWait}, {@link GroupFormation}, {@link GroupStartup},
- * {@link GroupCheckpoints} while it trains, {@link GroupRevocation}. This one leads from one to the
- * next.
+ * {@link GroupCheckpoints} while it trains, {@link GroupEnding}. This one leads from one to the
+ * next. A worker keeps its process from group to group, unless it retires; a stand-in always does.
  */
-public final class TrainingGroup implements GroupLife {
+public final class TrainingGroup {
   /** Timer of what a group waits for while it joins or ends, one thing at a time. */
   static final String OVERDUE = "overdue";
 
@@ -57,8 +49,11 @@ public final class TrainingGroup implements GroupLife {
   private final BadStepHandler divergence;
   private final AnomalyHandler anomalies;
   private final GroupCheckpoints checkpoints;
-  private final Lending lending;
-  private final Datasets datasets;
+  private final DataRequests data;
+  private final ScriptResumes resumes;
+  private final StandInExits standIns;
+  private final GroupEnding groupEnding;
+  private final MemberExits exits;
 
   /** Creates the lifecycle of one job, which goes from one group to the next. */
   public TrainingGroup(
@@ -78,8 +73,8 @@ public final class TrainingGroup implements GroupLife {
       BadStepHandler divergence,
       AnomalyHandler anomalies,
       GroupCheckpoints checkpoints,
-      Lending lending,
-      Datasets datasets) {
+      DataRequests data,
+      ScriptResumes resumes) {
     this.state = state;
     this.ending = ending;
     this.reach = reach;
@@ -96,11 +91,57 @@ public final class TrainingGroup implements GroupLife {
     this.divergence = divergence;
     this.anomalies = anomalies;
     this.checkpoints = checkpoints;
-    this.lending = lending;
-    this.datasets = datasets;
+    this.data = data;
+    this.resumes = resumes;
+    this.standIns = new StandInExits(state);
+    this.groupEnding =
+        new GroupEnding(
+            state,
+            ending,
+            gathering,
+            drain,
+            halt,
+            reloads,
+            joining.store(),
+            revoking,
+            checkpoints,
+            standIns,
+            this::gather);
+    this.exits =
+        new MemberExits(
+            state,
+            ending,
+            groupEnding,
+            revoking,
+            gathering,
+            drain,
+            halt,
+            reloads,
+            fitness,
+            casualties,
+            standIns);
   }
 
-  @Override
+  /** Returns the part that ends groups. */
+  public GroupEnding ending() {
+    return groupEnding;
+  }
+
+  /** Returns the part that takes the exits of workers. */
+  public MemberExits exits() {
+    return exits;
+  }
+
+  /** Returns the part that takes requests for data. */
+  public DataRequests data() {
+    return data;
+  }
+
+  /**
+   * A new master took over.
+   *
+   * @param groupStays a group that trains goes on as it is; otherwise another one is formed
+   */
   public void masterReplaced(boolean groupStays, Effects<JobEvent> fx) {
     gathering.masterReplaced();
     handover.masterReplaced();
@@ -124,11 +165,14 @@ public final class TrainingGroup implements GroupLife {
     }
   }
 
-  @Override
+  /** Makes a group that masters of an earlier round formed the job's own, before any other. */
   public void adopt(AdoptedGroup adopted, Effects<JobEvent> fx) {
     gathering.end(fx);
     joining.adopt(adopted, fx);
     anomalies.formed();
+    if (state.hasStandIns()) {
+      checkpoints.files().started();
+    }
   }
 
   private void resumed(String what, Effects<JobEvent> fx) {
@@ -152,7 +196,7 @@ public final class TrainingGroup implements GroupLife {
 
   // ---- gather
 
-  @Override
+  /** Starts what is missing and forms the next group if its members are there. */
   public void gather(Effects<JobEvent> fx) {
     if (ending.finishing() || !rest.look(fx)) {
       return;
@@ -172,39 +216,45 @@ public final class TrainingGroup implements GroupLife {
     if (others && state.phase() == Phase.TRAINING) {
       joining.says(fx);
     }
+    if (state.phase() == Phase.TRAINING) {
+      checkpoints.start(fx);
+    }
     if (drain.endsGroup(fitness.underWay(), fx)) {
-      endForDrain(fx);
+      groupEnding.endForDrain(fx);
       return;
     }
     if (halt.halts()) {
-      regroup(halt.cause(), fx);
+      groupEnding.regroup(halt.cause(), fx);
       return;
     }
     if (reloads.endsGroup(drain.pending(), fx)) {
-      regroup(Reloads.CAUSE, fx);
+      groupEnding.regroup(Reloads.CAUSE, fx);
       return;
     }
     if (reloads.halts()) {
       return;
     }
     gathering.launch(fx);
-    if (!drain.pending()) {
+    if (!drain.pending() && !standIns.anyHasFinished()) {
       considerGrowth(fx);
     }
     if (state.phase() == Phase.TRAINING && !fitness.underWay() && !drain.pending()) {
       gathering.faster(fx).ifPresent(reason -> end(reason, fx));
       if (state.phase() == Phase.TRAINING && gathering.rejoinsTensorGroups()) {
-        regroup("a tensor-parallel group that spans nodes moves into one node", fx);
+        groupEnding.regroup("a tensor-parallel group that spans nodes moves into one node", fx);
       }
     }
-    if (state.phase() == Phase.GATHERING && drain.allowsGroup(fx) && reloads.allowsGroup(fx)) {
+    if (state.phase() == Phase.GATHERING
+        && drain.allowsGroup(fx)
+        && reloads.allowsGroup(fx)
+        && !joining.store().backsOff(fx)) {
       gathering
           .decide(fx)
           .ifPresentOrElse(decision -> decided(decision, fx), () -> fitness.waits(fx));
     }
   }
 
-  @Override
+  /** Gathers after a message that every node sends, and that may be one of thousands in a row. */
   public void gatherSoon(Effects<JobEvent> fx) {
     if (!gathering.postpones(fx)) {
       gather(fx);
@@ -215,6 +265,7 @@ public final class TrainingGroup implements GroupLife {
     switch (decision) {
       case Rendezvous.Decision.Form(var workers, var reason) -> {
         if (!refusesStorage(workers.stream(), fx)
+            && canMeet(workers.stream(), fx)
             && fitness.passed(fx)
             && handover.done(workers.size(), fx)
             && anomalies.allowsGroup(workers, fx)) {
@@ -228,6 +279,12 @@ public final class TrainingGroup implements GroupLife {
     }
   }
 
+  /** Processes that start with their group would hang if their hosts did not reach each other. */
+  private boolean canMeet(Stream<WorkerId> workers, Effects<JobEvent> fx) {
+    return !state.hasStandIns()
+        || reach.tried(workers.map(WorkerId::node).distinct().sorted().toList(), fx);
+  }
+
   private boolean refusesStorage(Stream<WorkerId> workers, Effects<JobEvent> fx) {
     var obstacle = gathering.storageObstacle(workers);
     obstacle.ifPresent(why -> ending.misconfigured(why, fx));
@@ -238,32 +295,32 @@ public final class TrainingGroup implements GroupLife {
     if (!fitness.underWay() && gathering.couldGrow(fx)) {
       gathering
           .newcomer(fx)
-          .ifPresent(worker -> {
-            String cause = "worker " + worker + " joins: the group grows";
-            stop(fx);
-            revoking.grow(cause, fx);
-            gathering.launch(fx);
-            considerRevoked(fx);
-          });
+          .filter(_ -> canMeet(gathering.candidates(), fx))
+          .ifPresent(
+              worker -> groupEnding.grow("worker " + worker + " joins: the group grows", fx));
     } else if (state.phase() == Phase.TRAINING
         && GroupBuggify.taken(Buggify.REGROUP_NEEDLESS, state.group(), fx)) {
       end("for no reason", fx);
     }
   }
 
-  @Override
+  /**
+   * A node is to have no ranks for a while, or to have some again.
+   *
+   * @return why that cannot be; empty: it is under way
+   */
   public Optional<String> rest(JobEvent.RestRequested request, Effects<JobEvent> fx) {
     return request.rest()
         ? rest.begin(request.node(), request.reason(), fx)
         : rest.end(request.node(), request.reason(), fx);
   }
 
-  @Override
+  /** Returns the reloads of the job. */
   public Reloads reloads() {
     return reloads;
   }
 
-  @Override
+  /** A worker can take a rank now. */
   public void workerReady(WorkerId worker, Effects<JobEvent> fx) {
     gathering.ready(worker);
     if (gathering.manyStarting()) {
@@ -273,20 +330,20 @@ public final class TrainingGroup implements GroupLife {
     }
   }
 
-  @Override
+  /** A node tells whom it could not connect to, when it was asked to try. */
   public void peersTried(ToMaster.PeersTried told, Effects<JobEvent> fx) {
     reach.told(told);
     gather(fx);
   }
 
-  @Override
+  /** A node tells whether it is fit to train. */
   public void nodeTried(ToMaster.NodeTried told, Effects<JobEvent> fx) {
     if (fitness.told(told, fx.nowNs())) {
       gather(fx);
     }
   }
 
-  @Override
+  /** A node has listed the checkpoints in the storage. */
   public void checkpointsListed(ToMaster.CheckpointsListed listed, Effects<JobEvent> fx) {
     gathering.listed(listed, fx);
     gather(fx);
@@ -298,24 +355,69 @@ public final class TrainingGroup implements GroupLife {
     gathering.end(fx);
     joining.form(workers, reason, fx);
     anomalies.formed();
-    lending.formed();
-    datasets.formed();
-    joining.refusal().ifPresent(refusal -> LoadReport.endsJob(refusal, ending, fx));
+    data.formed();
+    standIns.formed();
+    if (!state.hasStandIns()) {
+      joining.refusal().ifPresent(refusal -> LoadReport.endsJob(refusal, ending, fx));
+    }
   }
 
-  @Override
+  /** Returns a clause on a node that its health check has found broken or slow. */
   public Optional<String> verdictOn(Node node) {
     return fitness.verdictOn(node);
   }
 
-  @Override
+  /** The journal holds the decision to form {@code generation}. */
   public void durable(Generation generation, Effects<JobEvent> fx) {
-    if (state.phase() == Phase.ORDERED && state.isNewest(generation)) {
+    if (state.phase() != Phase.ORDERED || !state.isNewest(generation)) {
+      return;
+    }
+    if (!state.hasStandIns()) {
       joining.begin(fx);
+    } else if (joining.store().wanted()) {
+      joining.store().open(fx);
+    } else {
+      startProcesses(joining.store().ofRankZero(), fx);
     }
   }
 
-  @Override
+  /** A node has opened the store of a group of stand-ins, or failed to. */
+  public void storeOpened(ToMaster.StoreOpened opened, Effects<JobEvent> fx) {
+    if (!joining.store().expected(opened, fx)) {
+      return;
+    }
+    if (opened.problem().isEmpty()) {
+      startProcesses(opened.endpoint(), fx);
+    } else {
+      storeFailed(opened.problem(), fx);
+    }
+  }
+
+  /** Nothing is started on a node that has given notice, and the group forms again without it. */
+  private void startProcesses(String store, Effects<JobEvent> fx) {
+    if (drain.pending()) {
+      groupEnding.endForDrain(fx);
+      return;
+    }
+    joining.beginAt(store, fx);
+    checkpoints.files().started();
+    checkpoints.files().prefetch(fx);
+  }
+
+  private void storeFailed(String problem, Effects<JobEvent> fx) {
+    String text = joining.store().failed(problem, fx.nowNs());
+    fx.note("store.failed", text);
+    if (ending.charge(joining.store().failure(), text, fx)) {
+      end("its store was not opened", fx);
+    }
+  }
+
+  /** Some ranks have not come to the store at which the others wait. */
+  public void ranksMissing(ToMaster.RanksMissing told, Effects<JobEvent> fx) {
+    joining.store().missing(told, fx);
+  }
+
+  /** A node is still fetching the state that its ranks resume from. */
   public void fetching(ToMaster.Fetching fetching, Effects<JobEvent> fx) {
     if (joins(fetching.generation())) {
       joining.limit(fx);
@@ -324,7 +426,7 @@ public final class TrainingGroup implements GroupLife {
     }
   }
 
-  @Override
+  /** A member is slow, and whatever waits for it is to wait on. */
   public void progressing(ToMaster.Progressing told, Effects<JobEvent> fx) {
     if (joins(told.generation())) {
       joining.limit(fx);
@@ -337,7 +439,7 @@ public final class TrainingGroup implements GroupLife {
     return state.phase() == Phase.JOINING && state.isNewest(generation);
   }
 
-  @Override
+  /** The members of a node have reached a stage of their group's start. */
   public void reached(ToMaster.Reached event, Effects<JobEvent> fx) {
     if (joins(event.generation())) {
       anomalies.reached(event);
@@ -364,7 +466,6 @@ public final class TrainingGroup implements GroupLife {
    * Handles a failed restore, which is charged to no worker: the next group resumes from another
    * source, if any can help.
    */
-  @Override
   public void restoreFailed(ToMaster.RestoreFailed failed, Effects<JobEvent> fx) {
     if (state.grouped() && state.isNewest(failed.generation())) {
       long step = state.startStep();
@@ -381,10 +482,16 @@ public final class TrainingGroup implements GroupLife {
         fx.note("restore.failed", text);
       }
       if (reloads.fails(text, "", fx)) {
+        if (state.hasStandIns()) {
+          resumes.forget(); // the new code is at fault, not the state
+        }
         gather(fx);
         return;
       }
-      var refusal = joining.unreadable(failed.unread(), failed.problem());
+      var refusal =
+          state.hasStandIns()
+              ? resumes.failed(failed.node(), failed.problem())
+              : joining.unreadable(failed.unread(), failed.problem());
       if (!LoadReport.endsJob(refusal.orElse(""), ending, fx)) {
         end(text, fx);
       }
@@ -409,63 +516,38 @@ public final class TrainingGroup implements GroupLife {
 
   // ---- train
 
-  @Override
-  public Checkpointing checkpoints() {
+  /** Returns the rounds of copies and checkpoints. */
+  public GroupCheckpoints checkpoints() {
     return checkpoints;
   }
 
-  @Override
+  /** The ranks of a node keep their framework's files in snapshots. */
   public void savesFiles(ToMaster.SavesFiles report, Effects<JobEvent> fx) {
-    boolean wentBack = state.grouped() && joining.continuesAfter(report.step());
+    boolean wentBack = false;
+    if (state.hasStandIns()) {
+      checkpoints.files().savesFiles(report, fx);
+    } else {
+      wentBack = state.grouped() && joining.continuesAfter(report.step());
+    }
     if (state.phase() == Phase.TRAINING) {
       checkpoints.savesFiles(wentBack, fx);
+      checkpoints.start(fx);
     }
   }
 
-  @Override
-  public void asked(ToMaster.DatasetRequest ask, Effects<JobEvent> fx) {
-    if (lentByFormer() && ask.verb() != ToMaster.DatasetVerb.LEAVE) {
-      askAnew(fx);
-    } else {
-      datasets.asked(ask, fx);
-    }
-  }
-
-  @Override
-  public void take(ToMaster.TakeRange take, Effects<JobEvent> fx) {
-    if (lentByFormer() && state.isNewest(take.generation())) {
-      askAnew(fx);
-    } else {
-      lending.take(take, fx);
-    }
-  }
-
-  /** Whether only a former master knows who of the group has which ranges: none is journaled. */
-  private boolean lentByFormer() {
-    return state.grouped() && state.nodesReturn();
-  }
-
-  /**
-   * Schedules the end of a group whose data leases only a former master knew. The rank gets no
-   * answer, and asks again. Requests are not journaled, but the event that ends the group is.
-   */
-  private void askAnew(Effects<JobEvent> fx) {
-    fx.timer("ranges", 0, new JobEvent.RangesUnknown(state.group().generation()));
-  }
-
-  @Override
+  /** A former master has lent the ranges of this group. */
   public void rangesUnknown(Generation generation, Effects<JobEvent> fx) {
-    if (lentByFormer() && state.isNewest(generation)) {
+    if (data.lentByFormer() && state.isNewest(generation)) {
       end("the leases of data ranges were lost with the previous master", fx);
     }
   }
 
-  @Override
+  /** The training loss is NaN or infinite, or a number again. */
   public void lossNotFinite(ToMaster.LossNotFinite told, Effects<JobEvent> fx) {
     divergence.told(told, fx).ifPresent(reason -> end(reason, fx));
   }
 
-  @Override
+  /** The ranks have found a silent failure, which is reported here for the first time. */
   public void anomaly(ToMaster.Anomaly found, Effects<JobEvent> fx) {
     if (found.kind().equals(Anomaly.COLLECTIVE_MISMATCH)
         && state.isNewest(found.generation())
@@ -489,194 +571,30 @@ public final class TrainingGroup implements GroupLife {
     }
   }
 
-  @Override
-  public void exited(ToMaster.WorkerExited exited, Worker worker, Effects<JobEvent> fx) {
-    if (reloads.explainsExit(worker.id, fx)) {
-      gather(fx);
-      return;
-    }
-    var retirement =
-        Retirement.reason(exited)
-            .or(() -> Optional.of(drain.cause()).filter(_ -> drain.explains(exited.exit(), worker)))
-            .or(() -> Optional.of(halt.cause()).filter(_ -> halt.explains(exited.exit(), worker)))
-            .filter(_ -> !worker.condemned());
-    if (retirement.isPresent()) {
-      retired(worker.id, retirement.get(), fx);
-      return;
-    }
-    casualties
-        .exited(exited, worker, fx)
-        .ifPresentOrElse(casualty -> failed(casualty, fx), () -> gather(fx));
-  }
-
-  /** Mostly the consequence of a failure, which may be reported later. */
-  private void retired(WorkerId worker, String reason, Effects<JobEvent> fx) {
-    String text = "worker %s is replaced by a new process: %s".formatted(worker, reason);
-    fx.note(new Observation("worker.retired", text, Map.of("worker", worker.toString())));
-    gathering.replace(worker.node(), fx);
-    boolean member = state.group().contains(worker);
-    if (member && state.phase() == Phase.REVOKING) {
-      considerRevoked(fx);
-    } else if (member && drain.halts()) {
-      endForDrain(fx);
-    } else if (member && halt.halts()) {
-      endAsWished(halt.cause(), fx);
-    } else if (member && (state.grouped() || state.phase() == Phase.ORDERED)) {
-      end(GroupEndCause.sign(text), fx);
-    } else {
-      gather(fx);
-    }
-  }
-
-  @Override
-  public void lost(Worker worker, String text, long detectNs, Effects<JobEvent> fx) {
-    gathering.lost(worker, fx);
-    if (!worker.condemned()) {
-      failed(casualties.lost(worker, text, detectNs), fx);
-    }
-  }
-
-  @Override
-  public void hung(ToMaster.WorkerHung hung, Effects<JobEvent> fx) {
-    casualties.hung(hung, fx).ifPresent(casualty -> failed(casualty, fx));
-  }
-
-  private void failed(Casualty casualty, Effects<JobEvent> fx) {
-    if (reloads.failsBy(casualty.failure(), casualty.text(), fx)) {
-      gather(fx);
-      return;
-    }
-    fitness.lost(casualty.failure(), fx.nowNs());
-    if (!ending.charge(casualty.failure(), casualty.text(), fx)) {
-      return;
-    }
-    boolean lives = state.grouped() || state.phase() == Phase.ORDERED;
-    if (casualty.failure().rank() >= 0 && state.phase() == Phase.REVOKING) {
-      revoking.another(casualty.cause(), fx);
-      gathering.launch(fx);
-      considerRevoked(fx);
-    } else if (casualty.failure().rank() >= 0 && lives) {
-      end(casualty.cause(), fx);
-    } else {
-      if (casualty.failure().rank() >= 0) {
-        revoking.explained(casualty.cause(), fx);
-      }
-      gather(fx);
-    }
-  }
-
   // ---- revoke
 
   private void end(String cause, Effects<JobEvent> fx) {
-    end(GroupEndCause.of(cause), fx);
+    groupEnding.end(cause, fx);
   }
 
-  private void end(GroupEndCause cause, Effects<JobEvent> fx) {
-    stop(fx);
-    revoking.begin(cause, fx);
-    gathering.launch(fx);
-    considerRevoked(fx);
-  }
-
-  @Override
-  public void regroup(String cause, Effects<JobEvent> fx) {
-    if (!halt.begin(cause, fx)) {
-      endAsWished(cause, fx);
-    }
-  }
-
-  private void endAsWished(String cause, Effects<JobEvent> fx) {
-    stop(fx);
-    revoking.wish(cause, fx);
-    gathering.launch(fx);
-    considerRevoked(fx);
-  }
-
-  private void endForDrain(Effects<JobEvent> fx) {
-    stop(fx);
-    revoking.drain(drain.cause(), fx);
-    considerRevoked(fx);
-  }
-
-  private void stop(Effects<JobEvent> fx) {
-    gathering.ends(fx);
-    state.enter(Phase.REVOKING);
-    ending.groupEnded();
-    checkpoints.stop(fx);
-  }
-
-  @Override
-  public void membersGone(Effects<JobEvent> fx) {
-    if (state.phase() == Phase.REVOKING) {
-      revoked(fx);
-    }
-  }
-
-  private void considerRevoked(Effects<JobEvent> fx) {
-    if (revoking.done()) {
-      revoked(fx);
-    }
-  }
-
-  private void revoked(Effects<JobEvent> fx) {
-    revoking.end(fx);
-    gather(fx);
-  }
-
-  @Override
-  public void revoked(ToMaster.Revoked told, Effects<JobEvent> fx) {
-    if (revoking.told(told)) {
-      gather(fx);
-    } else if (state.isNewest(told.generation()) && !state.ended(told.generation())) {
-      if (drain.halts()) {
-        endForDrain(fx);
-      } else if (halt.halts()) {
-        endAsWished(halt.cause(), fx);
-      } else if (state.grouped()
-          || state.phase() == Phase.ORDERED) { // what it told before went with its link
-        end(GroupEndCause.sign("node %s left it".formatted(told.node())), fx);
-      }
-      revoking.acknowledged(told);
-      if (state.phase() == Phase.REVOKING) {
-        considerRevoked(fx);
-      }
-    }
-  }
-
-  /** Unless it is for a drain, a former master wanted the end and could not write that down. */
-  @Override
-  public void halted(ToMaster.Halted halted, Effects<JobEvent> fx) {
-    if (drain.halts()) {
-      if (drain.halted(halted, fx)) {
-        gather(fx);
-      }
-    } else if (reloads.halts()) {
-      reloads.halted(halted, fx);
-      gather(fx);
-    } else if (!halt.halts()
-        && state.grouped()
-        && state.nodesReturn()
-        && state.isNewest(halted.generation())) {
-      end("a previous master had halted it", fx);
-    }
-  }
-
-  @Override
+  /** Members of a node have saved what they held of a group that is over. */
   public void lastSaved(ToMaster.LastSaved saved, Effects<JobEvent> fx) {
     if (handover.told(saved)) {
       gather(fx);
     }
   }
 
-  @Override
+  /** A wait of this generation has taken too long. */
   public void overdue(Generation generation, JobEvent.Wait awaited, Effects<JobEvent> fx) {
     if (!state.isNewest(generation)) {
       return;
     }
-    if (state.phase() == Phase.REVOKING && awaited != JobEvent.Wait.FIRST_STEP) {
-      if (revoking.overdue(awaited, fx)) {
-        revoked(fx);
+    if (awaited == JobEvent.Wait.STORE) {
+      if (joining.store().opening(generation)) {
+        storeFailed("no answer in " + CommandStore.OPEN_NS / 1_000_000_000L + " s", fx);
       }
+    } else if (state.phase() == Phase.REVOKING && awaited != JobEvent.Wait.FIRST_STEP) {
+      groupEnding.overdue(awaited, fx);
     } else if (state.phase() == Phase.JOINING
         && awaited == JobEvent.Wait.FIRST_STEP
         && !ending.finishing()) {
@@ -684,7 +602,7 @@ public final class TrainingGroup implements GroupLife {
     }
   }
 
-  @Override
+  /** A node is linked again: repeat the order it may have missed. */
   public void nodeBack(NodeId node, ToMaster.Register register, Effects<JobEvent> fx) {
     anomalies.nodeBack(node, fx);
     revoking.nodeBack(node, register, fx);
@@ -693,18 +611,24 @@ public final class TrainingGroup implements GroupLife {
     reloads.nodeBack(node, fx);
     reach.nodeBack(node, fx.nowNs());
     fitness.nodeBack(node, register, fx.nowNs());
+    checkpoints.files().nodeBack(node, fx);
     if (!state.group().spans(node)) {
       return;
     }
     if (state.phase() == Phase.REVOKING) {
+      if (state.hasStandIns()) { // the halt gives the ranks their time to save
+        drain.repeatHalt(node, fx);
+        halt.repeat(node, fx);
+      }
       revoking.repeat(node, fx);
     } else if (state.phase() == Phase.JOINING
-        && register.seen().isBefore(state.group().generation())) {
+        && (register.seen().isBefore(state.group().generation())
+            || state.hasStandIns())) { // the order for the store has the same generation
       joining.tell(node, fx);
     } else if (state.phase() == Phase.TRAINING) {
       checkpoints.nodeBack(node, fx);
-      drain.nodeBack(node, fx);
-      halt.nodeBack(node, fx);
+      drain.repeatHalt(node, fx);
+      halt.repeat(node, fx);
     }
   }
 }

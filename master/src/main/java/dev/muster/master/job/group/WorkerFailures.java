@@ -21,7 +21,7 @@ import dev.muster.protocol.message.ToMaster;
 import java.util.Optional;
 import java.util.Set;
 
-/** Says of a managed worker that ended, is lost or hangs what kind of failure that is. */
+/** Says of a worker that ended, is lost or hangs what kind of failure that is. */
 public final class WorkerFailures {
   /**
    * A worker that can do no more for the job.
@@ -63,16 +63,39 @@ public final class WorkerFailures {
     this.hung = hung;
   }
 
+  /** A script that ends with its group has this last word on its steps. */
+  void retired(ToMaster.WorkerExited exited) {
+    if (job.hasStandIns() && job.isNewest(exited.generation())) {
+      steps.reached(exited.appliedStep());
+    }
+  }
+
+  /** The process of a stand-in has exited with 0. */
+  void finished(ToMaster.WorkerFinished report, Effects<JobEvent> fx) {
+    steps.reached(report.step());
+    fleet
+        .worker(report.worker())
+        .ifPresent(worker ->
+            fx.note(
+                WorkerNote.of(
+                    "worker.finished",
+                    describe(worker) + " ended with exit code 0",
+                    job.group(),
+                    worker,
+                    report.step())));
+  }
+
   /** Empty: it was to end. */
   Optional<Casualty> exited(ToMaster.WorkerExited exited, Worker worker, Effects<JobEvent> fx) {
     if (job.group().contains(worker.id) && job.isNewest(exited.generation())) {
       steps.reached(exited.appliedStep()); // newer than the last beat
     }
     String text = "%s %s".formatted(describe(worker), how(exited) + exited.remark());
+    boolean hasStep = !steps.unseen() && !job.hasStandIns();
     fx.note(
         WorkerNote.of(
             "worker.exited",
-            steps.unseen() ? text : text + " after step " + Math.max(exited.appliedStep(), 0),
+            hasStep ? text + " after step " + Math.max(exited.appliedStep(), 0) : text,
             job.group(),
             worker,
             steps.unseen() ? -1 : exited.appliedStep()));
@@ -80,16 +103,21 @@ public final class WorkerFailures {
       lostHolders.ended(worker.id);
       return Optional.empty();
     }
-    var kind = FailureKind.ofManaged(exited.exit(), exited.error());
+    var kind = FailureKind.of(job.spec().worker(), exited.exit(), exited.error());
     var failure = failure(worker, kind, exited.exit(), exited.error());
-    var kill = Kill.of(exited, worker.launchedNs, worker.ready(), fx.nowNs());
+    var kill = Kill.of(exited, worker.launchedNs(), worker.ready(), fx.nowNs());
     return Optional.of(
         new Casualty(kill.map(failure::by).orElse(failure), text, exited.detectNs()));
   }
 
-  private static String how(ToMaster.WorkerExited exited) {
+  private String how(ToMaster.WorkerExited exited) {
     String line = Failure.headline(exited.error());
-    return line.isEmpty() ? "ended with " + exited.exit() : "failed with " + line;
+    if (line.isEmpty()) {
+      return "ended with " + exited.exit();
+    }
+    return job.hasStandIns()
+        ? "ended with %s: %s".formatted(exited.exit(), line)
+        : "failed with " + line;
   }
 
   /** Returns the casualty for a worker whose exit was not seen. */
@@ -138,7 +166,10 @@ public final class WorkerFailures {
   }
 
   private String describe(Worker worker) {
-    String process = "worker " + worker.id + (worker.pid() > 0 ? ", pid " + worker.pid() : "");
+    String process =
+        "worker "
+            + worker.id
+            + (worker.pid() > 0 && !job.hasStandIns() ? ", pid " + worker.pid() : "");
     return job.group()
         .rankOf(worker.id)
         .map(r -> "rank " + r + " (" + process + ")")

@@ -1,16 +1,18 @@
 package dev.muster.master.job.group;
 
-import dev.muster.master.job.fleet.Fleet;
 import dev.muster.master.job.state.GroupEndCause;
 import dev.muster.master.job.state.JobEvent;
 import dev.muster.master.job.state.JobView;
 import dev.muster.master.job.state.Recoveries;
 import dev.muster.protocol.core.Effects;
 
-/** Managed workers outlive their group, so they stay if they cannot save for a reload. */
-public final class WorkerHandover implements ReloadHandover {
+/**
+ * Passes the state from the workers of a group that has ended to those of a reload. Workers that
+ * outlive their group stay if they cannot save.
+ */
+public final class WorkerHandover {
   private final JobView job;
-  private final Fleet fleet;
+
   private final Recoveries recoveries;
   private final QuorumWait gathering;
   private final LayoutHandover memory;
@@ -21,39 +23,35 @@ public final class WorkerHandover implements ReloadHandover {
    * @param memory has members save what they hold in the memory of their hosts
    */
   public WorkerHandover(
-      JobView job,
-      Fleet fleet,
-      Recoveries recoveries,
-      QuorumWait gathering,
-      LayoutHandover memory) {
+      JobView job, Recoveries recoveries, QuorumWait gathering, LayoutHandover memory) {
     this.job = job;
-    this.fleet = fleet;
+
     this.recoveries = recoveries;
     this.gathering = gathering;
     this.memory = memory;
   }
 
-  @Override
-  public boolean hasSaved(Effects<JobEvent> fx) {
+  /** Has the former workers save their state, and returns whether they are through with it. */
+  boolean hasSaved(Effects<JobEvent> fx) {
     return memory.answered("a reload", fx);
   }
 
-  @Override
-  public boolean isSafe() {
+  /** Returns whether the former workers may go, after {@link #hasSaved}. */
+  boolean isSafe() {
     return memory.safe();
   }
 
-  /** Each member is replaced on its own node, whose memory has its state. */
-  @Override
-  public void start(boolean afterFailure, Effects<JobEvent> fx) {
+  /**
+   * Replaces each member on its own node, whose memory has its state.
+   *
+   * @param afterFailure whether the group before has ended because a reload failed
+   */
+  void start(boolean afterFailure, Effects<JobEvent> fx) {
     if (afterFailure) { // the end of the failed group may have looked like a recovery's start
       recoveries.wish(GroupEndCause.of(Reloads.CAUSE), job.group().generation(), fx.nowNs());
     }
     for (var member : job.group().members().stream().limit(job.spec().workers()).toList()) {
-      var node = fleet.node(member.worker().node());
-      if (fleet.on(node).size() < node.slots()) {
-        gathering.replace(node.id, fx);
-      }
+      gathering.replace(member.worker().node(), fx);
     }
     gathering.launch(fx);
   }

@@ -1,7 +1,7 @@
 /**
  * The life cycle of a group. {@link TrainingGroup} forms, revokes, shrinks and grows groups of
- * managed workers; {@link CommandGroup} restarts an unmanaged command as a whole. The package also
- * schedules node health checks and connectivity checks.
+ * workers, also of those for which their agents stand in. The package also schedules node health
+ * checks and connectivity checks.
  *
  * <p>The autopilot or an operator may ask to cordon a slow node, and {@code CordonedNodes} decides.
  * It refuses if too few workers are ready elsewhere or the node has all ranks, and has shards that

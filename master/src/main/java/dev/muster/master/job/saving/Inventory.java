@@ -60,9 +60,14 @@ public final class Inventory {
   /** Another master took over. */
   public void masterReplaced() {
     withoutJournal |= job.firstMaster();
-    wanted = job.spec().checkpoint().persists() && (withoutJournal || !job.firstGroup());
+    wanted = isUsed() && (withoutJournal || !job.firstGroup());
     asked = null;
     attempts = 1;
+  }
+
+  /** Stand-ins list the storage when their processes ask for a state. */
+  private boolean isUsed() {
+    return job.spec().checkpoint().persists() && !job.hasStandIns();
   }
 
   /** Asks this node for the stored checkpoints, unless another usable node was asked. */
@@ -106,7 +111,7 @@ public final class Inventory {
    * workers hold. Returns whether it has asked.
    */
   public boolean asksAboutCommit(NodeId node, Effects<JobEvent> fx) {
-    if (!ledger.takeUnreportedAfter(job.sharded() ? 0 : fleet.newestStep())) {
+    if (job.hasStandIns() || !ledger.takeUnreportedAfter(job.sharded() ? 0 : fleet.newestStep())) {
       return false;
     }
     wanted = true;
@@ -122,6 +127,9 @@ public final class Inventory {
 
   /** Adds the checkpoints that a node has found in storage. */
   public void listed(ToMaster.CheckpointsListed message, Effects<JobEvent> fx) {
+    if (job.hasStandIns()) {
+      return; // a late answer to the start of a round
+    }
     if (withoutJournal) {
       message.starts().forEach(start -> ledger.beganBy(start.generation(), start.step()));
       message.starts().forEach(start -> job.seen(start.generation()));

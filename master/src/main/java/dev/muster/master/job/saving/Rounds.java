@@ -138,7 +138,7 @@ public final class Rounds {
   }
 
   private boolean followsScript() {
-    return (job.restartsAsWhole() || job.files().used()) && !job.files().durable();
+    return job.restartsAsWhole() && !job.files().durable();
   }
 
   /** The script writes to storage by itself, and may have no snapshots at all. */

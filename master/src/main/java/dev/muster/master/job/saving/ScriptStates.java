@@ -9,11 +9,11 @@ import java.util.TreeMap;
 import java.util.stream.Collectors;
 
 /** What scripts save by themselves: only whether the newest state of each node got to storage. */
-public final class ScriptStates implements Checkpointing {
+public final class ScriptStates {
   private final Map<NodeId, String> problems = new TreeMap<>();
   private long failedStep;
 
-  @Override
+  /** Takes the report of one save. */
   public void committed(ToMaster.CheckpointCommitted told, Effects<JobEvent> fx) {
     if (told.problem().isEmpty()) {
       problems.remove(told.node());

@@ -63,9 +63,12 @@ public final class StorageChecks {
     awaited.clear();
   }
 
-  /** A node has registered. If it has been checked before, it is about to ask for a check. */
+  /**
+   * A node has registered. If it has been checked before, it is about to ask for a check, unless
+   * its workers are stand-ins.
+   */
   public void nodeBack(NodeId node, Effects<JobEvent> fx) {
-    if (known.contains(node)) {
+    if (known.contains(node) && !job.hasStandIns()) {
       await(node, fx);
     }
   }
@@ -183,7 +186,7 @@ public final class StorageChecks {
    * committed, a storage that fails may only be away for a moment, and does not end the job.
    */
   public Optional<String> obstacle(Stream<NodeId> group) {
-    if (storages.isShared()) {
+    if (storages.isShared() || job.hasStandIns()) {
       return Optional.empty();
     }
     var nodes = group.distinct().toList();

@@ -246,7 +246,9 @@ public sealed interface JobEvent {
   /** A worker was launched and is not ready in time. */
   record StartOverdue(WorkerId worker) implements JobEvent {}
 
-  /** A worker is gone, and its agent, which should know how it ended, does not say so. */
+  /**
+   * Only in the journals of earlier releases, where it gave up waiting for the report of an exit.
+   */
   record EndUntold(WorkerId worker) implements JobEvent {}
 
   /** A group asks for ranges of data, of which only a former master knows who has which. */

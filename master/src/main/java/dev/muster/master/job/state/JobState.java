@@ -51,6 +51,7 @@ public final class JobState implements JobSize, JobHistory {
     this.config = config;
     this.fleet = fleet;
     this.steps = steps;
+    steps.asWhole(hasStandIns());
   }
 
   @Override
@@ -223,7 +224,7 @@ public final class JobState implements JobSize, JobHistory {
 
   @Override
   public boolean restartsAsWhole() {
-    return steps.asWhole() || files.used() && spec().worker().managed();
+    return steps.asWhole() || files.used();
   }
 
   @Override

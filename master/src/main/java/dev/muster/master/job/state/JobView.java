@@ -63,7 +63,15 @@ public interface JobView {
 
   /** Whether no step is made without all members; scripts may do as they like. */
   default boolean stepsTogether() {
-    return spec().worker().managed() && !spec().worker().ownGroups();
+    return !spec().worker().script();
+  }
+
+  /**
+   * Returns whether the workers are stand-ins, whose processes start with their group and end with
+   * it. They hold no state, and ask for a saved one when they are ready to load it.
+   */
+  default boolean hasStandIns() {
+    return spec().worker().hasStandIns();
   }
 
   /** Whether the job is over, or its end is decided. */

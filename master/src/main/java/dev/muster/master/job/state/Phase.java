@@ -22,8 +22,8 @@ public enum Phase {
   private Set<Phase> after() {
     return switch (this) {
       case GATHERING -> EnumSet.of(ORDERED, REVOKING, SAVING, ENDING);
-      case ORDERED -> EnumSet.of(JOINING, TRAINING, REVOKING, GATHERING, SAVING, ENDING);
-      case JOINING -> EnumSet.of(TRAINING, REVOKING, GATHERING, SAVING, ENDING);
+      case ORDERED -> EnumSet.of(JOINING, REVOKING, SAVING, ENDING);
+      case JOINING -> EnumSet.of(TRAINING, REVOKING, SAVING, ENDING);
       case TRAINING -> EnumSet.of(REVOKING, SAVING, ENDING);
       case REVOKING -> EnumSet.of(GATHERING, REVOKING, SAVING, ENDING);
       case SAVING -> EnumSet.of(ENDING, TRAINING, REVOKING, GATHERING);

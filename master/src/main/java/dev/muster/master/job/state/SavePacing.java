@@ -130,7 +130,7 @@ public final class SavePacing {
 
   /** Returns whether saving follows the overhead budget, as it does for scripts. */
   public boolean hasBudget() {
-    return job.spec().worker().ownGroups() || !job.spec().worker().managed();
+    return job.spec().worker().script();
   }
 
   private SaveBudget budget() {

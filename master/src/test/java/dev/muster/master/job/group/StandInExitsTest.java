@@ -10,6 +10,7 @@ import dev.muster.protocol.NodeId;
 import dev.muster.protocol.WorkerId;
 import dev.muster.protocol.job.JobSpecException;
 import dev.muster.protocol.job.JobSpecReader;
+import dev.muster.protocol.message.Retirement;
 import dev.muster.protocol.message.ToMaster;
 import java.util.List;
 import java.util.Map;
@@ -18,7 +19,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
 /** Which of several failed ranks of a plain command is the cause. Exits are told in this order. */
-class CommandGroupTest {
+class StandInExitsTest {
   private static final NodeId NODE = new NodeId("a");
   private static final String PEER_LOST =
       "RuntimeError: [../gloo/transport/tcp/pair.cc:598] Connection closed by peer [127.0.0.1]:3";
@@ -142,26 +143,9 @@ class CommandGroupTest {
       var ranks = generation == 0 ? start() : next();
       exits(ranks.get(1), Exit.code(1), PEER_LOST);
       exits(ranks.get(0), Exit.signal(15), "");
-      job.passes(2 * DrivenJob.SECOND);
-      exits(ranks.get(2), Exit.signal(9), "");
+      exits(ranks.get(2), Exit.signal(9), Retirement.tagged("killed after its grace period"));
     });
     assertThat(job.result().firstCause().rank()).isEqualTo(1);
-  }
-
-  @ParameterizedTest
-  @CsvSource({"false, 30s, 5000", "true, 30s, 500", "true, 8s, 8000"})
-  void givenRanksThatIgnoreSigterm_whenOneFails_thenOnlyTheDefaultGraceIsShortened(
-      String ignores, String grace, long graceMs) throws JobSpecException {
-    var keys =
-        Map.of(
-            "muster.job.workers", "3",
-            "muster.job.grace", grace,
-            "muster.worker.managed", "false",
-            "muster.worker.command", "[x]",
-            "muster.worker.settings.ignores-sigterm", ignores);
-    job = new DrivenJob(DrivenJob.config(JobSpecReader.read(List.of(), keys).job(), 1));
-    exits(start().get(1), Exit.signal(9), "");
-    assertThat(job.graceNs()).isEqualTo(graceMs * 1_000_000);
   }
 
   private void failsAfter(List<WorkerId> ranks, long step, Exit exit, String error) {
