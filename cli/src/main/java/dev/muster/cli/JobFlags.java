@@ -19,7 +19,9 @@ final class JobFlags {
   @Option(
       names = "--workers",
       paramLabel = "N",
-      description = "Number of workers (world size). Default: 4.")
+      description =
+          "World size, for muster master. On muster run, --nnodes times --nproc-per-node gives it."
+              + " Default: 4.")
   private Integer workers;
 
   @Option(names = "--steps", paramLabel = "S", description = "Number of steps to train.")
@@ -50,7 +52,8 @@ final class JobFlags {
       names = "--min-workers",
       paramLabel = "M",
       description =
-          "Minimum number of workers needed to continue training. Default: same as --workers.")
+          "Fewest workers that continue training. For whole nodes, use --nnodes MIN:MAX. Default:"
+              + " the world size.")
   private Integer minWorkers;
 
   @Option(

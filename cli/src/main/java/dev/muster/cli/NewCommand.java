@@ -96,7 +96,11 @@ final class NewCommand implements Callable<Integer> {
     out.println("  cd " + ShellLine.quoted(folder.toString()));
     out.println("  mvn package");
     out.println(
-        "  muster run --class " + packageName + "." + className + " --workers 2 --steps 200");
+        "  muster run --class "
+            + packageName
+            + "."
+            + className
+            + " --nproc-per-node 2 --steps 200");
     return ExitCodes.SUCCESS;
   }
 

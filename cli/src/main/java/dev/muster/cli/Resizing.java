@@ -55,8 +55,7 @@ final class Resizing {
             throw UserError.usage(
                 "cannot change a resumed run's job: key=%s file=%s value=%s; with --resume only"
                         .formatted(key, run.job(), value)
-                    + " --workers, --min-workers, --spares, --agents, --nnodes and --nproc-per-node"
-                    + " may differ");
+                    + " the numbers of nodes, ranks and spares may differ");
           }
         });
   }

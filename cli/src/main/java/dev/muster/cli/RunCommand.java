@@ -106,8 +106,8 @@ final class RunCommand implements Callable<Integer> {
       names = "--resume",
       paramLabel = "RUN",
       description =
-          "Resume a run without a --name that failed, was stopped or lost its master. Add --workers"
-              + " to change the world size.")
+          "Resume a run without a --name that failed, was stopped or lost its master. Add --nnodes"
+              + " and --nproc-per-node to change the world size.")
   private String resume;
 
   @Option(
