@@ -131,6 +131,12 @@ final class AgentCommand implements Callable<Integer> {
       description = "File in which muster run has stored this node's own command line.")
   private Path line;
 
+  @Option(
+      names = "--rejoin",
+      hidden = true,
+      description = "Wait only a minute for the master, whose run may have ended. Set by muster run.")
+  private boolean rejoins;
+
   private boolean isStartedByRun;
 
   /** From the words of {@link ServiceCommands#agent}; empty for any other words. */
@@ -176,7 +182,7 @@ final class AgentCommand implements Callable<Integer> {
           "no token: this host joins with --token, which muster token RUN shows on the master's"
               + " host, or on that host itself with --secret");
     }
-    var joining = JoiningHost.join(join, shown, System.out::println);
+    var joining = JoiningHost.join(join, shown, rejoins ? 1 : 10, System.out::println);
     var folder = JoiningHost.folder(runDir, joining);
     return RunningServices.agent(
         joining.admission().run(),

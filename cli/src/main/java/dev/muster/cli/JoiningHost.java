@@ -19,7 +19,6 @@ import java.util.function.Consumer;
 
 /** A host on its way into a run: waits for the master, shows its token, makes its folder. */
 final class JoiningHost {
-  private static final long PATIENCE_NS = TimeUnit.MINUTES.toNanos(10);
   private static final long PAUSE_NS = TimeUnit.MILLISECONDS.toNanos(500);
 
   private JoiningHost() {}
@@ -28,9 +27,10 @@ final class JoiningHost {
    * Asks until the master is there, or one of several.
    *
    * @param say gets a line when it has to wait
-   * @throws UserError the master refuses, or does not come for ten minutes
+   * @throws UserError the master refuses, or does not come for so many minutes
    */
-  static HostEnrollment join(List<HostPort> masters, Token token, Consumer<String> say) {
+  static HostEnrollment join(
+      List<HostPort> masters, Token token, int minutes, Consumer<String> say) {
     long sinceNs = System.nanoTime();
     String told = "";
     for (int next = 0; ; next++) {
@@ -46,11 +46,11 @@ final class JoiningHost {
           told = reason;
           say.accept("waiting for the master: address=" + master.text() + " reason=" + reason);
         }
-        if (System.nanoTime() - sinceNs > PATIENCE_NS) {
+        if (System.nanoTime() - sinceNs > TimeUnit.MINUTES.toNanos(minutes)) {
           throw UserError.failed(
               ("no master after %d min: address=%s reason=%s; is it started, and does a firewall"
                       + " let this port through?")
-                  .formatted(TimeUnit.NANOSECONDS.toMinutes(PATIENCE_NS), master.text(), reason));
+                  .formatted(minutes, master.text(), reason));
         }
         LockSupport.parkNanos(PAUSE_NS);
       }

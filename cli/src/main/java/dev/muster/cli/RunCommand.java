@@ -9,7 +9,10 @@ import dev.muster.cli.container.HealthFlags;
 import dev.muster.cli.process.AttemptFolders;
 import dev.muster.cli.process.FolderPlace;
 import dev.muster.cli.process.Interrupts;
+import dev.muster.cli.process.JavaCommand;
+import dev.muster.cli.process.JoinedPlace;
 import dev.muster.cli.process.NodeSupervisor;
+import dev.muster.cli.process.RunPlace;
 import dev.muster.cli.process.RunsDirectory;
 import dev.muster.cli.process.ServiceCommands;
 import dev.muster.cli.process.SupervisorConsole;
@@ -21,6 +24,8 @@ import dev.muster.cli.torchrun.RendezvousEndpoint;
 import dev.muster.cli.torchrun.TorchrunFlags;
 import dev.muster.master.JoinLine;
 import dev.muster.master.scheduler.SchedulerDesk;
+import dev.muster.protocol.NodeId;
+import dev.muster.protocol.job.NodeLine;
 import dev.muster.protocol.job.Settings;
 import dev.muster.protocol.job.ShellLine;
 import dev.muster.protocol.run.MasterFile;
@@ -187,7 +192,7 @@ final class RunCommand implements Callable<Integer> {
     var meeting = torchrun.meeting();
     if (meeting.isPresent() && !meeting.get().first()) {
       health.ready();
-      return JoinedNode.follow(meeting.get(), job(), overrides().keySet());
+      return join(meeting.get());
     }
     if (resume == null && runDir != null && Files.exists(new RunFolder(runDir).job())) {
       return repeat(new RunFolder(runDir));
@@ -231,6 +236,19 @@ final class RunCommand implements Callable<Integer> {
     return joins || resume != null || Files.exists(new RunFolder(root).job())
         ? RunRequirements.ofExistingRun(job, meeting.isPresent())
         : RunRequirements.ofFirstNode(job, root, address(job), flags.data(), meeting.isPresent());
+  }
+
+  /** Takes part in a run whose master is on its first node. */
+  private int join(RendezvousEndpoint meeting) throws IOException, InterruptedException {
+    var job = job();
+    Preflight.programThere(job);
+    var line = NodeLine.of(job.settings(), overrides().keySet());
+    var master = new HostPort(meeting.host(), meeting.port()).text();
+    var agent = JavaCommand.joiningAgent(master, line.ranks() + job.spec().spares());
+    // Nodes are ranked by their names.
+    var node = meeting.rank() == null ? OwnAddress.name() : "n" + meeting.rank();
+    var place = new JoinedPlace(new NodeId(node), line, agent);
+    return supervise(place, job, new SupervisorConsole(screen), Interrupts.install());
   }
 
   /** A scheduler that requeues a job runs the line that made this folder again. */
@@ -457,6 +475,12 @@ final class RunCommand implements Callable<Integer> {
             torchrun.output(),
             attempts(folder),
             master -> opened(folder, job, master));
+    return supervise(place, job, console, interrupts);
+  }
+
+  private int supervise(
+      RunPlace place, JobFile job, SupervisorConsole console, Interrupts interrupts)
+      throws IOException, InterruptedException {
     var terms =
         new NodeSupervisor.Terms(
             job.spec().worker().managed(), torchrun.signals(), serviceRestarts);

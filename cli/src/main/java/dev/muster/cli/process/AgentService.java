@@ -5,8 +5,10 @@ import dev.muster.protocol.run.NodeOutcome;
 import dev.muster.protocol.run.RunFolder;
 import java.io.IOException;
 import java.nio.file.Files;
+import java.nio.file.Path;
 import java.util.List;
 import java.util.Optional;
+import java.util.Set;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 
@@ -16,6 +18,9 @@ final class AgentService extends Service {
   private static final long FRESH_NS = TimeUnit.SECONDS.toNanos(10);
   private static final long UNASKED_NS = TimeUnit.SECONDS.toNanos(3);
 
+  /** A broken invariant, SIGABRT, SIGKILL and SIGSEGV: no run ends with one of these. */
+  private static final Set<Integer> CRASHES = Set.of(70, 134, 137, 139);
+
   private final RunFolder folder;
   private final NodeId node;
   private Long restartedNs; // null: this is the first process
@@ -24,9 +29,10 @@ final class AgentService extends Service {
   private Optional<NodeOutcome> outcome = Optional.empty();
 
   /** Starts the agent. */
-  AgentService(RunFolder folder, NodeId node, Command command, RestartLimit limit, Runnable onExit)
+  AgentService(
+      RunFolder folder, NodeId node, Command command, Path log, RestartLimit limit, Runnable onExit)
       throws IOException {
-    super(command, folder.agentLog(node), limit, onExit);
+    super(command, log, limit, onExit);
     this.folder = folder;
     this.node = node;
     start();
@@ -38,11 +44,14 @@ final class AgentService extends Service {
   }
 
   /**
-   * Returns whether it has died and has not been given up. An agent that exits with the outcome of
-   * a failed run has not died. Reads no file while the agent runs.
+   * Returns whether an agent that has exited has died. An agent that exits with the outcome of a
+   * failed run has not died. An agent that is shown has its outcome in a folder of its own, so only
+   * its exit value can tell.
    */
   private boolean needsRestart() {
-    return !gone && !alive() && exitValue() != 0 && !Files.exists(folder.outcome(node));
+    return isShown()
+        ? CRASHES.contains(exitValue())
+        : exitValue() != 0 && !Files.exists(folder.outcome(node));
   }
 
   /** Replaces an agent that has died, unless it has died too often. */
@@ -54,7 +63,10 @@ final class AgentService extends Service {
       say.accept(died + "restarting it");
     } else {
       gone = true;
-      say.accept(died + "not restarting it; see " + folder.agentLog(node));
+      say.accept(
+          died
+              + "not restarting it; see "
+              + (isShown() ? "its output above" : folder.agentLog(node)));
     }
   }
 

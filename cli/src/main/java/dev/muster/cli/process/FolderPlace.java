@@ -164,7 +164,8 @@ public final class FolderPlace implements RunPlace {
         processes.startAgent(
             node,
             () ->
-                crew.commands().agent(folder, node, slots, host(), listening == null ? 0 : port()));
+                crew.commands().agent(folder, node, slots, host(), listening == null ? 0 : port()),
+            folder.agentLog(node));
       } else if (System.nanoTime() - startedNs > FORMER_NS) {
         unstarted.remove(node);
       }

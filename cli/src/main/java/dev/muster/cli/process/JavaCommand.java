@@ -34,7 +34,7 @@ public final class JavaCommand {
   public static final String SPEAKS = "-Dmuster.log.level=INFO";
 
   /** Only what is wrong does. */
-  public static final String WARNS = "-Dmuster.log.level=WARN";
+  private static final String WARNS = "-Dmuster.log.level=WARN";
 
   /**
    * A JVM fills its young generation before it collects, so that size is what it takes of the
@@ -105,6 +105,11 @@ public final class JavaCommand {
    */
   public static List<String> encryptingService(String... arguments) {
     return service(java(SPEAKS), arguments);
+  }
+
+  /** Returns the command of an agent whose console is the user's, and gets only its warnings. */
+  public static List<String> joiningAgent(String master, int slots) {
+    return service(java(WARNS), "agent", "--join", master, "--slots", "" + slots);
   }
 
   /**

@@ -72,11 +72,6 @@ public final class MasterPlace implements RunPlace {
   }
 
   @Override
-  public boolean report(NodeProcesses processes, Phase phase) {
-    return false;
-  }
-
-  @Override
   public List<String> farewell(Parting parting, NodeProcesses processes, OptionalLong kept) {
     return List.of("this master has left the run; the same command starts it again");
   }

@@ -92,7 +92,7 @@ public final class NamedPlace implements RunPlace {
       console.open(membership, rendezvous.own());
       watch = new FolderWatch(files.nodes());
       follow(processes);
-      processes.startAgent(files.node(), this::prepareAgent);
+      processes.startAgent(files.node(), this::prepareAgent, folder.agentLog(files.node()));
       started = true;
       joined.accept(folder);
     }

@@ -61,8 +61,13 @@ public final class NodeProcesses {
     masterGivenUp = false;
   }
 
-  void startAgent(NodeId node, Service.Command command) throws IOException {
-    agents.add(new AgentService(folder, node, command, new RestartLimit(restarts), onExit));
+  /**
+   * Starts an agent of the node.
+   *
+   * @param log gets its output; null if the agent shows the ranks' output on this command's console
+   */
+  void startAgent(NodeId node, Service.Command command, Path log) throws IOException {
+    agents.add(new AgentService(folder, node, command, log, new RestartLimit(restarts), onExit));
   }
 
   /** Reads the run's result, and otherwise does with a dead master what the place decides. */

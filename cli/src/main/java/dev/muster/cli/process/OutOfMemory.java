@@ -5,14 +5,14 @@ import dev.muster.worker.process.MemoryCgroup;
 import java.nio.file.Path;
 
 /** Finds out whether the kernel has killed a master or an agent for lack of memory. */
-public final class OutOfMemory {
+final class OutOfMemory {
   private static final int KILLED = 137;
 
   private final MemoryCgroup cgroup;
   private long oomKills;
 
   /** Watches the cgroup of this process, which its children share. */
-  public OutOfMemory() {
+  OutOfMemory() {
     this(Path.of("/"));
   }
 
@@ -22,7 +22,7 @@ public final class OutOfMemory {
   }
 
   /** Returns what to append to the description of an exit; empty unless memory ran out. */
-  public String remark(int exitValue) {
+  String remark(int exitValue) {
     long before = oomKills;
     oomKills = cgroup.oomKills();
     var limit = cgroup.limit();

@@ -65,7 +65,9 @@ public interface RunPlace {
    *
    * @throws UserError if the master has refused the run, or cannot start here
    */
-  MasterFate fateOf(MasterService master, Phase phase) throws IOException;
+  default MasterFate fateOf(MasterService master, Phase phase) throws IOException {
+    return MasterFate.RESTART;
+  }
 
   /** Throws this failure of the run folder, unless the node can train on. */
   default void tolerate(IOException failure) throws IOException {
@@ -85,7 +87,9 @@ public interface RunPlace {
   Optional<Standing> standing(NodeProcesses processes) throws IOException;
 
   /** Tells other nodes how this one stands, and returns whether news are expected soon. */
-  boolean report(NodeProcesses processes, Phase phase);
+  default boolean report(NodeProcesses processes, Phase phase) {
+    return false;
+  }
 
   /** Returns whether agents outlive a command that has lost its master, for the next to adopt. */
   default boolean adoptsAgents() {

@@ -38,7 +38,8 @@ class ServiceTest {
   }
 
   private AgentService agent(String line) throws IOException {
-    return new AgentService(folder, NODE, shell(line), new RestartLimit(1), exits::release);
+    return new AgentService(
+        folder, NODE, shell(line), folder.agentLog(NODE), new RestartLimit(1), exits::release);
   }
 
   private void superviseToTheEnd(AgentService agent, boolean wanted) throws InterruptedException {
