@@ -57,7 +57,7 @@ final class CheckCommand implements Callable<Integer> {
   private List<String> words = List.of();
 
   @Override
-  public Integer call() throws InterruptedException {
+  public Integer call() throws IOException, InterruptedException {
     var check = new NodeCheck(job(), finding -> print(CheckTable.line(finding)));
     check.inspect();
     boolean tries = trial == null ? check.hasGpus() && check.isReady() : trial;
@@ -72,7 +72,7 @@ final class CheckCommand implements Callable<Integer> {
   }
 
   /** A pasted line may still begin with {@code muster run}. */
-  private Optional<PlannedJob> job() {
+  private Optional<PlannedJob> job() throws IOException {
     int run = words.indexOf("run");
     boolean pasted = run == 0 || run == 1 && words.getFirst().matches("(.*/)?muster");
     return words.isEmpty()

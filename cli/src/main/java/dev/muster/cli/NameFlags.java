@@ -33,6 +33,8 @@ final class NameFlags {
   @Spec(Spec.Target.MIXEE)
   private CommandSpec spec;
 
+  private boolean isResumed;
+
   /**
    * A line that makes a named run.
    *
@@ -59,16 +61,22 @@ final class NameFlags {
     }
     requireValid(name);
     CONTRADICTING.stream()
-        .filter(this::has)
+        .filter(flag -> has(flag) && !(isResumed && flag.equals("--resume")))
         .findFirst()
         .ifPresent(flag -> {
           throw UserError.usage(
-              "--name cannot be combined with "
-                  + flag
-                  + ": a named run has one agent on each node, and the same command resumes it");
+              "%s does not apply to a run with a --name, which has one agent on each node,"
+                      .formatted(flag)
+                  + " and which the same command resumes");
         });
     return Optional.of(
         new Named(name, has("--standalone") ? Optional.empty() : Allocation.of(environment)));
+  }
+
+  /** Takes the name of the run that {@code --resume} has found. */
+  void resume(String run) {
+    name = run;
+    isResumed = true;
   }
 
   /** Returns the run's name. Unnamed lines that follow each other in a Slurm step each get one. */

@@ -102,8 +102,7 @@ record NamedRun(
       if (record.isPresent()) {
         awaitRoom(pointer);
       }
-      supervisor =
-          arrive(pointer, store, data, joined.andThen(inputs::prepare).andThen(folder::set));
+      supervisor = arrive(pointer, store, data, joined.andThen(this::prepare).andThen(folder::set));
     } catch (IOException e) {
       throw unusable(
           store, e, record.isPresent() || Storages.remote(store.place()) && !isDefinite(e));
@@ -117,6 +116,15 @@ record NamedRun(
       publishInputs(folder.get(), store);
     }
     return exitCode;
+  }
+
+  private void prepare(RunFolder folder) {
+    inputs.prepare(folder);
+    try {
+      RecordedLine.write(folder, job, setting);
+    } catch (IOException e) {
+      screen.line("cannot record this line for --resume, so repeat it to resume the run: " + e);
+    }
   }
 
   private void awaitRoom(RunPointer pointer) throws InterruptedException {

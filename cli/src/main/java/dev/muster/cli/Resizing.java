@@ -1,6 +1,7 @@
 package dev.muster.cli;
 
 import dev.muster.cli.process.NodeProcesses;
+import dev.muster.protocol.job.JobSpec;
 import dev.muster.protocol.job.JobSpecException;
 import dev.muster.protocol.run.AgentFile;
 import dev.muster.protocol.run.RunFolder;
@@ -34,16 +35,21 @@ final class Resizing {
    */
   static JobFile job(RunFolder run, Map<String, String> changes) {
     requireSameJob(run, changes);
-    var former = JobFile.read(run, Map.of()).spec();
-    var all = new LinkedHashMap<>(changes);
+    var all = completed(changes, JobFile.read(run, Map.of()).spec());
     all.keySet().retainAll(SIZE);
+    return JobFile.read(run, all);
+  }
+
+  /** Returns the changes of a job with those that follow from its new world size. */
+  static Map<String, String> completed(Map<String, String> changes, JobSpec former) {
+    var all = new LinkedHashMap<>(changes);
     if (changes.containsKey(WORKERS) && former.minWorkers() == former.workers()) {
       all.putIfAbsent(MIN_WORKERS, changes.get(WORKERS)); // all were needed, and still are
     }
     if (changes.containsKey(WORKERS)) {
       all.putIfAbsent(RANKS_PER_AGENT, "0"); // the former number was for as many as there were
     }
-    return JobFile.read(run, all);
+    return all;
   }
 
   /** The line that started the run may be repeated: only another value is a change. */

@@ -17,7 +17,6 @@ import dev.muster.cli.process.RunsDirectory;
 import dev.muster.cli.process.ServiceCommands;
 import dev.muster.cli.process.SupervisorConsole;
 import dev.muster.cli.rendezvous.JobIdentity;
-import dev.muster.cli.rendezvous.RunPointer;
 import dev.muster.cli.scheduler.Allocation;
 import dev.muster.cli.ssh.SshFlags;
 import dev.muster.cli.torchrun.RendezvousEndpoint;
@@ -82,6 +81,7 @@ import picocli.CommandLine.Spec;
     })
 final class RunCommand implements Callable<Integer> {
   private static final String HIDDEN_TOKEN = "--token TOKEN";
+  private static final String CHECKPOINTS = "muster.checkpoint.folder";
 
   @Mixin private HelpOption help;
   @Mixin private NameFlags name = new NameFlags();
@@ -111,8 +111,8 @@ final class RunCommand implements Callable<Integer> {
       names = "--resume",
       paramLabel = "RUN",
       description =
-          "Resume a run without a --name that failed, was stopped or lost its master. Add --nnodes"
-              + " and --nproc-per-node to change the world size.")
+          "Resume a run, by its name or folder, that failed, was stopped or lost its master. Add"
+              + " --nnodes and --nproc-per-node to change the world size.")
   private String resume;
 
   @Option(
@@ -155,6 +155,7 @@ final class RunCommand implements Callable<Integer> {
   private final Screen screen;
   private final ServiceCommands services;
   private final RunsDirectory runs;
+  private RecordedLine recorded; // null unless --resume has found a run with a --name
 
   RunCommand() {
     this(Screen.standard(), ServiceCommands.own(), RunsDirectory.standard());
@@ -204,7 +205,10 @@ final class RunCommand implements Callable<Integer> {
    * Returns the run whose nodes meet at its checkpoint location, or nothing for a run that lives in
    * its folder. The name that Muster has generated for such a run stands for that folder.
    */
-  private Optional<NameFlags.Named> named() {
+  private Optional<NameFlags.Named> named() throws IOException {
+    if (resume != null && !name.has("--name")) {
+      RecordedLine.find(runs.pathOf(resume), torchrun.nodeRank()).ifPresent(this::continueWith);
+    }
     var named = name.named(System.getenv(), torchrun.severalNodes());
     if (named.isEmpty() || !name.has("--name")) {
       return named;
@@ -217,8 +221,25 @@ final class RunCommand implements Callable<Integer> {
     return Optional.empty();
   }
 
+  private void continueWith(RecordedLine line) {
+    if (config != null || runDir != null && !new RunFolder(runDir).root().equals(line.home())) {
+      throw keepsItsFiles(line.job());
+    }
+    recorded = line;
+    name.resume(line.run().name());
+    runDir = line.home();
+    listen = listen == null ? line.node().listen() : listen;
+  }
+
+  private static UserError keepsItsFiles(Path job) {
+    return UserError.usage(
+        "a resumed run keeps its folder and configuration: file="
+            + job
+            + "; omit --config and --run-dir, or start a new run without --resume");
+  }
+
   /** Returns what {@link #call} would do on this node. */
-  PlannedJob plan() {
+  PlannedJob plan() throws IOException {
     if (ssh.given()) {
       throw UserError.usage(
           "muster check looks at one node: run it on each host, without the list of hosts");
@@ -230,7 +251,7 @@ final class RunCommand implements Callable<Integer> {
     }
     torchrun.token(Tokens.given() != null);
     var meeting = torchrun.meeting();
-    var job = resume == null ? job() : Resizing.job(resumed(), overrides());
+    var job = resume == null ? job() : Resizing.job(runs.findWithMaster(resume), overrides());
     var root = runDir == null ? runs.fresh(Instant.now()) : runDir;
     boolean joins = meeting.isPresent() && !meeting.get().first();
     return joins || resume != null || Files.exists(new RunFolder(root).job())
@@ -285,20 +306,34 @@ final class RunCommand implements Callable<Integer> {
 
   private NamedRun namedRun(String run, Optional<Allocation> allocation) {
     var home = runDir == null ? runs.path().resolve(run) : runDir;
-    var defaults = new LinkedHashMap<>(flags.defaults(command, ofClass.given()));
-    defaults.put("muster.checkpoint.folder", new RunFolder(home).checkpoints().toString());
     torchrun.ofNamedRun();
+    var job = recorded == null ? namedJob(home, allocation) : recordedJob();
+    requireScheduler(job, allocation.isPresent());
+    boolean mayGrow = recorded == null ? name.has("--checkpoints") : !recorded.node().alone();
+    boolean alone = name.has("--standalone") || name.has("--nnodes") || !mayGrow;
+    var setting =
+        new NodeSetting(allocation, System.getenv(), torchrun, job.settings(), listen, alone);
+    return new NamedRun(run, home, job, setting, torchrun, inputs, serviceRestarts, screen);
+  }
+
+  private JobFile namedJob(Path home, Optional<Allocation> allocation) {
+    var defaults = new LinkedHashMap<>(flags.defaults(command, ofClass.given()));
+    defaults.put(CHECKPOINTS, new RunFolder(home).checkpoints().toString());
     if (name.has("--workers")) {
       allocation.ifPresent(found -> defaults.put("muster.agents.count", "" + found.nodes()));
     } else {
       allocation.ifPresent(found -> torchrun.defaults(found.nodes(), found.ranksPerNode()));
     }
-    var job = auto.job(config, overrides(), defaults);
-    requireScheduler(job, allocation.isPresent());
-    boolean alone = name.has("--standalone") || name.has("--nnodes") || !name.has("--checkpoints");
-    var setting =
-        new NodeSetting(allocation, System.getenv(), torchrun, job.settings(), listen, alone);
-    return new NamedRun(run, home, job, setting, torchrun, inputs, serviceRestarts, screen);
+    return auto.job(config, overrides(), defaults);
+  }
+
+  /** The flags override the recorded job, and the run refuses them as it would in a whole line. */
+  private JobFile recordedJob() {
+    var former = JobFile.of(recorded.job(), Map.of());
+    torchrun.defaults(former.settings(), recorded.node().rank());
+    var changes = Resizing.completed(overrides(), former.spec());
+    changes.putIfAbsent(CHECKPOINTS, recorded.run().place());
+    return JobFile.of(recorded.job(), changes);
   }
 
   private static void requireScheduler(JobFile job, boolean isScheduled) {
@@ -391,13 +426,10 @@ final class RunCommand implements Callable<Integer> {
   }
 
   private int resume() throws IOException, InterruptedException {
-    var folder = resumed();
+    var folder = runs.findWithMaster(resume);
     if (config != null && !Resizing.describes(job(), folder)
         || runDir != null && !new RunFolder(runDir).equals(folder)) {
-      throw UserError.usage(
-          "a resumed run keeps its folder and configuration: file="
-              + folder.job()
-              + "; omit --config and --run-dir, or start a new run without --resume");
+      throw keepsItsFiles(folder.job());
     }
     if (Files.exists(folder.journalOfMasters())) {
       throw UserError.usage(
@@ -433,18 +465,6 @@ final class RunCommand implements Callable<Integer> {
       screen.line("this is its first node: repeat the launch command on the others");
     }
     return follow(folder, job, at, Interrupts.install());
-  }
-
-  /** One node's folder has only a part of a run whose nodes meet at its checkpoint location. */
-  private RunFolder resumed() {
-    var home = RunPointer.wholeRun(runs.find(resume).root());
-    if (Files.exists(RunPointer.file(home))) {
-      throw UserError.usage(
-          "nothing was started: the run %s was begun with --name, so its own command resumes it;"
-                  .formatted(home.getFileName())
-              + " repeat that command on each node");
-    }
-    return runs.findWithMaster(resume);
   }
 
   /** A run that failed or was stopped goes on from what it, or its script, has saved. */

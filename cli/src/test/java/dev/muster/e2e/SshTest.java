@@ -109,6 +109,8 @@ class SshTest {
     var named = "--name n --checkpoints " + temp.resolve("saved");
     var failing = RUN + named + " --hosts b,c --max-restarts 0 --no-node-trials sh -c 'exit $RANK'";
     assertThat(shell.start("a", failing).ends(1)).containsPattern("\\[[bc]] failed");
+    assertThat(shell.start("a", RUN + "--hosts b,c --resume n").ends(1))
+        .containsPattern("\\[[bc]] failed");
     assertThat(leftovers()).isEmpty();
   }
 

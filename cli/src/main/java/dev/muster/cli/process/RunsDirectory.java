@@ -57,7 +57,7 @@ public record RunsDirectory(Path path, KnownRuns elsewhere) {
    * @throws UserError there is none
    */
   public RunFolder find(String name) {
-    var folder = name == null ? newest() : named(name);
+    var folder = name == null ? newest() : pathOf(name);
     try {
       if (Files.isDirectory(folder)) {
         return new RunFolder(folder.toRealPath());
@@ -145,7 +145,8 @@ public record RunsDirectory(Path path, KnownRuns elsewhere) {
         .orElse(path.resolve(LATEST));
   }
 
-  private Path named(String name) {
+  /** Returns the folder that a run's id or path stands for, which need not exist. */
+  public Path pathOf(String name) {
     var below = path.resolve(name);
     if (Files.isDirectory(below)) {
       return below;

@@ -69,8 +69,8 @@ final class HostLines {
   }
 
   /** Returns whether the run has a name, and so needs no first node and no token from here. */
-  boolean named() {
-    return has("--name");
+  boolean named(Facts first) {
+    return has("--name") || has("--resume") && first.named();
   }
 
   /** Returns the number of hosts without which the run cannot train. */
@@ -96,7 +96,7 @@ final class HostLines {
     var words = new ArrayList<String>();
     words.add(NODES + "=" + value(NODES).orElse("" + hosts.size()));
     words.add(RANKS + "=" + ranks(index, facts.get(index).gpus()));
-    if (!named() && hosts.size() > 1) {
+    if (!named(facts.getFirst()) && hosts.size() > 1) {
       words.add("--node-rank=" + index);
       words.add(ADDRESS + "=" + value(ADDRESS).orElse(facts.getFirst().address()));
       words.add(PORT + "=" + value(PORT).orElse("" + facts.getFirst().port()));

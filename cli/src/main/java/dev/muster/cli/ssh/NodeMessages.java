@@ -33,6 +33,7 @@ final class NodeMessages {
    * @param address at which other hosts can probably reach it
    * @param port one that was free
    * @param token the resumed run's token; empty if it has none
+   * @param named whether the resumed run was begun with a name
    */
   record Facts(
       String version,
@@ -41,7 +42,8 @@ final class NodeMessages {
       String address,
       int port,
       int gpus,
-      String token) {}
+      String token,
+      boolean named) {}
 
   /** The words after {@code muster run}, and the variables to add. */
   record Start(List<String> words, Map<String, String> environment) {}

@@ -5,6 +5,7 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 import dev.muster.cli.ExitCodes;
 import dev.muster.cli.Installation;
 import dev.muster.cli.Version;
+import dev.muster.cli.rendezvous.RunPointer;
 import dev.muster.cli.ssh.NodeMessages.Facts;
 import dev.muster.cli.ssh.NodeMessages.Question;
 import dev.muster.cli.ssh.NodeMessages.Start;
@@ -15,6 +16,7 @@ import dev.muster.protocol.job.UserPath;
 import dev.muster.protocol.run.RunFolder;
 import dev.muster.protocol.run.RunJson;
 import dev.muster.protocol.tls.Admissions;
+import dev.muster.protocol.tls.Token;
 import dev.muster.worker.link.OwnAddress;
 import java.io.BufferedReader;
 import java.io.File;
@@ -72,6 +74,7 @@ public final class SshNode {
     } else if (!Files.isReadable(folder.resolve(question.script()))) {
       problem = "no such script: " + folder.resolve(question.script()) + "; copy it there";
     }
+    var resumed = question.resumed().isEmpty() ? null : resumed(folder, question.resumed());
     try (var free = new ServerSocket(0)) {
       return new Facts(
           Version.text(),
@@ -80,7 +83,8 @@ public final class SshNode {
           address(question.name()),
           free.getLocalPort(),
           PythonClient.gpus(System.getenv()),
-          question.resumed().isEmpty() ? "" : token(folder, question.resumed()));
+          resumed == null ? "" : token(resumed),
+          resumed != null && Files.exists(RunPointer.file(RunPointer.wholeRun(resumed))));
     }
   }
 
@@ -115,16 +119,16 @@ public final class SshNode {
     }
   }
 
+  private static Path resumed(Path folder, String run) {
+    var below = folder.resolve("runs").resolve(run);
+    return Files.isDirectory(below) ? below : folder.resolve(UserPath.expand(run));
+  }
+
   /** The launcher that began the run made its token, and only the run's folder has kept it. */
-  private static String token(Path folder, String run) throws IOException {
-    for (var root :
-        List.of(folder.resolve("runs").resolve(run), folder.resolve(UserPath.expand(run)))) {
-      var admissions = Admissions.find(new RunFolder(root));
-      if (admissions.isPresent() && !admissions.get().tokens().isEmpty()) {
-        return admissions.get().tokens().getLast().text();
-      }
-    }
-    return "";
+  private static String token(Path run) throws IOException {
+    var admissions = Admissions.find(new RunFolder(run));
+    var tokens = admissions.isPresent() ? admissions.get().tokens() : List.<Token>of();
+    return tokens.isEmpty() ? "" : tokens.getLast().text();
   }
 
   private static Process start(Question question, Start start) throws IOException {

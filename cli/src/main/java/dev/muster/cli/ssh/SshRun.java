@@ -122,7 +122,7 @@ final class SshRun {
     var launch = UUID.randomUUID().toString();
     for (int index = 0; index < sessions.size(); index++) {
       var environment = new HashMap<>(environments.get(index));
-      if (lines.named()) {
+      if (named()) {
         environment.put("MUSTER_LAUNCH", launch);
         environment.put(SshFlags.HOST_COUNT, "" + sessions.size());
       } else if (sessions.size() > 1) {
@@ -131,6 +131,10 @@ final class SshRun {
       sessions.get(index).start(new NodeMessages.Start(lines.words(index, facts), environment));
     }
     Thread.ofPlatform().daemon().start(this::showUnfinishedLines);
+  }
+
+  private boolean named() {
+    return lines.named(sessions.getFirst().facts());
   }
 
   /** Runs on a thread of its own, so that a blocked terminal cannot hold up a signal. */
@@ -142,7 +146,7 @@ final class SshRun {
   }
 
   private int follow() throws InterruptedException {
-    var ending = new RunEnding(sessions.size(), lines.fewestNodes(), lines.named());
+    var ending = new RunEnding(sessions.size(), lines.fewestNodes(), named());
     var running = new ArrayList<>(sessions);
     while (!running.isEmpty()) {
       int signal = interrupts.await(POLL_NS);
@@ -185,7 +189,7 @@ final class SshRun {
   private void take(RunEnding.Step step, int signal) {
     switch (step) {
       case STOP ->
-          (lines.named() ? sessions : sessions.subList(0, 1)).forEach(each -> each.signal(signal));
+          (named() ? sessions : sessions.subList(0, 1)).forEach(each -> each.signal(signal));
       case KILL -> sessions.forEach(each -> each.signal(signal));
       case HANG_UP -> sessions.forEach(SshSession::hangUp);
       default -> {}

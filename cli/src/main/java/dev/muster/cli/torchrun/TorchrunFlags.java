@@ -3,6 +3,7 @@ package dev.muster.cli.torchrun;
 import dev.muster.cli.UserError;
 import dev.muster.os.Signals;
 import dev.muster.protocol.job.ScriptStart;
+import dev.muster.protocol.job.Settings;
 import dev.muster.worker.link.OwnAddress;
 import java.nio.file.Path;
 import java.util.HashSet;
@@ -277,6 +278,21 @@ public final class TorchrunFlags {
     }
     if (processes == null && ranksPerNode.isPresent()) {
       processes = new Processes(ranksPerNode.getAsInt());
+    }
+  }
+
+  /**
+   * Fills in what the line of a resumed run said about the flags that were not given.
+   *
+   * @param rank null if that line had none
+   */
+  public void defaults(Settings former, Integer rank) {
+    nodeRank = nodeRank == null ? rank : nodeRank;
+    int ranks = former.ranksPerAgent();
+    if (ranks > 0 && nodes == null && processes != null) {
+      nodes = new Nodes(Math.ceilDiv(former.job().minWorkers(), ranks), former.agents());
+    } else if (ranks > 0 && nodes != null && processes == null) {
+      processes = new Processes(ranks);
     }
   }
 

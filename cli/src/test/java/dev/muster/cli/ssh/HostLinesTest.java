@@ -21,7 +21,9 @@ import org.junit.jupiter.params.provider.CsvSource;
 class HostLinesTest {
   /** The second host has eight GPUs. */
   private static final List<Facts> FACTS =
-      List.of(new Facts("", "", "", "10.0.0.1", 7, 0, ""), new Facts("", "", "", "", 0, 8, ""));
+      List.of(
+          new Facts("", "", "", "10.0.0.1", 7, 0, "", false),
+          new Facts("", "", "", "", 0, 8, "", false));
 
   private static HostLines lines(String hosts, String flags) {
     var parsed =
@@ -46,6 +48,13 @@ class HostLinesTest {
       String hosts, String flags, String first, String second) {
     assertThat(lines(hosts, flags).words(0, FACTS)).contains("--nproc-per-node=" + first);
     assertThat(lines(hosts, flags).words(1, FACTS)).contains("--nproc-per-node=" + second);
+  }
+
+  @Test
+  void givenResumedRunWithName_thenItsHostsGetNoRankAndNoAddress() {
+    var facts = List.of(new Facts("", "", "", "10.0.0.1", 7, 0, "", true), FACTS.getLast());
+    assertThat(String.join(" ", lines("a,b", "--resume=n").words(1, facts)))
+        .isEqualTo("--nnodes=2 --nproc-per-node=8 --resume=n -- t.py");
   }
 
   @Test
