@@ -2,7 +2,6 @@ package dev.muster.cli;
 
 import dev.muster.cli.attach.ConsoleClient;
 import dev.muster.cli.attach.FoundRun;
-import dev.muster.cli.attach.MasterConnection;
 import dev.muster.cli.attach.RunChoice;
 import dev.muster.cli.attach.Status;
 import dev.muster.cli.attach.StatusTable;
@@ -13,6 +12,7 @@ import dev.muster.protocol.run.RunFolder;
 import dev.muster.protocol.run.RunJson;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
+import java.util.List;
 import java.util.concurrent.Callable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
@@ -55,12 +55,9 @@ final class StatusCommand implements Callable<Integer> {
   private static Status status(FoundRun found) throws IOException {
     var master = found.localMaster();
     try {
-      if (master.isEmpty()) {
-        return Status.of(new ConsoleClient(found.requireConsole()).view());
-      }
-      try (var connection = MasterConnection.attach(master.get().pid())) {
-        return connection.status().with(ForkParents.of(found.folder().orElseThrow()));
-      }
+      var view = new ConsoleClient(found.requireConsole()).view();
+      return Status.of(
+          view, master.isEmpty() ? List.of() : ForkParents.of(found.folder().orElseThrow()));
     } catch (IOException e) {
       throw UserError.failed(
           "cannot read the master: run=%s%s; %s"

@@ -2,12 +2,10 @@ package dev.muster.cli;
 
 import dev.muster.cli.attach.ConsoleClient;
 import dev.muster.cli.attach.FoundRun;
-import dev.muster.cli.attach.MasterConnection;
 import dev.muster.cli.attach.RendezvousRun;
 import dev.muster.cli.attach.RunChoice;
 import dev.muster.cli.process.Interrupts;
 import dev.muster.cli.process.Pids;
-import dev.muster.master.console.ConsoleAddress;
 import dev.muster.protocol.run.MasterFile;
 import java.io.IOException;
 import java.nio.file.Path;
@@ -46,7 +44,7 @@ final class StopCommand implements Callable<Integer> {
   public Integer call() throws Exception {
     var found = choice.find(run);
     var master = found.localMaster();
-    var console = master.isPresent() ? Optional.<ConsoleAddress>empty() : found.console();
+    var console = found.console();
     if (found.result().isPresent() || master.isEmpty() && console.isEmpty()) {
       say("nothing to stop: run=" + id(found) + " has no running master");
       if (found instanceof RendezvousRun
@@ -55,37 +53,24 @@ final class StopCommand implements Callable<Integer> {
       }
       return ExitCodes.SUCCESS;
     }
-    if (master.isPresent()) {
-      stop(master.get());
-    } else {
-      stop(found, console.get());
-    }
-    return await(found, master);
-  }
-
-  private void stop(MasterFile master) {
-    try (var connection = MasterConnection.attach(master.pid())) {
-      say(connection.stop());
-    } catch (IOException unreachable) {
-      Pids.terminate(master);
-      say(
-          "sent SIGTERM to the master: pid=%d (%s)"
-              .formatted(master.pid(), unreachable.getMessage()));
-    }
-  }
-
-  private void stop(FoundRun found, ConsoleAddress console) {
     try {
-      var answer = new ConsoleClient(console).order("stop", "");
+      var at = console.orElseThrow(() -> new IOException("it has no console yet"));
+      var answer = new ConsoleClient(at).order("stop", "");
       if (!answer.accepted()) {
-        throw UserError.failed("not stopped: run=" + found.name() + ": " + answer.message());
+        throw new IOException(answer.message());
       }
       say(answer.message());
     } catch (IOException e) {
-      throw UserError.failed(
-          "the master did not answer, and the run may or may not stop: run=%s cause=%s; try again"
-              .formatted(found.name(), e.getMessage()));
+      if (master.isEmpty()) {
+        throw UserError.failed(
+            "the master has not confirmed the stop, and the run may or may not stop: run=%s cause=%s;"
+                    .formatted(found.name(), e.getMessage())
+                + " try again");
+      }
+      Pids.terminate(master.get());
+      say("sent SIGTERM to the master: pid=%d (%s)".formatted(master.get().pid(), e.getMessage()));
     }
+    return await(found, master);
   }
 
   private int await(FoundRun found, Optional<MasterFile> local)

@@ -1,13 +1,16 @@
 package dev.muster.e2e;
 
 import com.sun.tools.attach.VirtualMachine;
-import dev.muster.cli.attach.MasterConnection;
+import dev.muster.cli.attach.ConsoleClient;
+import dev.muster.cli.attach.FolderRun;
+import dev.muster.cli.attach.Status;
 import dev.muster.cli.attach.StatusTable;
 import dev.muster.protocol.run.MasterFile;
 import dev.muster.protocol.run.RunFiles;
 import dev.muster.protocol.run.RunFolder;
 import java.io.IOException;
 import java.nio.file.Path;
+import java.util.List;
 import javax.management.JMX;
 import javax.management.ObjectName;
 import javax.management.remote.JMXConnectorFactory;
@@ -23,15 +26,15 @@ final class ClusterBeanReader {
     var folder = new RunFolder(Path.of(arguments[0]));
     long pid = RunFiles.read(folder.master(), MasterFile.class).orElseThrow(IOException::new).pid();
     var url = VirtualMachine.attach(Long.toString(pid)).startLocalManagementAgent();
-    try (var connector = JMXConnectorFactory.connect(new JMXServiceURL(url));
-        var master = MasterConnection.attach(pid)) {
+    try (var connector = JMXConnectorFactory.connect(new JMXServiceURL(url))) {
       var cluster =
           JMX.newMBeanProxy(
               connector.getMBeanServerConnection(),
               new ObjectName("pekko:type=Cluster"),
               ClusterNodeMBean.class);
       System.out.println(cluster.getMemberStatus() + " among " + cluster.getMembers());
-      StatusTable.lines(master.status()).forEach(System.out::println);
+      var view = new ConsoleClient(new FolderRun(folder).requireConsole()).view();
+      StatusTable.lines(Status.of(view, List.of())).forEach(System.out::println);
     }
   }
 }

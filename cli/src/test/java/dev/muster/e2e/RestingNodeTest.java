@@ -37,7 +37,7 @@ class RestingNodeTest {
               "the former worker of " + slow.node(),
               now -> MusterProcess.pids(now).contains(slow.pid()));
       run.awaitStep(again.step() + 20);
-      master.stop();
+      muster.command(run.folder(), "stop", run.folder().root().toString());
     }
     var result = run.awaitResult();
     assertThat(result.recoveries()).isEmpty();

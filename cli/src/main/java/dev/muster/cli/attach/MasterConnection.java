@@ -3,13 +3,11 @@ package dev.muster.cli.attach;
 import com.sun.tools.attach.AttachNotSupportedException;
 import com.sun.tools.attach.VirtualMachine;
 import dev.muster.master.jmx.GroupMXBean;
-import dev.muster.master.jmx.JobMXBean;
 import dev.muster.master.jmx.MasterMXBean;
 import dev.muster.master.jmx.NodeMXBean;
 import dev.muster.master.jmx.OperationResult;
 import java.io.IOException;
 import java.lang.reflect.UndeclaredThrowableException;
-import java.util.Optional;
 import javax.management.JMX;
 import javax.management.MBeanServerConnection;
 import javax.management.MalformedObjectNameException;
@@ -18,7 +16,10 @@ import javax.management.remote.JMXConnector;
 import javax.management.remote.JMXConnectorFactory;
 import javax.management.remote.JMXServiceURL;
 
-/** A connection to the beans of one master on this host. One thread. */
+/**
+ * A connection to the beans of one master on this host, for the operations that its console does
+ * not offer. One thread.
+ */
 public final class MasterConnection implements AutoCloseable {
   private final JMXConnector connector;
   private final MBeanServerConnection server;
@@ -47,38 +48,15 @@ public final class MasterConnection implements AutoCloseable {
   }
 
   /**
-   * @throws IOException the master is gone or has published nothing yet
-   */
-  public Status status() throws IOException {
-    var master = JMX.newMXBeanProxy(server, name("type=Master"), MasterMXBean.class);
-    var job = jobName().map(name -> JMX.newMXBeanProxy(server, name, JobMXBean.class));
-    try {
-      return Status.read(master, job.orElse(null));
-    } catch (UndeclaredThrowableException gone) {
-      throw new IOException("the master does not answer: " + gone.getCause(), gone);
-    }
-  }
-
-  /**
-   * Asks the job to stop at a step boundary, whatever its generation is by then.
-   *
-   * @return what the master says
-   */
-  public String stop() throws IOException {
-    var name = jobName().orElseThrow(() -> new IOException("the master has no job yet"));
-    var job = JMX.newMXBeanProxy(server, name, JobMXBean.class);
-    var confirm = plain(name.getKeyProperty("job"));
-    var answer = job.stop(confirm, job.getGeneration());
-    return (answer.accepted() ? answer : job.stop(confirm, job.getGeneration())).message();
-  }
-
-  /**
    * Asks the job to go on with another number of workers and spares.
    *
    * @throws IOException the master is gone, or has no job yet
    */
   public OperationResult resize(int workers, int spares, String reason) throws IOException {
-    var job = jobName().orElseThrow(() -> new IOException("the master has no job yet"));
+    var job =
+        server.queryNames(name("type=Job,*"), null).stream()
+            .findFirst()
+            .orElseThrow(() -> new IOException("the master has no job yet"));
     var name = job.getKeyProperty("job");
     var group = name("type=Group,job=" + name);
     try {
@@ -125,10 +103,6 @@ public final class MasterConnection implements AutoCloseable {
 
   private static String plain(String name) {
     return name.startsWith("\"") ? ObjectName.unquote(name) : name;
-  }
-
-  private Optional<ObjectName> jobName() throws IOException {
-    return server.queryNames(name("type=Job,*"), null).stream().findFirst();
   }
 
   private static ObjectName name(String keys) throws IOException {

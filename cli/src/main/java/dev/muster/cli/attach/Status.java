@@ -2,9 +2,7 @@ package dev.muster.cli.attach;
 
 import dev.muster.cli.process.ForkParents;
 import dev.muster.master.console.RunView;
-import dev.muster.master.jmx.JobMXBean;
 import dev.muster.master.jmx.JobStatus;
-import dev.muster.master.jmx.MasterMXBean;
 import dev.muster.master.jmx.MasterRow;
 import dev.muster.master.jmx.MasterSnapshot;
 import java.util.List;
@@ -28,22 +26,8 @@ public record Status(
     List<ForkParents.Row> parents,
     List<MasterRow> masters) {
 
-  static Status read(MasterMXBean master, JobMXBean job) {
-    return new Status(
-        master.getRun(),
-        master.getRole(),
-        master.getIncarnation(),
-        master.getActiveMaster(),
-        master.getStartedEpochMillis(),
-        master.getVersion(),
-        master.getNodes(),
-        job == null ? null : JobStatus.of(job),
-        List.of(),
-        master.getMasters());
-  }
-
-  /** Returns the status of a master on another host. */
-  public static Status of(RunView view) {
+  /** Returns the status that a master's view and the files of this host add up to. */
+  public static Status of(RunView view, List<ForkParents.Row> parents) {
     return new Status(
         view.run(),
         view.role(),
@@ -53,13 +37,7 @@ public record Status(
         view.version(),
         view.nodes(),
         view.job(),
-        List.of(),
+        parents,
         view.masters());
-  }
-
-  /** With what its run folder names. */
-  public Status with(List<ForkParents.Row> found) {
-    return new Status(
-        run, role, incarnation, master, startedEpochMillis, version, nodes, job, found, masters);
   }
 }
