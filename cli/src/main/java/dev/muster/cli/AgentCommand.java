@@ -1,13 +1,18 @@
 package dev.muster.cli;
 
+import dev.muster.cli.process.JavaCommand;
 import dev.muster.cli.process.ServiceCommands;
 import dev.muster.cli.scheduler.NodeDomains;
+import dev.muster.cli.torchrun.PythonClient;
 import dev.muster.protocol.NodeId;
 import dev.muster.protocol.RunId;
 import dev.muster.protocol.job.NodeLine;
 import dev.muster.protocol.job.UserPath;
 import dev.muster.protocol.run.RunFiles;
 import dev.muster.protocol.run.RunFolder;
+import dev.muster.worker.host.AgentMain;
+import dev.muster.worker.host.Credentials;
+import dev.muster.worker.host.InstalledDefaults;
 import dev.muster.worker.link.OwnAddress;
 import java.io.IOException;
 import java.net.InetAddress;
@@ -134,7 +139,8 @@ final class AgentCommand implements Callable<Integer> {
   @Option(
       names = "--rejoin",
       hidden = true,
-      description = "Wait only a minute for the master, whose run may have ended. Set by muster run.")
+      description =
+          "Wait only a minute for the master, whose run may have ended. Set by muster run.")
   private boolean rejoins;
 
   private boolean isStartedByRun;
@@ -184,20 +190,9 @@ final class AgentCommand implements Callable<Integer> {
     }
     var joining = JoiningHost.join(join, shown, rejoins ? 1 : 10, System.out::println);
     var folder = JoiningHost.folder(runDir, joining);
-    return RunningServices.agent(
-        joining.admission().run(),
-        folder,
-        join,
-        folder.secret(),
-        JoiningHost.credentials(joining, join),
-        slots,
-        node(),
-        domains(),
-        host(),
-        address(joining.local()),
-        !quiet,
-        line(),
-        isStartedByRun);
+    var credentials = JoiningHost.credentials(joining, join);
+    return runHere(
+        joining.admission().run(), folder, folder.secret(), credentials, joining.local());
   }
 
   /** Outside a named run, {@code muster run} numbers the nodes, and Slurm must not reorder them. */
@@ -212,25 +207,37 @@ final class AgentCommand implements Callable<Integer> {
           "cannot read the secret: file=" + secret + "; it is in the run folder of the master");
     }
     var folder = new RunFolder(runDir == null ? secret.toAbsolutePath().getParent() : runDir);
-    return RunningServices.agent(
-        id(folder),
-        folder,
-        join,
-        secret,
-        null,
-        slots,
-        node(),
-        domains(),
-        host(),
-        address(follow ? null : towardsMaster()),
-        !quiet,
-        line(),
-        isStartedByRun);
+    var towardsMaster = follow ? null : OwnAddress.towards(firstMaster());
+    return runHere(id(folder), folder, secret, null, towardsMaster);
   }
 
-  private InetAddress towardsMaster() throws IOException {
-    var master = join.getFirst();
-    return OwnAddress.towards(new InetSocketAddress(master.host(), master.port()));
+  private int runHere(
+      RunId id, RunFolder folder, Path key, Credentials credentials, InetAddress towardsMaster)
+      throws IOException {
+    var all = join.size() == 1 ? List.<String>of() : join.stream().map(HostPort::text).toList();
+    return AgentMain.run(
+        new AgentMain.Options(
+            id,
+            folder,
+            follow ? null : firstMaster(),
+            key,
+            credentials,
+            node(),
+            slots,
+            domains(),
+            host(),
+            address(towardsMaster),
+            new InstalledDefaults(
+                JavaCommand.trainer("dev.muster.trainer.Main"),
+                PythonClient.folder(System.getProperty("muster.home")).orElse(null)),
+            follow ? null : all,
+            !quiet,
+            line(),
+            isStartedByRun));
+  }
+
+  private InetSocketAddress firstMaster() {
+    return new InetSocketAddress(join.getFirst().host(), join.getFirst().port());
   }
 
   /** Of any port. */

@@ -1,6 +1,7 @@
 package dev.muster.cli;
 
 import dev.muster.worker.link.OwnAddress;
+import java.net.InetSocketAddress;
 import picocli.CommandLine.ITypeConverter;
 import picocli.CommandLine.TypeConversionException;
 
@@ -14,6 +15,15 @@ record HostPort(String host, int port) {
   /** As it is typed. */
   String text() {
     return OwnAddress.text(host, port);
+  }
+
+  /** Returns where to listen for this address. */
+  InetSocketAddress listening() {
+    try {
+      return OwnAddress.listening(host, port);
+    } catch (IllegalArgumentException bad) {
+      throw UserError.usage("bad --listen: " + bad.getMessage());
+    }
   }
 
   /** Of a text that is known to be one. */

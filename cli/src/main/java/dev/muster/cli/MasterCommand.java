@@ -118,20 +118,6 @@ final class MasterCommand implements Callable<Integer> {
       description = "As --attached, but exit immediately when standard input is closed.")
   private boolean watched;
 
-  @Option(
-      names = "--seat",
-      hidden = true,
-      paramLabel = "NAME",
-      description = "This master's seat in a named run. Set by muster run.")
-  private String seat;
-
-  @Option(
-      names = "--epoch",
-      hidden = true,
-      paramLabel = "N",
-      description = "The rendezvous round of that seat. Set by muster run.")
-  private long round;
-
   @Parameters(
       arity = "0..*",
       paramLabel = "COMMAND",
@@ -156,9 +142,6 @@ final class MasterCommand implements Callable<Integer> {
 
   @Override
   public Integer call() throws Exception {
-    if (seat != null) {
-      return MasterOnSeat.run(new RunFolder(runDir), seat, round, listen, attached);
-    }
     if (auto.given() && (!masters.isEmpty() || attached || serviceRestarts == 0)) {
       throw UserError.usage(
           "--auto works beside one master that this command watches: leave out --masters,"
@@ -177,13 +160,13 @@ final class MasterCommand implements Callable<Integer> {
     var overrides = flags.overrides(command, false);
     boolean joined = !masters.isEmpty() && new RunFolder(runDir).isOfAgent();
     var folder = Files.exists(runDir) && !joined ? former(overrides) : fresh();
-    if (!RunningServices.listening(listen).getAddress().isLoopbackAddress() && !attached) {
+    if (!listen.listening().getAddress().isLoopbackAddress() && !attached) {
       var job = JobFile.of(folder.job(), Map.of()).spec();
       Header.network(job.worker().managed() ? job.checkpoint().folder() : "none")
           .forEach(System.out::println);
     }
     if (attached) {
-      return RunningServices.master(folder, listen, MasterMain.Input.ATTACHED, group);
+      return runHere(folder, MasterMain.Input.ATTACHED, group);
     }
     if (serviceRestarts == 0) {
       return shown(folder, MasterMain.Input.UNREAD, group);
@@ -205,10 +188,14 @@ final class MasterCommand implements Callable<Integer> {
   private int shown(RunFolder folder, MasterMain.Input input, MasterGroup group)
       throws IOException, InterruptedException {
     LogSetup.toFile(folder.masterLog());
-    boolean loopback =
-        group.isAlone() && RunningServices.listening(listen).getAddress().isLoopbackAddress();
+    boolean loopback = group.isAlone() && listen.listening().getAddress().isLoopbackAddress();
     return new MasterView(folder, JobFile.read(folder, Map.of()).spec(), loopback)
-        .during(() -> RunningServices.master(folder, listen, input, group));
+        .during(() -> runHere(folder, input, group));
+  }
+
+  private int runHere(RunFolder folder, MasterMain.Input input, MasterGroup group) {
+    return MasterMain.run(
+        new MasterMain.Options(folder, listen.listening(), input, Tokens.given(), group));
   }
 
   /**

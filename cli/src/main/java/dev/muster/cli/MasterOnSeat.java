@@ -14,7 +14,7 @@ import java.util.concurrent.Callable;
 final class MasterOnSeat {
   private MasterOnSeat() {}
 
-  /** Reads the supervisor's own command line without picocli; empty for any other line. */
+  /** Reads the line that only a node's supervisor writes; empty for any other line. */
   static Optional<Callable<Integer>> ofRun(String[] words) {
     var values =
         ServiceArguments.values(
@@ -24,11 +24,11 @@ final class MasterOnSeat {
     }
     var folder = new RunFolder(Path.of(values.get(0)));
     return ServiceArguments.address(values.get(3))
-        .map(at -> () -> run(folder, values.get(1), Long.parseLong(values.get(2)), at, true));
+        .map(at -> () -> run(folder, values.get(1), Long.parseLong(values.get(2)), at));
   }
 
   /** Runs the master in this process and returns its exit code. */
-  static int run(RunFolder folder, String seat, long round, HostPort listen, boolean attached)
+  private static int run(RunFolder folder, String seat, long round, HostPort listen)
       throws IOException {
     var addresses = MasterAddresses.read(folder);
     if (round > 0 && addresses.filter(now -> now.round() > round).isPresent()) {
@@ -43,8 +43,7 @@ final class MasterOnSeat {
                         .formatted(seat, round, folder.masterAddresses())))
             .names();
     var group = new MasterGroup(seat, seats, round);
-    var input = attached ? MasterMain.Input.ATTACHED : MasterMain.Input.UNREAD;
     return MasterMain.run(
-        new MasterMain.Options(folder, RunningServices.listening(listen), input, null, group));
+        new MasterMain.Options(folder, listen.listening(), MasterMain.Input.ATTACHED, null, group));
   }
 }

@@ -109,7 +109,7 @@ record NodeSetting(
     try {
       var any = new InetSocketAddress(0).getAddress();
       if (listen != null) {
-        return OwnAddress.ofAll(RunningServices.listening(listen).getAddress(), port());
+        return OwnAddress.ofAll(listen.listening().getAddress(), port());
       }
       int interfaces = joinable ? OwnAddress.all().size() : 0;
       if (interfaces == 0) {

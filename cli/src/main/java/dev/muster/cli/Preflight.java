@@ -235,7 +235,7 @@ final class Preflight {
   }
 
   private static void portFree(HostPort at) {
-    var address = RunningServices.listening(at);
+    var address = at.listening();
     try (var socket = new ServerSocket()) {
       socket.bind(address);
     } catch (IOException e) {

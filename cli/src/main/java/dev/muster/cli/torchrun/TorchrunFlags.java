@@ -311,11 +311,6 @@ public final class TorchrunFlags {
     token = given;
   }
 
-  /** Of each node. */
-  public int ranksPerNode() {
-    return processes == null ? 1 : processes.count();
-  }
-
   private static void world(Nodes nodes, int processes, Map<String, String> overrides) {
     overrides.put("muster.job.workers", "" + nodes.max() * processes);
     overrides.put("muster.job.min-workers", "" + nodes.min() * processes);
