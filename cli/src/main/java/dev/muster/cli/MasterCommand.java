@@ -271,6 +271,7 @@ final class MasterCommand implements Callable<Integer> {
     if (ended.isPresent() && (masters.isEmpty() || ended.get().state() == RunState.SUCCEEDED)) {
       throw UserError.usage("the run has ended: folder=" + folder.root() + "; name a new folder");
     }
+    UnfinishedRewind.requireNone(folder);
     Preflight.noLivingMaster(folder);
     CheckpointTrust.upgrade(folder);
     if (ended.isPresent()) {

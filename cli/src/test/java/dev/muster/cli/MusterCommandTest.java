@@ -54,6 +54,15 @@ class MusterCommandTest {
   }
 
   @Test
+  void givenHalfOfRewind_whenItsMasterIsStartedByHand_thenItIsRefused() throws Exception {
+    Files.createFile(new RunFolder(temp).job());
+    Files.createFile(new RunFolder(temp).secret());
+    new UnfinishedRewind(temp.toString()).begin(5);
+    assertThat(execute("master", "--run-dir", temp.toString())).isEqualTo(2);
+    assertThat(err.toString()).contains("a rewind of the run has not finished");
+  }
+
+  @Test
   void givenARunWhoseMasterStillStarts_whenAskedForItsStatus_thenThatIsSaid() throws Exception {
     Files.createFile(new RunFolder(temp).job());
     assertThat(execute("status", temp.toString())).isEqualTo(1);
