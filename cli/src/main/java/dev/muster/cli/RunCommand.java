@@ -152,21 +152,9 @@ final class RunCommand implements Callable<Integer> {
       description = "Program and arguments that each rank runs.")
   private List<String> command = List.of();
 
-  private final Screen screen;
-  private final ServiceCommands services;
-  private final RunsDirectory runs;
+  private final Screen screen = Screen.standard();
+  private final RunsDirectory runs = RunsDirectory.standard();
   private RecordedLine recorded; // null unless --resume has found a run with a --name
-
-  RunCommand() {
-    this(Screen.standard(), ServiceCommands.own(), RunsDirectory.standard());
-  }
-
-  /** With stand-ins for tests. */
-  RunCommand(Screen screen, ServiceCommands services, RunsDirectory runs) {
-    this.screen = screen;
-    this.services = services;
-    this.runs = runs;
-  }
 
   @Override
   public Integer call() throws Exception {
@@ -481,7 +469,7 @@ final class RunCommand implements Callable<Integer> {
     inputs.prepare(folder);
     var crew =
         new FolderPlace.Crew(
-            job.settings().apart() ? services.apart() : services,
+            new ServiceCommands.Own(job.settings().apart()),
             at.host(),
             at.port(),
             startedHere(folder, job.settings()));

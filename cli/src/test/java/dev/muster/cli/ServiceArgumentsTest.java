@@ -29,7 +29,8 @@ class ServiceArgumentsTest {
   @Test
   void givenAnyOtherLine_whenRead_thenItIsLeftToPicocli() {
     var own = ServiceCommands.own();
-    assertThat(AgentCommand.ofRun(arguments(own.apart().agent(RUN, NODE, 2, "a", 1)))).isEmpty();
+    var apart = new ServiceCommands.Own(true);
+    assertThat(AgentCommand.ofRun(arguments(apart.agent(RUN, NODE, 2, "a", 1)))).isEmpty();
     assertThat(AgentCommand.ofRun(arguments(own.agent(RUN, NODE, 2, "a:1,b", 1)))).isEmpty();
     assertThat(MasterCommand.ofRun(arguments(own.master(RUN, "a", 70_000)))).isEmpty();
     assertThat(MasterCommand.ofRun("master --run-dir --help --listen a:1 --attached".split(" ")))

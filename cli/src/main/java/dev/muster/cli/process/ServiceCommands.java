@@ -23,59 +23,36 @@ public interface ServiceCommands {
    */
   List<String> agent(RunFolder folder, NodeId node, int slots, String host, int port);
 
-  /** The same, but each agent stands for a host of its own. */
-  default ServiceCommands apart() {
-    var shared = this;
-    return new ServiceCommands() {
-      @Override
-      public List<String> master(RunFolder folder, String host, int port) {
-        return shared.master(folder, host, port);
-      }
-
-      @Override
-      public List<String> agent(RunFolder folder, NodeId node, int slots, String host, int port) {
-        var command = new ArrayList<>(shared.agent(folder, node, slots, host, port));
-        command.addAll(List.of("--host", node.name()));
-        return command;
-      }
-    };
+  /** Returns the commands for agents that share this host. */
+  static ServiceCommands own() {
+    return new Own(false);
   }
 
-  /** {@code muster master} and {@code muster agent} of this very program. */
-  static ServiceCommands own() {
-    return new ServiceCommands() {
-      @Override
-      public List<String> master(RunFolder folder, String host, int port) {
-        return JavaCommand.master(
-            folder,
-            "master",
-            "--run-dir",
-            folder.root().toString(),
-            "--listen",
-            host + ":" + port,
-            "--attached");
-      }
+  /**
+   * {@code muster master} and {@code muster agent} of this very program.
+   *
+   * @param apart whether each agent stands for a host of its own
+   */
+  record Own(boolean apart) implements ServiceCommands {
+    @Override
+    public List<String> master(RunFolder folder, String host, int port) {
+      var root = folder.root().toString();
+      return JavaCommand.master(
+          folder, "master", "--run-dir", root, "--listen", host + ":" + port, "--attached");
+    }
 
-      @Override
-      public List<String> agent(RunFolder folder, NodeId node, int slots, String host, int port) {
-        String[] arguments = {
-          "agent",
-          "--run-dir",
-          folder.root().toString(),
-          "--join",
-          host + ":" + port,
-          "--secret",
-          folder.secret().toString(),
-          "--slots",
-          Integer.toString(slots),
-          "--node",
-          node.name(),
-          "--quiet"
-        };
-        return Files.exists(folder.authority())
-            ? JavaCommand.encryptingService(arguments)
-            : JavaCommand.localAgent(folder, arguments);
+    @Override
+    public List<String> agent(RunFolder folder, NodeId node, int slots, String host, int port) {
+      var words = new ArrayList<>(List.of("agent", "--run-dir", folder.root().toString()));
+      words.addAll(List.of("--join", host + ":" + port, "--secret", folder.secret().toString()));
+      words.addAll(List.of("--slots", "" + slots, "--node", node.name(), "--quiet"));
+      if (apart) {
+        words.addAll(List.of("--host", node.name()));
       }
-    };
+      var arguments = words.toArray(String[]::new);
+      return Files.exists(folder.authority())
+          ? JavaCommand.encryptingService(arguments)
+          : JavaCommand.localAgent(folder, arguments);
+    }
   }
 }
