@@ -4,6 +4,8 @@ import io
 import itertools
 import pickle
 import random
+from decimal import Decimal
+from fractions import Fraction
 
 import pytest
 from muster._objects.copies import Writer
@@ -23,3 +25,14 @@ def test_a_copy_continues_at_the_same_item():
         list(itertools.islice(iterator, dice.randrange(8)))
         Writer(out, protocol=4).dump(iterator)
         assert list(itertools.islice(pickle.loads(out.getvalue()), 20)) == list(itertools.islice(iterator, 20)), seed
+
+
+@pytest.mark.filterwarnings("ignore::DeprecationWarning")
+@pytest.mark.parametrize(
+    ("start", "step"), [(Fraction(1, 3), 1), (0, Fraction(1, 3)), (Decimal("0.1"), Decimal("0.05")), (float("inf"), 1), (1 << 70, 1), (-3, 1)]
+)
+def test_a_count_keeps_the_kind_of_its_numbers(start, step):
+    count, out = itertools.count(start, step), io.BytesIO()
+    next(count)
+    Writer(out, protocol=4).dump(count)
+    assert repr(list(itertools.islice(pickle.loads(out.getvalue()), 3))) == repr(list(itertools.islice(count, 3)))

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import ast
 import ctypes
 import functools
 import gc
@@ -17,9 +16,10 @@ KINDS = (itertools.count, itertools.repeat, itertools.islice) if sys.version_inf
 
 def reduced(iterator: Any) -> tuple[Any, ...]:
     """As `__reduce__`, for one of these kinds."""
-    if type(iterator) is itertools.count:  # only its text shows the position, as `count(5, 2)`
-        return itertools.count, tuple(ast.literal_eval(f"[{repr(iterator)[len('count(') : -1]}]"))
     held = gc.get_referents(iterator)[1:]  # the first is its class
+    if type(iterator) is itertools.count:
+        # It holds its next number and its step. If it counts a small integer up by 1, only its text shows the number, as `count(5)`.
+        return itertools.count, (*held,) if len(held) == 2 else (int(repr(iterator)[len("count(") : -1]),)
     if type(iterator) is itertools.repeat:
         times = operator.length_hint(iterator, -1)
         return itertools.repeat, (*held,) if times < 0 else (*held, times)
