@@ -18,7 +18,8 @@ import torch
 import torch.distributed as dist
 
 from ._agent import nccl, script, torchrun
-from ._agent.agent import Agent, fence
+from ._agent.agent import Agent
+from ._agent.fencing import fence
 from ._agent.page import Phase
 from ._checks.collective_watch import CollectiveWatch, Membership
 from ._data import loader_tuning

@@ -600,6 +600,8 @@ class Run:
         if self.script_state:
             self.script_state.compare_optimizers()
         self._gate.before_commit()
+        if self._agent:
+            self._agent.page.require_lease()
         self._in_step = False
         self.running_statistics.step_ends()
         self.state.ends()

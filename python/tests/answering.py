@@ -12,7 +12,7 @@ def answer_at_once(agent: Any, **answers: Callable[[], dict[str, Any]]) -> None:
     """Gives a mock of the agent real `requests`. Its `link.send` still records each message.
 
     answers: by the kind of request; any other is answered without a problem"""
-    agent.requests = Requests(agent.link)
+    agent.requests = Requests(agent.link, agent.page)
     agent.over.return_value = agent.is_stopped.return_value = False
 
     def send(kind: str, **_: Any) -> None:

@@ -18,7 +18,7 @@ from muster._tensors.tensors import TensorFile
 @pytest.fixture
 def agent(tmp_path: Path) -> Any:
     made = mock.Mock(welcome={"controlPage": str(tmp_path / "page")})
-    made.requests = Requests(made.link)
+    made.requests = Requests(made.link, made.page)
     return made
 
 

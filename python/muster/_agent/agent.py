@@ -3,19 +3,18 @@ and a lease that ran out (Gray and Cheriton, "Leases", 1989)."""
 
 import math
 import os
-import sys
 import threading
 import time
 
 from .._data.samplelog import SampleLog
 from .._overhead.budget import budget
 from ..preload import muster_ending, muster_stack
+from .fencing import fence
 from .link import Link
 from .page import ControlPage, Phase
 from .requests import Requests
 from .watch import PhaseWatch
 
-FENCED = 75  # "requeue me", as every fenced process of a run
 SPARE_LOOK_SECONDS = 2.0  # a spare has no steps to sample
 
 
@@ -25,12 +24,12 @@ class Agent:
 
     def __init__(self, link, on_revoke):
         self.link = link
-        self.requests = Requests(link)
         self.welcome = link.receive()
         if self.welcome is None:
             raise OSError("the agent refused this worker; see agents/NODE.log in the run folder")
         self.checks = dict(self.welcome.get("checks") or {})  # the settings of the checks, in the newest group
         self.page = ControlPage(self.welcome["controlPage"])
+        self.requests = Requests(link, self.page)
         self.folder = os.path.dirname(self.welcome["controlPage"])  # all workers of this host have one
         self.samples = SampleLog(self.welcome["sampleLog"])
         self._on_revoke = on_revoke
@@ -240,9 +239,3 @@ class Agent:
 
 def _names_last_step(halt):
     return halt.get("lastStep") is not None
-
-
-def fence(reason):
-    """Ends the process at once: nothing may run on with a state that is out of date."""
-    print(f"worker stops itself: {reason}", file=sys.stderr, flush=True)
-    os._exit(FENCED)

@@ -6,11 +6,14 @@ import mmap
 import threading
 import time
 
+from .fencing import fence
 from .pending import uses_gpu
 
 MAGIC = 0x4D55535445524350
 VERSION = 1
 SIZE = 4096
+KILL_SECONDS = 5.0  # within which the agent or its warden ends a rank whose lease has run out
+RENEWAL_LOOK_SECONDS = 0.001
 
 
 class Phase(enum.IntEnum):
@@ -46,6 +49,16 @@ class ControlPage:
     def lease_deadline_ns(self):
         """On the clock of time.monotonic_ns; 0: none yet."""
         return self._longs[8]
+
+    def require_lease(self) -> None:
+        """Returns only under a lease. After a freeze of the host, the training thread may run before the threads and processes
+        that enforce the lease. The rank leaves its end to them for a while, because an exit code could count as the script's error."""
+        deadline_ns = None
+        while 0 < self._longs[8] < time.monotonic_ns():
+            deadline_ns = deadline_ns or time.monotonic_ns() + KILL_SECONDS * 1e9
+            if time.monotonic_ns() >= deadline_ns:
+                fence("the lease ran out")
+            time.sleep(RENEWAL_LOOK_SECONDS)
 
     def phase(self, phase):
         with self._phases:

@@ -11,6 +11,7 @@ from concurrent.futures import Future
 from typing import Any
 
 from .link import Link
+from .page import ControlPage
 
 ANSWERS = {
     "prepare": "prepared",
@@ -28,18 +29,20 @@ CLOSED = "the agent closed the connection before it replied; see agents/NODE.log
 
 
 class Requests:
-    """The agent answers the requests of one kind in their order. Any thread.
+    """The agent answers the requests of one kind in their order. Any thread. A request needs the lease, since most of them make
+    the agent save something.
 
     news: notified of each answer, and by the reader of the link of whatever else a wait may depend on
     """
 
-    def __init__(self, link: Link) -> None:
-        self._link = link
+    def __init__(self, link: Link, page: ControlPage) -> None:
+        self._link, self._page = link, page
         self.news = threading.Condition()
         self._open: dict[str, collections.deque[Future[Any]]] = collections.defaultdict(collections.deque)
         self._is_closed = False
 
     def send(self, kind: str, **fields: Any) -> Future[Any]:
+        self._page.require_lease()
         answer: Future[Any] = Future()
         with self.news:
             if self._is_closed:

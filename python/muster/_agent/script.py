@@ -13,6 +13,7 @@ from typing import Any
 from ..preload import muster_ending, muster_stack
 from . import signals
 from .link import Link
+from .page import ControlPage
 from .requests import Requests
 
 _script: Script | None = None
@@ -33,7 +34,7 @@ class Script:
         self.checks: dict[str, str] = self.welcome.get("checks") or {}
         self.generation = int(of["MUSTER_GENERATION"])
         self.save_every = 0  # steps between two snapshots; 0 until the master has set them
-        self.requests = Requests(self.link)
+        self.requests = Requests(self.link, ControlPage(self.welcome["controlPage"]))
         self._orders: queue.SimpleQueue[Any] = queue.SimpleQueue()
         self._is_read = False
         muster_ending.begin()

@@ -17,7 +17,8 @@ import torch
 import torch.distributed as dist
 
 from .._agent import nccl, torchrun
-from .._agent.agent import Agent, fence
+from .._agent.agent import Agent
+from .._agent.fencing import fence
 from .._agent.page import Phase
 from .._data import loader_tuning
 from .._groups import store_client

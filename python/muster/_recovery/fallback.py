@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any, NoReturn
 
-from .._agent.agent import FENCED
+from .._agent.fencing import FENCED
 from .._agent.link import Link
 from .._agent.page import ControlPage
 from .._patching import LASTING

@@ -64,6 +64,7 @@ class Progress:
 
     def step(self, number: int, loss: float | None, units: float, of: int | None, shown: float = float("nan")) -> None:
         """Reports a finished step. `shown` is displayed if the loss of this step is not known."""
+        self._page.require_lease()
         if of not in (None, self._of):
             self._of = of
             self._agent.link.send("planned", steps=of)

@@ -23,7 +23,7 @@ import torch._inductor.compile_fx
 import transformers.models.llama.modeling_llama
 import transformers.trainer
 from muster._agent import script
-from muster._agent.agent import FENCED
+from muster._agent.fencing import FENCED
 from muster._frameworks import hooks
 from muster._frameworks.lightning import snapshots as lightning_snapshots
 from muster._frameworks.trainer import snapshot_files
