@@ -24,7 +24,7 @@ TRAINER: Names = {
     "loggers.csv_logs:CSVLogger": ("_experiment", "_get_next_version", "_version"),
     "loggers.csv_logs:ExperimentWriter": ("_check_log_dir_exists", "log_dir", "metrics_file_path", "metrics_keys"),
     "loggers.tensorboard:TensorBoardLogger": ("_experiment", "_get_next_version", "_kwargs", "_version"),
-    "loops.fetchers:_PrefetchDataFetcher": ("batches", "done", "fetched", "length", "setup"),
+    "loops.fetchers:_PrefetchDataFetcher": ("batches", "combined_loader", "done", "fetched", "length", "setup"),
     "loops.fit_loop": ("_select_data_fetcher", "_set_sampler_epoch"),
     "loops.optimization.automatic:_AutomaticOptimization": ("_training_step", "on_iteration_done"),
     "loops.optimization.automatic:ClosureResult": ("asdict", "loss"),
@@ -41,7 +41,7 @@ TRAINER: Names = {
     ),
     "loops:_TrainingEpochLoop": (
         *("_batches_that_stepped", "_results", "advance(data_fetcher)", "automatic_optimization", "batch_idx", "batch_progress"),
-        *("manual_optimization", "on_advance_end(data_fetcher)", "on_iteration_done", "on_run_start", "reset", "val_loop"),
+        *("manual_optimization", "on_advance_end(data_fetcher)", "on_iteration_done", "on_run_start(data_fetcher)", "reset", "val_loop"),
     ),
     "strategies:DDPStrategy": ("_configure_launcher", "_ddp_comm_state", "_start_method"),
     "strategies:SingleDeviceStrategy": ("_root_device",),

@@ -68,6 +68,10 @@ class Job:
             step = max(0, run.leaves())
             dist.barrier()
 
+    def end_at(self, step: int) -> None:
+        if step == self.ends_in:
+            raise Killed
+
     def _export(self, size: int) -> None:
         os.environ.update(RANK=str(self.rank), LOCAL_RANK=str(self.rank), WORLD_SIZE=str(size), LOCAL_WORLD_SIZE=str(size))
 
@@ -93,8 +97,7 @@ class Model(lightning.LightningModule):
         return DataLoader(numbers, 4 // self.trainer.world_size if self.divides else 2, sampler=sampler)
 
     def training_step(self, batch: torch.Tensor) -> torch.Tensor:
-        if self.global_step + 1 == self.job.ends_in:
-            raise Killed
+        self.job.end_at(self.global_step + 1)
         self.job.seen += batch.tolist()
         return self.layer(batch.float()[:, None]).mean()
 

@@ -40,6 +40,7 @@ class LightningAdapter(adapters.Adapter):
     def _fit(self, plain: Callable[..., Any], trainer: Any, *arguments: Any, **named: Any) -> Any:
         from .training import LightningTraining
 
+        self._package.fits += 1
         given = inspect.signature(plain).bind(trainer, *arguments, **named).arguments
         training = LightningTraining(self._package, trainer, lambda: plain(trainer, *arguments, **named), given)
         result = training.run(training.train)

@@ -8,6 +8,7 @@ from typing import Any
 
 from ..._patching import Patches
 from ..._position.positions import DataPosition
+from ..._position.readers import length_of
 from ..._state import records
 from ..._state.rng import Defaults
 from ...run import Run
@@ -26,12 +27,14 @@ class Batches:
         self._package, self._trainer = package, trainer
         self._prepared: dict[tuple[int, str], tuple[Any, Any, tuple[int, int]]] = {}  # the script's loader, Lightning's, and for which rank
         self._position = DataPosition()
+        self._fit = package.fits
 
     def install(self, run: Run, patches: Patches) -> None:
         trainer = self._trainer
         if not run.step:
             self._position = DataPosition()
         position = self._position.state(run)
+        self._get_position, self._set_position = position.value.state_dict, position.value.load_state_dict
         if not run.step:  # Lightning begins its first pass before the restore, which must not replace it
             position.value.load_state_dict = lambda _: None
         run.register(data=position)
@@ -120,6 +123,30 @@ class Batches:
         iter(self._fetcher)
         self._continues = False
         return before
+
+    def position(self) -> dict[str, Any] | None:
+        """For the script's own checkpoint. None while no pass is open."""
+        position = self._trainer.fit_loop._combined_loader is not None and self._get_position()
+        place = {"epoch": self._trainer.current_epoch, "passes": self.passes, "position": position}
+        return {"data": self._description(), **place} if position else None
+
+    def _description(self) -> tuple[Any, ...]:
+        """A script may give the checkpoint of one training to the next one, which has other data."""
+        loader = self._loader()
+        kinds = (type(each).__name__ for each in (loader, getattr(loader, "dataset", None)))
+        return self._fit, *kinds, length_of(loader), self.samples(), getattr(loader, "num_workers", 0)
+
+    def return_to(self, saved: dict[str, Any], done: int) -> bool:
+        """Goes to a `position`, unless it is one in other data. Returns whether it has. After the end of the saved pass, the next
+        one has yet to be begun.
+
+        done: the batches of this epoch that the loop has had, by Lightning's count"""
+        if saved["data"] != self._description() or done not in (0, saved["position"]["batches"]):
+            return False
+        self._set_position(saved["position"])
+        if self.resume(saved["passes"], within_pass=0 < done < self._trainer.num_training_batches):
+            self.count_from(done)
+        return True
 
     def skip(self, batches: int) -> None:
         """Begins the pass again, after so many batches."""

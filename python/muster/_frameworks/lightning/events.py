@@ -86,8 +86,11 @@ class Events:
 
     def saves(self) -> None:
         """A save ends with a barrier, so all ranks get here, except after an error."""
-        self._random = None if sys.exc_info()[1] else _gather()
+        self._random = None if sys.exc_info()[1] else _gather(self._batches())
         self._level.script_saves()
+
+    def _batches(self) -> Any:
+        return self._memory and self._memory.batches
 
     def on_save_checkpoint(self, trainer: Any, module: Any, checkpoint: dict[str, Any]) -> None:
         if self._random:
@@ -101,8 +104,7 @@ class Events:
 
     def reads(self, loop: Any, fetcher: Any) -> None:
         if self._resumed:
-            skip = self._memory and self._memory.batches.skip
-            own_checkpoints.mend(loop.trainer, fetcher, loop.batch_progress.current.ready, self._random, skip)
+            _mend(loop.trainer, fetcher, self._random, self._batches(), rank.say_for_all)
             self._random, self._resumed = None, False
 
     def on_train_start(self, trainer: Any, module: Any) -> None:
@@ -211,4 +213,5 @@ def _save_beside_last(saver: Any, trainer: Any) -> str:
     return path
 
 
-_gather = tolerated("save the random states of all ranks")(own_checkpoints.gather_random_states)
+_gather = tolerated("save the random states of all ranks")(own_checkpoints.gather_states)
+_mend = tolerated("resume within the epoch's data")(own_checkpoints.mend)

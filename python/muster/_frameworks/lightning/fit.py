@@ -25,7 +25,7 @@ from .entry import Entry
 from .first_start import FirstStart
 from .hooks import Hooks
 from .loggers import Logs
-from .own_checkpoints import step_of
+from .own_checkpoints import InPlace, step_of
 from .own_state import OwnState
 from .package import Package
 from .progress import Flags
@@ -92,6 +92,7 @@ class Fit:
             self._save_config_once(run, start)
             self._hooks.install(run, patches)
             self._batches.install(run, patches)
+            InPlace(trainer, self._batches, run).install(patches)
             patches.skip(trainer._callback_connector, "_attach_model_callbacks")
             patches.skip(trainer._signal_connector, "register_signal_handlers")  # Muster ends the run at a step
             patches.wrap(trainer.strategy, "setup", lambda plain, _: self._wrap_module(plain, run))

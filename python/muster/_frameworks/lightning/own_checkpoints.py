@@ -7,8 +7,10 @@ twice and never on the last ones.
 from __future__ import annotations
 
 import functools
+import hmac
 import itertools
 import math
+import pickle
 import random
 import sys
 from collections.abc import Callable, Iterable, Iterator
@@ -16,13 +18,18 @@ from pathlib import Path
 from typing import Any
 
 import torch
-import torch.distributed as dist
 from torch.utils.data import BatchSampler, DataLoader, DistributedSampler, SequentialSampler
 
-from ..._recovery import rank
-from ..._recovery.rank import tolerated
+from ..._groups import signing
+from ..._groups.spread import gather
+from ..._patching import Patches
+from ..._state import records
+from ..._state.rng import bytes_of
+from ...run import Run
+from .batches import Batches
 
 KEY = "muster_random_states"  # in a checkpoint
+SIGNED_FOR = b"lightning-position"
 KNOWN = (DistributedSampler, SequentialSampler)  # their order depends on the epoch alone
 
 
@@ -43,19 +50,28 @@ def step_of(checkpoint: Any, counts_batches: bool = False) -> float:
         return math.inf
 
 
-def gather_random_states() -> list[Any]:
-    """A collective. The states are tensors and plain values, which load with `weights_only`."""
+def gather_states(batches: Batches | None) -> list[Any]:
+    """A collective. Returns the random states and the position of each rank, as tensors and plain values, which load with `weights_only`.
+
+    batches: None unless Muster feeds the loop"""
     state: dict[str, Any] = {"torch": torch.get_rng_state(), "python": random.getstate()}
     if torch.cuda.is_initialized():
         state["cuda"] = torch.cuda.get_rng_state()
     if "numpy" in sys.modules:
         name, words, *rest = sys.modules["numpy"].random.get_state()
         state["numpy"] = (name, words.tolist(), *rest)
-    if not (dist.is_available() and dist.is_initialized()):
-        return [state]
-    states = [None] * dist.get_world_size()
-    dist.all_gather_object(states, state)
-    return states
+    position = batches and batches.position()
+    if position:
+        pickled = records.dumps(position)
+        state["position"] = torch.frombuffer(bytearray(signing.mac(SIGNED_FOR, pickled) + pickled), dtype=torch.uint8)
+    return gather(state)
+
+
+def _position_in(state: dict[str, Any]) -> dict[str, Any] | None:
+    """A position is a pickle, and a checkpoint may come from anywhere. So only the run that has signed the position loads it."""
+    signed = bytes_of(state["position"].cpu().contiguous()) if "position" in state else b""
+    mac, pickled = signed[: signing.MAC_BYTES], signed[signing.MAC_BYTES :]
+    return pickle.loads(pickled) if signing.key() and hmac.compare_digest(mac, signing.mac(SIGNED_FOR, pickled)) else None
 
 
 def _restore(state: dict[str, Any]) -> None:
@@ -67,37 +83,80 @@ def _restore(state: dict[str, Any]) -> None:
         sys.modules["numpy"].random.set_state(state["numpy"])
 
 
-@tolerated("resume within the epoch's data")
-def mend(trainer: Any, fetcher: Any, done: int, states: list[Any] | None, skip: Callable[[int], None] | None = None) -> None:
-    """Called before the first batch of a resumed fit, with the random states of its checkpoint, if Muster has saved them.
+def mend(trainer: Any, fetcher: Any, states: list[Any] | None, batches: Batches | None, say: Callable[[str], None]) -> None:
+    """Called before the first batch of a resumed fit.
 
-    done: the batches that the epoch has trained on
-    skip: skips so many batches, if Muster feeds the loop"""
-    loaders = fetcher.combined_loader.flattened
+    states: from its checkpoint, if `gather_states` has made some
+    batches: None unless Muster feeds the loop
+    say: prints a line once for all ranks"""
+    done, loaders = trainer.fit_loop.epoch_loop.batch_progress.current.ready, fetcher.combined_loader.flattened
     within = 0 < done < trainer.num_training_batches and not all(hasattr(loader, "load_state_dict") for loader in loaders)
     if not states or len(states) != trainer.world_size:
         if within:
-            _say_repeated(done, "the checkpoint was written without Muster or by another number of ranks")
+            say(_repeated(done, f"the checkpoint is from {len(states)} ranks" if states else "the checkpoint has no position in the data"))
         return
     state = states[trainer.global_rank]
-    ordered = len(loaders) == 1 and _has_known_order(loaders[0])
-    if ordered and done == 0:
-        _restore(state)
-        iter(fetcher)  # as at the start of any epoch: it draws a seed, and follows `set_epoch`
-        return
-    if ordered and within:
-        (skip or functools.partial(_skip, loaders[0], fetcher))(done)
-        rank.say_for_all(f"skipped the {done} batches that this epoch has trained on, so Lightning's warning about them does not apply")
+    position = _position_in(state)
+    if position and position["epoch"] < trainer.current_epoch:  # after the last batch of a stream, Lightning counts on in the next epoch
+        done, within = 0, False
+    is_placed = bool(batches and position and batches.return_to(position, done))
+    is_exact = is_placed or (len(loaders) == 1 and _has_known_order(loaders[0]))
+    if within and is_exact:
+        if not is_placed:
+            (batches.skip if batches else functools.partial(_skip, loaders[0], fetcher))(done)
+        say(f"skipped the {done} batches that this epoch has trained on, so Lightning's warning about them does not apply")
     elif within:
-        _say_repeated(done, "Muster cannot reproduce the order of this loader")
+        say(_repeated(done, "Muster cannot reproduce the order of this loader"))
     _restore(state)
+    if is_exact and done == 0:
+        iter(fetcher)  # as at the start of any epoch: it draws a seed, and follows `set_epoch`
 
 
-def _say_repeated(done: int, why: str) -> None:
-    rank.say_for_all(
+def _repeated(done: int, why: str) -> str:
+    return (
         f"Lightning reads this epoch's data from its start again, in place of the batches after the first {done}: {why};"
         " use a StatefulDataLoader, or save at the ends of epochs"
     )
+
+
+class InPlace:
+    """Puts the states into the checkpoints of one group that recovers in place, and resumes from the one that `fit` has loaded.
+    `Events` does both for ranks that are restarted."""
+
+    def __init__(self, trainer: Any, batches: Batches, run: Run) -> None:
+        self._trainer, self._batches, self._run = trainer, batches, run
+        self._is_awaited = not run.step  # a later load is one of the script's hooks
+        self._to_save: list[Any] | None = None
+        self._loaded: list[Any] | None = None  # empty if the checkpoint has no states
+
+    def install(self, patches: Patches) -> None:
+        patches.wrap(self._trainer, "save_checkpoint", self._gather)
+        patches.wrap(self._trainer.strategy, "save_checkpoint", self._save)
+        patches.wrap(self._trainer.strategy, "load_checkpoint", self._load)
+        patches.wrap(self._trainer.fit_loop.epoch_loop, "on_run_start", self._begin_epoch)
+
+    def _gather(self, plain: Callable[..., Any], *arguments: Any, **named: Any) -> Any:
+        """The Trainer's save ends with a barrier, so all ranks get here, except after an error. The strategy's need not."""
+        self._to_save = None if sys.exc_info()[1] else gather_states(self._batches)
+        return plain(*arguments, **named)
+
+    def _save(self, plain: Callable[..., Any], checkpoint: dict[str, Any], *arguments: Any, **named: Any) -> Any:
+        states, self._to_save = self._to_save, None
+        if states and "lr_schedulers" in checkpoint:  # a checkpoint of the weights alone has none
+            checkpoint[KEY] = states
+        return plain(checkpoint, *arguments, **named)
+
+    def _load(self, plain: Callable[..., Any], *arguments: Any, **named: Any) -> Any:
+        checkpoint = plain(*arguments, **named)
+        if self._is_awaited:
+            self._loaded = checkpoint.get(KEY, [])
+        return checkpoint
+
+    def _begin_epoch(self, plain: Callable[..., Any], data_fetcher: Any) -> None:
+        plain(data_fetcher)
+        states, self._loaded, self._is_awaited = self._loaded, None, False
+        if states is not None:
+            mend(self._trainer, data_fetcher, states, self._batches, self._run.say)
 
 
 def _has_known_order(loader: Any) -> bool:

@@ -13,11 +13,14 @@ FABRICS = {"lightning.pytorch": "lightning.fabric", "pytorch_lightning": "lightn
 
 
 class Package:
-    """Either `lightning.pytorch` or `pytorch_lightning`."""
+    """Either `lightning.pytorch` or `pytorch_lightning`.
+
+    fits: how often the script has called `fit`"""
 
     def __init__(self, root: ModuleType) -> None:
         self.root: Any = root
         self.name = root.__name__
+        self.fits = 0
 
     def part(self, name: str) -> Any:
         return importlib.import_module(f"{self.name}.{name}")

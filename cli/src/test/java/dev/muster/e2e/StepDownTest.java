@@ -2,8 +2,6 @@ package dev.muster.e2e;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import java.util.List;
-import java.util.Map;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
@@ -85,7 +83,7 @@ class StepDownTest {
     assertThat(run.output()).contains("after a failure the run stops, unless the script has");
   }
 
-  /** As after a restart by torchrun, Lightning then reads the epoch's data from its start. */
+  /** The checkpoint is from the middle of an epoch, and was written before the step down. */
   @Test
   void givenStateThatCannotBeCarried_whenTheScriptHasCheckpoints_thenItResumesFromTheNewest() {
     var runs =
@@ -94,15 +92,10 @@ class StepDownTest {
             .withoutSpares();
     var run = runs.elastic("1@step=16");
     assertThat(runs.assertSucceeded(run, 1).steps()).isEqualTo(20);
-    assertThat(losses(runs.results(), 14)).isEqualTo(losses(runs.underTorchrun(), 14));
+    runs.assertSameAsTorchrun(run);
     assertThat(run.output())
         .contains("cannot restore `Regression.calls`", "resumes from its own checkpoint")
-        .contains("2 steps are redone", "reads this epoch's data from its start again");
-  }
-
-  /** The script keeps its losses in a buffer of the model, so they show what was restored. */
-  private static List<String> losses(Map<String, String> results, int steps) {
-    return List.of(results.get("result.0").split(" ")).subList(1, 1 + steps);
+        .contains("2 steps are redone", "skipped the 4 batches");
   }
 
   /** A restart at the lower level would begin at step 0. */
