@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import copy
 import pickle
 from collections.abc import Callable, Iterator
 from typing import Any
@@ -34,7 +35,7 @@ class Batches:
         if not run.step:
             self._position = DataPosition()
         position = self._position.state(run)
-        self._get_position, self._set_position = position.value.state_dict, position.value.load_state_dict
+        self._for_checkpoints = copy.copy(position.value)  # the script's own checkpoint is loaded at step 0 too
         if not run.step:  # Lightning begins its first pass before the restore, which must not replace it
             position.value.load_state_dict = lambda _: None
         run.register(data=position)
@@ -126,7 +127,7 @@ class Batches:
 
     def position(self) -> dict[str, Any] | None:
         """For the script's own checkpoint. None while no pass is open."""
-        position = self._trainer.fit_loop._combined_loader is not None and self._get_position()
+        position = self._trainer.fit_loop._combined_loader is not None and self._for_checkpoints.state_dict()
         place = {"epoch": self._trainer.current_epoch, "passes": self.passes, "position": position}
         return {"data": self._description(), **place} if position else None
 
@@ -143,7 +144,7 @@ class Batches:
         done: the batches of this epoch that the loop has had, by Lightning's count"""
         if saved["data"] != self._description() or done not in (0, saved["position"]["batches"]):
             return False
-        self._set_position(saved["position"])
+        self._for_checkpoints.load_state_dict(saved["position"])
         if self.resume(saved["passes"], within_pass=0 < done < self._trainer.num_training_batches):
             self.count_from(done)
         return True
