@@ -21,6 +21,7 @@ from ._agent import nccl, script, torchrun
 from ._agent.agent import Agent
 from ._agent.fencing import fence
 from ._agent.page import Phase
+from ._before_script import muster_attempts, muster_hooks
 from ._checks.collective_watch import CollectiveWatch, Membership
 from ._data import loader_tuning
 from ._data.micro_batch import TooLargeError
@@ -42,7 +43,6 @@ from ._state.rng import Defaults
 from ._state.validation import NEVER_RESTART, StateError, warn
 from ._tensors import garbage_collection
 from ._tensors.heap import Heap
-from .preload import muster_attempts, muster_hooks
 from .run import GroupEnded, Run
 
 UNIT = "samples"

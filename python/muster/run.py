@@ -10,6 +10,7 @@ from typing import Any, Iterable, Iterator, Optional
 import torch
 
 from ._agent.page import Phase
+from ._before_script.muster_store import StoreConnection
 from ._checks import ignored_parameters
 from ._checks.gradients import GradientCheck
 from ._checks.replica_watch import ReplicaWatch
@@ -36,7 +37,6 @@ from ._state.tail import Stage
 from ._tensors.memory import has_size
 from ._objects import late_code, outer_generators
 from ._objects.unregistered import UnregisteredState
-from .preload.muster_store import StoreConnection
 
 COLLECTED_ELEMENTS_MIN = 1 << 20  # a smaller former model can wait for Python's next garbage collection
 UNREADABLE, INCOMPLETE = "[unreadable]", "[incomplete]"  # as in the Java class RestoreProblem

@@ -8,12 +8,12 @@ import sys
 from pathlib import Path
 
 import pytest
-from muster.preload import muster_attempts
-from muster.preload.muster_attempts import ANEW, RESUMED, UNDECIDED, keeping_attempt
+from muster._before_script import muster_attempts
+from muster._before_script.muster_attempts import ANEW, RESUMED, UNDECIDED, keeping_attempt
 
 BEGIN = """
 import os, pathlib, shutil, sys
-sys.path.insert(0, {preload!r})
+sys.path.insert(0, {folder!r})
 import muster_attempts, muster_hooks
 muster_attempts.begin(os.path.abspath("run"), {generation}, muster_hooks.when_imported)
 """
@@ -31,7 +31,7 @@ def working(tmp_path: Path) -> Path:
 
 
 def attempt(folder: Path, generation: int, code: str) -> str:
-    begin = BEGIN.format(preload=os.path.dirname(muster_attempts.__file__), generation=generation)
+    begin = BEGIN.format(folder=os.path.dirname(muster_attempts.__file__), generation=generation)
     variables = {**os.environ, "MUSTER_SOCKET": str(folder / "notes" / "n0.sock")}
     return subprocess.run([sys.executable, "-c", begin + code], cwd=folder, env=variables, check=True, capture_output=True, text=True).stderr
 

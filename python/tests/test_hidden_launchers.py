@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import pytest
-from muster.preload.muster_launchers import launcher_in
+from muster._before_script.muster_launchers import launcher_in
 
 
 @pytest.mark.parametrize(

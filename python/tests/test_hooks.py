@@ -40,6 +40,11 @@ def test_a_script_without_a_framework_has_nothing_loaded_and_hands_nothing_on(li
     assert run(libraries, code).stdout == f"[] None {libraries}\n"
 
 
+def test_a_script_searches_none_of_musters_folders(libraries: Path) -> None:
+    code = f"import sys; print([each for each in (*sys.path, *sys.path_importer_cache) if each.startswith({str(FOLDER.parent)!r})])"
+    assert run(libraries, code).stdout == "[]\n"
+
+
 def test_it_acts_once_after_the_module_has_run_and_not_in_a_fork(libraries: Path) -> None:
     code = "import os\nif not os.fork():\n import accelerate.accelerator; os._exit(0)\nos.wait(); print('then')\nimport accelerate.accelerator"
     assert run(libraries, code).stdout == "then\n" + ACTED

@@ -11,11 +11,11 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from muster._before_script import muster_inputs
+from muster._before_script.muster_inputs import digest_of_path, seal, unseal
 from muster._identity.rule import Record, Start, agreed, judge
-from muster.preload import muster_inputs
-from muster.preload.muster_inputs import digest_of_path, seal, unseal
 
-PRELOAD = Path(muster_inputs.__file__).parent
+BEFORE_SCRIPT = Path(muster_inputs.__file__).parent
 RECORD = Record({"a.yaml": "1"}, {"weights": ["seeded", ["w"]], "files": ["2", ["x", "y"]]}, "code")
 SAME = Start([{"a.yaml": "1"}], (), RECORD.built, "code")
 EDITED = SAME._replace(found=[{"a.yaml": "2"}])
@@ -99,7 +99,7 @@ def given(checkout: Path, script: str) -> Any:
     watch = f"""
         import json, os, sys
         os.environ["MUSTER_KEY_FILE"] = "/nowhere"
-        sys.path.insert(0, {str(PRELOAD)!r})
+        sys.path.insert(0, {str(BEFORE_SCRIPT)!r})
         import muster_hooks, muster_inputs, muster_reads
         muster_hooks.follow_files("/nowhere")
     """

@@ -20,9 +20,12 @@ from muster._tensors.skeleton import Place
 
 PYTHON = Path(__file__).resolve().parents[1]
 
+# Their modules run where the package must not be loaded, and import each other by top-level names.
+STANDALONE = ("_before_script", "preload")
 # A package or a public module imports only itself and those before it.
 LAYERS = [
-    *("preload", "_private_names", "_patching", "_overhead", "_data", "_agent", "_tensors", "_groups", "_state", "_objects", "_snapshots"),
+    *STANDALONE,
+    *("_private_names", "_patching", "_overhead", "_data", "_agent", "_tensors", "_groups", "_state", "_objects", "_snapshots"),
     *("_checks", "_position", "_in_place", "_recovery", "_identity", "_own_checkpoints", "_step_counting", "_background_saves"),
     *("_loggers", "optim", "checkpoint", "steps", "run", "elastic", "measure", "_launch", "adapters", "_frameworks", "deepspeed"),
     *("_aliases", "__init__", "_preflight"),
@@ -34,7 +37,8 @@ def imports(root: Path) -> dict[str, set[str]]:
     files = {".".join(file.relative_to(root).with_suffix("").parts): file for file in (root / "muster").rglob("*.py")}
 
     def module(name: str) -> str | None:
-        return next((each for each in (name, f"{name}.__init__") if each in files), None)
+        names = name, f"{name}.__init__", *(f"muster.{folder}.{name}" for folder in STANDALONE if name.startswith("muster_"))
+        return next((each for each in names if each in files), None)
 
     found = {}
     for name, file in files.items():
@@ -75,6 +79,10 @@ def test_a_cycle_is_found(tmp_path: Path) -> None:
     (tmp_path / "muster" / "other.py").write_text("import muster.top")
     (tmp_path / "muster" / "low" / "one.py").write_text("def f():\n    from ..top import Run")
     assert in_cycles(imports(tmp_path)) == ["muster.low.one", "muster.top"]
+
+
+def test_imports_by_top_level_names_are_seen() -> None:
+    assert {"muster._before_script.muster_hooks", "muster.preload.muster_parent"} <= imports(PYTHON)["muster.preload.sitecustomize"]
 
 
 def test_no_package_imports_a_higher_one() -> None:

@@ -41,7 +41,7 @@ class StandIn(importlib.abc.MetaPathFinder, importlib.abc.Loader):
 
 if importlib.util.find_spec("torch") is None:
     sys.meta_path.append(StandIn())
-sys.path += ["muster/preload", "packaging"]
+sys.path += ["muster/_before_script", "muster/preload", "packaging"]
 for name in sys.argv[1:]:
     importlib.import_module(name)
     print(name)
@@ -89,15 +89,15 @@ def oldest() -> str | None:
 
 
 def modules() -> list[str]:
-    """Those of preload are top-level modules; its sitecustomize acts when it is imported, so it is only compiled."""
+    """Those that run before the script are top-level modules; sitecustomize acts when it is imported, so it is only compiled."""
     names = [file.stem for file in (PYTHON / "packaging").glob("*.py")]
     for file in sorted((PYTHON / "muster").rglob("*.py")):
         parts = file.relative_to(PYTHON).with_suffix("").parts
         if parts[1] == "_frameworks" and parts[2] in NEED_A_FRAMEWORK and parts[3:] != ("__init__",):
             continue
-        if "preload" not in parts:
+        if parts[1] not in ("_before_script", "preload"):
             names.append(".".join(part for part in parts if part != "__init__"))
-        elif file.stem != "sitecustomize":
+        elif file.stem not in ("sitecustomize", "__init__"):
             names.append(file.stem)
     return names
 

@@ -17,8 +17,8 @@ from typing import Any
 import pytest
 import torch
 from muster._agent import page, script
+from muster._before_script import muster_hooks
 from muster._recovery import progress, standstill
-from muster.preload import muster_hooks
 
 HAS_HOOKS = hasattr(torch, "compiler")
 

@@ -19,7 +19,7 @@ from processes import ranks
 
 PACKAGE = Path(__file__).resolve().parents[1] / "muster"
 # These run where the package, or even `functools`, must not be imported.
-STANDALONE = ("preload", "read_front_end.py")
+STANDALONE = ("_before_script", "preload", "read_front_end.py")
 WRAPPING = ("wraps", "update_wrapper", "MethodType", "uncompiled")
 
 

@@ -10,7 +10,7 @@ from types import SimpleNamespace
 
 import pytest
 import torch
-from muster.preload import muster_resume
+from muster._before_script import muster_resume
 
 HEADER = json.dumps({"__metadata__": {}, "w": {"dtype": "U8", "shape": [3], "data_offsets": [0, 3]}}).encode()
 CONTENTS = {"pickle": pickle.dumps({"a.": b"..."}), "json": b'{"step": [3]}', "safetensors": len(HEADER).to_bytes(8, "little") + HEADER + b"abc"}

@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import zlib
 
-from ..preload.muster_store import StoreConnection
+from .._before_script.muster_store import StoreConnection
 from .collective_verdict import Call, Group, Report
 
 

@@ -6,14 +6,14 @@ from types import ModuleType
 from typing import TYPE_CHECKING, Any
 
 from .._background_saves import dcp as background
+from .._before_script.muster_hooks import at_once
 from .._launch import registry, restarted_output
 from .._own_checkpoints import dcp, saves
 from .._recovery import rank, stop
 from .._step_counting import deepspeed, loops, updates
-from ..preload.muster_hooks import at_once
 
 if TYPE_CHECKING:
-    from ..preload.muster_hooks import WhenRank
+    from .._before_script.muster_hooks import WhenRank
 
 
 def _attach_dcp(package: ModuleType) -> None:

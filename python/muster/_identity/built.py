@@ -12,10 +12,10 @@ from typing import Any
 
 import torch
 
+from .._before_script.muster_inputs import Inputs, digest_of
+from .._before_script.muster_reads import Reads
 from .._state.digest import LIBRARIES, digest
 from .._tensors.parts import stored
-from ..preload.muster_inputs import Inputs, digest_of
-from ..preload.muster_reads import Reads
 from .rule import Record
 
 WEIGHTS, DATA, CHOICE = "the initial weights", "the training data", "the files that the script reads"

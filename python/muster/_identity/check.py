@@ -14,12 +14,12 @@ import torch
 import torch.distributed as dist
 
 from .._agent.agent import Agent
+from .._before_script import muster_inputs, muster_reads
 from .._groups import signing
 from .._groups.spread import gather
 from .._recovery import ending, rank, run_note
 from .._recovery.run_note import RunNote
 from .._state.hyperparameters import revision
-from ..preload import muster_inputs, muster_reads
 from . import rule
 from .built import Built, is_started_by_shell
 from .rule import Record

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping, Sequence
 from typing import Any, NamedTuple
 
-from ..preload import muster_inputs
+from .._before_script import muster_inputs
 
 NAMES_SHOWN = 5
 

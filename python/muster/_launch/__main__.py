@@ -7,10 +7,10 @@ import os
 import sys
 
 from .._agent import script
+from .._before_script.muster_hooks import follow_files, follow_loggers
 from .._overhead.frame_stack import reserves_frame_stack
 from .._recovery.fallback import FALLBACK
 from .._tensors import garbage_collection
-from ..preload.muster_hooks import follow_files, follow_loggers
 from .as_whole import HOOKS_VARIABLE
 from .program import Program, report
 from .session import Session

@@ -9,10 +9,12 @@ from collections.abc import Callable
 from typing import Any
 
 from .._agent import script, signals
+from .._before_script import muster_hooks
 from .._recovery import stop
-from ..preload import muster_hooks
 from .footprint import HOOKS_VARIABLE
 from .worker import ScriptWorker
+
+PRELOAD = os.path.join(os.path.dirname(os.path.dirname(__file__)), "preload")  # the folder of `sitecustomize`
 
 
 class Unmanaged:
@@ -31,7 +33,7 @@ class Unmanaged:
         if HOOKS_VARIABLE in os.environ and worker.host.is_followed():
             seconds, _, folder = os.environ[HOOKS_VARIABLE].partition(":")
             stop.adopt(float(seconds), folder)
-            muster_hooks.begin(os.environ[HOOKS_VARIABLE], os.path.dirname(muster_hooks.__file__))
+            muster_hooks.begin(os.environ[HOOKS_VARIABLE], PRELOAD)
 
     @property
     def worker(self) -> ScriptWorker:

@@ -23,9 +23,9 @@ from typing import Any, NamedTuple
 
 import torch
 
+from .._before_script.muster_hooks import when_imported
 from .._objects.ownership import PACKAGE, is_installed
 from .._patching import Patches
-from ..preload.muster_hooks import when_imported
 from .callers import frames, is_script_calling
 from .paths import is_scratch, is_temporary, temporary_folder
 

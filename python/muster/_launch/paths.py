@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import tempfile
 
-from ..preload import muster_attempts
+from .._before_script import muster_attempts
 
 is_scratch = muster_attempts.is_scratch
 

@@ -14,9 +14,9 @@ from typing import Any
 import torch
 import torch.distributed as dist
 
+from .._before_script.muster_hooks import when_imported
 from .._objects.ownership import is_library
 from .._patching import ABSENT, Patches
-from ..preload.muster_hooks import when_imported
 from .read_sites import tie_at
 from .record import Tie
 

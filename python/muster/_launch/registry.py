@@ -9,9 +9,9 @@ from collections.abc import Iterable
 from types import ModuleType
 from typing import Any, Callable
 
+from .._before_script.muster_hooks import ADAPTERS, registered_adapters, when_imported
 from .._private_names import data, missing
 from .._recovery import levels, rank
-from ..preload.muster_hooks import ADAPTERS, registered_adapters, when_imported
 
 Watch = Callable[[type, "Iterable[str]"], None]
 

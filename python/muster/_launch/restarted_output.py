@@ -12,12 +12,12 @@ from pathlib import Path
 from typing import Any
 
 from .._agent import script
+from .._before_script.muster_hooks import LAUNCHER
 from .._groups.spread import gather
 from .._patching import Patches
 from .._recovery import rank
 from .._recovery.run_note import RunNote
 from .._state.notes import Notes
-from ..preload.muster_hooks import LAUNCHER
 from .folders import Folders
 from .footprint import NO_FOOTPRINT, Footprint
 from .own_output import OwnOutput

@@ -13,6 +13,9 @@ import torch
 import torch.distributed as dist
 
 from .._agent import script
+from .._before_script import muster_attempts, muster_resume
+from .._before_script.muster_hooks import when_imported
+from .._before_script.muster_store import StoreConnection
 from .._groups import store_client
 from .._groups.groups import default_backend
 from .._identity import check as identity
@@ -21,9 +24,6 @@ from .._private_names.torch import RECOVERY
 from .._recovery import levels, own_errors
 from .._recovery.fallback import FALLBACK
 from .._recovery.output_folder import OutputFolder
-from ..preload import muster_attempts, muster_resume
-from ..preload.muster_hooks import when_imported
-from ..preload.muster_store import StoreConnection
 from ..run import GroupEnded, Run
 from . import first_training, restarted_output, unadapted
 from .as_whole import Unmanaged

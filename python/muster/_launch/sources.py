@@ -13,9 +13,9 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
+from .._before_script import muster_reads
 from .._objects.ownership import is_installed
 from .._patching import Patches
-from ..preload import muster_reads
 from .host import HostNotes
 from .paths import is_scratch
 

@@ -18,11 +18,11 @@ import torch
 import torch.distributed as dist
 
 from .._agent import torchrun
+from .._before_script import muster_launchers
+from .._before_script.muster_hooks import when_imported
 from .._groups.groups import forget_groups
 from .._groups.spread import gather
 from .._recovery import run_note
-from ..preload import muster_launchers
-from ..preload.muster_hooks import when_imported
 from ..preload.muster_repairs import read_rank
 from ..run import GroupEnded
 from .blocked import BlockedWatch

@@ -109,7 +109,7 @@ class Reader:
 def main() -> None:
     here = os.path.dirname(os.path.abspath(__file__))
     path = [folder for folder in sys.path if os.path.realpath(folder) != os.path.realpath(here)]
-    sys.path[:] = [os.path.join(os.path.dirname(here), "preload"), *path]
+    sys.path[:] = [os.path.join(os.path.dirname(here), "_before_script"), *path]
     when_imported = importlib.import_module("muster_hooks").when_imported
     sys.path[:] = path
     os.environ["FORCE_TORCHRUN"] = "1"  # on one GPU, LLaMA-Factory would train in this process

@@ -10,7 +10,7 @@ from .._patching import Patches
 from . import process
 
 if TYPE_CHECKING:
-    from ..preload.muster_hooks import WhenRank
+    from .._before_script.muster_hooks import WhenRank
 
 _attached: set[str] = set()
 

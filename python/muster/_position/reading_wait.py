@@ -6,7 +6,7 @@ import contextlib
 import time
 from collections.abc import Callable, Iterator
 
-from ..preload.muster_store import StoreConnection
+from .._before_script.muster_store import StoreConnection
 
 ARRIVAL_SECONDS = 5.0  # after which a rank that has not begun to read is taken to have no such loader
 POLL_SECONDS_MIN, POLL_SECONDS_MAX = 0.001, 0.25

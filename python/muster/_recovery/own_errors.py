@@ -17,10 +17,10 @@ RELAYS = (
     f"{PACKAGE}_patching/",
     *(f"{PACKAGE}_launch/{name}.py" for name in ("callers", "files", "children", "spare", "own_output", "folders", "native_writes")),
     *(f"{PACKAGE}_loggers/{name}.py" for name in ("tensorboard", "mlflow", "wandb")),
-    *(f"{PACKAGE}preload/muster_{name}.py" for name in ("attempts", "launchers")),
+    *(f"{PACKAGE}_before_script/muster_{name}.py" for name in ("attempts", "launchers")),
 )
 # These compile and import the script's code.
-LOADERS = tuple(f"{PACKAGE}{name}.py" for name in ("_launch/program", "_launch/sources", "preload/muster_hooks"))
+LOADERS = tuple(f"{PACKAGE}{name}.py" for name in ("_launch/program", "_launch/sources", "_before_script/muster_hooks"))
 # These call libraries and the script's objects in ways that the script does not.
 RECORDERS = tuple(
     f"{PACKAGE}{name}.py"

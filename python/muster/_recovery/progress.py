@@ -11,11 +11,11 @@ import time
 from .._agent import script
 from .._agent.page import Phase
 from .._agent.watch import MOVES_SECONDS, PhaseWatch
+from .._before_script import muster_store
 from .._checks.collective_watch import CollectiveWatch, Membership
 from .._checks.spike_report import SpikeReport
 from .._data.nonfinite_loss import LossWatch
 from .._private_names.torch import COLLECTIVE_CHECK
-from ..preload import muster_store
 from .rank import say
 from .standstill import OwnLoopPage, StandstillWatch
 

@@ -18,7 +18,7 @@ from .._agent.page import ControlPage, Phase
 from .._agent.pending import collective_pending
 from .._agent.stacks import WatchedThread
 from .._agent.watch import WRITES
-from ..preload.muster_store import StoreConnection
+from .._before_script.muster_store import StoreConnection
 from .rank import say
 
 ROUNDS_PER_HANG = 8

@@ -10,10 +10,10 @@ from pathlib import Path
 from typing import Any
 
 from .._agent import script
+from .._before_script import muster_attempts
 from .._position.fetches import fetches
 from .._position.findings import Findings
 from .._position.redone_steps import RedoneSteps
-from ..preload import muster_attempts
 from . import progress, rank
 from .losses import LossReader
 from .rank import tolerated

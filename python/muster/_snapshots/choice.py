@@ -8,8 +8,8 @@ import sys
 from collections.abc import Callable, Collection
 from typing import NamedTuple, NoReturn
 
-from .._agent.fencing import FENCED
 from .._agent.connection import Connection
+from .._agent.fencing import FENCED
 from .._groups.spread import gather
 from .client import Point
 

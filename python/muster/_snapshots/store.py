@@ -21,12 +21,12 @@ import torch.distributed as dist
 
 from .._agent import script
 from .._agent.page import ControlPage
+from .._before_script import muster_attempts
 from .._groups.reductions import highest
 from .._groups.spread import gather
 from .._overhead.budget import RECENT_STEPS, SNAPSHOTS, budget
 from .._tensors.host_memory import available_bytes, leaves_room_for_loaders
 from .._tensors.tensors import SPARED_BYTES
-from ..preload import muster_attempts
 from . import estimate, preparation
 from .buffers import LARGE_BYTES_MIN
 from .choice import Choice

@@ -10,8 +10,27 @@ from muster_source import FILTER, HANDLER, IMPORT, MAY_IMPORT, PATCH, ROUTINE, S
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from muster_loading import Loading
+    from typing import Any, Protocol
+
+    from muster_draws import Draws
     from muster_source import Source, Step
+
+    class Loading(Protocol):
+        """What performs the schedule; `muster_loading` describes the members."""
+
+        draws: Draws
+        nested: list[list[str]]
+        used: set[str]
+        written: set[str]
+
+        def installed(self, name: str) -> bool: ...
+        def share(self, name: str, names: tuple[str, ...]) -> bool: ...
+        def assign(self, variable: str, value: str | None) -> None: ...
+        def vary(self, variable: str, setter: str) -> None: ...
+        def filter_warnings(self, function: str, arguments: tuple[Any, ...], named: dict[str, Any]) -> None: ...
+        def watch_patch(self, target: str, where: str) -> bool: ...
+        def handle_logs(self) -> None: ...
+
 
 HEAVY = ("numpy", "torch")
 # Their import asks whether the root logger has a handler.

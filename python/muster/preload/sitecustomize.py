@@ -6,7 +6,7 @@ MUSTER_PRELOAD says what this process is:
     learn:FILE      a rank; what it imports is written into the file
     parent:SOCKET   a parent: it imports what ranks will, and they are forked from it at the agent's order
 
-MUSTER_HOOKS is set for ranks of an unmanaged command, in which Muster acts when they import a framework (`muster_hooks`).
+MUSTER_HOOKS is set for ranks of an unmanaged command, in which Muster acts before the script runs (`_before_script`).
 """
 
 import os
@@ -15,12 +15,14 @@ import sys
 # Before 3.10, Python crashes at its end if the module `atexit` has been freed.
 KNOWN = set(sys.modules) | ({"atexit"} if sys.version_info < (3, 10) else set())
 FOLDER = os.path.dirname(os.path.abspath(__file__))
+BEFORE_SCRIPT = os.path.join(os.path.dirname(FOLDER), "_before_script")
 
 
 def withdraw() -> None:
     """Python looks for modules where it would have without us; so do processes that the script starts."""
-    sys.path[:] = [folder for folder in sys.path if os.path.abspath(folder) != FOLDER]
-    sys.path_importer_cache.pop(FOLDER, None)
+    sys.path[:] = [folder for folder in sys.path if os.path.abspath(folder) not in (FOLDER, BEFORE_SCRIPT)]
+    for folder in (FOLDER, BEFORE_SCRIPT):
+        sys.path_importer_cache.pop(folder, None)
     for name in set(sys.modules) - KNOWN | {"sitecustomize"}:
         del sys.modules[name]
     folders = os.environ.get("PYTHONPATH", "").split(os.pathsep)
@@ -63,6 +65,7 @@ def add_resume_arguments() -> None:
 role, _, place = os.environ.pop("MUSTER_PRELOAD", "").partition(":")
 hooks = os.environ.pop("MUSTER_HOOKS", "") if sys.version_info >= (3, 8) else ""
 if hooks:
+    sys.path.insert(0, BEFORE_SCRIPT)
     import muster_attempts
     import muster_hooks
     import muster_launchers

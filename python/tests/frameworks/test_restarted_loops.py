@@ -20,10 +20,10 @@ from accelerate.utils import ProjectConfiguration
 from call_faults import assert_calls_do_not_fault
 from lightning.fabric import Fabric
 from muster._agent import page, script
+from muster._before_script.muster_hooks import FRAMEWORKS
 from muster._frameworks import hooks
 from muster._private_names import lightning as lightning_names
 from muster._recovery import progress, stop
-from muster.preload.muster_hooks import FRAMEWORKS
 from transformers import Trainer, TrainerCallback, TrainingArguments
 
 DATA = torch.ones(64, 2)

@@ -24,12 +24,12 @@ import transformers.models.llama.modeling_llama
 import transformers.trainer
 from muster._agent import script
 from muster._agent.fencing import FENCED
+from muster._before_script.muster_hooks import ADAPTERS
 from muster._frameworks import hooks
 from muster._frameworks.lightning import snapshots as lightning_snapshots
 from muster._frameworks.trainer import snapshot_files
 from muster._recovery import progress, stop
 from muster._snapshots import choice, store
-from muster.preload.muster_hooks import ADAPTERS
 from resumed_probe import KILLED
 
 EVERY = 2

@@ -20,8 +20,8 @@ os.environ.update(logged.OFFLINE)
 import mlflow
 import torch
 import wandb
+from muster._before_script import muster_hooks
 from muster._loggers import process, wandb_files
-from muster.preload import muster_hooks
 from torch.utils.tensorboard import SummaryWriter
 
 NINE = [(step, float(step)) for step in range(1, 10)]

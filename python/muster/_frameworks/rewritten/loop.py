@@ -13,11 +13,11 @@ from collections.abc import Iterator
 from typing import Any, NoReturn, cast
 
 from ... import adapters
+from ..._before_script.muster_hooks import when_imported
 from ..._checks.ddp import all_accumulate
 from ..._in_place.read_ahead import ReadAhead
 from ..._objects.whole import UnkeepableError
 from ..._overhead.budget import BOOKKEEPING, charged
-from ...preload.muster_hooks import when_imported
 from ...run import Run
 from .. import ddp
 from . import passes, repeating

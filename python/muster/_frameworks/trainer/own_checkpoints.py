@@ -11,6 +11,7 @@ from typing import Any, Callable
 
 import torch.distributed as dist
 
+from ..._before_script import muster_attempts
 from ..._own_checkpoints import saves, torn
 from ..._own_checkpoints.saves import Save
 from ..._private_names import missing
@@ -19,7 +20,6 @@ from ..._recovery import own_saves, progress, rank, run_note
 from ..._recovery.rank import tolerated
 from ..._recovery.training import TrainingNotes
 from ..._state import ddp_ignored
-from ...preload import muster_attempts
 
 STATE = "trainer_state.json"  # written last
 FOLDER = re.compile(r"checkpoint-(\d+)")

@@ -28,7 +28,7 @@ final class JobInputs {
   private static final String FLAG = "restart/accept-changes";
   private static final String LEFT_BY_RANKS = "restart/job-succeeded";
   private static final String STORED = "job/succeeded";
-  private static final String PROGRAM = "muster/preload/muster_inputs.py";
+  private static final String PROGRAM = "muster/_before_script/muster_inputs.py";
   private static final int NAMES_SHOWN = 5;
 
   @Option(

@@ -41,7 +41,7 @@ WRITERS = {
 
 PACKAGE = os.path.dirname(os.path.dirname(os.path.abspath(__file__))) + os.sep
 STANDARD_LIBRARY = os.path.dirname(os.__file__) + os.sep
-OWN_WRAPPERS = ("_patching", "_launch/files.py", "_launch/native_writes.py", "_launch/own_output.py", "preload")
+OWN_WRAPPERS = ("_patching", "_launch/files.py", "_launch/native_writes.py", "_launch/own_output.py", "_before_script", "preload")
 GO_BETWEENS = (STANDARD_LIBRARY, "<", *(PACKAGE + each for each in OWN_WRAPPERS))
 INSTANCE = "_muster_reads"  # in `sys`, because this module is loaded under two names
 
@@ -178,7 +178,7 @@ def stamp(path: str) -> tuple[int, int]:
 class _Watched:
     """Stands in for a function. Like a built-in one it never becomes a method, and it is pickled by its name."""
 
-    __module__ = "muster.preload.muster_reads"  # under either name, so that it is never taken for the script's state
+    __module__ = "muster._before_script.muster_reads"  # under either name, so that it is never taken for the script's state
 
     def __init__(self, module: Any, name: str, before: Callable[[tuple[Any, ...], dict[str, Any]], None]) -> None:
         self.__wrapped__, self._before = getattr(module, name), before
