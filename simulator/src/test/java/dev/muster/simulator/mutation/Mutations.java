@@ -77,7 +77,7 @@ final class Mutations {
           new Mutation(
               "a group ends with its first acknowledgement",
               JOB + "group/GroupRevocation.java",
-              "return revocation.answered() && (",
+              "return revocation.answered()\n        && (",
               "return ("),
           new Mutation(
               "a member that ends is not missed while its group forms",
@@ -286,8 +286,8 @@ final class Mutations {
           new Mutation(
               "a node that comes back is not told of the group",
               JOB + "group/TrainingGroup.java",
-              "&& register.seen().isBefore(state.group().generation())) {",
-              "&& false) {"),
+              "&& (register.seen().isBefore(state.group().generation())",
+              "&& (false"),
           new Mutation(
               "what a lost node holds is forgotten when the next group begins",
               JOB + "state/StepProgress.java",
