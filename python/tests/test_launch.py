@@ -202,35 +202,40 @@ def test_a_module_runs_as_it_does_without_the_launcher(tmp_path: Path) -> None:
     assert "_launch" not in launched.stderr
 
 
-def test_another_first_training_is_certain_only_with_the_same_libraries(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_other_inputs_and_other_libraries_of_a_first_training_are_reported(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("MUSTER_FALLBACK_HOOKS", f"30:{tmp_path}")
     first, other = (Record(1, 2, 2, {}, [{"the training arguments": digest(rate)}], [], []) for rate in (0.1, 0.2))
-    assert not first_training.differs(first)
+    assert signs_of(other) == set()
     first_training.note(first)
-    assert not first_training.differs(first)
-    assert first_training.differs(other) and first_training.is_comparable()
+    assert signs_of(first) == {"has_several"}
+    assert signs_of(other) == {"has_several", "other_inputs"}
 
     monkeypatch.setattr(torch, "__version__", "9.0.0")
-    assert not first_training.differs(first)
-    assert first_training.differs(other) and not first_training.is_comparable()
+    assert signs_of(first) == {"has_several", "other_libraries"}
+    assert signs_of(other) == {"has_several", "other_inputs", "other_libraries"}
 
+    monkeypatch.undo()
+    monkeypatch.setenv("MUSTER_FALLBACK_HOOKS", f"30:{tmp_path}")
     (tmp_path / "first-training").write_bytes(digest(first.inputs))  # as 29a0adb9 writes it
-    assert not first_training.differs(first)
-    assert first_training.differs(other) and not first_training.is_comparable()
+    assert signs_of(first) == {"has_several", "other_libraries"}
+    assert signs_of(other) == {"has_several", "other_inputs", "other_libraries"}
 
 
-def test_the_state_of_a_first_training_does_not_reach_one_in_another_folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_training_in_another_folder_than_the_first_is_reported(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("MUSTER_FALLBACK_HOOKS", f"30:{tmp_path}")
     first, other = (Record(1, 2, 2, {}, [{"the training data": digest(fold)}], [], []) for fold in range(2))
-    folders = [OutputFolder.of(f"out/fold{fold}") for fold in range(2)]
-    first_training.note_folder(first, folders[0], has_ended=False)
-    assert first_training.judge(other, folders[0]) == (False, "")
-    assert "fold0 is restored into one in" in first_training.judge(other, folders[1]).doubt
+    first_training.note_folder(first, OutputFolder.of("out/fold0"), has_ended=False)
+    assert signs_of(other) == {"other_inputs"}
+    assert signs_of(other, "out/fold1") == {"other_inputs", "other_folder"}
+    assert first_training.compared(first, OutputFolder.of("out/fold1"), 1).change.endswith(f"fold1 instead of {os.getcwd()}/out/fold0")
 
-    first_training.note_folder(first, folders[0], has_ended=True)
-    assert first_training.judge(other, folders[1]).is_another
-    assert not first_training.judge(first, folders[1]).is_another
+    first_training.note_folder(first, OutputFolder.of("out/fold0"), has_ended=True)
+    assert signs_of(first, "out/fold1") == {"has_ended", "other_folder"}
 
     first_training.note(first)
-    assert first_training.judge(first, folders[1]).is_another
-    assert first_training.judge(first, folders[0]) == (False, "")
+    assert signs_of(first) == {"has_ended", "has_several"}
+
+
+def signs_of(record: Record, folder: str = "out/fold0") -> set[str]:
+    """`KinshipTest` has what the master concludes from them."""
+    return set(first_training.compared(record, OutputFolder.of(folder), 1).signs) - {"in_place"}

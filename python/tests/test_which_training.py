@@ -25,14 +25,14 @@ def test_comments_earlier_loops_and_values_of_the_process_do_not_change_a_call(m
     assert (first.code, first.turn) == (second.code, second.turn)
 
 
-def test_only_a_checkpoint_that_is_neither_the_first_nor_the_newest_of_a_series_was_set_back(tmp_path):
+def test_the_first_checkpoint_and_the_newest_of_each_series_are_noted(tmp_path):
     saves = OwnSaves(tmp_path)
     saves.begins(3, "base.pt")
     for path, step in (("out/checkpoint-10", 10), ("last.pt", 15), ("out/checkpoint-20", 20), ("best.pt", 25)):
         saves.saved(path, step)
     later = OwnSaves(tmp_path)
-    assert [later.former_step(step) for step in (3, 10, 15, 20, 25)] == [0, 25, 0, 0, 0]
+    assert (later.first_step, later.newest_steps) == (3, [15, 20, 25])
     assert [later.step_of(path) for path in ("base.pt", "last.pt", "other.pt")] == [3, 15, None]
     assert b"last" not in (tmp_path / "restart" / "own-saves").read_bytes()
     later.accept()
-    assert OwnSaves(tmp_path).former_step(10) == 0
+    assert OwnSaves(tmp_path).newest_steps == []

@@ -1,33 +1,24 @@
-"""Which training of a script the saved state belongs to. A script with several may skip those that it has finished, and the
-state of its first one would then be restored into a later one."""
+"""What a run notes about the training that recovers in place. A script with several may skip those that it has finished, so the
+master compares the next one with it."""
 
 from __future__ import annotations
 
 import json
 import sys
-from typing import NamedTuple
 
 from .._recovery.output_folder import OutputFolder
+from .._snapshots.choice import Facts, signs
 from .._state.digest import DIGEST_BYTES, LIBRARIES, digest
 from .footprint import run_note
 from .record import Record
 
-FOLDER = "restart/first-folder"  # a note
+FOLDER, BEFORE_SECOND = "restart/first-folder", "first-training"  # notes
 SKIPS_FIRST = "it now skips its first training, and the saved state is that training's"  # a reason not to recover in place
-ADVICE = "if the script now skips its first training, stop it and start a new run"
-
-
-class Verdict(NamedTuple):
-    """is_another: the state is not this training's
-    doubt: a line for the user"""
-
-    is_another: bool = False
-    doubt: str = ""
 
 
 def note(record: Record, stores: bool = True) -> None:
     """The script begins a second training."""
-    run_note("first-training").write(digest(record.inputs) + _versions(), stores)
+    run_note(BEFORE_SECOND).write(digest(record.inputs) + _versions(), stores)
 
 
 def note_folder(record: Record, folder: OutputFolder, has_ended: bool, stores: bool = True) -> None:
@@ -35,40 +26,28 @@ def note_folder(record: Record, folder: OutputFolder, has_ended: bool, stores: b
     run_note(FOLDER).write(json.dumps([folder, digest(record.inputs).hex(), has_ended]).encode(), stores)
 
 
-def judge(record: Record, folder: OutputFolder) -> Verdict:
-    """A training is about to get the saved state. Another folder alone proves nothing: the user may have chosen it, or chance."""
-    if differs(record):
-        changed = "the saved state is restored into a training whose arguments or data have changed"
-        return Verdict(True) if is_comparable() else Verdict(doubt=f"{changed}, as an upgrade of the libraries can cause; {ADVICE}")
-    noted = run_note(FOLDER).read()
-    if not noted:
-        return Verdict()
-    first, inputs, has_ended = json.loads(noted)[:3]
-    first, has_other_inputs = OutputFolder(*first), inputs != digest(record.inputs).hex()
-    if first.is_same(folder):
-        changed = "the saved state of a training that has ended is restored into one with other arguments or data"
-        return Verdict(doubt=f"{changed}; {ADVICE}" if has_ended and has_other_inputs else "")
-    if (has_ended and has_other_inputs) or _noted():
-        return Verdict(True)
-    return Verdict(doubt=f"the saved state of the training in {first.path} is restored into one in {folder.path}; {ADVICE}")
+def compared(record: Record, folder: OutputFolder, step: int) -> Facts:
+    """Returns how the training that is about to get the saved state of this step differs from the noted one."""
+    inputs, before_second, noted = digest(record.inputs), run_note(BEFORE_SECOND).read(), run_note(FOLDER).read()
+    former, former_inputs, has_ended = json.loads(noted)[:3] if noted else (folder, inputs.hex(), False)
+    first = OutputFolder(*former)
+    other_inputs = not (before_second or bytes.fromhex(former_inputs)).startswith(inputs)
+    other_libraries = before_second and not _are_loaded(before_second[DIGEST_BYTES:])
+    changes = {
+        "the training's arguments or data have changed": other_inputs,
+        "the libraries may have been upgraded": other_libraries,
+        f"the training's folder is now {folder.path} instead of {first.path}": not first.is_same(folder),
+    }
+    differences = signs(other_inputs=other_inputs, other_libraries=other_libraries, other_folder=not first.is_same(folder))
+    found = signs(in_place=True, has_ended=has_ended, has_several=before_second) + differences
+    return Facts(step, signs=found, change=", and ".join(text for text, is_so in changes.items() if is_so))
 
 
-def differs(record: Record) -> bool:
-    """Whether an earlier start has noted a first training with other inputs."""
-    noted = _noted()
-    return bool(noted) and not noted.startswith(digest(record.inputs))
-
-
-def is_comparable() -> bool:
-    """Whether the note was taken with the releases of the libraries that are loaded now."""
-    noted = dict(each.split(b"=", 1) for each in _noted()[DIGEST_BYTES:].split())
-    now = dict(each.split(b"=", 1) for each in _versions().split())
+def _are_loaded(versions: bytes) -> bool:
+    """Whether these are the releases of the libraries in this process. An earlier release of Muster has noted none."""
+    noted, now = (dict(each.split(b"=", 1) for each in words.split()) for words in (versions, _versions()))
     return bool(noted) and all(now[name] == noted[name] for name in now.keys() & noted.keys())
 
 
 def _versions() -> bytes:
     return " ".join(f"{name}={getattr(sys.modules[name], '__version__', '')}" for name in LIBRARIES if name in sys.modules).encode()
-
-
-def _noted() -> bytes:
-    return run_note("first-training").read() or b""

@@ -24,6 +24,7 @@ from .._private_names.torch import RECOVERY
 from .._recovery import levels, own_errors
 from .._recovery.fallback import FALLBACK
 from .._recovery.output_folder import OutputFolder
+from .._snapshots.choice import ANOTHER, Choice
 from ..run import GroupEnded, Run
 from . import first_training, restarted_output, unadapted
 from .as_whole import Unmanaged
@@ -227,11 +228,12 @@ class Session:
         """A training must not get the state of another."""
         form = self._worker.form
         if form["startStep"] and form["localRank"] == 0:
-            verdict = first_training.judge(self._start.record, output)
-            if verdict.is_another:
+            choice = Choice(self._worker.agent, form["generation"], self._worker.retire)
+            decision = choice.obey(choice.ask(first_training.compared(self._start.record, output, form["startStep"])))
+            if decision.kind == ANOTHER:
                 FALLBACK.restart_as_whole(first_training.SKIPS_FIRST)
-            if verdict.doubt:
-                self._worker.say(verdict.doubt)
+            if decision.reason:
+                self._worker.say(decision.reason)
         elif not form["startStep"]:
             self._note_training(output, has_ended=False)
 

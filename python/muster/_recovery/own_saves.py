@@ -1,4 +1,4 @@
-"""Notes the checkpoints that a script saves itself, so that a later start can tell when the user has set them back."""
+"""Notes the checkpoints that a script saves itself, so that the master can tell at a later start when the user has set them back."""
 
 from __future__ import annotations
 
@@ -24,10 +24,7 @@ current: OwnSaves | None = None  # of the training that has Muster's state
 
 
 class OwnSaves:
-    """The newest step of each series of files, such as `last.pt` or `checkpoint-N`. Only rank 0 writes the note.
-
-    A script resumes from the checkpoint with which the run began, or from the newest of a series. Any other step is a user's choice.
-    """
+    """The newest step of each series of files, such as `last.pt` or `checkpoint-N`. Only rank 0 writes the note."""
 
     def __init__(self, run_folder: Path) -> None:
         self._note = RunNote(run_folder / "restart" / "own-saves")
@@ -80,10 +77,9 @@ class OwnSaves:
         known = [*self._noted["series"].values(), *filter(None, [self._noted["first"]])]
         return next((int(step) for step, digest in known if digest == _digest(path)), None)
 
-    def former_step(self, own_step: float) -> int:
-        """Returns the step from which the script would have resumed when the run ended, given that from which it resumes now."""
-        newest = [int(step) for step, _ in self._noted["series"].values()]
-        return 0 if own_step == self.first_step or own_step in newest else max(newest, default=0)
+    @property
+    def newest_steps(self) -> list[int]:
+        return [int(step) for step, _ in self._noted["series"].values()]
 
 
 def saved(path: Any, step: int, may_wait: bool = False) -> None:

@@ -1,33 +1,37 @@
-"""Keeps a training that cannot use Muster's state from beginning at step 0 while that state exists."""
+"""What a run notes about its trainings with snapshots, and the question of a training that cannot use their state."""
 
 from __future__ import annotations
 
+from collections.abc import Collection
+
 from .._snapshots import store
-from .._snapshots.choice import Facts
+from .._snapshots.choice import Facts, signs
 from . import levels, rank
 from .run_note import RunNote
 
 # Notes of the run.
-SEVERAL = "several-trainings"  # the saved state may be that of another training of the script
-UNFINISHED = "unfinished-training"  # not empty while a training with snapshots has not ended
+SEVERAL = "several-trainings"  # the script has begun more than one
+UNFINISHED = "unfinished-training"  # of the newest training that has begun without a snapshot; empty once it has ended
 
 
 def note(name: str) -> RunNote:
     return RunNote(rank.this().run_folder / "restart" / name)
 
 
-def refuse_if_saved(reason: str | None) -> None:
+def refuse_if_saved(reason: str | None, found: Collection[str] = ()) -> None:
     """Called by any ranks, when a training without snapshots begins at step 0.
 
-    reason: why it has none"""
+    reason: why it has none
+    found: further signs for the master"""
     choice = None if rank.this().number else store.unclaimed()
     if choice:
-        signs = ["has_several"] if any(note(name).read() for name in (SEVERAL, "first-training")) else []
+        has_several = any(note(name).read() for name in (SEVERAL, "first-training"))
         misfit = f"the script now runs without Muster's state{f', since {reason}' if reason else ''}"
-        choice.obey(choice.ask(Facts(signs=signs, misfit=misfit)))
+        choice.obey(choice.ask(Facts(signs=[*found, *signs(has_several=has_several)], misfit=misfit)))
 
 
 def refuse_in_plain_loop() -> None:
-    """Called by rank 0. After a training that has ended, such a loop may be the script's next one."""
-    if note(UNFINISHED).read():
-        refuse_if_saved(levels.PLAIN_LOOP)
+    """Called by rank 0. Nothing is asked in a run that has never had a training with snapshots."""
+    unfinished = note(UNFINISHED).read()
+    if unfinished is not None:
+        refuse_if_saved(levels.PLAIN_LOOP, signs(plain_loop=True, has_ended=not unfinished))

@@ -37,7 +37,8 @@ class Facts(NamedTuple):
 
     step: int = 0
     own_step: float = 0
-    former_own_step: int = 0
+    first_own_step: int = 0
+    saved_own_steps: Collection[int] = ()
     bound_world_size: int = 0
     signs: Collection[str] = ()
     misfit: str = ""
@@ -45,8 +46,11 @@ class Facts(NamedTuple):
 
 
 class Decision(NamedTuple):
+    """As in the Java record `ResumeChosen`."""
+
     kind: str
     reason: str = ""
+    has_own: bool = False
 
 
 class Choice:
@@ -75,13 +79,14 @@ class Choice:
             generation=self._generation,
             step=facts.step,
             ownStep=int(min(facts.own_step, STEP_MAX)),
-            formerOwnStep=facts.former_own_step,
+            firstOwnStep=facts.first_own_step,
+            savedOwnSteps=list(facts.saved_own_steps),
             boundWorldSize=facts.bound_world_size,
             signs=sorted(facts.signs),
             misfit=facts.misfit,
             change=facts.change,
         ).result()
-        return Decision(answer["decision"], answer["reason"])
+        return Decision(answer["decision"], answer["reason"], answer["hasOwn"])
 
     def decide(self, facts: Facts, rank: int) -> Decision:
         """Called by all ranks. A refusal ends the run."""
@@ -112,6 +117,11 @@ class Choice:
             with contextlib.suppress(OSError, ValueError):
                 stream.flush()
         os._exit(FENCED)
+
+
+def signs(**found: object) -> list[str]:
+    """Returns the names of what is so, as in the Java enum `Sign`."""
+    return [name for name, is_so in found.items() if is_so]
 
 
 def unreadable(point: Point, problem: str, is_partial: bool = False) -> str:

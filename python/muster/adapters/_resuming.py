@@ -11,7 +11,7 @@ from .._launch.footprint import HOOKS_VARIABLE
 from .._recovery import own_saves, rank
 from .._recovery.fallback import retire
 from .._recovery.own_saves import OwnSaves
-from .._snapshots.choice import OWN, SUPERSEDED, Choice, Facts
+from .._snapshots.choice import OWN, SUPERSEDED, Choice, Decision, Facts, signs
 from .._snapshots.client import STORAGE, Point
 from .._state.notes import Notes
 from ..run import Run
@@ -35,32 +35,34 @@ def _run_folder() -> Path:
     return rank.this().run_folder if rank.hooked() else Path(os.environ.get(HOOKS_VARIABLE, "").partition(":")[2] or os.devnull)
 
 
-def former_own_step(saves: OwnSaves, own_step: float, is_first_rank: bool) -> int:
-    """Called by all ranks. Returns 0 within a run, where only a lost disk and no user can have set the checkpoints back."""
-    if is_first_rank and (_run_folder() / ACCEPTS).exists():
+def decide(choice: Choice, saves: OwnSaves, facts: Facts, number: int) -> Decision:
+    """Called by all ranks. Asks the master, with what the run has noted about the script's checkpoints. A refusal ends the run."""
+    accepts = False
+    if facts.step or choice.newest_step:
+        has_trained = any(gather(host_notes().has(HAS_TRAINED)))
+        if number == 0:
+            accepts = (_run_folder() / ACCEPTS).exists()
+            noted = [*facts.signs, *signs(has_trained=has_trained, accepts_changes=accepts)]
+            facts = facts._replace(first_own_step=saves.first_step or 0, saved_own_steps=saves.newest_steps, signs=noted)
+    decision = choice.decide(facts, number)
+    if accepts:
         saves.accept()
-    told = gather((saves.former_step(own_step) if is_first_rank else 0, host_notes().has(HAS_TRAINED)))
-    return 0 if any(has_trained for _, has_trained in told) else int(told[0][0])
+    return decision
 
 
 def prefer_newer_in_place(run: Run, find_own_step: Callable[[], int], counts_from_own: bool = False) -> None:
     """Called by all ranks before `run.restore`. If the script's checkpoint is newer than the saved state, new processes load it.
 
     counts_from_own: the run counts its steps from the checkpoint with which it began, and not from the training's first step"""
-    saves, point, notes = follow_own_saves(), Point.of(run.form), host_notes()
+    saves, point = follow_own_saves(), Point.of(run.form)
     if not run.step and run.rank == 0:
         saves.begins(find_own_step())
-    # Within a run a snapshot is at most one step behind, and has more of the state than the script's checkpoint.
-    if point and not any(gather(run._former is not None or (point.place != STORAGE and notes.has(HAS_TRAINED)))):
+    if point and not any(gather(run._former is not None)):  # a survivor has trained since the master last compared them
         own_step, first_step = gather((find_own_step(), saves.first_step) if run.rank == 0 else None)[0]
         if not counts_from_own or first_step is not None:
             step = point.number + (first_step if counts_from_own else 0)
-            _decide(run, Facts(step, own_step, former_own_step(saves, own_step, run.rank == 0)))
-    notes.note(HAS_TRAINED)
-
-
-def _decide(run: Run, facts: Facts) -> None:
-    choice = Choice(run._agent, run.generation or 0, retire)
-    if choice.decide(facts, run.rank).kind == OWN:
-        newer = f"the script's own checkpoint of step {facts.own_step} is newer than step {facts.step}"
-        choice.leave(f"{SUPERSEDED} {newer}; it resumes from that")
+            facts = Facts(step, own_step, signs=signs(in_place=True, in_memory=point.place != STORAGE))
+            choice = Choice(run._agent, run.generation or 0, retire)
+            if decide(choice, saves, facts, run.rank).kind == OWN:
+                choice.leave(f"{SUPERSEDED} the script's own checkpoint of step {own_step} is newer than step {step}; it resumes from that")
+    host_notes().note(HAS_TRAINED)

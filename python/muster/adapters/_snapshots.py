@@ -30,7 +30,7 @@ from .._recovery.output_folder import OutputFolder
 from .._recovery.unused_state import SEVERAL, UNFINISHED, note
 from .._snapshots import store
 from .._snapshots.capture import Capture
-from .._snapshots.choice import ANOTHER, HAS_OWN, MISMATCH, OUTAGE, RAISED, REFUSED, SIZE, STATE, Facts
+from .._snapshots.choice import ANOTHER, HAS_OWN, MISMATCH, OUTAGE, RAISED, REFUSED, SIZE, STATE, Facts, signs
 from .._snapshots.folder import Folder
 from .._state import ddp_ignored
 from .._state.hyperparameters import Hyperparameters, revision
@@ -42,7 +42,7 @@ from ..elastic import PEER_LOST, TRANSPORT, _mentions
 from . import _resuming
 from ._loader_run import LoaderRun, StrictFindings
 from ._script_objects import InexactError, ScriptObjects
-from ._which_training import Call, Evidence
+from ._which_training import Call
 
 VERSION = 1
 HEADER = "muster/training.json"
@@ -50,7 +50,7 @@ ADAM_BYTES = 12  # of a trained element, with its two moments
 FAILED_SAVES, FIXED_SIZE = "failed snapshots", "fixed size"  # subjects of the host's notes
 FAILED_SAVES_MAX = 2  # in a row. A rank that fails alone may leave the others in a collective, which costs a restart each time
 SAME_SIZE = "the snapshot fits no other number of ranks, and the script has no checkpoint of its own"
-ENDED = "its training has ended"  # the text of a note
+ENDED = "its training has ended"
 SMALL_FILES_BYTES = 1 << 20  # that a framework writes past `torch.save`
 OF_AN_OUTAGE = ("timed out", "timeout", "connection", "out of memory", "no space left")
 SAVED_SETTINGS = "the optimizer and its schedule keep their saved settings, so a learning rate that the reload has changed has no effect"
@@ -95,15 +95,15 @@ class Snapshots:
         self.run = LoaderRun()
         self.step, self.world_size = 0, self.run.world_size
         self.record: dict[str, Any] = {}
-        self._token = self._new_token = gather(None if self.run.rank else os.urandom(8).hex())[0]  # of a training, through its resumes
         self._folder: Folder | None = None
         self._objects: ScriptObjects | None = None
         self._problem: str | None = None  # that this rank has found
         self._is_on = self._has_ended = self._is_wanted = self._has_tried = self._has_saved = self.is_saving = False
         self._files: dict[str, torch.Tensor] = {}
-        self._call, self._evidence, self._name = Call.here(), Evidence(), identity  # the name of the snapshot's training
+        self._call, self._name = Call.here(), identity  # the name of the snapshot's training
+        self._signs: list[str] = []  # how this training differs from it
         self._saves = _resuming.follow_own_saves()
-        self._own_step: float = 0
+        self._has_own = False  # checkpoint of the script that may take the place of the snapshot
         self._own_path: Any = None
         self._is_loading = False  # from `unpack` until `resumed`
         self._beginning: Callable[[], None] | None = None  # which waits for the end of the load
@@ -115,7 +115,7 @@ class Snapshots:
         if self._unread_step:
             obstacle = script.connected().worker.obstacle if script.session else ""
             self._misfit = OTHER_KIND + (f" (the script cannot recover in place: {obstacle})" if obstacle else "")
-            self._evidence = Evidence(skips_first=any(gather(obstacle == SKIPS_FIRST)))
+            self._signs = signs(skips_first=any(gather(obstacle == SKIPS_FIRST)))
         # Changed data looks like another training, so the files are still compared.
         is_next = bool(self._facts().step) and claimed.choice.ask_together(self._facts(own_step=1), self.run.rank).kind == ANOTHER
         check_job(saved.step if saved else claimed.choice.newest_step, is_next=is_next)
@@ -132,29 +132,26 @@ class Snapshots:
         if header.get("version", VERSION) > VERSION:
             self._store.choice.leave(f"{REFUSED} a later release of Muster has saved step {saved.step}; resume the run with that release")
         self._former = [OutputFolder(*each) for each in header.get("folders", ())]
-        self._token = str(header.get("token"))
-        ended, call = _noted(f"void-{self._token}", self.run.rank == 0) == ENDED, self._call
+        ended, call = _has_ended(header, self.run.rank == 0), self._call
         before = Call(*header.get("call", call._replace(offsets="") if ended else call)[: len(call)])  # an earlier release has none
-        evidence = Evidence(
-            other_script=ended and self._name.partition(" ")[0] != self._identity.partition(" ")[0],
+        found = signs(
+            other_script=self._name.partition(" ")[0] != self._identity.partition(" ")[0],
             other_name=self._name != self._identity,
             other_folder=any(not each.is_same(self.output) for each in self._former[:1]),
             other_turn=before.turn != call.turn,
             other_call=before.code == call.code and before.offsets != call.offsets,
             other_arguments=before.arguments != call.arguments,
+            same_generation=header.get("generation") == script.connected().generation,
             has_ended=ended,
-            has_several=_noted(SEVERAL, self.run.rank == 0) is not None,
+            has_several=any(gather(note(SEVERAL).read(fetches=self.run.rank == 0))),
         )
-        self._evidence = gather(evidence)[0]  # other ranks may have folders and loops of their own
-        if ended and header.get("generation") == script.connected().generation:  # an earlier process of this rank's command
-            self._evidence = self._evidence._replace(other_script=True)
+        self._signs = gather(found)[0]  # other ranks may have folders and loops of their own
 
     def _drop(self, reason: str) -> None:
         """Training does not resume from the snapshot."""
         if self.step:
             rank.say_for_all(f"the snapshot of step {self.step} is not used, because {reason}")
-        self.step, self._unread_step, self.world_size, self._token = 0, 0, self.run.world_size, self._new_token
-        self._misfit = ""
+        self.step, self._unread_step, self.world_size, self._misfit = 0, 0, self.run.world_size, ""
         self._files.clear()
         self._remove_folder()
 
@@ -168,32 +165,27 @@ class Snapshots:
 
         own_step: of the script's checkpoint; infinite if the file at `own_path` does not tell it"""
         self._own_path = own_path
-        self._own_step = self._progress_of(own_step) if self._store.choice.newest_step else max(gather(own_step))
-        self._follow(0 if reshards or not self.step else self.world_size)
-
-    def _progress_of(self, own_step: float) -> float:
-        """Returns 0 for the checkpoint with which the run began: to go back to that one is to start over."""
-        known, first = (None, None) if self.run.rank else (self._saves.step_of(self._own_path), self._saves.first_step)
-        told = gather((own_step, known, first))
-        step, (_, known, first) = max(each for each, _, _ in told), told[0]
-        step = known if math.isinf(step) and known is not None else step
-        return 0 if step == first and (self.step or self._store.choice.newest_step) >= step else step
+        step = max(gather(own_step))
+        if math.isinf(step) and self._store.choice.newest_step:
+            known = gather(None if self.run.rank else self._saves.step_of(own_path))[0]
+            step = step if known is None else known
+        self._follow(step, 0 if reshards or not self.step else self.world_size)
 
     def _facts(self, **own: Any) -> Facts:
         change = f"it belongs to the training `{self._name}`, and this one is `{self._identity}`"
-        return Facts(self.step or self._unread_step, signs=self._evidence.signs(), misfit=self._misfit, change=change, **own)
+        return Facts(self.step or self._unread_step, signs=self._signs, misfit=self._misfit, change=change, **own)
 
-    def _follow(self, bound_world_size: int = 0) -> None:
-        former = _resuming.former_own_step(self._saves, self._own_step, self.run.rank == 0) if self.step else 0
-        facts = self._facts(own_step=self._own_step, former_own_step=former, bound_world_size=bound_world_size)
-        decision = self._store.choice.decide(facts, self.run.rank)
+    def _follow(self, own_step: float, bound_world_size: int = 0) -> None:
+        facts = self._facts(own_step=own_step, bound_world_size=bound_world_size)
+        decision = _resuming.decide(self._store.choice, self._saves, facts, self.run.rank)
+        self._has_own = decision.has_own
         if decision.kind == SIZE:
             _resuming.host_notes().note(FIXED_SIZE)
             self._store.leave_for_size([self.world_size], SAME_SIZE)
         elif decision.kind == ANOTHER:
             if self.step:
                 note(SEVERAL).write(b"noted", stores=self.run.rank == 0)
-            self._drop(ENDED if self._evidence.has_ended else f"it belongs to another training: {self._name}")
+            self._drop(ENDED if "has_ended" in self._signs else f"it belongs to another training: {self._name}")
         elif decision.kind != STATE:
             if decision.reason and not self.step:
                 rank.say_for_all(f"the script resumes from its own checkpoint instead of Muster's state, because {decision.reason}")
@@ -203,10 +195,9 @@ class Snapshots:
         """After `unpack`, for a loop that has loaded a checkpoint of its own, which only the snapshot's record shows.
 
         is_newer: that checkpoint is further than the snapshot"""
-        self._own_step = max(self._own_step, 1)
+        self._has_own = True
         if any(gather(is_newer)):
-            self._own_step = self.step + 1
-            self._follow()
+            self._follow(self.step + 1)
         else:
             self.run.findings = StrictFindings(self.run.findings, self._data_has_moved)
 
@@ -280,7 +271,7 @@ class Snapshots:
         """Called by one rank. After an error in a load, the rule for resuming decides what the next start loads."""
         if self._is_loading and isinstance(error, Exception) and not _is_lost_peer(error):
             traceback.print_exception(type(error), error, error.__traceback__)
-            tags = [OUTAGE if _is_outage(error) else RAISED, *([HAS_OWN] if self._own_step else [])]
+            tags = [OUTAGE if _is_outage(error) else RAISED, *([HAS_OWN] if self._has_own else [])]
             self._store.choice.leave(f"{' '.join(tags)} loading step {self.step} has raised {own_errors.summary(error)}")
         self.give_up("its training has failed")
         self.release()
@@ -309,9 +300,10 @@ class Snapshots:
         if any(gather(notes.has(FIXED_SIZE))) and not sizes:
             sizes, reason = [self.run.world_size], SAME_SIZE
         notes.note(_resuming.HAS_TRAINED)
-        if not self.step and self.run.rank == 0:
-            self._saves.begins(step, self._own_path)
-            note(UNFINISHED).write(b"noted")
+        if not self.step:
+            note(UNFINISHED).write(b"noted", stores=self.run.rank == 0)
+            if self.run.rank == 0:
+                self._saves.begins(step, self._own_path)
         self._beginning = lambda: self._store.begins(step, sizes, reason, size)
         if not self._is_loading:
             self._begin_store()
@@ -415,7 +407,7 @@ class Snapshots:
         settings = {"settings": self._settings and self._settings.saved, "revision": revision()}
         torch.save({**record, **settings, "positions": positions, "objects": objects}, folder / _record_of(self.run.rank))
         if self.run.rank == 0:
-            header = {"version": VERSION, "identity": self._identity, "token": self._token, "folders": [self.output, self._working]}
+            header = {"version": VERSION, "identity": self._identity, "folders": [self.output, self._working]}
             (folder / HEADER).write_text(json.dumps({**header, "call": self._call, "generation": script.connected().generation}))
 
     def _stop(self) -> None:
@@ -430,7 +422,6 @@ class Snapshots:
         if not self._has_ended:
             self._has_ended = True
             if not stop.is_over():  # else the script's handler of a signal has cut the training short
-                note(f"void-{self._token}").write(ENDED.encode(), stores=self.run.rank == 0)
                 note(UNFINISHED).write(b"", stores=self.run.rank == 0)
             own_saves.current = None
             self._stop()
@@ -459,7 +450,11 @@ def _is_outage(error: Exception) -> bool:
     return (isinstance(error, (OSError, MemoryError)) and not is_of_path) or any(sign in text for sign in OF_AN_OUTAGE)
 
 
-def _noted(name: str, fetches: bool) -> str | None:
-    """On any node."""
-    reason = note(name).read(fetches)
-    return next(filter(None, gather(reason and reason.decode())), None)
+def _has_ended(header: Mapping[str, Any], fetches: bool) -> bool:
+    """Called by all ranks. The storage knows best, since the note of a host that the run had left may be about an earlier training."""
+    unfinished = note(UNFINISHED)
+    stored = gather(unfinished.fetch() if fetches else None)[0]
+    has_ended = (unfinished.read(fetches=False) if stored is None else stored) == b""
+    if "token" in header:  # of an earlier release
+        has_ended |= note(f"void-{header['token']}").read(fetches) == ENDED.encode()
+    return any(gather(has_ended))

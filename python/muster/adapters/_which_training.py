@@ -39,23 +39,6 @@ class Call(NamedTuple):
         return Call(_digest(code), _digest(offsets), _digest(turn), _digest([undated(each) for each in sys.argv[1:]]))
 
 
-class Evidence(NamedTuple):
-    """How the training differs from that of the snapshot, and what the run has noted, as in the Java enum `Kinship.Sign`."""
-
-    other_script: bool = False
-    other_name: bool = False
-    other_folder: bool = False
-    other_turn: bool = False
-    other_call: bool = False
-    other_arguments: bool = False
-    has_ended: bool = False
-    has_several: bool = False
-    skips_first: bool = False
-
-    def signs(self) -> list[str]:
-        return [name for name, is_so in self._asdict().items() if is_so]
-
-
 def _loop_variables(frame: FrameType) -> Iterator[str]:
     """Reads the byte code, because the file may have been edited since it was compiled."""
     instructions = list(dis.get_instructions(frame.f_code))

@@ -47,7 +47,7 @@ class FolderChoice(choice.Choice):
         if is_sound and facts.bound_world_size not in (0, int(os.environ["WORLD_SIZE"])):
             return choice.Decision(choice.OWN, "another number of ranks has saved it") if facts.own_step else choice.Decision(choice.SIZE)
         if is_sound and facts.step >= facts.own_step:
-            return choice.Decision(choice.STATE)
+            return choice.Decision(choice.STATE, has_own=facts.own_step > 0)
         return choice.Decision(choice.OWN, "the script's own checkpoint is newer" if is_sound else "")
 
     def leave(self, problem):

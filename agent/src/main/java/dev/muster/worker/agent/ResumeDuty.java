@@ -92,7 +92,8 @@ final class ResumeDuty {
             ticket,
             facts.step(),
             facts.ownStep(),
-            facts.formerOwnStep(),
+            facts.firstOwnStep(),
+            facts.savedOwnSteps(),
             facts.boundWorldSize(),
             facts.signs(),
             cut(facts.misfit()),
@@ -143,7 +144,7 @@ final class ResumeDuty {
     var question = questions.remove(order.ticket());
     if (question != null) {
       var decision = order.resume().name().toLowerCase(Locale.ROOT);
-      var answer = new ToWorker.ResumeChosen(decision, order.reason());
+      var answer = new ToWorker.ResumeChosen(decision, order.reason(), order.hasOwn());
       fx.perform(new AgentAction.Tell(question.worker(), answer));
     }
   }

@@ -281,7 +281,7 @@ public sealed interface ToWorker extends LocalMessage {
    *
    * @param decision a {@code ToAgent.Resume} in lower case
    */
-  record ResumeChosen(String decision, String reason) implements ToWorker {}
+  record ResumeChosen(String decision, String reason, boolean hasOwn) implements ToWorker {}
 
   /**
    * Answer to {@link FromWorker.Note}.

@@ -386,12 +386,18 @@ public sealed interface ToAgent extends Message {
     }
   }
 
-  /** Answer to {@link ToMaster.ResumeAsked}. */
-  record ResumeChosen(long ticket, Resume resume, String reason) implements ToAgent {}
+  /**
+   * Answer to {@link ToMaster.ResumeAsked}.
+   *
+   * @param hasOwn whether the script's own checkpoint may take the place of the state. Ranks repeat
+   *     it when their load fails, since that report is journaled and the question is not
+   */
+  record ResumeChosen(long ticket, Resume resume, String reason, boolean hasOwn)
+      implements ToAgent {}
 
   /** Where a script's training continues. */
   enum Resume {
-    /** From the state that its ranks have read. */
+    /** From the state that its ranks have read. A reason is a warning for the user. */
     STATE,
     /** From the script's own checkpoint. */
     OWN,

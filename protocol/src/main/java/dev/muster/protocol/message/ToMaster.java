@@ -536,11 +536,12 @@ public sealed interface ToMaster extends Message {
    *
    * @param step of the state that they have read, as the script counts; 0 without one
    * @param ownStep of the checkpoint from which the script would resume by itself; 0 without one
-   * @param formerOwnStep the same when the run last ended; 0 if unknown
+   * @param firstOwnStep the same when the run began; 0 without one, or if unknown
+   * @param savedOwnSteps the newest step of each series of files that the script has saved
    * @param boundWorldSize at which alone the state loads; 0: at any
    * @param signs how this training differs from that of the state, and what the run has noted
    * @param misfit why this training cannot load the state; empty if it can
-   * @param change names both trainings, in case they differ; follows "because"
+   * @param change says how the trainings differ, in case they do; follows "because"
    * @param holdings null unless the training has no snapshots, so that its ranks have read no state
    */
   record ResumeAsked(
@@ -548,7 +549,8 @@ public sealed interface ToMaster extends Message {
       long ticket,
       long step,
       long ownStep,
-      long formerOwnStep,
+      long firstOwnStep,
+      List<Long> savedOwnSteps,
       int boundWorldSize,
       List<String> signs,
       String misfit,

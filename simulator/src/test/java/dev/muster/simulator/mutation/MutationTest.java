@@ -76,7 +76,13 @@ class MutationTest {
     try (var mutant = Mutant.of(mutation, folder)) {
       var found = mutant.huntScripts(100);
       System.out.println("mutation: " + mutation + ": " + found);
-      assertThat(found).containsAnyOf("newest-state-kept", "only-retention-deletes", "has ended");
+      assertThat(found)
+          .containsAnyOf(
+              "newest-state-kept",
+              "only-retention-deletes",
+              "has ended",
+              "state of another",
+              "has gone back");
     }
   }
 

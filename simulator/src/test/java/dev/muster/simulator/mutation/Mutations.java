@@ -47,6 +47,31 @@ final class Mutations {
               "if (own.step() > state.step()) {",
               "if (own.step() < 0) {"),
           new Mutation(
+              "the checkpoint with which the run began replaces a later state",
+              RESUME + "ResumeRule.java",
+              "(step != firstStep || step > stateStep)",
+              "true"),
+          new Mutation(
+              "a lost checkpoint of the script is taken for the user's choice",
+              RESUME + "ScriptResumes.java",
+              "signs.contains(Sign.HAS_TRAINED) || signs",
+              "signs"),
+          new Mutation(
+              "the script's checkpoints are set back unnoticed",
+              RESUME + "ResumeRule.java",
+              "savedSteps.stream().reduce(step, Math::max)",
+              "step"),
+          new Mutation(
+              "the next training in place gets the state of the first",
+              RESUME + "Kinship.java",
+              "hasSeveral || mayBeNext ? ANOTHER",
+              "hasSeveral ? ANOTHER"),
+          new Mutation(
+              "a plain loop starts over beside an unfinished training",
+              RESUME + "ScriptResumes.java",
+              " && signs.contains(Sign.HAS_ENDED)",
+              ""),
+          new Mutation(
               "retention keeps one checkpoint too few",
               "state/src/main/java/dev/muster/state/storage/Retention.java",
               "left-- <= keepLast",

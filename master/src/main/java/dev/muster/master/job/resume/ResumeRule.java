@@ -14,7 +14,7 @@ import java.util.List;
  *   it has failed again, or cannot be read            the next older state
  *   loads keep failing for a cause outside the state  refuse
  *   the storage does not answer, and memory is empty  refuse
- *   states exist, and none loads or fits              the script's own checkpoint, or else refuse
+ *   states exist, and none loads or fits              a checkpoint that the script saved, or refuse
  *   the user has set the script's checkpoints back    refuse, and name the command that rewinds
  * </pre>
  */
@@ -60,10 +60,29 @@ public final class ResumeRule {
    * The checkpoint from which the script would resume by itself.
    *
    * @param step 0 without one
-   * @param formerStep of the checkpoint that the script had when the run last ended; 0 if unknown
+   * @param firstStep of the checkpoint with which the run began; 0 without one, or if unknown
+   * @param savedSteps the newest step of each series of files that the script had saved when the
+   *     run last ended; empty if a set-back does not count
    */
-  public record Own(long step, long formerStep) {
-    public static final Own NONE = new Own(0, 0);
+  public record Own(long step, long firstStep, List<Long> savedSteps) {
+    public static final Own NONE = at(0);
+
+    /** Returns a checkpoint of which only the step is known. */
+    public static Own at(long step) {
+      return new Own(step, 0, List.of());
+    }
+
+    /** To go back to the checkpoint with which the run began is to start over. */
+    boolean canReplace(long stateStep) {
+      return step > 0 && (step != firstStep || step > stateStep);
+    }
+
+    /** A script resumes from its first checkpoint or the newest of a series, unless set back. */
+    private long formerStep() {
+      return step == firstStep || savedSteps.contains(step)
+          ? step
+          : savedSteps.stream().reduce(step, Math::max);
+    }
   }
 
   /** What the rule has decided. */
@@ -131,7 +150,7 @@ public final class ResumeRule {
       return own.step() > 0 ? new Decision.FromOwnCheckpoint("") : new Decision.FromStepZero();
     }
     var newest = states.getFirst();
-    if (own.step() > 0) {
+    if (own.canReplace(newest.step())) {
       return new Decision.FromOwnCheckpoint(RestoreProblem.untagged(newest.failures().getLast()));
     }
     return refuse(

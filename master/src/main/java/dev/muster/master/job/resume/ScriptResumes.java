@@ -1,7 +1,6 @@
 package dev.muster.master.job.resume;
 
 import dev.muster.master.job.fleet.AgentCommands;
-import dev.muster.master.job.resume.Kinship.Sign;
 import dev.muster.master.job.resume.ResumeRule.Decision;
 import dev.muster.master.job.resume.ResumeRule.Own;
 import dev.muster.master.job.resume.ResumeRule.State;
@@ -10,12 +9,13 @@ import dev.muster.master.job.state.JobState;
 import dev.muster.protocol.NodeId;
 import dev.muster.protocol.core.Effects;
 import dev.muster.protocol.local.RestoreProblem;
-import dev.muster.protocol.message.ToAgent;
 import dev.muster.protocol.message.ToAgent.Resume;
+import dev.muster.protocol.message.ToAgent.ResumeChosen;
 import dev.muster.protocol.message.ToMaster;
 import dev.muster.protocol.message.ToMaster.ResumeAsked;
 import java.util.List;
 import java.util.Optional;
+import java.util.Set;
 import java.util.stream.Stream;
 
 /**
@@ -26,6 +26,9 @@ public final class ScriptResumes {
   private static final String UNCLEAR =
       "its training has ended, and Muster cannot tell whether the script now begins the same one or"
           + " its next";
+  private static final String DOUBT =
+      "the saved state is restored, although %s; if the script now skips its first training, stop"
+          + " it and start a new run";
 
   private final JobState job;
   private final AgentCommands orders;
@@ -46,38 +49,55 @@ public final class ScriptResumes {
     orders.send(asked.node(), answer, fx);
   }
 
-  private ToAgent.ResumeChosen ofState(ResumeAsked asked) {
-    var own = new Own(asked.ownStep(), asked.formerOwnStep());
+  private ResumeChosen ofState(ResumeAsked asked) {
+    var signs = Sign.named(asked.signs());
+    var own = ownOf(asked, signs);
     if (asked.step() == 0) {
       return answer(asked, choice.decide(null, own, search.storageProblem()));
     }
-    var signs = Sign.named(asked.signs());
     if (job.revision().number() > 0) { // a reload gives the same training other arguments
       signs.remove(Sign.OTHER_ARGUMENTS);
     }
-    var kinship = Kinship.of(signs, own.step() > 0);
+    boolean hasOwn = own.canReplace(asked.step());
+    var kinship = Kinship.of(signs, hasOwn);
     if (kinship == Kinship.ANOTHER) { // the storage may have a state of this training
       var decision = ResumeRule.decide(List.of(), own, search.storageProblem());
       return decision instanceof Decision.Refuse
           ? answer(asked, decision)
-          : new ToAgent.ResumeChosen(asked.ticket(), Resume.ANOTHER, "");
+          : new ResumeChosen(asked.ticket(), Resume.ANOTHER, "", hasOwn);
     }
     String misfit =
         switch (kinship) {
           case CHANGED -> asked.change();
           case UNCLEAR -> UNCLEAR;
-          case SAME, ANOTHER -> asked.misfit();
+          case SAME, LIKELY_SAME, ANOTHER -> asked.misfit();
         };
     int bound = asked.boundWorldSize();
     if (misfit.isEmpty() && bound > 0 && bound != job.group().worldSize()) {
-      if (own.step() == 0) {
-        return new ToAgent.ResumeChosen(asked.ticket(), Resume.SIZE, "");
+      if (!hasOwn) {
+        return new ResumeChosen(asked.ticket(), Resume.SIZE, "", false);
       }
       misfit =
           "%d ranks have saved it, and there are %d now".formatted(bound, job.group().worldSize());
     }
-    return answer(
-        asked, choice.decide(stateOf(asked.step(), misfit), own, search.storageProblem()));
+    var decision = choice.decide(stateOf(asked.step(), misfit), own, search.storageProblem());
+    String doubt = kinship == Kinship.LIKELY_SAME ? DOUBT.formatted(asked.change()) : "";
+    return decision instanceof Decision.FromState
+        ? new ResumeChosen(asked.ticket(), Resume.STATE, doubt, hasOwn)
+        : answer(asked, decision);
+  }
+
+  /**
+   * Within a run, only a lost disk and no user can have set the script's checkpoints back. There
+   * the snapshot of a training in place is at most one step behind them, and has more of the state.
+   */
+  static Own ownOf(ResumeAsked asked, Set<Sign> signs) {
+    if (signs.containsAll(Set.of(Sign.HAS_TRAINED, Sign.IN_PLACE, Sign.IN_MEMORY))) {
+      return Own.NONE;
+    }
+    boolean mayGoOn = signs.contains(Sign.HAS_TRAINED) || signs.contains(Sign.ACCEPTS_CHANGES);
+    return new Own(
+        asked.ownStep(), asked.firstOwnStep(), mayGoOn ? List.of() : asked.savedOwnSteps());
   }
 
   private static State stateOf(long step, String misfit) {
@@ -85,8 +105,11 @@ public final class ScriptResumes {
         step, misfit.isEmpty() ? List.of() : List.of(RestoreProblem.MISMATCH.tagged(misfit)));
   }
 
-  /** Such a training needs no storage of Muster, so only a state that is known stops it. */
-  private ToAgent.ResumeChosen withoutSnapshots(ResumeAsked asked) {
+  /**
+   * Such a training needs no storage of Muster, so only a state that is known stops it. After a
+   * training that has ended, a plain loop may be the script's next one.
+   */
+  private ResumeChosen withoutSnapshots(ResumeAsked asked) {
     var held = asked.holdings();
     long newest =
         Stream.of(
@@ -96,19 +119,22 @@ public final class ScriptResumes {
                 held.damagedSteps().stream())
             .flatMap(steps -> steps)
             .reduce(0L, Math::max);
-    boolean mayBeOfAnother = Sign.named(asked.signs()).contains(Sign.HAS_SEVERAL);
+    var signs = Sign.named(asked.signs());
+    boolean mayBeOfAnother =
+        signs.contains(Sign.HAS_SEVERAL)
+            || signs.contains(Sign.PLAIN_LOOP) && signs.contains(Sign.HAS_ENDED);
     var states =
         newest == 0 || mayBeOfAnother ? List.<State>of() : List.of(stateOf(newest, asked.misfit()));
     return answer(asked, ResumeRule.decide(states, Own.NONE, ""));
   }
 
-  private static ToAgent.ResumeChosen answer(ResumeAsked asked, Decision decision) {
+  private static ResumeChosen answer(ResumeAsked asked, Decision decision) {
     long ticket = asked.ticket();
     return switch (decision) {
-      case Decision.FromState _ -> new ToAgent.ResumeChosen(ticket, Resume.STATE, "");
-      case Decision.FromOwnCheckpoint(var why) -> new ToAgent.ResumeChosen(ticket, Resume.OWN, why);
-      case Decision.FromStepZero _ -> new ToAgent.ResumeChosen(ticket, Resume.START, "");
-      case Decision.Refuse(var why) -> new ToAgent.ResumeChosen(ticket, Resume.REFUSE, why);
+      case Decision.FromState _ -> new ResumeChosen(ticket, Resume.STATE, "", false);
+      case Decision.FromOwnCheckpoint(var why) -> new ResumeChosen(ticket, Resume.OWN, why, true);
+      case Decision.FromStepZero _ -> new ResumeChosen(ticket, Resume.START, "", false);
+      case Decision.Refuse(var why) -> new ResumeChosen(ticket, Resume.REFUSE, why, false);
     };
   }
 

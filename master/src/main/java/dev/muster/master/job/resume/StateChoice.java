@@ -140,7 +140,7 @@ public final class StateChoice {
    * @param problem of that load, which tells whether the script has a checkpoint of its own
    */
   public Decision afterFailure(boolean hasOlder, String problem) {
-    var own = new Own(RestoreProblem.HAS_OWN.isIn(problem) ? 1 : 0, 0);
+    var own = Own.at(RestoreProblem.HAS_OWN.isIn(problem) ? 1 : 0);
     // The ranks of the next group report the two steps, which are compared then.
     return decide(hasOlder ? State.untried(Long.MAX_VALUE) : null, own, "");
   }

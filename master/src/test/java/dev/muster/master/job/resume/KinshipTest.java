@@ -22,12 +22,24 @@ class KinshipTest {
     "has_ended other_folder other_arguments, false, ANOTHER",
     "has_several other_call, false, ANOTHER",
     "has_several other_name, false, ANOTHER",
-    "other_script other_name, false, ANOTHER",
-    "skips_first, false, ANOTHER"
+    "has_ended other_script other_name, false, ANOTHER",
+    "other_script other_name, false, CHANGED",
+    "has_ended same_generation, false, ANOTHER",
+    "same_generation, false, SAME",
+    "skips_first, false, ANOTHER",
+    "in_place other_inputs, false, SAME",
+    "in_place has_ended has_several other_libraries, false, SAME",
+    "in_place other_inputs other_folder, false, LIKELY_SAME",
+    "in_place has_ended other_inputs, false, LIKELY_SAME",
+    "in_place has_ended other_folder, false, LIKELY_SAME",
+    "in_place has_several other_inputs other_libraries other_folder, false, LIKELY_SAME",
+    "in_place has_several other_inputs, false, ANOTHER",
+    "in_place has_several other_folder, false, ANOTHER",
+    "in_place has_ended other_inputs other_folder, false, ANOTHER"
   })
   void givenTheSignsOfRanks_thenStateGoesOnlyToItsOwnTraining(
       String signs, boolean hasOwnCheckpoint, Kinship expected) {
-    var seen = Kinship.Sign.named(List.of(signs.split(" ")));
+    var seen = Sign.named(List.of(signs.split(" ")));
     assertThat(Kinship.of(seen, hasOwnCheckpoint)).isEqualTo(expected);
   }
 }

@@ -22,7 +22,7 @@ class ResumeRuleTest {
   }
 
   private static Decision decide(long ownStep, State... states) {
-    return ResumeRule.decide(List.of(states), new Own(ownStep, 0), "");
+    return ResumeRule.decide(List.of(states), Own.at(ownStep), "");
   }
 
   private static String refusal(Decision decision) {
@@ -70,19 +70,38 @@ class ResumeRuleTest {
 
   @Test
   void givenStorageThatIsAway_thenOnlyAStateInMemoryIsUsed() {
-    assertThat(refusal(ResumeRule.decide(List.of(), new Own(20, 0), "no route")))
-        .contains("no route");
+    assertThat(refusal(ResumeRule.decide(List.of(), Own.at(20), "no route"))).contains("no route");
     assertThat(ResumeRule.decide(List.of(state(80)), Own.NONE, "no route"))
         .isEqualTo(new Decision.FromState(0));
   }
 
   @Test
   void givenOwnCheckpointsThatWereSetBack_thenTheRefusalNamesTheRewind() {
-    assertThat(refusal(ResumeRule.decide(List.of(state(17)), new Own(5, 15), "")))
+    assertThat(refusal(ResumeRule.decide(List.of(state(17)), new Own(5, 0, List.of(15L)), "")))
         .contains("[went-back]", "from step 15 to step 5", "muster checkpoints rewind");
-    assertThat(ResumeRule.decide(List.of(state(17)), new Own(0, 15), ""))
+    assertThat(ResumeRule.decide(List.of(state(17)), new Own(0, 3, List.of(15L)), ""))
         .as("a new host may lack the script's checkpoints")
         .isEqualTo(new Decision.FromState(0));
+  }
+
+  @Test
+  void givenSeveralSeries_thenOnlyACheckpointThatIsNeitherFirstNorNewestWasSetBack() {
+    var series = List.of(15L, 20L, 25L);
+    for (long step : List.of(3L, 15L, 20L, 25L)) {
+      assertThat(ResumeRule.decide(List.of(state(30)), new Own(step, 3, series), ""))
+          .isEqualTo(new Decision.FromState(0));
+    }
+    assertThat(refusal(ResumeRule.decide(List.of(state(30)), new Own(10, 3, series), "")))
+        .contains("from step 25 to step 10");
+  }
+
+  @Test
+  void givenOnlyTheCheckpointWithWhichTheRunBegan_thenItReplacesNoLaterState() {
+    var first = new Own(20, 20, List.of());
+    assertThat(refusal(ResumeRule.decide(List.of(state(80, MISMATCH)), first, "")))
+        .contains("cannot resume from step 80");
+    assertThat(ResumeRule.decide(List.of(), first, ""))
+        .isInstanceOf(Decision.FromOwnCheckpoint.class);
   }
 
   /** Some states never load, and each of the others fails at most once by chance. */

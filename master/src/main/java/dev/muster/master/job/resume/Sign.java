@@ -1,0 +1,50 @@
+package dev.muster.master.job.resume;
+
+import java.util.Arrays;
+import java.util.Collection;
+import java.util.EnumSet;
+import java.util.Locale;
+import java.util.Set;
+
+/** What a rank has found before its training. It sends the names in lower case. */
+enum Sign {
+  OTHER_SCRIPT,
+  /** The class or the length of the training. */
+  OTHER_NAME,
+  OTHER_FOLDER,
+  /** The variables of the loops around the training's call. */
+  OTHER_TURN,
+  /** The same code starts the training in another line. */
+  OTHER_CALL,
+  OTHER_ARGUMENTS,
+  /** The data or the arguments that a training in place is given. */
+  OTHER_INPUTS,
+  /** Other releases, or unknown ones, have built the inputs of the state's training. */
+  OTHER_LIBRARIES,
+  /** An earlier process of the same rank's command has saved the state. */
+  SAME_GENERATION,
+  /** The state's training has ended. */
+  HAS_ENDED,
+  /** The run has had more than one training. */
+  HAS_SEVERAL,
+  /** The script has left out the training that recovered in place. */
+  SKIPS_FIRST,
+  /** The training is a loop that Muster has only noticed by its optimizer. */
+  PLAIN_LOOP,
+  /** The training recovers in place. */
+  IN_PLACE,
+  /** The ranks read the state from a host's memory. */
+  IN_MEMORY,
+  /** A host has trained since the user last started or reloaded the run. */
+  HAS_TRAINED,
+  /** The user has given {@code --accept-changes}. */
+  ACCEPTS_CHANGES;
+
+  static Set<Sign> named(Collection<String> names) {
+    var signs = EnumSet.noneOf(Sign.class);
+    Arrays.stream(values())
+        .filter(sign -> names.contains(sign.name().toLowerCase(Locale.ROOT)))
+        .forEach(signs::add);
+    return signs;
+  }
+}
