@@ -89,10 +89,12 @@ public final class ScriptResumes {
 
   /**
    * Within a run, only a lost disk and no user can have set the script's checkpoints back. There
-   * the snapshot of a training in place is at most one step behind them, and has more of the state.
+   * the snapshot of a training in place is usually one step behind them, and has more of the state.
+   * It is further behind if later snapshots have had no room.
    */
   static Own ownOf(ResumeAsked asked, Set<Sign> signs) {
-    if (signs.containsAll(Set.of(Sign.HAS_TRAINED, Sign.IN_PLACE, Sign.IN_MEMORY))) {
+    if (signs.containsAll(Set.of(Sign.HAS_TRAINED, Sign.IN_PLACE, Sign.IN_MEMORY))
+        && asked.ownStep() <= asked.step() + 1) {
       return Own.NONE;
     }
     boolean mayGoOn = signs.contains(Sign.HAS_TRAINED) || signs.contains(Sign.ACCEPTS_CHANGES);

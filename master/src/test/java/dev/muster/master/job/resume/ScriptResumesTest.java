@@ -20,7 +20,8 @@ class ScriptResumesTest {
     "has_trained in_memory, 18, FromOwnCheckpoint",
     "has_trained in_place, 18, FromOwnCheckpoint",
     "in_place in_memory, 18, FromOwnCheckpoint",
-    "has_trained in_place in_memory, 18, FromState"
+    "has_trained in_place in_memory, 18, FromState",
+    "has_trained in_place in_memory, 19, FromOwnCheckpoint"
   })
   void givenTheSignsOfRanks_thenTheOwnCheckpointCountsOnlyWhereItShould(
       String names, long ownStep, String expected) {
