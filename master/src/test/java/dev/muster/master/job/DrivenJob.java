@@ -23,6 +23,7 @@ import dev.muster.protocol.message.NodeHistory;
 import dev.muster.protocol.message.ToAgent;
 import dev.muster.protocol.message.ToMaster;
 import dev.muster.protocol.message.ToMaster.Milestone;
+import dev.muster.protocol.run.Progress;
 import dev.muster.protocol.run.Result;
 import java.io.IOException;
 import java.io.UncheckedIOException;
@@ -55,6 +56,7 @@ public final class DrivenJob {
   private final Map<Long, NodeId> salvagers = new LinkedHashMap<>();
   private final TreeMap<NodeId, ToAgent.CheckStorage> storageChecks = new TreeMap<>();
   private Result result;
+  private JobAction.Publish published;
   private long salvageOrders;
   private final List<ToAgent.Copy> copies = new ArrayList<>();
   private final List<ToAgent.Lend> lent = new ArrayList<>();
@@ -184,6 +186,8 @@ public final class DrivenJob {
             answers.add(answer);
           } else if (action instanceof JobAction.Finish finish) {
             result = finish.result();
+          } else if (action instanceof JobAction.Publish publish) {
+            published = publish;
           }
         }
 
@@ -611,6 +615,11 @@ public final class DrivenJob {
             .max()
             .orElseThrow();
     says(node, new ToMaster.Salvaged(node, order, problem));
+  }
+
+  /** Returns what the job shows of itself. */
+  public Progress progress() {
+    return published.progress();
   }
 
   /** Null before the end. */

@@ -93,6 +93,15 @@ class StandInGroupTest {
   }
 
   @Test
+  void givenSpareNode_thenItsEmptySlotIsNotShownAsWarmSpare() {
+    starts(2, A, B, C);
+
+    assertThat(job.progress().ranks()).hasSize(2);
+    assertThat(job.progress().spares()).isZero();
+    assertThat(job.progress().spareWorkers()).isEmpty();
+  }
+
+  @Test
   void givenLostSpareNode_thenNothingIsChargedOrRestarted() {
     starts(2, A, B, C);
 

@@ -7,6 +7,7 @@ import dev.muster.protocol.core.Effects;
 import dev.muster.protocol.run.Overhead;
 import dev.muster.protocol.run.Progress;
 import dev.muster.protocol.run.RunState;
+import java.util.List;
 import java.util.Map;
 
 /** Makes of all that a job knows what operators read of it while it runs. */
@@ -54,6 +55,8 @@ public final class ProgressPublisher {
 
   private Progress progress(RunState runState) {
     var spec = job.spec();
+    // A stand-in that waits has no process, so its slot is empty.
+    var spares = job.hasStandIns() ? List.<Worker>of() : fleet.spares();
     return new Progress(
         runState,
         status.text(),
@@ -65,11 +68,11 @@ public final class ProgressPublisher {
         figures.unit(),
         fleet.count().survivors(),
         spec.workers(),
-        fleet.count().spares(),
+        job.hasStandIns() ? 0 : fleet.count().spares(),
         recoveries.count(),
         0,
         job.group().members().stream().map(this::rank).toList(),
-        fleet.spares().stream().map(ProgressPublisher::spare).toList(),
+        spares.stream().map(ProgressPublisher::spare).toList(),
         fleet.places(),
         anomalies.anomalies(),
         anomalies.counts(),
