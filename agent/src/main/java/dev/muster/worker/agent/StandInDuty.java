@@ -13,12 +13,12 @@ import java.util.List;
  * master sees a worker like any other, and this agent answers for it.
  *
  * <pre>
- *   the master    the stand-in                            the process
- *   launches it   is ready at once                        does not exist yet
- *   forms a group has joined it, at step 0                starts with its rank, and asks for its state
- *                 has finished, and stays                 exits with 0
- *   halts it                                              may agree on a last step, and gets its signal
- *   revokes it    retires                                 gets its signal
+ *   the master      the stand-in               the process
+ *   launches it     is ready at once           does not exist yet
+ *   forms a group   has joined it, at step 0   starts with its rank, and asks for its state
+ *                   has finished, and stays    exits with 0
+ *   halts it                                   may agree on a last step, and gets its signal
+ *   revokes it      retires                    gets its signal
  * </pre>
  *
  * <p>Once all ranks of this node have reported a step, hangs are detected. Ranks that report none

@@ -30,6 +30,8 @@ final class DrivenStandIns {
   private final Map<NodeId, List<ToMaster.Snapshot>> snapshots = new TreeMap<>();
 
   /**
+   * Creates the stand-ins of all nodes.
+   *
    * @param started gets each worker whose process starts
    * @param signalled gets each whose process is asked to end
    */

@@ -36,7 +36,7 @@ public record AdoptedGroup(
         .filter(node -> history(node).form() != null && hasMember(node))
         .map(node -> history(node).form())
         .max(Comparator.comparing(form -> form.group().generation()))
-        .map(form -> of(form, nodes));
+        .map(form -> formedBy(form, nodes));
   }
 
   private static boolean hasMember(ToMaster.Register node) {
@@ -44,7 +44,7 @@ public record AdoptedGroup(
     return node.workers().stream().anyMatch(report -> group.contains(report.worker()));
   }
 
-  private static AdoptedGroup of(ToAgent.Form form, Collection<ToMaster.Register> nodes) {
+  private static AdoptedGroup formedBy(ToAgent.Form form, Collection<ToMaster.Register> nodes) {
     var inside = nodes.stream().filter(node -> form.equals(history(node).form())).toList();
     var histories = inside.stream().map(AdoptedGroup::history).toList();
     long step = newestStep(form.group(), inside);
