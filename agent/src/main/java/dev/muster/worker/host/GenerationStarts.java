@@ -2,9 +2,7 @@ package dev.muster.worker.host;
 
 import dev.muster.protocol.Generation;
 import dev.muster.protocol.message.ToAgent;
-import dev.muster.protocol.message.ToMaster.Snapshot;
 import dev.muster.protocol.message.ToMaster.Stored;
-import dev.muster.state.storage.History;
 import dev.muster.state.storage.SmallFiles;
 import dev.muster.worker.agent.AgentEvent;
 import java.io.IOException;
@@ -113,31 +111,6 @@ final class GenerationStarts {
       return lines.isEmpty() ? 0 : start(lines.getLast()).step();
     } catch (IOException | RuntimeException e) {
       return 0; // the write that follows reports the cause
-    }
-  }
-
-  /** Returns whether a {@link Rewind} has taken place here. */
-  boolean isRewound() {
-    try {
-      return storage.get().smallFiles().read(Rewind.DONE).isPresent();
-    } catch (IOException | RuntimeException unreadable) {
-      return false; // the listing of the checkpoints reports the cause
-    }
-  }
-
-  /** Returns the snapshots that no rewind has given up. */
-  List<Snapshot> withoutRewound(List<Snapshot> snapshots) {
-    try {
-      var lines = !snapshots.isEmpty() && isRewound() ? read() : List.<List<Long>>of();
-      var histories = lines.stream().map(line -> new History(line.get(0), line.get(1))).toList();
-      return snapshots.stream()
-          .filter(each ->
-              histories.stream()
-                  .allMatch(history -> history.includes(each.step(), each.generation().number())))
-          .toList();
-    } catch (IOException | RuntimeException e) {
-      LOG.warn("cannot read to which step the run was rewound: cause={}", "" + e);
-      return snapshots;
     }
   }
 

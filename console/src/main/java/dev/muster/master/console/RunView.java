@@ -67,9 +67,4 @@ public record RunView(
 
   /** A point on the loss curve. */
   public record Point(long step, double loss) {}
-
-  /** Returns the share of slot time spent on steps that count; NaN before any time has passed. */
-  public double productiveShare() {
-    return slotSeconds.getOrDefault("productive", 0.0) / allocatedSlotSeconds;
-  }
 }

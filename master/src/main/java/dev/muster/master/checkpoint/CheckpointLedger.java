@@ -185,11 +185,6 @@ public final class CheckpointLedger {
     return unreadable.size() > known;
   }
 
-  /** Whether there are checkpoints on storage to go on from, and none of them could be read. */
-  public boolean storageUnreadable() {
-    return newestStored().isPresent() && newestReadable().isEmpty();
-  }
-
   /** What could not be read is offered again: a user may repair it before the job is resumed. */
   public void forgetUnreadable() {
     unreadable.clear();
