@@ -168,8 +168,11 @@ class PlainCommandTest {
     var replay = muster.command(nowhere, "drill", "replay", name);
     assertThat(replay.awaitExit()).as(replay.output()).isZero();
     var resumed = muster.command(nowhere, "run", "--resume", name);
-    assertThat(resumed.awaitExit()).isEqualTo(2);
-    assertThat(resumed.output()).contains("repeat that command");
+    resumed.await(
+        "it is ready", () -> Optional.of(1).filter(_ -> resumed.output().contains("] ready")));
+    ProcessTable.signal(resumed.pid(), "TERM");
+    assertThat(resumed.awaitExit()).isEqualTo(143);
+    assertThat(resumed.output()).contains("the run is resumed");
   }
 
   @Test
