@@ -85,8 +85,8 @@ class TrainedWorkTest {
   }
 
   private boolean hasHappened(String event) throws IOException {
-    try (var paths = Files.find(host.root(), 6, (path, _) -> path.endsWith("events.jsonl"))) {
-      for (var events : paths.toList()) {
+    try (var nodes = Files.list(host.root().resolve("job/nodes"))) {
+      for (var events : nodes.map(node -> node.resolve("job/events.jsonl")).toList()) {
         if (Files.readString(events).contains(event)) {
           return true;
         }
