@@ -81,8 +81,8 @@ public final class StateChoice {
    */
   public boolean failed(Choice saved, NodeId node, String problem) {
     boolean wasRead = LoadReport.isOfScript(problem) || RestoreProblem.MISMATCH.isIn(problem);
+    boolean memory = saved.from() == Medium.MEMORY;
     if (!wasRead) {
-      boolean memory = saved.from() == Medium.MEMORY;
       var holder = new Choice(saved.from(), saved.point(), memory ? List.of(node) : List.of());
       if (!ledger.unreadable(holder) && memory) { // a copy from another host did not help
         ledger.unreadable(new Choice(Medium.MEMORY, saved.point(), holders(saved)));
@@ -92,8 +92,11 @@ public final class StateChoice {
         return false;
       }
     }
-    failures.computeIfAbsent(saved.point(), _ -> new ArrayList<>()).add(problem);
-    boolean isGivenUp = !triesAgain(saved.point());
+    // A damaged snapshot says nothing about the other copies of its step, so it counts apart.
+    var point =
+        memory && !wasRead ? new Point(saved.point().step(), Generation.NONE) : saved.point();
+    failures.computeIfAbsent(point, _ -> new ArrayList<>()).add(problem);
+    boolean isGivenUp = !triesAgain(point);
     if (isGivenUp && wasRead) {
       ledger.unreadable(new Choice(Medium.STORAGE, saved.point(), holders(saved)));
     }
