@@ -1,7 +1,5 @@
 package dev.muster.planner;
 
-import java.util.List;
-
 /** The models and GPUs that the planner knows by name. */
 public final class SpecCatalog {
 
@@ -9,11 +7,6 @@ public final class SpecCatalog {
 
   /** So many GPUs of a kind. */
   public record Gpus(int number, ClusterSpec kind) {}
-
-  /** Names of all models, sorted. */
-  public static List<String> models() {
-    return ModelCatalog.names();
-  }
 
   /**
    * A model by its name.

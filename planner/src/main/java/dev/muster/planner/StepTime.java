@@ -38,17 +38,6 @@ public record StepTime(Map<Part, Double> seconds) {
     return seconds.values().stream().mapToDouble(Double::doubleValue).sum();
   }
 
-  /**
-   * Operations per second and GPU, as papers give them.
-   *
-   * @param recomputed whether operations that are done again count twice; papers differ
-   */
-  public double operationsPerGpu(
-      TransformerSpec model, Layout layout, int batch, boolean recomputed) {
-    double tokens = (double) batch * model.sequence();
-    return tokens * model.operationsPerToken(recomputed) / total() / layout.gpus();
-  }
-
   /** Predicts it on a cluster. */
   public static StepTime of(TransformerSpec model, Cluster on, Layout layout, int batch) {
     return of(model, on.kind(), layout, batch, on.software(), on.of());

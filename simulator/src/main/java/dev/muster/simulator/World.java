@@ -196,11 +196,6 @@ public final class World {
     queue.add(new Scheduled(nowNs + Math.max(0, delayNs), sequence++, action));
   }
 
-  /** From now on nothing that this peer sends or is sent arrives, until {@link #heal}. */
-  public void cut(PeerId peer) {
-    cut(peer, Direction.BOTH);
-  }
-
   public void cut(PeerId peer, Direction direction) {
     if (direction != Direction.OUT) {
       deaf.add(peer);

@@ -53,10 +53,6 @@ public record Account(BigInteger allocated, Map<TimeClass, BigInteger> gpuNs) {
             .doubleValue();
   }
 
-  public double gpuHours(TimeClass some) {
-    return gpuHours(of(some));
-  }
-
   public double gpuHours(BigInteger ns) {
     return new BigDecimal(ns).divide(NS_PER_HOUR, MathContext.DECIMAL64).doubleValue();
   }

@@ -137,11 +137,6 @@ public class Ledger implements FleetListener {
     bookedUntilNs = nowNs;
   }
 
-  /** So far. */
-  BigInteger of(TimeClass some) {
-    return booked[some.ordinal()].value();
-  }
-
   /**
    * It is known later what time was, which has another class so far.
    *

@@ -1,6 +1,5 @@
 package dev.muster.master.page;
 
-import java.util.Arrays;
 import java.util.stream.DoubleStream;
 
 /** Percentiles by nearest rank: the smallest value that at least this share does not exceed. */
@@ -22,9 +21,5 @@ public final class Percentiles {
       return Double.NaN;
     }
     return sorted[Math.max(0, (int) Math.ceil(percent / 100 * sorted.length) - 1)];
-  }
-
-  public double mean() {
-    return Arrays.stream(sorted).average().orElse(Double.NaN);
   }
 }

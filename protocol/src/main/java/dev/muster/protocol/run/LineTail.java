@@ -3,7 +3,6 @@ package dev.muster.protocol.run;
 import java.io.IOException;
 import java.io.RandomAccessFile;
 import java.nio.charset.StandardCharsets;
-import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
@@ -49,11 +48,6 @@ public final class LineTail {
       in.readFully(bytes);
       return lines(bytes);
     }
-  }
-
-  /** True when a poll would find nothing, an unfinished last line apart. */
-  public boolean atEnd() throws IOException {
-    return !Files.exists(file) || Files.size(file) <= offset;
   }
 
   private List<String> lines(byte[] bytes) {

@@ -155,11 +155,6 @@ public record RunFolder(Path root) {
     return agents().resolve(node + FLIGHTS_SUFFIX);
   }
 
-  /** From which process the agent forks ranks, while there is one. */
-  public Path parent(NodeId node) {
-    return agents().resolve(node + PARENT_SUFFIX);
-  }
-
   /** Gets a line "WORKER RANK LOCAL_RANK" whenever one of the node's workers is given a rank. */
   public Path ranks(NodeId node) {
     return agents().resolve(node + ".ranks");

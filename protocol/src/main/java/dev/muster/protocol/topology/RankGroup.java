@@ -1,6 +1,5 @@
 package dev.muster.protocol.topology;
 
-import java.util.Collection;
 import java.util.List;
 
 /**
@@ -20,10 +19,5 @@ public record RankGroup(List<String> along, List<Integer> ranks) {
   /** How many ranks it has. */
   public int size() {
     return ranks.size();
-  }
-
-  /** Whether one of them is in it. */
-  public boolean touchedBy(Collection<Integer> some) {
-    return ranks.stream().anyMatch(some::contains);
   }
 }

@@ -90,10 +90,6 @@ public record Drill(
     return policy.spares();
   }
 
-  public double minGoodput() {
-    return expect.goodput();
-  }
-
   /** When faults may be: not in the liveness phase. */
   public Window window() {
     return new Window(horizonNs - phases.livenessNs(), phases.livenessNs() > 0);

@@ -16,10 +16,6 @@ import java.util.List;
 public record Pick(Scope scope, int index, int count, double percent, double share) {
   public static final Pick ANY = new Pick(Scope.NODE, -1, 1, 0, 1);
 
-  public static Pick of(Scope scope, int index) {
-    return new Pick(scope, index, 1, 0, 1);
-  }
-
   /** The nodes, in the order drawn. */
   List<Integer> nodes(Topology fleet, Draws draws) {
     var found = new ArrayList<Integer>();

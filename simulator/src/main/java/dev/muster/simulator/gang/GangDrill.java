@@ -3,7 +3,6 @@ package dev.muster.simulator.gang;
 import dev.muster.worker.gang.Program;
 import java.util.List;
 import java.util.Map;
-import java.util.Set;
 
 /**
  * Clients that share islands of devices: what they compute, what fails, and what is expected.
@@ -73,10 +72,5 @@ public record GangDrill(
     clients = List.copyOf(clients);
     faults = List.copyOf(faults);
     seeds = List.copyOf(seeds);
-  }
-
-  /** Names of islands that a program needs. */
-  static Set<String> needed(Program program) {
-    return Set.copyOf(program.stages().stream().map(Program.Stage::island).toList());
   }
 }

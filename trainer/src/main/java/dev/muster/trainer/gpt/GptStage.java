@@ -62,15 +62,6 @@ public final class GptStage implements AutoCloseable {
   private record Order(List<Task> tasks, List<Use> uses) {}
 
   /**
-   * Over the parameters of {@link #part}, on a device as far as there is room.
-   *
-   * @param microBatches that a batch is cut into, at most
-   */
-  public GptStage(GptConfig config, RankCoordinates seat, Weights weights, int microBatches) {
-    this(config, seat, weights, microBatches, ALL);
-  }
-
-  /**
    * Likewise.
    *
    * @param deviceBytes that parameters and gradients may take, see {@link #room}; {@link #ALL}: as
