@@ -390,7 +390,7 @@ public final class AgentRuntime implements AutoCloseable {
   private void secureLastSnapshot(AgentAction.Exit a) {
     boolean succeeded = a.code() == 0 || a.code() == IN_DOUBT;
     if (a.outcome() != null && a.outcome().runEnded() && !succeeded && !a.keepsStates()) {
-      var last = new LastSnapshot(checkpoints, location, settings.folder());
+      var last = new LastSnapshot(checkpoints, location, settings.folder(), settings.node());
       checkpoints.keep(last.secure(a.code() != REFUSED));
     }
   }

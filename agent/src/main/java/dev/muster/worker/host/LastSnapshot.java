@@ -1,5 +1,6 @@
 package dev.muster.worker.host;
 
+import dev.muster.protocol.NodeId;
 import dev.muster.protocol.local.FromWorker;
 import dev.muster.protocol.run.RunFiles;
 import dev.muster.protocol.run.RunFolder;
@@ -7,15 +8,21 @@ import dev.muster.state.snapshot.SnapshotCensus;
 import dev.muster.state.snapshot.SnapshotCensus.Found;
 import dev.muster.state.snapshot.SnapshotPoint;
 import dev.muster.state.storage.Catalog;
+import dev.muster.state.storage.MovedBytes;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Optional;
 import java.util.OptionalLong;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
 import java.util.stream.Collectors;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -28,8 +35,10 @@ public final class LastSnapshot {
   private static final Logger LOG = LoggerFactory.getLogger(LastSnapshot.class);
   private static final String FILE = "saved-at-the-end";
 
-  /** Less than the time after which {@code muster run} kills an agent that has not exited. */
-  private static final long SECONDS_MAX = 15;
+  /** Less than the time after which {@code muster run} kills an agent that shows no progress. */
+  private static final Duration QUIET = Duration.ofSeconds(15);
+
+  private static final int ROUNDS_MAX = 20; // as long as a master saves for managed workers
 
   private static final Comparator<SnapshotPoint> NEWER =
       Comparator.comparingLong(SnapshotPoint::generation).thenComparingLong(SnapshotPoint::step);
@@ -37,8 +46,10 @@ public final class LastSnapshot {
   private final Checkpoints checkpoints;
   private final LocationTrace location;
   private final RunFolder folder;
+  private final NodeId node;
 
-  LastSnapshot(Checkpoints checkpoints, LocationTrace location, RunFolder folder) {
+  LastSnapshot(Checkpoints checkpoints, LocationTrace location, RunFolder folder, NodeId node) {
+    this.node = node;
     this.checkpoints = checkpoints;
     this.location = location;
     this.folder = folder;
@@ -53,20 +64,51 @@ public final class LastSnapshot {
   }
 
   /**
-   * Returns whether the snapshots have to stay, as they do if the storage does not answer in time.
+   * Returns whether the snapshots have to stay, as they do if the storage stalls.
    *
    * @param mayWrite false if the snapshot may be one that does not load
    */
   boolean secure(boolean mayWrite) {
-    return CompletableFuture.supplyAsync(
+    var work =
+        CompletableFuture.supplyAsync(
             () -> remains(mayWrite),
-            work -> Thread.ofPlatform().daemon().name("agent-last-snapshot").start(work))
-        .completeOnTimeout(true, SECONDS_MAX, TimeUnit.SECONDS)
-        .exceptionally(problem -> {
-          LOG.warn("the snapshots stay: cause={}", problem.toString());
-          return true;
-        })
-        .join();
+            Thread.ofPlatform().daemon().name("agent-last-snapshot")::start);
+    try {
+      return awaitWhileBytesMove(work, QUIET, sign(folder, node));
+    } catch (IOException | ExecutionException | InterruptedException problem) {
+      LOG.warn("the snapshots stay: cause={}", problem.toString());
+      return true;
+    }
+  }
+
+  /** Returns the result, or true if there is none in time. Renews the sign after each round. */
+  static boolean awaitWhileBytesMove(Future<Boolean> work, Duration round, Path sign)
+      throws IOException, ExecutionException, InterruptedException {
+    for (int i = 0; i < ROUNDS_MAX; i++) {
+      long before = MovedBytes.total();
+      try {
+        return work.get(round.toNanos(), TimeUnit.NANOSECONDS);
+      } catch (TimeoutException slow) {
+        if (MovedBytes.total() == before) {
+          break;
+        }
+        RunFiles.write(sign, System.currentTimeMillis() + 2 * round.toMillis());
+      }
+    }
+    return true;
+  }
+
+  private static Path sign(RunFolder folder, NodeId node) {
+    return folder.agents().resolve(node + ".saves-until");
+  }
+
+  /** Returns whether the node's agent is in a slow write, and has lately made progress. */
+  public static boolean isBeingWritten(RunFolder folder, NodeId node) {
+    try {
+      return RunFiles.read(sign(folder, node), Long.class).orElse(0L) > System.currentTimeMillis();
+    } catch (IOException unreadable) {
+      return false;
+    }
   }
 
   private boolean remains(boolean mayWrite) {

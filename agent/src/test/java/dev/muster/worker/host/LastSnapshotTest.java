@@ -2,13 +2,53 @@ package dev.muster.worker.host;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.muster.protocol.NodeId;
+import dev.muster.protocol.run.RunFolder;
 import dev.muster.state.snapshot.SnapshotCensus.Found;
 import dev.muster.state.snapshot.SnapshotPoint;
+import dev.muster.state.storage.MovedBytes;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Future;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
 import java.util.stream.Stream;
+import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
 class LastSnapshotTest {
+  @TempDir Path folder;
+
+  /** Ends after so many waits, in each of which it writes so many bytes. */
+  private static Future<Boolean> write(int waits, long bytes) {
+    return new CompletableFuture<>() {
+      private int left = waits;
+
+      @Override
+      public Boolean get(long timeout, TimeUnit unit) throws TimeoutException {
+        MovedBytes.add(bytes);
+        if (left-- > 0) {
+          throw new TimeoutException();
+        }
+        return false;
+      }
+    };
+  }
+
+  @ParameterizedTest
+  @CsvSource({"0, false, false", "5, false, true", "1000, true, true"})
+  void givenSlowWrite_thenItIsAwaitedUpToTheLimit(int waits, boolean stays, boolean isShown)
+      throws Exception {
+    var run = new RunFolder(folder);
+    var sign = Files.createDirectories(run.agents()).resolve("a.saves-until");
+    assertThat(LastSnapshot.awaitWhileBytesMove(write(waits, 1), Duration.ofHours(1), sign))
+        .isEqualTo(stays);
+    assertThat(LastSnapshot.isBeingWritten(run, new NodeId("a"))).isEqualTo(isShown);
+  }
+
   /** A snapshot is written as GENERATION/STEP/RANK. */
   @ParameterizedTest
   @CsvSource({

@@ -3,6 +3,7 @@ package dev.muster.cli.process;
 import dev.muster.protocol.NodeId;
 import dev.muster.protocol.run.NodeOutcome;
 import dev.muster.protocol.run.RunFolder;
+import dev.muster.worker.host.LastSnapshot;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -129,12 +130,20 @@ final class AgentService extends Service {
    * @param asks whether it is asked to leave after a moment, as an agent must be that had not
    *     reached a master when the run ended
    */
-  void end(long patienceNs, boolean asks) throws InterruptedException {
+  void end(long patienceNs, boolean asks, Consumer<String> say) throws InterruptedException {
     if (asks && patienceNs > 0 && !await(UNASKED_NS)) {
       askToLeave();
     }
     if (await(patienceNs)) {
       return;
+    }
+    if (patienceNs > 0 && LastSnapshot.isBeingWritten(folder, node)) {
+      say.accept("node " + node + " is still writing its last snapshot to the checkpoints");
+      do {
+        if (await(UNASKED_NS)) {
+          return;
+        }
+      } while (LastSnapshot.isBeingWritten(folder, node));
     }
     var orphans = descendants();
     awaitOrKill(0);

@@ -117,14 +117,14 @@ public final class NodeProcesses {
     long deadlineNs = System.nanoTime() + EXIT_NS;
     master.awaitOrKill(EXIT_NS);
     for (var agent : agents) {
-      agent.end(Math.max(1, deadlineNs - System.nanoTime()), agent.isFreshSuccessor());
+      agent.end(Math.max(1, deadlineNs - System.nanoTime()), agent.isFreshSuccessor(), say);
     }
   }
 
   /** Ends the agents, at once unless the run has ended and they exit by themselves. */
   void endAgents(boolean runEnded) throws InterruptedException {
     for (var agent : agents) {
-      agent.end(runEnded ? EXIT_NS : 0, true);
+      agent.end(runEnded ? EXIT_NS : 0, true, say);
     }
   }
 

@@ -106,7 +106,7 @@ class ServiceTest {
   @Test
   void givenAgentThatStays_whenEndedWithoutPatience_thenItIsKilled() throws Exception {
     var agent = agent("exec sleep 100");
-    agent.end(0, true);
+    agent.end(0, true, _ -> {});
     assertThat(agent.exitValue()).isEqualTo(137);
   }
 }
