@@ -57,7 +57,7 @@ def begin(setting: str, folder: str, when_rank: WhenRank = at_once) -> bool:
 
     setting: the value of MUSTER_HOOKS, SECONDS:FOLDER, which are the time that a stop may take and the run folder
     folder: of `sitecustomize`
-    when_rank: calls what depends on the state of the run, which a standby does only at the restart
+    when_rank: calls what depends on the state of the run, which a spare does only at the restart
     """
     seconds, _, run = setting.partition(":")
     if not os.environ.get("TORCHELASTIC_ERROR_FILE", "").startswith(run + os.sep):

@@ -3,24 +3,64 @@
 
 from __future__ import annotations
 
+import json
 import os
 import signal
+import sys
 from collections.abc import Callable
-from typing import Any
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
 
-from .._agent import script, signals
-from .._before_script import muster_hooks
+from .._agent import script, signals, torchrun
+from .._before_script import muster_hooks, muster_resume
 from .._recovery import stop
+from ..preload.muster_repairs import read_rank
 from .footprint import HOOKS_VARIABLE
+from .host import HostNotes
 from .worker import ScriptWorker
 
+if TYPE_CHECKING:
+    from ..preload.muster_spare import Spare
+
 PRELOAD = os.path.join(os.path.dirname(os.path.dirname(__file__)), "preload")  # the folder of `sitecustomize`
+PLACE = ("rank", "localRank", "worldSize", "hostOf", "device")  # what a form says that does not change with each group
+
+
+class Successor:
+    """Lets the spare of one rank import what the script imports, with the variables and the hooks of that rank."""
+
+    def __init__(self, spare: Spare) -> None:
+        self._spare, self._form = spare, json.loads(spare.form)
+        self._host = HostNotes(Path(os.environ["MUSTER_SOCKET"]))
+        self._is_followed = self._host.is_followed()
+        if not self._host.why_as_whole():  # the script has only ended before its training
+            sys.exit(0)
+
+    def begin(self) -> None:
+        """The script starts next."""
+        torchrun.export(self._form)
+        torchrun.export_device(self._form)
+        read_rank()
+        os.environ["MUSTER_GENERATION"] = str(self._form["generation"] + 1)
+        if self._is_followed:
+            muster_hooks.begin(os.environ[HOOKS_VARIABLE], PRELOAD, self._spare.when_rank)
+        self._spare.begin(muster_resume.ARGUMENTS in os.environ)
+
+    def objection(self, form: dict[str, Any]) -> str | None:
+        """Why this process cannot be that member of a group."""
+        if any(form.get(key) != self._form.get(key) for key in PLACE):
+            return "it has done its imports for another rank"
+        if self._is_followed != self._host.is_followed() or not self._host.why_as_whole():
+            return "it has done its imports for another recovery level"
+        return None
 
 
 class Unmanaged:
-    """Takes the place of `script.Script`, and of its link, from its construction on."""
+    """Takes the place of `script.Script`, and of its link, from its construction on.
 
-    def __init__(self, worker: ScriptWorker) -> None:
+    has_hooks: a `Successor` has set them"""
+
+    def __init__(self, worker: ScriptWorker, has_hooks: bool) -> None:
         self._worker = worker
         self._told: Callable[[str], None] | None = None
         self.link = self
@@ -33,7 +73,8 @@ class Unmanaged:
         if HOOKS_VARIABLE in os.environ and worker.host.is_followed():
             seconds, _, folder = os.environ[HOOKS_VARIABLE].partition(":")
             stop.adopt(float(seconds), folder)
-            muster_hooks.begin(os.environ[HOOKS_VARIABLE], PRELOAD)
+            if not has_hooks:
+                muster_hooks.begin(os.environ[HOOKS_VARIABLE], PRELOAD)
 
     @property
     def worker(self) -> ScriptWorker:

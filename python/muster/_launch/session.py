@@ -5,9 +5,10 @@ from __future__ import annotations
 import functools
 import inspect
 import os
+import threading
 from collections.abc import Callable, Iterator, Mapping
 from types import TracebackType
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import torch
 import torch.distributed as dist
@@ -22,18 +23,21 @@ from .._identity import check as identity
 from .._patching import Patches
 from .._private_names.torch import RECOVERY
 from .._recovery import levels, own_errors
-from .._recovery.fallback import FALLBACK
+from .._recovery.fallback import FALLBACK, retire
 from .._recovery.output_folder import OutputFolder
 from .._snapshots.choice import ANOTHER, Choice
 from ..run import GroupEnded, Run
 from . import first_training, restarted_output, unadapted
-from .as_whole import Unmanaged
+from .as_whole import Successor, Unmanaged
 from .footprint import HOOKS_VARIABLE
 from .program import Program
 from .record import Tie
 from .registry import Adapters
 from .start import Start, Way
 from .worker import ScriptWorker, Stage
+
+if TYPE_CHECKING:
+    from ..preload.muster_spare import Spare
 
 BACKWARD_PASSES_MAX = 256  # before an adapter's training, as in a search for the learning rate
 EXIT_SECONDS = 30.0  # for all ranks to call sys.exit in the same step
@@ -55,24 +59,43 @@ class Attempt:
 
 
 class Session:
-    """Its construction returns when the script may start."""
+    """spare: if this process is to do the script's imports before it becomes a worker"""
 
-    def __init__(self) -> None:
+    def __init__(self, spare: Spare | None) -> None:
         self._pid = os.getpid()
         FALLBACK.can_restart_as_whole = True
-        self._worker = ScriptWorker()
+        self._spare, self._successor = spare, Successor(spare) if spare else None
         self._adapters = Adapters()
-        self._start = Start(self._worker, self._adapters.packages, self._backward)
         self._backward_passes = 0
         self._unadapted = unadapted.NO_ADAPTER
         self._result: dict[str, Any] | None = None  # of the training that an adapter has taken over
         self._has_begun = False  # such a training
+        self._is_running = False  # the script, in a process that is a worker
 
     def run(self, program: Program) -> None:
         """Returns, or raises what the script has raised, once the job has no further use for this process."""
+        self._intercept_groups()
+        try:
+            if self._spare and self._successor:
+                self._spare.when_rank(FALLBACK.guarding()(self._begin))  # the script must not catch an error of Muster
+                self._successor.begin()
+                program.run()
+            else:
+                self._begin()
+                program.run(self._adapters.rewrite, self._start.effects.sources.read)
+        except BaseException as error:
+            self._ended(None if _is_success(error) else error)
+            raise
+        self._ended(None)
+
+    def _begin(self) -> None:
+        """Returns when the script may start, or go on from its imports."""
+        if threading.current_thread() is not threading.main_thread():
+            retire("a thread has needed its rank during the script's imports")
+        self._worker = ScriptWorker()
+        self._start = Start(self._worker, self._adapters.packages, self._backward, self._successor)
         script.session = self
         self._worker.before_retiring = self._explain_restart
-        self._intercept_groups()
         self._add_resume_arguments()
         if self._start.way is Way.TOGETHER and self._start.roll.as_whole:
             self.restart_as_whole(self._start.roll.as_whole, is_decided=True)
@@ -80,12 +103,7 @@ class Session:
             self.restart_as_whole(RECOVERY.obstacle)
         else:
             self._adapters.activate(self._start.prelude.watch, self.restart_as_whole)
-        try:
-            program.run(self._adapters.rewrite, self._start.effects.sources.read)
-        except BaseException as error:
-            self._ended(None if _is_success(error) else error)
-            raise
-        self._ended(None)
+        self._is_running = True
 
     def connect_store(self) -> StoreConnection:
         """Connects to the store of the newest group. Any thread may call it."""
@@ -98,6 +116,8 @@ class Session:
             muster_resume.begin(run_folder, form["localRank"] == 0, self.connect_store, muster_attempts.note_resumable, wanted)
 
     def _ended(self, error: BaseException | None) -> None:
+        if not self._is_running:
+            return
         worker = self._worker
         if os.getpid() != self._pid or worker.stage in (Stage.OVER, Stage.STOPPING):
             return
@@ -144,6 +164,8 @@ class Session:
         return self._worker.is_calling or self._worker.stage is Stage.OVER or os.getpid() != self._pid
 
     def _init_process_group(self, plain: Callable[..., None], *arguments: Any, **named: Any) -> None:
+        if self._spare:
+            self._spare.wait("it makes a process group")
         if self._worker.stage is Stage.TRAINING and not self._is_pytorchs():
             return
         if self._is_pytorchs() or dist.is_initialized():
@@ -303,7 +325,7 @@ class Session:
             worker.retire(reason)
         self._stop_watching()
         restarted_output.include(self._start.effects.footprint())
-        Unmanaged(worker)
+        Unmanaged(worker, has_hooks=self._successor is not None)
 
     def _stop_watching(self) -> None:
         self._start.effects.end()

@@ -25,6 +25,7 @@ from .._groups.spread import gather
 from .._recovery import run_note
 from ..preload.muster_repairs import read_rank
 from ..run import GroupEnded
+from .as_whole import Successor
 from .blocked import BlockedWatch
 from .collectives import Recorder, Replayer
 from .effects import Effects
@@ -53,6 +54,7 @@ class Start:
     """Its construction returns when the script may start. Any method may retire the process.
 
     adapted, on_backward: as for `Prelude`
+    successor: if the script has done its imports already
     """
 
     way: Way
@@ -61,12 +63,12 @@ class Start:
     roll: RollCall  # of the newest group
     _outcome: Outcome
 
-    def __init__(self, worker: ScriptWorker, adapted: Collection[str], on_backward: Callable[[], None]) -> None:
-        self._worker = worker
+    def __init__(self, worker: ScriptWorker, adapted: Collection[str], on_backward: Callable[[], None], successor: Successor | None) -> None:
+        self._worker, self._successor = worker, successor
         self._host = worker.host
         self._has_trained = False
         run_note.use(worker.agent)
-        offered = self._host.offered()
+        offered = None if successor else self._host.offered()
         form = self._begin_ahead(offered) if offered else self._begin_with_rank()
         torchrun.export(form)
         torchrun.export_device(form)
@@ -132,6 +134,9 @@ class Start:
 
     def _answer_as_newcomer(self) -> None:
         worker = self._worker
+        objection = self._successor and self._successor.objection(worker.form)
+        if objection:
+            worker.retire(objection)
         self.roll = roll = worker.roll_call()
         as_whole = self._host.why_as_whole()
         roll.answer(True, as_whole, not as_whole and worker.starts_from_files() is True)

@@ -14,7 +14,7 @@ NAMES = (
     "_io",
     "_signal",
     "_socket",
-    "_posixsubprocess",  # a standby stops at its calls
+    "_posixsubprocess",  # a spare stops at its calls
     "_collections_abc",
     "_frozen_importlib:_load_unlocked",
     *("_abc", "_csv"),  # their objects belong to a process
@@ -28,7 +28,7 @@ NAMES = (
 # Attributes that an object has only for a while, so that no probe finds them.
 TRANSIENT = ("multiprocessing.process:BaseProcess._inheriting", "importlib.machinery:ModuleSpec._initializing")
 
-# A standby only compares these with the names of called functions and their modules. Not every Python has them.
+# A spare only compares these with the names of called functions and their modules. Not every Python has them.
 COMPARED = ("_sqlite3", "posixpath:_joinrealpath")
 
 # Symbols of the C++ runtime and of the interpreter.

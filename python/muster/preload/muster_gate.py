@@ -1,4 +1,4 @@
-"""Finds the point in a script up to which a standby may run in advance.
+"""Finds the point in a script up to which a spare may run in advance.
 
 Imports of installed libraries run freely, as in a parent. The script's own code runs until it is about to see or change something
 outside its process: a file, a socket, another process. After its leading imports it also stops before the clock and any native
@@ -137,7 +137,9 @@ class Gate:
             if (name + ".").startswith(STATIC) or name.startswith("_frozen_importlib"):
                 return None
             frame = frame.f_back
-        return None if not frame or os.path.dirname(frame.f_code.co_filename) == self._folder else frame
+        if not frame or frame.f_globals.get("__package__") == "muster._launch":
+            return None
+        return None if os.path.dirname(frame.f_code.co_filename) == self._folder else frame
 
     def _is_past_imports(self, main: FrameType) -> bool:
         if self._imports_end is None:

@@ -133,7 +133,7 @@ def _renew_template_folder() -> None:
 def begin(place: str, order: list[str], printed: list[bytes], changed: dict[str, str | None]) -> tuple[Link, dict[str, str]] | None:
     """Returns when the agent knows this process and says that it may go on; else the process ends.
 
-    A standby gets its link to the agent, and the variables that it has been given.
+    A spare gets its link to the agent, and the variables that it has been given.
 
     place: socket of the agent
     printed: what imports have printed, to both streams
@@ -143,7 +143,7 @@ def begin(place: str, order: list[str], printed: list[bytes], changed: dict[str,
     os.setsid()
     opened = [_open_log(file) for file in (out, err)]
     variables = dict(word.split("=", 1) for word in words[int(arguments) :])
-    is_standby = bool(variables.pop("MUSTER_STANDBY", ""))
+    is_spare = bool(variables.pop("MUSTER_SPARE", ""))
     if int(arguments):
         sys.argv[1:] = words[: int(arguments)]
         if hasattr(sys, "orig_argv"):
@@ -155,7 +155,7 @@ def begin(place: str, order: list[str], printed: list[bytes], changed: dict[str,
             os.environ.pop(name, None)
         else:
             os.environ[name] = value
-    imprint(mark, {} if is_standby else variables)  # `ps e` shows one process for each rank
+    imprint(mark, {} if is_spare else variables)  # `ps e` shows one process for each rank
     draw_anew()
     muster_repairs.draw_again()
     muster_repairs.read_rank()
@@ -165,11 +165,11 @@ def begin(place: str, order: list[str], printed: list[bytes], changed: dict[str,
     link.send("born", mark, str(os.getpid()))
     if link.receive() != ["go"]:
         os._exit(1)
-    if not is_standby:
+    if not is_spare:
         link.close()
     streams(opened, printed)
     muster_ending.begin()
     muster_stack.begin()
     if learning:
         muster_learning.begin(learning)
-    return (link, variables) if is_standby else None
+    return (link, variables) if is_spare else None

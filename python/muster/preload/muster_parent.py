@@ -10,11 +10,11 @@ import muster_newborn
 import muster_startup
 from muster_frames import Link
 from muster_loading import Loading
-from muster_standby import Standby
+from muster_spare import Spare
 
 HAS_STARTED = muster_startup.announce()  # now, so that `sitecustomize` withdraws the modules that this needs
 
-standby: Standby | None = None  # in a forked process that is one
+spare: Spare | None = None  # in a forked process that is one
 
 
 def serve(place: str, folder: str) -> None:
@@ -33,7 +33,7 @@ def serve(place: str, folder: str) -> None:
 
 
 def _serve(link: Link, place: str, folder: str) -> BaseException | None:
-    global standby
+    global spare
     own, doubts, watched, excluded, names, program, changes = link.receive()
     if not HAS_STARTED:
         _end(link, "unsafe", "sitecustomize runs before this Python counts as started")
@@ -63,7 +63,7 @@ def _serve(link: Link, place: str, folder: str) -> BaseException | None:
             except OSError as trouble:
                 Link(place).send("failed", order[0], str(trouble))
                 os._exit(1)
-            standby = Standby(*waiting, folder) if waiting else None
+            spare = Spare(*waiting, folder) if waiting else None
             return problem
 
 

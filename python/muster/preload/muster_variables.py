@@ -42,19 +42,20 @@ class Variables(dict):  # type: ignore[type-arg]  # Python 3.8 knows no dict[...
         if isinstance(name, Probe):
             return name.value()
         self._read(os.fsdecode(name))
-        return super().__getitem__(name)
+        return super().__getitem__(name) if _data() is self else _data()[name]  # the watch may have ended meanwhile
 
     def __setitem__(self, name: bytes, value: bytes) -> None:
         self._write(os.fsdecode(name))
         super().__setitem__(name, value)
-        if _data() is not self:  # the watch has ended meanwhile
+        if _data() is not self:
             assign(os.fsdecode(name), os.fsdecode(value))
 
     def __delitem__(self, name: bytes) -> None:
         self._write(os.fsdecode(name))
-        super().__delitem__(name)
-        if _data() is not self:
-            assign(os.fsdecode(name), None)
+        if _data() is self:
+            super().__delitem__(name)
+        else:
+            del os.environ[os.fsdecode(name)]
 
     def __iter__(self) -> Iterator[bytes]:
         frame = sys._getframe(1)
@@ -63,7 +64,7 @@ class Variables(dict):  # type: ignore[type-arg]  # Python 3.8 knows no dict[...
         if frame and frame.f_globals.get("__name__") in HANDING_ON:
             return super().__iter__()
         probes = self._iterate()
-        return iter([*(name for name in super().__iter__() if name not in probes), *probes])
+        return iter([*(name for name in dict.keys(_data()) if name not in probes), *probes])
 
 
 def assign(name: str, value: str | None) -> None:
@@ -71,14 +72,6 @@ def assign(name: str, value: str | None) -> None:
         os.environ.pop(name, None)
     else:
         os.environ[name] = value
-
-
-def assign_all(variables: dict[str, str]) -> None:
-    """Ends the watch. A lookup that is under way gets the new values too."""
-    watched = _data()
-    unwatch()
-    os.environ.update(variables)
-    dict.update(watched, _data())
 
 
 def watch(read: Callable[[str], None], write: Callable[[str], None], iterate: Callable[[], list[Probe]]) -> None:

@@ -33,15 +33,17 @@ def withdraw() -> None:
             os.environ["PYTHONPATH"] = os.pathsep.join(others)
 
 
-def begin_rank(standby: "muster_parent.Standby | None" = None) -> None:
+def begin_rank(spare: "muster_parent.Spare | None" = None) -> None:
     try:
-        when_rank = standby.when_rank if standby else lambda action: action()
+        when_rank = spare.when_rank if spare else lambda action: action()
         if hooks and muster_hooks.begin(hooks, FOLDER, when_rank):
             when_rank(begin_attempt)
-        if standby:
-            standby.begin(resumes)
+        if spare and spare.form:
+            sys.modules["muster_spare"] = spare  # `muster._launch` takes it from there
+        elif spare:
+            spare.begin(resumes)
     except BaseException:
-        if standby:  # Python would go on to run the script, beside the rank
+        if spare:  # Python would go on to run the script, beside the rank
             sys.excepthook(*sys.exc_info())
             os._exit(1)
         raise
@@ -82,7 +84,7 @@ if role == "parent":
     try:
         muster_parent.serve(place, FOLDER)  # returns in ranks alone
     finally:  # it raises what the user's `sitecustomize` did
-        begin_rank(muster_parent.standby)
+        begin_rank(muster_parent.spare)
 else:
     learns = role == "learn" and sys.version_info >= (3, 8)
     if learns:

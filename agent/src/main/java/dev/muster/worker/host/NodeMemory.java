@@ -2,21 +2,18 @@ package dev.muster.worker.host;
 
 import dev.muster.state.snapshot.HostMemory;
 import dev.muster.worker.agent.AgentEvent;
-import dev.muster.worker.preload.StandbyMemory;
 import dev.muster.worker.process.ProcessMemory;
-import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.locks.LockSupport;
 import java.util.function.Consumer;
-import java.util.function.Function;
 import java.util.function.LongSupplier;
 import java.util.function.Supplier;
 
-/** Measures the memory that a node has left, and gives up its standbys and spares. Any thread. */
-final class NodeMemory implements StandbyMemory {
+/** Measures the memory that a node has left, and gives up its spares. Any thread. */
+final class NodeMemory {
   /** Faster than one process faults pages in. */
   private static final long GROWTH_BYTES_PER_MS = 1 << 20;
 
@@ -27,21 +24,21 @@ final class NodeMemory implements StandbyMemory {
   private final LongSupplier availableBytes;
   private final Supplier<List<Long>> ranks;
   private final Supplier<List<Long>> spares;
-  private final Consumer<AgentEvent> sink;
+  private final Consumer<AgentEvent.MemoryShort> sink;
   private final AtomicBoolean watching = new AtomicBoolean();
-  private volatile Function<String, List<Long>> giveUpStandbys = _ -> List.of();
 
   /**
    * Creates it for one agent.
    *
    * @param ranks pids of the workers that have had a rank
-   * @param spares pids of the others
+   * @param spares pids of the processes that wait for one
+   * @param sink has those ended
    */
   NodeMemory(
       LongSupplier availableBytes,
       Supplier<List<Long>> ranks,
       Supplier<List<Long>> spares,
-      Consumer<AgentEvent> sink) {
+      Consumer<AgentEvent.MemoryShort> sink) {
     this.availableBytes = availableBytes;
     this.ranks = ranks;
     this.spares = spares;
@@ -54,26 +51,9 @@ final class NodeMemory implements StandbyMemory {
     return availableBytes.getAsLong() - returning - HostMemory.RESERVE_BYTES;
   }
 
-  /** Standbys are ended by this, which takes the figures and returns their pids. */
-  void endsStandbysBy(Function<String, List<Long>> giveUp) {
-    giveUpStandbys = giveUp;
-  }
-
-  @Override
-  public long spareBytes() {
-    return forSnapshots(false);
-  }
-
-  @Override
-  public long msUntilExhausted() {
-    long available = availableBytes.getAsLong();
-    return available < HostMemory.RESERVE_BYTES ? 0 : lookMs(available);
-  }
-
   /** Returns when their memory is free, or after a few seconds. */
   void giveUpSpares(String figures) {
-    var ending = new ArrayList<>(spares.get());
-    ending.addAll(giveUpStandbys.apply(figures));
+    var ending = spares.get();
     sink.accept(new AgentEvent.MemoryShort(figures));
     for (long ms = 0; ms < RELEASE_MS && anyExists(ending); ms += LOOK_MS_MIN) {
       LockSupport.parkNanos(TimeUnit.MILLISECONDS.toNanos(LOOK_MS_MIN));
@@ -101,11 +81,9 @@ final class NodeMemory implements StandbyMemory {
       watching.set(false);
       return;
     }
-    timer.schedule(() -> look(timer), lookMs(available), TimeUnit.MILLISECONDS);
-  }
 
-  private long lookMs(long available) {
     long processes = Math.max(1, ranks.get().size() + spares.get().size());
-    return Math.clamp(available / processes / GROWTH_BYTES_PER_MS, LOOK_MS_MIN, LOOK_MS_MAX);
+    long ms = Math.clamp(available / processes / GROWTH_BYTES_PER_MS, LOOK_MS_MIN, LOOK_MS_MAX);
+    timer.schedule(() -> look(timer), ms, TimeUnit.MILLISECONDS);
   }
 }

@@ -9,6 +9,7 @@ import dev.muster.worker.agent.AgentAction;
 import dev.muster.worker.agent.AgentEvent;
 import dev.muster.worker.local.LocalConnection;
 import dev.muster.worker.process.DeathWatch;
+import dev.muster.worker.process.LaunchSpec;
 import dev.muster.worker.process.ProcessOutput;
 import dev.muster.worker.process.WorkerLauncher;
 import java.nio.file.Path;
@@ -65,6 +66,8 @@ final class WorkerActor {
   /** What the workers of a node share. Called from the threads of all their actors. */
   interface Node {
     void post(AgentEvent event);
+
+    void start(WorkerId id, LaunchSpec spec, WorkerLauncher.Listener listener);
 
     void started(WorkerId id, long pid);
 
@@ -162,7 +165,8 @@ final class WorkerActor {
   }
 
   private void start() {
-    launcher.start(
+    node.start(
+        id,
         process.spec,
         new WorkerLauncher.Listener() {
           @Override

@@ -21,6 +21,8 @@ import dev.muster.worker.agent.Reading;
 import dev.muster.worker.local.LocalConnection;
 import dev.muster.worker.local.LocalServer;
 import dev.muster.worker.preload.PreloadingLauncher;
+import dev.muster.worker.preload.RankSpare;
+import dev.muster.worker.preload.Spares;
 import dev.muster.worker.process.LaunchSpec;
 import dev.muster.worker.process.LowPriority;
 import dev.muster.worker.process.MemoryCgroup;
@@ -75,7 +77,7 @@ final class WorkerProcesses implements AutoCloseable {
   private final Consumer<AgentEvent> sink;
   private final WorkerEnvironment environment;
   private final WorkerLauncher launcher;
-  private final SparePriority priority;
+  private final Spares spares;
   private final ConsumersDoor consumers;
   private final ScriptAccess access;
   private final NodeMemory memory;
@@ -90,6 +92,7 @@ final class WorkerProcesses implements AutoCloseable {
   private final SecureRandom random = new SecureRandom();
   private final StaleBytecode bytecode = new StaleBytecode();
   private volatile BiConsumer<WorkerId, FromWorker.Gang> gangs = (_, _) -> {};
+  private Consumer<RankSpare> fork = _ -> {}; // without preload, no spare is ever born
   private ActorSpawner actors;
   private volatile ActorRef<ConsumersActor.Command> consumersActor; // null before the start
   private CompletableFuture<Void> previousStart = CompletableFuture.completedFuture(null);
@@ -134,14 +137,19 @@ final class WorkerProcesses implements AutoCloseable {
             settings.folder().consumerPass(settings.node()));
     this.access =
         new ScriptAccess(settings.ranks(), settings.shared().resolve(settings.node() + ".key"));
+    var preload = settings.folder().agents().resolve(settings.node() + ".preload");
+    this.spares = new Spares(new SparesNode(), preload, Spares.DELAY_MS);
     this.memory =
         new NodeMemory(
-            HostMemory.HERE::availableBytes, () -> pidsOf(true), () -> pidsOf(false), sink);
+            HostMemory.HERE::availableBytes, this::rankPids, spares::pids, this::memoryShort);
     this.states = new StateDesk(pages, checkpoints, memory, this::tell, sink);
     this.server = new LocalServer(socket, this::admit);
     this.launcher = around.apply(embedded == null ? processes() : threads(embedded));
-    this.priority = new SparePriority(pid -> new LowPriority(pid)::end, launcher::training);
-    memory.endsStandbysBy(launcher::giveUpStandbys);
+  }
+
+  private void memoryShort(AgentEvent.MemoryShort event) {
+    spares.giveUp(event.text());
+    sink.accept(event);
   }
 
   /** The listener gets the messages of the workers that are devices of gangs. */
@@ -172,7 +180,9 @@ final class WorkerProcesses implements AutoCloseable {
             hook,
             settings.shared().resolve(settings.node().toString()),
             agents.resolve(settings.node().toString()));
-    return new PreloadingLauncher(processes, places, System.getenv(), this::note, memory);
+    var preloading = new PreloadingLauncher(processes, places, System.getenv(), this::note);
+    fork = preloading::fork;
+    return preloading;
   }
 
   /** Writes a line for the user to the log, the console and this node's notes. */
@@ -276,7 +286,7 @@ final class WorkerProcesses implements AutoCloseable {
     previousStart = worker.handedOver;
     Runnable start = () -> previous.thenRun(() -> worker.actor.tell(new WorkerActor.Start()));
     if (job.worker().ownGroups()) {
-      priority.runsScript();
+      spares.runsScript();
       bytecode.removeBefore(spec, start);
     } else if (a.place() != null && !ElasticCommand.isInterpreter(spec.command().getFirst())) {
       attempts.start(
@@ -395,7 +405,7 @@ final class WorkerProcesses implements AutoCloseable {
 
   /** A worker that is told of its group is known by its rank from then on. */
   void tell(WorkerId id, ToWorker message) {
-    priority.sent(id, message);
+    spares.sent(id, message);
     if (message instanceof ToWorker.Form form) {
       ranked(id, form.rank(), form.localRank());
     }
@@ -455,9 +465,9 @@ final class WorkerProcesses implements AutoCloseable {
     return pids;
   }
 
-  private List<Long> pidsOf(boolean ranked) {
+  private List<Long> rankPids() {
     var pids = pids();
-    pids.keySet().removeIf(id -> ranks.containsKey(id) != ranked);
+    pids.keySet().retainAll(ranks.keySet());
     return List.copyOf(pids.values());
   }
 
@@ -474,6 +484,7 @@ final class WorkerProcesses implements AutoCloseable {
 
   /** Kills what still runs and waits for it. */
   void stop() {
+    spares.close();
     launcher.close();
     var left = List.copyOf(withActors);
     left.forEach(worker -> worker.actor.tell(new WorkerActor.Close()));
@@ -507,11 +518,49 @@ final class WorkerProcesses implements AutoCloseable {
     }
   }
 
+  private final class SparesNode implements Spares.Node {
+    @Override
+    public void start(LaunchSpec spec, WorkerLauncher.Listener listener) {
+      launcher.start(spec, listener);
+    }
+
+    @Override
+    public void fork(RankSpare spare) {
+      memory.watch(looks);
+      fork.accept(spare);
+    }
+
+    @Override
+    public Runnable lower(long pid) {
+      return new LowPriority(pid)::end;
+    }
+
+    @Override
+    public void training(boolean steps) {
+      launcher.training(steps);
+    }
+
+    @Override
+    public long freeBytes() {
+      return memory.forSnapshots(false);
+    }
+
+    @Override
+    public void note(String line) {
+      WorkerProcesses.this.note(line);
+    }
+  }
+
   /** What the workers of this node share. */
   private final class Node implements WorkerActor.Node {
     @Override
     public void post(AgentEvent event) {
       sink.accept(event);
+    }
+
+    @Override
+    public void start(WorkerId id, LaunchSpec spec, WorkerLauncher.Listener listener) {
+      spares.start(id, spec, listener);
     }
 
     @Override
@@ -521,7 +570,7 @@ final class WorkerProcesses implements AutoCloseable {
       } catch (IOException e) {
         LOG.warn("cannot note the process of a worker: worker={} pid={}", id, pid, e);
       }
-      priority.started(id, pid);
+      spares.started(id, pid);
     }
 
     @Override
@@ -529,7 +578,7 @@ final class WorkerProcesses implements AutoCloseable {
       if (message instanceof FromWorker.Gang gang) {
         gangs.accept(id, gang);
       } else if (!states.takes(id, message)) {
-        priority.received(message);
+        spares.received(id, message);
         sink.accept(new AgentEvent.Said(id, message));
       }
     }
@@ -559,7 +608,7 @@ final class WorkerProcesses implements AutoCloseable {
         return 0;
       } finally {
         states.ended(id);
-        priority.ended(id);
+        spares.ended(id);
         running.remove(id); // last: until then close sees the worker, and removes its page
       }
     }

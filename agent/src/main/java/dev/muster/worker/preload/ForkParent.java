@@ -73,7 +73,7 @@ final class ForkParent implements AutoCloseable {
   private final ServerSocketChannel server;
   private final Consumer<News> news;
   private final ProcessLauncher processes;
-  private final Set<String> standbys = ConcurrentHashMap.newKeySet(); // marks; they keep their link
+  private final Set<String> spares = ConcurrentHashMap.newKeySet(); // marks; they keep their link
   private final long startedNs = System.nanoTime();
   private Frames link; // once it has called, guarded by this
   private long pid;
@@ -167,7 +167,7 @@ final class ForkParent implements AutoCloseable {
               } catch (IOException ended) {
                 LOG.info("a forked rank has ended before it began: pid={}", child);
               }
-              if (!standbys.remove(mark)) {
+              if (!spares.remove(mark)) {
                 caller.close();
               }
             });
@@ -272,10 +272,10 @@ final class ForkParent implements AutoCloseable {
     send(words);
   }
 
-  /** Orders a standby for the next start of the rank that this describes, but for its logs. */
-  void orderStandby(String mark, LaunchSpec spec) throws IOException {
-    standbys.add(mark);
-    var variables = RankVariables.of(spec.environment()).forStandby();
+  /** Orders a spare for the next start of the rank that this describes, but for its logs. */
+  void orderSpare(String mark, LaunchSpec spec) throws IOException {
+    spares.add(mark);
+    var variables = RankVariables.of(spec.environment()).forSpare();
     order(mark, true, spec, PythonCommand.of(spec.command()), null, variables);
   }
 

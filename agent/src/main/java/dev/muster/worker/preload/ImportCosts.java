@@ -9,9 +9,9 @@ import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
 /**
- * What a rank imports by itself, as a standby has measured it. Pure.
+ * What a rank imports by itself, as a spare has measured it. Pure.
  *
- * @param gate a clause on what the script does next, where the standby waits
+ * @param gate a clause on what the script does next, where the spare waits
  * @param seconds the CPU time of the imports, by package
  */
 record ImportCosts(String gate, Map<String, Double> seconds) {
@@ -35,11 +35,11 @@ record ImportCosts(String gate, Map<String, Double> seconds) {
     return seconds.values().stream().mapToDouble(Double::doubleValue).sum();
   }
 
-  boolean worthStandbys() {
+  boolean worthSpares() {
     return total() >= WORTH_SECONDS;
   }
 
-  /** Returns the console's line once every rank has its standby. */
+  /** Returns the console's line once every rank has its spare. */
   String summary(long bytes) {
     var dearest =
         dearestFirst()
@@ -48,7 +48,7 @@ record ImportCosts(String gate, Map<String, Double> seconds) {
             .collect(Collectors.joining(", "));
     return String.format(
         Locale.ROOT,
-        "standbys have done %.1f s of the next restart's imports (%s), and take %,d MB",
+        "spares have done %.1f s of the next restart's imports (%s), and take %,d MB",
         total(),
         dearest,
         bytes / 1_000_000);

@@ -18,7 +18,6 @@ import java.util.HashSet;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Executors;
@@ -77,7 +76,8 @@ public final class PreloadingLauncher implements WorkerLauncher {
   private final List<Start> waiting = new ArrayList<>();
   private final Map<String, Start> ordered = new LinkedHashMap<>();
   private final ImportTracker known;
-  private final Standbys standbys;
+  private RankSpare ahead; // it waits for an idle parent, or for its birth
+  private boolean isAheadOrdered;
   private ForkParent parent;
   private boolean ready;
   private boolean doomed; // the parent will end without forking
@@ -98,15 +98,13 @@ public final class PreloadingLauncher implements WorkerLauncher {
    * @param processes closed with this
    * @param environment where the user's cache is found
    * @param notes what the user may want to know, a line each
-   * @param memory the node's memory for standbys
    */
   public PreloadingLauncher(
       ProcessLauncher processes,
       Places places,
       Map<String, String> environment,
-      Consumer<String> notes,
-      StandbyMemory memory) {
-    this(processes, places, environment, notes, memory, LOADING_SECONDS_MIN, Standbys.DELAY_MS);
+      Consumer<String> notes) {
+    this(processes, places, environment, notes, LOADING_SECONDS_MIN);
   }
 
   PreloadingLauncher(
@@ -114,16 +112,12 @@ public final class PreloadingLauncher implements WorkerLauncher {
       Places places,
       Map<String, String> environment,
       Consumer<String> notes,
-      StandbyMemory memory,
-      double loadingSecondsMin,
-      long standbyDelayMs) {
+      double loadingSecondsMin) {
     this.loadingSecondsMin = loadingSecondsMin;
     this.processes = processes;
     this.places = places;
     this.known = new ImportTracker(ImportProfileCache.ofUser(environment), places.files);
     this.notes = notes;
-    var folder = Path.of(places.files + ".preload");
-    this.standbys = new Standbys(processes, folder, memory, standbyDelayMs, new StandbyDesk());
   }
 
   @Override
@@ -133,9 +127,30 @@ public final class PreloadingLauncher implements WorkerLauncher {
       return;
     }
     try {
-      desk.execute(() -> standbys.start(spec, listener));
+      desk.execute(() -> begin(new Start(spec, listener, PythonCommand.of(spec.command()))));
     } catch (RejectedExecutionException closed) {
       listener.startFailed("the agent ends");
+    }
+  }
+
+  /** Forks it as soon as a parent is ready and no rank waits, unless a newer one comes first. */
+  public void fork(RankSpare spare) {
+    post(() -> {
+      ahead = spare;
+      isAheadOrdered = false;
+      serveAhead();
+    });
+  }
+
+  private void serveAhead() {
+    boolean idle = ready && waiting.isEmpty() && ordered.isEmpty();
+    if (idle && ahead != null && !ahead.isEnded && !isAheadOrdered && parent.fits(ahead.spec)) {
+      isAheadOrdered = true;
+      try {
+        ahead.order(parent);
+      } catch (IOException e) {
+        failed("" + e);
+      }
     }
   }
 
@@ -374,6 +389,7 @@ public final class PreloadingLauncher implements WorkerLauncher {
         }
         later(waiting.isEmpty() ? 0 : SETTLE_MS, this::extend);
         serve();
+        serveAhead();
       }
       case ForkParent.News.Doubt doubt -> later(LOOK_MS, () -> abandon(number));
       case ForkParent.News.Unsafe unsafe -> unsafe(unsafe.reasons());
@@ -481,7 +497,7 @@ public final class PreloadingLauncher implements WorkerLauncher {
   }
 
   private void dismiss() {
-    standbys.parentGone();
+    isAheadOrdered = false;
     if (parent != null) {
       try {
         Files.deleteIfExists(shown());
@@ -534,7 +550,9 @@ public final class PreloadingLauncher implements WorkerLauncher {
   }
 
   private void born(ForkParent.News.Born born) {
-    if (standbys.claims(born)) {
+    if (ahead != null && ahead.mark.equals(born.mark())) {
+      ahead.adopt(born, processes);
+      ahead = null;
       return;
     }
     var start = ordered.remove(born.mark());
@@ -544,6 +562,7 @@ public final class PreloadingLauncher implements WorkerLauncher {
     }
     failures = 0;
     processes.adopt(born.rank(), start.spec, start.listener);
+    serveAhead();
   }
 
   private void note(String line) {
@@ -576,11 +595,6 @@ public final class PreloadingLauncher implements WorkerLauncher {
       waiting.clear();
       all.forEach(this::usual);
     });
-  }
-
-  @Override
-  public List<Long> giveUpStandbys(String figures) {
-    return standbys.giveUp(figures);
   }
 
   @Override
@@ -620,36 +634,13 @@ public final class PreloadingLauncher implements WorkerLauncher {
 
   private void end() {
     closing = true;
-    standbys.close();
+
     dismiss();
     waiting.addAll(ordered.values());
     ordered.clear();
     waiting.forEach(start -> start.listener.startFailed("the agent ends"));
     waiting.clear();
     known.close();
-  }
-
-  private final class StandbyDesk implements Standbys.Desk {
-    @Override
-    public Optional<ForkParent> idleParent() {
-      boolean idle = ready && waiting.isEmpty() && ordered.isEmpty();
-      return Optional.ofNullable(idle ? parent : null);
-    }
-
-    @Override
-    public void startWithout(LaunchSpec spec, Listener listener) {
-      begin(new Start(spec, listener, PythonCommand.of(spec.command())));
-    }
-
-    @Override
-    public void later(long ms, Runnable task) {
-      PreloadingLauncher.this.later(ms, task);
-    }
-
-    @Override
-    public void note(String line) {
-      PreloadingLauncher.this.note(line);
-    }
   }
 
   /** Receives the events of the rank that records its imports. */

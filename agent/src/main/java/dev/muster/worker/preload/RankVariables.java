@@ -35,8 +35,8 @@ record RankVariables(Map<String, String> common, Map<String, String> ofOne) {
           "MUSTER_PLAIN",
           "MUSTER_GENERATION");
 
-  /** A standby waits before it uses one of these, which differ between two starts of a rank. */
-  private static final Set<String> OF_ONE_START =
+  /** A spare waits before it uses one of these, which differ between two starts of a rank. */
+  static final Set<String> OF_ONE_START =
       Set.of(
           "MASTER_ADDR",
           "MASTER_PORT",
@@ -47,7 +47,7 @@ record RankVariables(Map<String, String> common, Map<String, String> ofOne) {
           "MUSTER_TOKEN",
           "MUSTER_PLAIN");
 
-  /** Before its restart a standby takes from this only that it is not the first start. */
+  /** Before its restart a spare takes from this only that it is not the first start. */
   private static final String GENERATION = "MUSTER_GENERATION";
 
   static RankVariables of(Map<String, String> environment) {
@@ -67,30 +67,23 @@ record RankVariables(Map<String, String> common, Map<String, String> ofOne) {
     return watched;
   }
 
-  /** Returns the variables that a standby gets only at the restart. */
+  /** Returns the variables that a spare gets only at the restart. */
   Map<String, String> ofOneStart() {
     var late = new TreeMap<>(ofOne);
     late.keySet().removeIf(name -> !OF_ONE_START.contains(name) && !name.equals(GENERATION));
     return late;
   }
 
-  /** Returns the names of the variables before whose use a standby waits. */
-  Set<String> unknownToStandby() {
-    var names = new TreeSet<>(ofOneStart().keySet());
-    names.remove(GENERATION);
-    return names;
-  }
-
-  /** Returns what a standby for the next start of this rank begins with. */
-  Map<String, String> forStandby() {
+  /** Returns what a spare for the next start of this rank begins with. */
+  Map<String, String> forSpare() {
     var early = new TreeMap<>(ofOne);
     early.replaceAll((name, value) -> name.matches("MUSTER_(WORKER|TOKEN|PLAIN)") ? "" : value);
     early.computeIfPresent(GENERATION, (_, now) -> Long.toString(Long.parseLong(now) + 1));
-    early.put("MUSTER_STANDBY", "1");
+    early.put("MUSTER_SPARE", "1");
     return early;
   }
 
-  /** Whether a standby that was made after the other start can serve as this one. */
+  /** Whether a spare that was made after the other start can serve as this one. */
   boolean sameRankAs(RankVariables other) {
     return common.equals(other.common)
         && ofOne.keySet().equals(other.ofOne.keySet())

@@ -31,7 +31,7 @@
  * its imports. It takes in later ones while it is idle, and imports at low priority until a rank
  * waits for it.
  *
- * <p>What a parent cannot share, a standby imports: the next process of one rank, which is forked
+ * <p>What a parent cannot share, a spare imports: the next process of one rank, which is forked
  * early and runs the script itself up to its first contact with anything outside the process. It
  * runs nothing twice and in no other order, so it needs none of the rules above.
  *

@@ -1,7 +1,6 @@
 package dev.muster.worker.process;
 
 import dev.muster.protocol.Exit;
-import java.util.List;
 
 /**
  * Starts what runs one rank, normally a process ({@link ProcessLauncher}), and ends it. Any thread;
@@ -37,16 +36,6 @@ public interface WorkerLauncher extends AutoCloseable {
 
   /** Whoever waits for something that would make its start quicker is started without it, now. */
   default void hurry() {}
-
-  /**
-   * Ends the processes that only make later starts quicker, and starts no more of them.
-   *
-   * @param figures a clause on the memory that is short
-   * @return those that are ending
-   */
-  default List<Long> giveUpStandbys(String figures) {
-    return List.of();
-  }
 
   /**
    * Asks a process to end, and once it has, what it has left behind; its end is told when all of

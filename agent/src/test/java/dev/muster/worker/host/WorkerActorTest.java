@@ -16,6 +16,7 @@ import dev.muster.worker.local.LocalClient;
 import dev.muster.worker.local.LocalServer;
 import dev.muster.worker.process.LaunchSpec;
 import dev.muster.worker.process.ProcessLauncher;
+import dev.muster.worker.process.WorkerLauncher;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.Map;
@@ -56,6 +57,11 @@ class WorkerActorTest {
     @Override
     public void post(AgentEvent event) {
       core.ref().tell(event);
+    }
+
+    @Override
+    public void start(WorkerId id, LaunchSpec spec, WorkerLauncher.Listener listener) {
+      launcher.start(spec, listener);
     }
 
     @Override

@@ -98,15 +98,7 @@ class PreloadingLauncherTest {
     var places = new PreloadingLauncher.Places(hook, folder.resolve("s"), folder.resolve("n0"));
     var cache = Map.of("XDG_CACHE_HOME", folder.resolve("cache").toString());
     var processes = new ProcessLauncher(null);
-    var launcher =
-        new PreloadingLauncher(
-            processes,
-            places,
-            cache,
-            notes::add,
-            new StandbysTest.Memory(),
-            loadingSecondsMin,
-            Standbys.DELAY_MS);
+    var launcher = new PreloadingLauncher(processes, places, cache, notes::add, loadingSecondsMin);
     launchers.add(launcher);
     return launcher;
   }

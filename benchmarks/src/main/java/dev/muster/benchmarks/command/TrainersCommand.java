@@ -48,7 +48,7 @@ final class TrainersCommand extends BenchmarkCommand {
   @Option(
       names = "--between",
       paramLabel = "SECONDS",
-      description = "Training before each kill, in which standbys get ready. Default: 45.")
+      description = "Training before each kill, in which spares get ready. Default: 45.")
   private int betweenSeconds = 45;
 
   @Option(

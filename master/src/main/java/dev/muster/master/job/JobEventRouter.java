@@ -566,7 +566,13 @@ final class JobEventRouter {
         fx.note("group.diagnosed", "generation %s: %s".formatted(generation, text));
         evidence.told(generation, text);
       }
-      case ToMaster.Reached reached -> groupLife.reached(reached, fx);
+      case ToMaster.Reached reached -> {
+        boolean wasJoining = state.phase() == Phase.JOINING;
+        groupLife.reached(reached, fx);
+        if (wasJoining && state.phase() == Phase.TRAINING) {
+          spareRelease.trainingBegan(fx);
+        }
+      }
       case ToMaster.Fetching fetching -> groupLife.fetching(fetching, fx);
       case ToMaster.Progressing told -> {
         heartbeats.lives(node.id, fx.nowNs());

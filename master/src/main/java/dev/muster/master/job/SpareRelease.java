@@ -12,7 +12,7 @@ import dev.muster.protocol.message.ToMaster;
 import java.util.Comparator;
 import java.util.List;
 
-/** Ends the job's warm spares when a node is short of memory; its other nodes hold as much. */
+/** Ends the job's warm spares when they are of no use, or when any node is short of memory. */
 final class SpareRelease {
   private final JobState state;
   private final Fleet fleet;
@@ -28,7 +28,7 @@ final class SpareRelease {
 
   void memoryShort(ToMaster.MemoryShort report, Effects<JobEvent> fx) {
     var job = state.asked().job();
-    if (job.spares() == 0 || state.ending()) {
+    if (state.spares() == 0 || state.ending()) {
       return;
     }
     fx.note(
@@ -38,15 +38,26 @@ final class SpareRelease {
             .formatted(report.node(), report.text()));
     state.resized(new JobEvent.Resized(job.workers(), job.minWorkers(), 0, state.asked().agents()));
     shares.addUpNodes();
+    endAll("memory is short", fx);
+  }
+
+  /** The script's recovery level is known once a group trains. */
+  void trainingBegan(Effects<JobEvent> fx) {
+    if (state.spares() < state.spec().spares()) {
+      endAll("all ranks restart after a failure", fx);
+    }
+  }
+
+  private void endAll(String reason, Effects<JobEvent> fx) {
     if (shares.followsNodes()) {
-      fleet.nodes().forEach(node -> endBeyond(shares.mostRanks(node), fleet.on(node), fx));
+      fleet.nodes().forEach(node -> endBeyond(shares.mostRanks(node), fleet.on(node), reason, fx));
     } else {
-      endBeyond(job.workers(), fleet.workers(_ -> true), fx);
+      endBeyond(state.spec().workers(), fleet.workers(_ -> true), reason, fx);
     }
   }
 
   /** Workers that a group still needs stay, first those that hold a state or are ready. */
-  private void endBeyond(int ranks, List<Worker> workers, Effects<JobEvent> fx) {
+  private void endBeyond(int ranks, List<Worker> workers, String reason, Effects<JobEvent> fx) {
     var alive = workers.stream().filter(Worker::eligible).toList();
     var surplus =
         alive.reversed().stream()
@@ -56,7 +67,7 @@ final class SpareRelease {
             .toList();
     for (var spare : surplus) {
       fleet.condemn(spare);
-      orders.send(spare.id.node(), new ToAgent.Kill(spare.id, 0, "memory is short"), fx);
+      orders.send(spare.id.node(), new ToAgent.Kill(spare.id, 0, reason), fx);
     }
   }
 }

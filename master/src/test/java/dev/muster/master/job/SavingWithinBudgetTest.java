@@ -95,6 +95,24 @@ class SavingWithinBudgetTest {
   }
 
   @Test
+  void givenSpare_whenTheScriptTurnsOutToRestartAllRanks_thenItEndsAndNoOtherStarts() {
+    job = new DrivenJob(DrivenJob.config(DrivenJob.script(1).job().resized(1, 1, 1), 2));
+    job.registers(NODE, 1);
+    job.registers(new NodeId("b"), 1);
+    job.launched().forEach(job::ready);
+    job.passes(STEP_NS);
+    var group = job.latestForm().group();
+    for (var milestone : ToMaster.Milestone.values()) {
+      var node = group.worker(0).node();
+      job.says(node, new ToMaster.Reached(node, group.generation(), milestone, 0));
+    }
+    job.passes(STEP_NS);
+    assertThat(job.launched()).hasSize(2);
+    assertThat(job.killed()).hasSize(1).doesNotContain(group.worker(0));
+    assertThat(job.differentInReplay()).isEmpty();
+  }
+
+  @Test
   void givenSpareThatStarts_whenMemoryIsShort_thenItEndsAndNoOtherStarts() {
     starts(0);
     trainsUntil(3);

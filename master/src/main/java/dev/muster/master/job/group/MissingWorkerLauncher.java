@@ -128,7 +128,7 @@ final class MissingWorkerLauncher {
     boolean ownNodeOnly = shares.followsNodes() || job.config().agents() == 1;
     boolean later =
         spec.worker().ownGroups() && spec.replace() && spec.faults().isEmpty() && ownNodeOnly;
-    return later && job.firstGroup() ? 0 : spec.spares();
+    return later && job.firstGroup() ? 0 : job.spares();
   }
 
   /** The workers of a resumed run replace no lost ones, so they start under --no-replace too. */

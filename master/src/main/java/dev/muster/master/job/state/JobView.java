@@ -44,6 +44,15 @@ public interface JobView {
   /** Returns whether the script is restarted as a whole, so that its last step has no snapshot. */
   boolean restartsAsWhole();
 
+  /**
+   * Returns the number of spare workers that the job wants now. A restart of all ranks gains
+   * nothing from a few, and the agents keep a spare for each rank instead. Without replacements,
+   * only spares can fill a gap.
+   */
+  default int spares() {
+    return restartsAsWhole() && spec().replace() ? 0 : spec().spares();
+  }
+
   /** Returns what such a script keeps in snapshots. */
   FileSnapshots files();
 

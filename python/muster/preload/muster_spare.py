@@ -1,4 +1,4 @@
-"""A standby: the next process of a rank, which runs the script's imports in advance and then waits for the restart."""
+"""The spare of one rank: its next process, which runs the script's imports in advance and then waits for the restart."""
 
 from __future__ import annotations
 
@@ -19,17 +19,19 @@ if TYPE_CHECKING:
     from typing import Any, NoReturn
 
 
-class Standby:
+class Spare:
     """It knows its rank and the size of the job, but not the variables that differ between two starts, such as `MASTER_PORT`.
 
     variables: those of the rank, as the agent has given them
     folder: of this package
+    form: under `muster._launch`, the place of the rank in its group as JSON; else empty
     """
 
     def __init__(self, link: Link, variables: dict[str, str], folder: str) -> None:
         self._link, self._variables, self._mark = link, variables, os.environ["MUSTER_LAUNCH"]
         link.send("variables")
-        self._unknown = set(link.receive()[0].split())
+        unknown, self.form = link.receive()
+        self._unknown = set(unknown.split())
         self._process, self._lock = os.getpid(), _thread.RLock()
         self._waits = True
         self._held: list[Callable[[], object]] = []
@@ -89,6 +91,7 @@ class Standby:
             self._give_up("a library keeps a copy of the environment from its import")
         if _has_cuda_context():
             self._give_up("the script takes GPU memory between its imports")
+        self._note(getattr(sys.modules["__main__"], "__file__", ""))  # `-m` runs a module without importing it
         folders = {folder: _stamp(folder) for folder in sys.path if isinstance(folder, str)}
         self._link.send("ready", reason, *(f"{package} {seconds:.3f}" for package, seconds in self._gate.seconds.items()))
         order = self._link.receive()
@@ -103,7 +106,8 @@ class Standby:
         out, err, *variables = order
         redirect([out, err])
         given = dict(variable.split("=", 1) for variable in variables)
-        muster_variables.assign_all(given)
+        muster_variables.unwatch()
+        os.environ.update(given)
         imprint(self._mark, {**self._variables, **given})
         self._waits = False
         for action in self._held:

@@ -3,6 +3,7 @@ package dev.muster.worker.preload;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.muster.protocol.Exit;
+import dev.muster.protocol.WorkerId;
 import dev.muster.worker.process.LaunchSpec;
 import dev.muster.worker.process.ProcessLauncher;
 import dev.muster.worker.process.WorkerLauncher;
@@ -12,11 +13,11 @@ import java.nio.file.Path;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.concurrent.BlockingQueue;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.locks.LockSupport;
 import java.util.stream.IntStream;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
@@ -26,10 +27,10 @@ import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
-/** Real standbys, of a script whose library is slow and cannot be shared. */
+/** Real spares, of a script whose library is slow and cannot be shared. */
 @Timeout(120)
 @Tag("slow")
-class StandbysTest {
+class RankSparesTest {
   /** It reads the rank, and tells whether it was imported before the file {@code restart} was. */
   private static final String LIBRARY =
       """
@@ -47,28 +48,17 @@ class StandbysTest {
       """;
 
   @TempDir Path folder;
-  private final BlockingQueue<String> notes = new LinkedBlockingQueue<>();
-  private final Memory memory = new Memory();
+  private final SparesNode node = new SparesNode();
   private final Map<String, String> variables = new HashMap<>();
   private PreloadingLauncher launcher;
+  private Spares spares;
   private Path library;
+  private List<String> program;
+  private Set<Long> yielding; // while the first ranks ran
   private int starts;
 
-  static final class Memory implements StandbyMemory {
-    volatile long bytes = Long.MAX_VALUE;
-
-    @Override
-    public long spareBytes() {
-      return bytes;
-    }
-
-    @Override
-    public long msUntilExhausted() {
-      return bytes == 0 ? 0 : 50;
-    }
-  }
-
-  private static final class Rank implements WorkerLauncher.Listener {
+  private final class Rank implements WorkerLauncher.Listener {
+    final WorkerId id = WorkerId.parse("n0/" + starts++);
     final CompletableFuture<Long> pid = new CompletableFuture<>();
     final CompletableFuture<Exit> exit = new CompletableFuture<>();
     Path logs;
@@ -85,6 +75,7 @@ class StandbysTest {
 
     @Override
     public void ended(Exit ended, long noticedNs) {
+      spares.ended(id);
       exit.complete(ended);
     }
 
@@ -99,6 +90,7 @@ class StandbysTest {
     var libraries = Files.createDirectory(folder.resolve("site-packages"));
     library = Files.writeString(libraries.resolve("library.py"), LIBRARY);
     Files.createDirectory(folder.resolve("own"));
+    program = List.of(folder.resolve("own/t.py").toString());
     variables.putAll(Map.of("PYTHONPATH", "" + libraries, "FOLDER", "" + folder));
     variables.putAll(Map.of("WORLD_SIZE", "2", "MUSTER_PLAIN", "token"));
     var hook = Path.of("../python/muster/preload").toAbsolutePath().normalize();
@@ -107,33 +99,34 @@ class StandbysTest {
             new ProcessLauncher(null),
             new PreloadingLauncher.Places(hook, folder.resolve("s"), folder.resolve("n0")),
             Map.of("XDG_CACHE_HOME", folder.resolve("cache").toString()),
-            notes::add,
-            memory,
-            PreloadingLauncher.LOADING_SECONDS_MIN,
-            100);
+            node::note);
+    node.launcher = launcher;
+    spares = new Spares(node, folder.resolve("n0.preload"), 100);
   }
 
   @AfterEach
   void close() {
+    spares.close();
     launcher.close();
   }
 
   private Rank start(int number, int port) {
     var own = new HashMap<>(variables);
-    own.putAll(Map.of("RANK", "" + number, "MASTER_PORT", "" + port));
+    own.putAll(Map.of("RANK", "" + number, "LOCAL_RANK", "" + number, "MASTER_PORT", "" + port));
     var rank = new Rank();
-    rank.logs = folder.resolve("logs-" + starts++);
-    var command = List.of("python3", "-u", folder.resolve("own/t.py").toString());
-    launcher.start(new LaunchSpec("w", command, own, rank.logs, false, 0, true), rank);
+    rank.logs = folder.resolve("logs-" + rank.id.number());
+    var command = Stream.concat(Stream.of("python3", "-u"), program.stream()).toList();
+    spares.start(rank.id, new LaunchSpec("w", command, own, rank.logs, false, 0, true), rank);
     return rank;
   }
 
-  /** Returns the first line about standbys, after which the ranks have been killed. */
+  /** Returns the first line about spares, after which the ranks have been killed. */
   private String firstStart(String middle, int ranks) throws Exception {
     var script = "import os, pathlib, sys, time\nimport library\n" + middle + "\n" + END;
     Files.writeString(folder.resolve("own/t.py"), script);
     var first = IntStream.range(0, ranks).mapToObj(n -> start(n, 1)).toList();
-    String line = note();
+    final String line = note();
+    yielding = Set.copyOf(node.low);
     for (var rank : first) {
       launcher.kill(rank.pid.get());
       rank.exit.get();
@@ -143,17 +136,18 @@ class StandbysTest {
   }
 
   private String note() throws InterruptedException {
-    String line = notes.take();
-    return line.contains("standbys") ? line : note();
+    String line = node.notes.take();
+    return line.contains("spares") ? line : note();
   }
 
   @Test
   void givenSlowImports_whenRanksRestart_thenEachHasImportedInAdvance() throws Exception {
-    assertThat(firstStart("value = 0", 2))
-        .matches("standbys have done .* \\(library \\d\\.\\d s.*");
+    assertThat(firstStart("value = 0", 2)).matches("spares have done .* \\(library \\d\\.\\d s.*");
     var again = List.of(start(0, 2), start(1, 2));
     assertThat(again.get(0).printed()).containsExactly("imported", "True 0 2 0");
     assertThat(again.get(1).printed()).containsExactly("imported", "True 1 2 0");
+    assertThat(yielding).containsOnly(again.get(0).pid.get(), again.get(1).pid.get());
+    assertThat(node.low).isEmpty();
     assertThat(Files.readAllLines(folder.resolve("n0.preload/costs.txt")))
         .anyMatch(line -> line.matches("library: \\d\\.\\d+ s"))
         .endsWith("later imports are not counted, because it uses MASTER_PORT");
@@ -184,7 +178,7 @@ class StandbysTest {
   }
 
   @Test
-  void givenScriptThatWrites_whenItHasAStandby_thenOnlyRanksWrite() throws Exception {
+  void givenScriptThatWrites_whenItHasASpare_thenOnlyRanksWrite() throws Exception {
     firstStart("value = open(os.environ['FOLDER'] + '/starts', 'a').write('x')", 1);
     assertThat(folder.resolve("starts")).hasContent("x");
     start(0, 2).printed();
@@ -199,14 +193,14 @@ class StandbysTest {
   }
 
   @Test
-  void givenAnotherWorldSize_whenTheRankRestarts_thenItsStandbyIsNotUsed() throws Exception {
+  void givenAnotherWorldSize_whenTheRankRestarts_thenItsSpareIsNotUsed() throws Exception {
     firstStart("value = os.environ['WORLD_SIZE']", 1);
     variables.put("WORLD_SIZE", "1");
     assertThat(start(0, 2).printed()).containsExactly("imported", "False 0 2 1");
   }
 
   @Test
-  void givenLibraryThatKeepsTheEnvironment_whenItIsImported_thenItGetsNoStandby() throws Exception {
+  void givenLibraryThatKeepsTheEnvironment_whenItIsImported_thenItGetsNoSpare() throws Exception {
     Files.writeString(library, LIBRARY + "kept = dict(os.environ)\n");
     assertThat(firstStart("value = library.kept['MASTER_PORT']", 1))
         .endsWith("a library keeps a copy of the environment from its import");
@@ -214,9 +208,10 @@ class StandbysTest {
   }
 
   @Test
-  void givenStandbys_whenMemoryRunsShort_thenTheyEnd_andRanksStillRestart() throws Exception {
+  void givenSpares_whenMemoryRunsShort_thenTheyEnd_andRanksStillRestart() throws Exception {
     firstStart("value = 0", 1);
-    var pids = launcher.giveUpStandbys("9 MB are available");
+    var pids = spares.pids();
+    spares.giveUp("9 MB are available");
     assertThat(note()).endsWith("the node is short of memory: 9 MB are available");
     while (ProcessHandle.of(pids.getFirst()).isPresent()) {
       LockSupport.parkNanos(10_000_000); // until the time limit of the test
@@ -226,9 +221,21 @@ class StandbysTest {
   }
 
   @Test
-  void givenStandbys_whenTheRanksUseUpTheMemory_thenTheStandbysEnd() throws Exception {
+  void givenRoomForOneSpare_whenTwoRanksRun_thenNoneIsKept() throws Exception {
+    node.freeBytes = 2_000_000_000L;
+    node.onLowered = () -> node.freeBytes = 0;
+    assertThat(firstStart("value = 0", 2))
+        .matches("restarts have no spares: they need .* and 0 MB are available");
+    assertThat(spares.pids()).isEmpty();
+  }
+
+  @Test
+  void givenAnEditedMainModule_whenTheRankRestarts_thenItRunsTheNewOne() throws Exception {
+    program = List.of("-m", "t");
+    variables.merge("PYTHONPATH", ":" + folder.resolve("own"), String::concat);
     firstStart("value = 0", 1);
-    memory.bytes = 0;
-    assertThat(note()).isEqualTo("restarts have no standbys: the node is short of memory");
+    var main = folder.resolve("own/t.py");
+    Files.writeString(main, Files.readString(main).replace("value = 0", "value = 'edited'"));
+    assertThat(start(0, 2).printed()).containsExactly("imported", "False 0 2 edited");
   }
 }
