@@ -47,7 +47,9 @@ class TrlTest {
     runs.assertSameAsTorchrun(run);
     assertRecoveredInPlace(runs, run, 1);
     var underTorchrun = withoutNumbers(outputOfTorchrun());
-    assertThat(noise(run.output())).filteredOn(line -> !underTorchrun.contains(line)).isEmpty();
+    // From Python 3.14 on, tqdm's lock has a name, which the killed rank leaves to its tracker.
+    var output = run.output().replaceFirst("\\[rank 1] \\S*resource_tracker.* 1 leaked sem.*", "");
+    assertThat(noise(output)).filteredOn(line -> !underTorchrun.contains(line)).isEmpty();
   }
 
   @Test
