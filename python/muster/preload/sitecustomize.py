@@ -71,6 +71,8 @@ if hooks:
     import muster_attempts
     import muster_hooks
     import muster_launchers
+
+    KNOWN.add("io")  # the hooks wrap its `open`, and newer Pythons do not load it at their start
 resumes = bool(hooks) and "MUSTER_RESUME_ARGS" in os.environ
 if resumes:
     import muster_resume
