@@ -66,6 +66,17 @@ public final class Posix {
                 JAVA_LONG, JAVA_LONG, JAVA_LONG, ADDRESS, JAVA_LONG, JAVA_LONG, ADDRESS));
   }
 
+  /** Linked when the first large file is written. */
+  private static final class Allocation {
+    static final int FOR_WRITING = 0x80001; // O_WRONLY | O_CLOEXEC
+    static final MethodHandle OPEN =
+        function("open", FunctionDescriptor.of(JAVA_INT, ADDRESS, JAVA_INT));
+    static final MethodHandle ALLOCATE =
+        function(
+            "fallocate", FunctionDescriptor.of(JAVA_INT, JAVA_INT, JAVA_INT, JAVA_LONG, JAVA_LONG));
+    static final MethodHandle CLOSE = function("close", FunctionDescriptor.of(JAVA_INT, JAVA_INT));
+  }
+
   private Posix() {}
 
   static MethodHandle function(String name, FunctionDescriptor type) {
@@ -105,6 +116,20 @@ public final class Posix {
           == 0;
     } catch (Throwable e) {
       throw new IllegalStateException("statx failed: file=" + file, e);
+    }
+  }
+
+  /** Gives a file its size and its blocks, as far as its file system can. */
+  public static void preallocate(Path file, long bytes) {
+    try (var arena = Arena.ofConfined()) {
+      var name = arena.allocateFrom(file.toString());
+      int descriptor = (int) Allocation.OPEN.invokeExact(name, Allocation.FOR_WRITING);
+      if (descriptor >= 0) {
+        int ignored = (int) Allocation.ALLOCATE.invokeExact(descriptor, 0, 0L, bytes);
+        ignored = (int) Allocation.CLOSE.invokeExact(descriptor);
+      }
+    } catch (Throwable e) {
+      throw new IllegalStateException("fallocate failed: file=" + file, e);
     }
   }
 

@@ -9,6 +9,7 @@ import dev.muster.state.storage.CheckpointWriter;
 import dev.muster.state.storage.Manifest;
 import dev.muster.worker.NamedTensor;
 import java.io.IOException;
+import java.lang.foreign.MemorySegment;
 import java.util.List;
 import java.util.Map;
 import java.util.stream.Collectors;
@@ -90,15 +91,23 @@ public final class Persist {
     private final Map<String, Share> byName =
         shares.stream().collect(Collectors.toMap(share -> share.entry().name(), share -> share));
 
-    /** A share may begin within a block of the snapshot, which its first bytes then verify. */
+    /**
+     * A block that is also one of the snapshot keeps its checksum. A share may instead begin within
+     * a block of the snapshot, which its first bytes then verify.
+     */
     @Override
-    public void verify(String tensor, long offset, long bytes) {
+    public int checksum(String tensor, long offset, MemorySegment memory) {
       var share = byName.get(tensor);
       long from = share.offset() + offset;
+      long end = from + memory.byteSize();
+      if (from % BLOCK_BYTES == 0 && end == Math.min(from + BLOCK_BYTES, share.entry().bytes())) {
+        return snapshot.verifiedChecksum(share.entry(), (int) (from / BLOCK_BYTES));
+      }
       long first = offset == 0 ? from / BLOCK_BYTES : Math.ceilDiv(from, BLOCK_BYTES);
-      for (long block = first; block * BLOCK_BYTES < from + bytes; block++) {
+      for (long block = first; block * BLOCK_BYTES < end; block++) {
         snapshot.verified(share.entry(), (int) block);
       }
+      return CheckpointWriter.Lender.super.checksum(tensor, offset, memory);
     }
 
     @Override

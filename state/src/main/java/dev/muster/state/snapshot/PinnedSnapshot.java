@@ -95,10 +95,11 @@ public final class PinnedSnapshot implements AutoCloseable {
     renew();
   }
 
-  private void verify(int number) {
+  private int verify(int number) {
     Block block = layout.blocks().get(number);
     int expected = buffer.sums(header).get(ValueLayout.JAVA_INT, 4L * number);
     requireCrc(() -> layout.describe(block), expected, data(block));
+    return expected;
   }
 
   /**
@@ -112,6 +113,11 @@ public final class PinnedSnapshot implements AutoCloseable {
     int number = layout.firstBlock(entry) + block;
     verify(number);
     return data(layout.blocks().get(number)).asReadOnly();
+  }
+
+  /** Verifies a block as {@link #verified} does, and returns its CRC32C. */
+  public int verifiedChecksum(SnapshotLayout.Entry entry, int block) {
+    return verify(layout.firstBlock(entry) + block);
   }
 
   /**

@@ -3,7 +3,6 @@ package dev.muster.state.storage;
 import java.io.IOException;
 import java.lang.foreign.MemorySegment;
 import java.nio.ByteBuffer;
-import java.nio.channels.FileChannel;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.concurrent.atomic.AtomicLong;
@@ -21,7 +20,7 @@ final class AtomicFile implements PendingFile {
   private final Path temporary;
   private final Disk.NewFile out;
   private final AtomicLong writtenBytes = new AtomicLong();
-  private FileChannel anywhere; // null while the file is written front to back
+  private RangeWriter anywhere; // null while the file is written front to back
   private boolean renamed;
 
   /**
@@ -47,14 +46,10 @@ final class AtomicFile implements PendingFile {
 
   @Override
   public Ranges divide(long sizeBytes) {
-    anywhere = sizeBytes > RANGE_BYTES ? out.anywhere().orElse(null) : null;
+    anywhere = sizeBytes > RANGE_BYTES ? out.anywhere(sizeBytes).orElse(null) : null;
     return anywhere == null ? Ranges.IN_ORDER : new Ranges(RANGE_BYTES, TransferPools.FILES);
   }
 
-  /**
-   * Each range is made durable at once. The disk then works while other ranges are copied, dirty
-   * pages do not fill the memory, and no last fsync stands still for minutes.
-   */
   @Override
   public void writeRange(long offset, List<MemorySegment> slices) throws IOException {
     if (anywhere == null) {
@@ -62,15 +57,8 @@ final class AtomicFile implements PendingFile {
       return;
     }
     try {
-      long at = offset;
-      for (var slice : slices) {
-        for (var bytes = slice.asByteBuffer(); bytes.hasRemaining(); ) {
-          at += anywhere.write(bytes, at);
-        }
-        writtenBytes.addAndGet(slice.byteSize());
-        MovedBytes.add(slice.byteSize());
-      }
-      anywhere.force(false);
+      anywhere.write(offset, slices);
+      writtenBytes.addAndGet(slices.stream().mapToLong(MemorySegment::byteSize).sum());
     } catch (IOException e) {
       throw failed("write", e);
     }

@@ -2,6 +2,7 @@ package dev.muster.state.storage;
 
 import dev.muster.worker.NamedTensor;
 import java.io.IOException;
+import java.lang.foreign.MemorySegment;
 import java.nio.ByteBuffer;
 import java.nio.file.NoSuchFileException;
 import java.util.Arrays;
@@ -29,8 +30,13 @@ public final class CheckpointWriter {
     /** For memory that does not change during the write. */
     Lender NONE = new Lender() {};
 
-    /** Called once for each block of a tensor; throws if it is damaged. */
-    default void verify(String tensor, long offset, long bytes) {}
+    /**
+     * Returns the CRC32C of a block of a tensor, and throws if the block is damaged. Called once
+     * for each block.
+     */
+    default int checksum(String tensor, long offset, MemorySegment block) {
+      return Crc32c.of(block);
+    }
 
     /** Called while the write advances and at its end; throws if the memory may have changed. */
     default void renew() {}

@@ -1,7 +1,6 @@
 package dev.muster.state.storage;
 
 import java.io.IOException;
-import java.nio.channels.FileChannel;
 import java.nio.channels.WritableByteChannel;
 import java.nio.file.Path;
 import java.util.List;
@@ -23,7 +22,7 @@ interface Disk {
     void force() throws IOException;
 
     /** Returns the file for writing at any place; empty if it must be written front to back. */
-    default Optional<FileChannel> anywhere() {
+    default Optional<RangeWriter> anywhere(long sizeBytes) {
       return Optional.empty();
     }
   }

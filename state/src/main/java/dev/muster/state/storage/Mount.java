@@ -17,6 +17,7 @@ import java.util.Optional;
  */
 final class Mount {
   private static final int ATTEMPTS = 3;
+  private static final long PAGE_BYTES = 4096;
   private static final Path MOUNTS = Path.of("/proc/self/mounts");
 
   enum Kind {
@@ -51,6 +52,7 @@ final class Mount {
   private final Path place;
   private final Refresh refresh;
   private volatile Kind kind; // null before the first use
+  private volatile long blockBytes = PAGE_BYTES;
 
   Mount(Path place) {
     this.place = place.toAbsolutePath();
@@ -76,6 +78,7 @@ final class Mount {
         var folder = existing(place).resolve("."); // Only a lookup inside triggers an automount.
         var store = Files.getFileStore(folder);
         var mounts = new String(Files.readAllBytes(MOUNTS), StandardCharsets.UTF_8);
+        blockBytes = Math.max(PAGE_BYTES, store.getBlockSize());
         kind =
             Kind.of(
                 topmostType(mounts, folder.toRealPath().toString()).orElse(store.type()),
@@ -86,6 +89,16 @@ final class Mount {
       }
     }
     return kind;
+  }
+
+  boolean isFuse() {
+    return kind() == Kind.GCSFUSE || kind() == Kind.OTHER_FUSE;
+  }
+
+  /** Returns the file system's block size, but at least a page. */
+  long blockBytes() {
+    kind();
+    return blockBytes;
   }
 
   /** The JDK takes the first entry of a mount point, which for an automount is {@code autofs}. */

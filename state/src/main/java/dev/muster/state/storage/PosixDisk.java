@@ -1,5 +1,6 @@
 package dev.muster.state.storage;
 
+import dev.muster.os.Posix;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.channels.FileChannel;
@@ -30,16 +31,23 @@ final class PosixDisk implements Disk {
 
   @Override
   public NewFile create(Path file) throws IOException {
+    var channel = FileChannel.open(file, StandardOpenOption.CREATE_NEW, StandardOpenOption.WRITE);
     return new OpenFile(
-        FileChannel.open(file, StandardOpenOption.CREATE_NEW, StandardOpenOption.WRITE), mount);
+        file, channel, new DirectChannel(file, StandardOpenOption.WRITE, mount), mount);
   }
 
-  private record OpenFile(FileChannel channel, Mount mount) implements NewFile {
+  private record OpenFile(Path path, FileChannel channel, DirectChannel direct, Mount mount)
+      implements NewFile {
     /** A bucket behind FUSE may refuse writes out of order, or upload the file at each fsync. */
     @Override
-    public Optional<FileChannel> anywhere() {
-      boolean fuse = mount.kind() == Mount.Kind.GCSFUSE || mount.kind() == Mount.Kind.OTHER_FUSE;
-      return fuse ? Optional.empty() : Optional.of(channel);
+    public Optional<RangeWriter> anywhere(long sizeBytes) {
+      if (mount.isFuse()) {
+        return Optional.empty();
+      }
+      if (direct.isUsable()) {
+        Posix.preallocate(path, sizeBytes); // ext4 runs direct writes into holes one after another
+      }
+      return Optional.of(new RangeWriter(channel, direct));
     }
 
     @Override
@@ -59,14 +67,16 @@ final class PosixDisk implements Disk {
 
     @Override
     public void close() throws IOException {
-      channel.close();
+      try (channel) {
+        direct.close();
+      }
     }
   }
 
   @Override
   public StoredFile open(Path file) throws IOException {
     Mount.Read<StoredFile> open =
-        () -> new PosixFile(file, FileChannel.open(file, StandardOpenOption.READ));
+        () -> new PosixFile(file, FileChannel.open(file, StandardOpenOption.READ), mount);
     // The other files have their generation in their name, and each rank may open thousands.
     return file.endsWith(CheckpointStorage.MANIFEST)
         ? mount.current(file.getParent(), open)

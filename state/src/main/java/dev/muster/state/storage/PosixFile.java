@@ -5,9 +5,18 @@ import java.lang.foreign.MemorySegment;
 import java.nio.ByteBuffer;
 import java.nio.channels.FileChannel;
 import java.nio.file.Path;
+import java.nio.file.StandardOpenOption;
 
 /** An open file of the host, read at any place. Any thread. */
-record PosixFile(Path path, FileChannel channel) implements StoredFile {
+record PosixFile(Path path, FileChannel channel, DirectChannel direct) implements StoredFile {
+  PosixFile(Path path, FileChannel channel, Mount mount) {
+    this(path, channel, new DirectChannel(path, StandardOpenOption.READ, mount));
+  }
+
+  PosixFile(Path path, FileChannel channel) {
+    this(path, channel, new Mount(path));
+  }
+
   @Override
   public String name() {
     return path.toString();
@@ -25,6 +34,14 @@ record PosixFile(Path path, FileChannel channel) implements StoredFile {
       var bytes = target.asSlice(at, Math.min(piece, target.byteSize() - at)).asByteBuffer();
       fill(offset + at, bytes);
     }
+  }
+
+  /** Small ranges are mostly headers and scalars, which several ranks of a host read. */
+  @Override
+  public Range range(long offset, long bytes) throws IOException {
+    return bytes >= DirectChannel.BUFFER_BYTES && direct.isUsable()
+        ? new DirectRange(this, direct, offset, bytes)
+        : StoredFile.super.range(offset, bytes);
   }
 
   private void fill(long offset, ByteBuffer bytes) throws IOException {
@@ -46,6 +63,8 @@ record PosixFile(Path path, FileChannel channel) implements StoredFile {
 
   @Override
   public void close() throws IOException {
-    channel.close();
+    try (channel) {
+      direct.close();
+    }
   }
 }

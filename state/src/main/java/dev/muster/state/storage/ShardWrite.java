@@ -10,9 +10,8 @@ import java.util.List;
 import java.util.Map;
 
 /**
- * Writes one shard file in ranges, as many at once as its storage takes. The bytes go from the
- * tensors' memory to the storage without a buffer, and the thread that sends a range also computes
- * its checksums. One use.
+ * Writes one shard file in ranges, as many at once as its storage takes. The thread that sends a
+ * range also obtains its checksums. One use.
  */
 final class ShardWrite {
   private final MemorySegment header;
@@ -82,10 +81,9 @@ final class ShardWrite {
   }
 
   private int checksum(Block block) {
-    if (block.tensor() != null) {
-      lender.verify(block.tensor().name(), block.offsetInTensor(), block.bytes());
-    }
-    return Crc32c.of(memory(block));
+    return block.tensor() == null
+        ? Crc32c.of(header)
+        : lender.checksum(block.tensor().name(), block.offsetInTensor(), memory(block));
   }
 
   private MemorySegment memory(Block block) {
