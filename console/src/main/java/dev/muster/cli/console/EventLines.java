@@ -39,6 +39,7 @@ public final class EventLines {
           "reload.error",
           "failure.charged",
           "generation.fenced",
+          "node.skipped",
           "message.refused",
           "verdict.refused",
           "snapshots.interval",

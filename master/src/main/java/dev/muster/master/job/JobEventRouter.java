@@ -104,7 +104,7 @@ final class JobEventRouter {
    * Workers with a hang verdict, until they are known to be gone: the order to kill one may be lost
    * with its node, which comes back with it, and what the agent then tells of it looks healthy.
    */
-  private final Set<WorkerId> hung = new TreeSet<>();
+  private final Set<WorkerId> doomed = new TreeSet<>();
 
   private final JobState state;
   private final StepProgress steps;
@@ -178,7 +178,8 @@ final class JobEventRouter {
     groupLife = training(orders, shares, status, losses, checkpoints);
 
     workers =
-        new WorkerLifecycle(state, steps, fleet, orders, hung, figures, groupLife, ending, closing);
+        new WorkerLifecycle(
+            state, steps, fleet, orders, doomed, figures, groupLife, ending, closing);
     var witnesses = new DeadHostDetector(HostProbes.silenceNs(config.beatNs()));
     nodes =
         new NodeLiveness(
@@ -198,7 +199,7 @@ final class JobEventRouter {
     failedGpus = new FailedGpus(state, fleet, orders, workers, groupLife);
     spareRelease = new SpareRelease(state, fleet, orders, shares);
     adjustments = new OperatorChanges(state, fleet, orders, shares, groupLife, ending);
-    var adoption = new WorkerReconciler(state, fleet, orders, hung, workers, blame);
+    var adoption = new WorkerReconciler(state, fleet, orders, doomed, workers, blame);
     registration =
         new Registration(
             state,
@@ -217,7 +218,8 @@ final class JobEventRouter {
             fleet,
             status,
             registration,
-            new Adoption(state, fleet, heartbeats, ledger, figures, hung, registration, groupLife),
+            new Adoption(
+                state, fleet, heartbeats, ledger, figures, doomed, registration, groupLife),
             this::route);
   }
 
@@ -227,7 +229,7 @@ final class JobEventRouter {
       StatusLine status,
       BadStepPolicy losses,
       GroupCheckpoints checkpoints) {
-    var holders = new AbsentStateHolders(fleet, lostHolders, heartbeats);
+    var holders = new AbsentStateHolders(fleet, lostHolders, heartbeats, steps, ledger, doomed);
     var inventory = new Inventory(state, steps, fleet, orders, ledger);
     var layouts = new LayoutChoice(state);
     var tainted = new TaintedWorkers();
@@ -292,7 +294,7 @@ final class JobEventRouter {
             state, steps, fleet, orders, formation, recoveries, status, reach, fitness, layouts),
         new GroupRevocation(
             state, steps, fleet, orders, heartbeats, recoveries, status, leftOut, holders),
-        new WorkerFailures(state, steps, fleet, orders, lostHolders, hung),
+        new WorkerFailures(state, steps, fleet, orders, lostHolders, doomed),
         new BadStepHandler(state, steps, ledger, losses, ending, anomalies),
         new AnomalyHandler(
             state,
@@ -500,7 +502,7 @@ final class JobEventRouter {
             + " was declared dead; message="
             + message.getClass().getSimpleName());
     if (message instanceof ToMaster.WorkerExited exited) {
-      hung.remove(exited.worker());
+      doomed.remove(exited.worker());
       if (lostHolders.ended(exited.worker())) {
         groupLife.gather(fx);
       }

@@ -25,7 +25,7 @@ final class WorkerLifecycle {
   private final StepProgress steps;
   private final Fleet fleet;
   private final AgentCommands orders;
-  private final Set<WorkerId> hung;
+  private final Set<WorkerId> doomed;
   private final TrainingFigures figures;
   private final TrainingGroup groupLife;
   private final JobEndDecision ending;
@@ -35,14 +35,14 @@ final class WorkerLifecycle {
    * Creates the tracker for the workers of one job.
    *
    * @param state told whether each worker holds a part
-   * @param hung workers with a hang verdict, until they are gone
+   * @param doomed workers that are killed when their node registers, until they are gone
    */
   WorkerLifecycle(
       JobState state,
       StepProgress steps,
       Fleet fleet,
       AgentCommands orders,
-      Set<WorkerId> hung,
+      Set<WorkerId> doomed,
       TrainingFigures figures,
       TrainingGroup groupLife,
       JobEndDecision ending,
@@ -51,7 +51,7 @@ final class WorkerLifecycle {
     this.steps = steps;
     this.fleet = fleet;
     this.orders = orders;
-    this.hung = hung;
+    this.doomed = doomed;
     this.figures = figures;
     this.groupLife = groupLife;
     this.ending = ending;
@@ -79,7 +79,7 @@ final class WorkerLifecycle {
 
   void exited(ToMaster.WorkerExited exited, Effects<JobEvent> fx) {
     var worker = fleet.remove(exited.worker());
-    hung.remove(exited.worker());
+    doomed.remove(exited.worker());
     fx.cancel("start/" + exited.worker());
     if (exited.detectNs() > 0) {
       closing.faultFired(exited.worker());

@@ -19,26 +19,26 @@ final class WorkerReconciler {
   private final JobView job;
   private final Fleet fleet;
   private final AgentCommands orders;
-  private final Set<WorkerId> hung;
+  private final Set<WorkerId> doomed;
   private final WorkerLifecycle workers;
   private final FailureAccounting blame;
 
   /**
    * Creates the reconciler for the agents of one job.
    *
-   * @param hung workers with a hang verdict, until they are gone
+   * @param doomed workers that are killed when their node registers, until they are gone
    */
   WorkerReconciler(
       JobView job,
       Fleet fleet,
       AgentCommands orders,
-      Set<WorkerId> hung,
+      Set<WorkerId> doomed,
       WorkerLifecycle workers,
       FailureAccounting blame) {
     this.job = job;
     this.fleet = fleet;
     this.orders = orders;
-    this.hung = hung;
+    this.doomed = doomed;
     this.workers = workers;
     this.blame = blame;
   }
@@ -50,7 +50,7 @@ final class WorkerReconciler {
       boolean ready = report.ready();
       fleet.ready(worker, ready, fx.nowNs());
       fleet.holds(worker, report.appliedStep());
-      if (hung.contains(worker.id)) { // its node was given up before it obeyed
+      if (doomed.contains(worker.id)) { // its node was away when the master gave the worker up
         fleet.condemn(worker);
       }
       if (inUnknownGroup(report) || hasOutlivedGroup(report)) {
@@ -101,7 +101,7 @@ final class WorkerReconciler {
       boolean sameProcess,
       boolean met,
       Effects<JobEvent> fx) {
-    hung.removeIf(worker -> worker.node().equals(node.id) && !has(register, worker));
+    doomed.removeIf(worker -> worker.node().equals(node.id) && !has(register, worker));
     for (var worker : fleet.on(node)) {
       if (met && !worker.member()) {
         continue;

@@ -1,19 +1,24 @@
 package dev.muster.simulator.check;
 
+import dev.muster.protocol.Group;
+import dev.muster.protocol.NodeId;
 import dev.muster.protocol.core.Observation;
 import dev.muster.protocol.message.ToAgent;
 import dev.muster.protocol.run.Anomaly;
+import java.util.HashMap;
 import java.util.HashSet;
 import java.util.Map;
 import java.util.Set;
 import java.util.TreeMap;
 
 /**
- * No group is ordered to begin below a step that a living worker holds, except to undo an anomaly.
- * Counts, for each generation that is still in some memory, how many workers hold its newest step.
+ * No group is ordered to begin below a step that a living worker holds, except to undo an anomaly,
+ * or because the master has waited for a dead node about as long as its steps take to redo. Counts,
+ * for each generation that is still in some memory, how many workers hold its newest step.
  */
 final class CommittedStepsKept extends Invariant {
   private static final long NONE = -1;
+  private static final int ESTIMATE_ERROR = 2; // the factor by which the master may misjudge a step
   private static final Set<String> ROLLED_BACK =
       Set.of(Anomaly.TOPIC + Anomaly.REPLICAS_DIFFER, Anomaly.TOPIC + Anomaly.LOSS_SPIKE);
 
@@ -22,14 +27,23 @@ final class CommittedStepsKept extends Invariant {
   private long soundStep = NONE; // later steps are about to be rolled back on purpose
 
   private static final class Held {
-    final int worldSize;
-    final Set<Integer> inDoubt = new HashSet<>(); // nodes whose workers do not hold that step
+    final Group group;
+    final Set<Integer> writtenOff = new HashSet<>(); // nodes whose workers no longer count
+    final Map<Integer, Integer> changes = new HashMap<>(); // of the holders, by node
+    boolean trains;
     long step;
     long holders;
+    long stepNs;
+    long stoppedNs;
 
-    Held(int worldSize, long step) {
-      this.worldSize = worldSize;
+    Held(Group group, long step) {
+      this.group = group;
       this.step = step;
+    }
+
+    int holdersOn(int node) {
+      int members = trains ? group.on(new NodeId("n" + node)).size() : 0;
+      return writtenOff.contains(node) ? 0 : members + changes.getOrDefault(node, 0);
     }
   }
 
@@ -44,7 +58,25 @@ final class CommittedStepsKept extends Invariant {
   public void noted(long nowNs, Observation note) {
     if (ROLLED_BACK.contains(note.topic())) {
       soundStep = number(note, "soundStep");
+    } else if (note.topic().equals("node.skipped")) {
+      int node = Integer.parseInt(note.fields().get("node").toString().substring(1));
+      generations.values().forEach(held -> skip(nowNs, node, number(note, "step"), held));
     }
+  }
+
+  /** One step is free, since the master cannot know of a step in doubt. */
+  private void skip(long nowNs, int node, long presentStep, Held held) {
+    int holders = held.holdersOn(node);
+    long redoNs = (held.step - presentStep - 1) * held.stepNs;
+    long waitedNs = nowNs - held.stoppedNs;
+    if (holders > 0 && redoNs > ESTIMATE_ERROR * waitedNs) {
+      violated(
+          nowNs,
+          "a node was given up too early: node=n%d held=%d presentStep=%d redoNs=%d waitedNs=%d"
+              .formatted(node, held.step, presentStep, redoNs, waitedNs));
+    }
+    held.holders -= holders;
+    held.writtenOff.add(node);
   }
 
   @Override
@@ -59,8 +91,7 @@ final class CommittedStepsKept extends Invariant {
         violated(nowNs, givenUp(form, held));
       }
     }
-    generations.put(
-        form.group().generation().number(), new Held(form.group().worldSize(), form.startStep()));
+    generations.put(form.group().generation().number(), new Held(form.group(), form.startStep()));
   }
 
   private static String givenUp(ToAgent.Form form, Map.Entry<Long, Held> held) {
@@ -79,7 +110,9 @@ final class CommittedStepsKept extends Invariant {
     var held = generations.get(generation);
     if (held != null) {
       held.step = startStep;
-      held.holders = held.worldSize;
+      held.holders = held.group.worldSize();
+      held.trains = true;
+      held.changes.clear();
     }
   }
 
@@ -88,6 +121,8 @@ final class CommittedStepsKept extends Invariant {
     var held = generations.get(generation);
     if (held != null && trained.trainedNs() > 0) {
       held.step = trained.committed();
+      held.stepNs = trained.stepNs();
+      held.stoppedNs = nowNs;
     }
   }
 
@@ -96,7 +131,7 @@ final class CommittedStepsKept extends Invariant {
     add(generation, node, -workers);
     var held = generations.get(generation);
     if (held != null) {
-      held.inDoubt.add(node);
+      held.writtenOff.add(node);
     }
   }
 
@@ -119,8 +154,9 @@ final class CommittedStepsKept extends Invariant {
 
   private void add(long generation, int node, int holders) {
     var held = generations.get(generation);
-    if (held != null && !held.inDoubt.contains(node)) {
+    if (held != null && !held.writtenOff.contains(node)) {
       held.holders += holders;
+      held.changes.merge(node, holders, Integer::sum);
     }
   }
 }

@@ -189,6 +189,27 @@ class ChecksTest {
     caught("quorum-kept");
   }
 
+  private void lastHolderIsSkipped(long nowNs) {
+    trainTenSteps();
+    for (int node = 0; node < 3; node++) {
+      world.ended(11 * SECOND, node, 1, true);
+    }
+    world.noted(nowNs, new Observation("node.skipped", "", Map.of("node", "n3", "step", 0)));
+    world.opened(nowNs, form(2, 4, 0));
+  }
+
+  @Test
+  void givenTenSecondsOfSteps_whenTheirHolderIsSkippedAfterOneSecond_thenItIsCaught() {
+    lastHolderIsSkipped(12 * SECOND);
+    caught("committed-steps-kept");
+  }
+
+  @Test
+  void givenTenSecondsOfSteps_whenTheirHolderIsSkippedAfterThatTime_thenNothingIsCaught() {
+    lastHolderIsSkipped(21 * SECOND);
+    assertThat(violations).isEmpty();
+  }
+
   @Test
   void givenALivingHolder_whenAGroupBeginsBelowItsStep_thenItIsCaught() {
     trainTenSteps();

@@ -122,8 +122,13 @@ final class Mutations {
           new Mutation(
               "a lost node that holds the newest step is not waited for",
               JOB + "group/AbsentStateHolders.java",
-              "node -> heartbeats.leaseLeftNs(node, nowNs) > 0);",
-              "node -> false);"),
+              "node -> heartbeats.leaseLeftNs(node, nowNs) > 0;",
+              "node -> false;"),
+          new Mutation(
+              "the wait for a lost node ignores how long its steps take",
+              JOB + "group/QuorumWait.java",
+              "if (redoLeftNs <= 0) {",
+              "if (true) {"),
           new Mutation(
               "generations do not grow",
               JOB + "group/GroupFormation.java",

@@ -4,6 +4,7 @@ import dev.muster.protocol.Generation;
 import dev.muster.protocol.NodeId;
 import dev.muster.protocol.WorkerId;
 import java.util.HashMap;
+import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.TreeMap;
@@ -11,8 +12,8 @@ import java.util.function.Predicate;
 
 /**
  * Workers that were given up with their nodes and may live on until the lease of these has ended,
- * each with the newest step that it may hold: as long as one of them may come back with a later
- * step than all others hold, committed steps are not given up.
+ * each with the newest step that it may hold: one of them may come back with a later step than all
+ * others hold.
  */
 public final class LostHolders {
   /** A member that a group was lost with may hold any step, until another tells the last one. */
@@ -68,6 +69,22 @@ public final class LostHolders {
 
   public void forget(Predicate<NodeId> nodes) {
     steps.keySet().removeIf(worker -> nodes.test(worker.node()));
+  }
+
+  /** Returns the newest step that a worker of these nodes may hold; 0: none. */
+  public long newest(Predicate<NodeId> nodes) {
+    return steps.entrySet().stream()
+        .filter(lost -> nodes.test(lost.getKey().node()))
+        .mapToLong(Map.Entry::getValue)
+        .max()
+        .orElse(0);
+  }
+
+  /** Forgets the workers of a node, and returns them. */
+  public List<WorkerId> removeAll(NodeId node) {
+    var workers = steps.keySet().stream().filter(worker -> worker.node().equals(node)).toList();
+    workers.forEach(steps::remove);
+    return workers;
   }
 
   /** The first node among {@code nodes} with a worker that may hold a later step than this. */

@@ -1,11 +1,21 @@
 package dev.muster.master.job.group;
 
+import dev.muster.master.checkpoint.CheckpointLedger;
 import dev.muster.master.job.fleet.Fleet;
 import dev.muster.master.job.fleet.LostHolders;
 import dev.muster.master.job.state.Heartbeats;
+import dev.muster.master.job.state.JobEvent;
+import dev.muster.master.job.state.StepProgress;
 import dev.muster.protocol.NodeId;
+import dev.muster.protocol.WorkerId;
+import dev.muster.protocol.core.Effects;
+import dev.muster.protocol.core.Observation;
 import dev.muster.protocol.message.ToMaster;
+import java.util.Map;
 import java.util.Optional;
+import java.util.OptionalLong;
+import java.util.Set;
+import java.util.function.Predicate;
 
 /**
  * Nodes that are away and may hold a later step than all that are there: without them committed
@@ -15,16 +25,29 @@ public final class AbsentStateHolders {
   private final Fleet fleet;
   private final LostHolders lost;
   private final Heartbeats heartbeats;
+  private final StepProgress steps;
+  private final CheckpointLedger ledger;
+  private final Set<WorkerId> doomed;
 
   /**
    * Creates the tracker for one job.
    *
    * @param lost workers of nodes that were given up
+   * @param doomed told of workers whose steps are given up
    */
-  public AbsentStateHolders(Fleet fleet, LostHolders lost, Heartbeats heartbeats) {
+  public AbsentStateHolders(
+      Fleet fleet,
+      LostHolders lost,
+      Heartbeats heartbeats,
+      StepProgress steps,
+      CheckpointLedger ledger,
+      Set<WorkerId> doomed) {
     this.fleet = fleet;
     this.lost = lost;
     this.heartbeats = heartbeats;
+    this.steps = steps;
+    this.ledger = ledger;
+    this.doomed = doomed;
   }
 
   /** Whether one of them may come back in a moment: it is not given up yet. */
@@ -38,8 +61,49 @@ public final class AbsentStateHolders {
    * come back until its lease ends.
    */
   Optional<NodeId> awaited(long nowNs) {
-    return lost.beyond(
-        Math.max(0, fleet.newestStep()), node -> heartbeats.leaseLeftNs(node, nowNs) > 0);
+    return lost.beyond(Math.max(0, fleet.newestStep()), leased(nowNs));
+  }
+
+  private Predicate<NodeId> leased(long nowNs) {
+    return node -> heartbeats.leaseLeftNs(node, nowNs) > 0;
+  }
+
+  /**
+   * Returns how many steps are redone if the next group forms without the awaited nodes. A step
+   * that is only in doubt does not count, because the next group runs that step in any case.
+   *
+   * @return empty if the number is unknown, or if one of the nodes is alive and will answer
+   */
+  OptionalLong stepsAtStake(long nowNs) {
+    var alive = leased(nowNs).and(node -> !fleet.node(node).lost());
+    long held = lost.newest(leased(nowNs));
+    boolean isInDoubt = held == LostHolders.ANY_STEP;
+    if (isInDoubt && !steps.isEndKnown()
+        || lost.beyond(Math.max(0, fleet.newestStep()), alive).isPresent()) {
+      return OptionalLong.empty();
+    }
+    return OptionalLong.of(Math.max(0, (isInDoubt ? steps.committed() : held) - presentStep()));
+  }
+
+  private long presentStep() {
+    return Math.max(fleet.newestStep(), ledger.savedUpTo(Long.MAX_VALUE).orElse(0));
+  }
+
+  /**
+   * The next group forms without the awaited nodes. It computes their steps anew, possibly with
+   * other results, so their workers must never again serve as a source of the state.
+   */
+  void giveUp(Effects<JobEvent> fx) {
+    for (var node = awaited(fx.nowNs()); node.isPresent(); node = awaited(fx.nowNs())) {
+      doomed.addAll(lost.removeAll(node.get()));
+      long step = presentStep();
+      fx.note(
+          new Observation(
+              "node.skipped",
+              "node %s is not waited for, since to redo its steps after step %d takes less time"
+                  .formatted(node.get(), step),
+              Map.of("node", node.get().name(), "step", step)));
+    }
   }
 
   /**

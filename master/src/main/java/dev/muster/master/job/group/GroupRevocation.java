@@ -161,7 +161,7 @@ public final class GroupRevocation {
       newest = Math.max(newest, survivor.appliedStep());
     }
     if (revoked.inDoubt()) {
-      steps.reached(newest);
+      steps.stoppedAt(newest);
     } else {
       steps.last(newest);
     }

@@ -22,6 +22,7 @@ import dev.muster.protocol.core.Effects;
 import dev.muster.protocol.message.ToMaster;
 import dev.muster.protocol.run.JobDetail.Doing;
 import java.util.Optional;
+import java.util.OptionalLong;
 import java.util.stream.Stream;
 
 /** Waits until the next group can form: for workers, and for nodes that may hold later steps. */
@@ -199,17 +200,7 @@ public final class QuorumWait {
           fx);
       return Optional.empty();
     }
-    // Ranks that end with their group could not pass their state on, even if they came back.
-    var holder =
-        holders.awaited(fx.nowNs()).filter(_ -> !state.files().used() && !state.hasStandIns());
-    if (holder.isPresent()) {
-      status.says(
-          Doing.WAITING,
-          ("waiting for node %s, which may hold a later step than all others,"
-                  + " until its lease expires")
-              .formatted(holder.get()),
-          fx);
-      recheckIn(holders.leaseLeftNs(holder.get(), fx.nowNs()), fx);
+    if (waitsForHolder(fx)) {
       return Optional.empty();
     }
     var unknown = inventory.insist(fx);
@@ -250,6 +241,49 @@ public final class QuorumWait {
       return decide(fx);
     }
     return Optional.of(decision);
+  }
+
+  /** Ranks that end with their group could not pass their state on, even if they came back. */
+  private boolean canRanksPassState() {
+    return !state.files().used() && !state.hasStandIns();
+  }
+
+  private boolean waitsForHolder(Effects<JobEvent> fx) {
+    var holder = holders.awaited(fx.nowNs()).filter(_ -> canRanksPassState());
+    if (holder.isEmpty()) {
+      return false;
+    }
+    long leaseLeftNs = holders.leaseLeftNs(holder.get(), fx.nowNs());
+    long redoLeftNs = redoLeftNs(fx.nowNs());
+    if (redoLeftNs <= 0) {
+      return false;
+    }
+    status.says(
+        Doing.WAITING,
+        "waiting for node %s, which may hold a later step than all others, %s"
+            .formatted(
+                holder.get(),
+                redoLeftNs < leaseLeftNs
+                    ? "for as long as its steps would take to redo"
+                    : "until its lease expires"),
+        fx);
+    recheckIn(Math.min(leaseLeftNs, redoLeftNs), fx);
+    return true;
+  }
+
+  /** Returns when the wait for dead nodes will have cost as much as their steps are worth. */
+  private long redoLeftNs(long nowNs) {
+    var steps = holders.stepsAtStake(nowNs);
+    var redoNs = steps.isPresent() ? meanwhile.redoNs(steps.getAsLong()) : OptionalLong.empty();
+    return redoNs.orElse(Long.MAX_VALUE) - Math.max(0, nowNs - state.gatheringSinceNs());
+  }
+
+  /** The next group forms now. */
+  void forms(Effects<JobEvent> fx) {
+    end(fx);
+    if (canRanksPassState()) {
+      holders.giveUp(fx);
+    }
   }
 
   /** Why a group of these workers could not keep checkpoints; empty if it can. */

@@ -11,6 +11,7 @@ import dev.muster.protocol.core.Effects;
 import java.util.Collections;
 import java.util.List;
 import java.util.Locale;
+import java.util.OptionalLong;
 import java.util.TreeMap;
 
 /**
@@ -73,6 +74,16 @@ final class ShrinkOrWait {
 
   void ends(long nowNs) {
     tempo.look(nowNs);
+  }
+
+  /** Returns how long the last group would take for these steps; empty: no step has been timed. */
+  OptionalLong redoNs(long steps) {
+    if (steps == 0) {
+      return OptionalLong.of(0);
+    }
+    return tempo.known()
+        ? OptionalLong.of((long) (steps * tempo.stepNs(job.group().worldSize())))
+        : OptionalLong.empty();
   }
 
   void ready(Worker worker) {

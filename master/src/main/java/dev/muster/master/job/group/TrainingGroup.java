@@ -352,7 +352,7 @@ public final class TrainingGroup {
   // ---- join
 
   private void form(List<WorkerId> workers, String reason, Effects<JobEvent> fx) {
-    gathering.end(fx);
+    gathering.forms(fx);
     joining.form(workers, reason, fx);
     anomalies.formed();
     data.formed();

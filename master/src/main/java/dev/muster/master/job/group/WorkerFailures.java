@@ -41,12 +41,12 @@ public final class WorkerFailures {
   private final Fleet fleet;
   private final AgentCommands orders;
   private final LostHolders lostHolders;
-  private final Set<WorkerId> hung;
+  private final Set<WorkerId> doomed;
 
   /**
    * Creates the classifier for the managed workers of one job.
    *
-   * @param hung told of workers with a hang verdict
+   * @param doomed told of workers with a hang verdict
    */
   public WorkerFailures(
       JobView job,
@@ -54,13 +54,13 @@ public final class WorkerFailures {
       Fleet fleet,
       AgentCommands orders,
       LostHolders lostHolders,
-      Set<WorkerId> hung) {
+      Set<WorkerId> doomed) {
     this.job = job;
     this.steps = steps;
     this.fleet = fleet;
     this.orders = orders;
     this.lostHolders = lostHolders;
-    this.hung = hung;
+    this.doomed = doomed;
   }
 
   /** A script that ends with its group has this last word on its steps. */
@@ -88,7 +88,7 @@ public final class WorkerFailures {
   /** Empty: it was to end. */
   Optional<Casualty> exited(ToMaster.WorkerExited exited, Worker worker, Effects<JobEvent> fx) {
     if (job.group().contains(worker.id) && job.isNewest(exited.generation())) {
-      steps.reached(exited.appliedStep()); // newer than the last beat
+      steps.stoppedAt(exited.appliedStep()); // newer than the last beat
     }
     String text = "%s %s".formatted(describe(worker), how(exited) + exited.remark());
     boolean hasStep = !steps.unseen() && !job.hasStandIns();
@@ -148,7 +148,7 @@ public final class WorkerFailures {
                 told.evidence());
     fx.note(WorkerNote.of("worker.hung", text, job.group(), worker.get(), told.appliedStep()));
     fleet.condemn(worker.get());
-    hung.add(told.worker());
+    doomed.add(told.worker());
     orders.send(told.worker().node(), new ToAgent.Kill(told.worker(), 0, "hangs"), fx);
     return Optional.of(new Casualty(hang(worker.get()), text, told.stalledNs()));
   }

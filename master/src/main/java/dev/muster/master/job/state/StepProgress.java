@@ -14,6 +14,7 @@ public final class StepProgress {
   private long committed;
   private SkippedBatches skipped = SkippedBatches.NONE; // since training went back
   private boolean lastTold; // by a member of the group that has ended
+  private boolean someStopped; // a member of the newest group has told where it has stopped
   private long told; // newest that agents knew of when they registered
   private boolean someRestored; // a node has told that its members hold the state of the group
   private boolean asWhole;
@@ -55,6 +56,17 @@ public final class StepProgress {
   public void reached(long step) {
     committed = Math.max(committed, step);
     anySeen |= step > 0;
+  }
+
+  /** A member has left its group with this step, which no other member can have left far behind. */
+  public void stoppedAt(long step) {
+    reached(step);
+    someStopped |= step >= 0;
+  }
+
+  /** Returns whether {@link #committed} is the newest group's last step, or the one before. */
+  public boolean isEndKnown() {
+    return someStopped;
   }
 
   /**
@@ -102,6 +114,7 @@ public final class StepProgress {
   public void begin() {
     lastTold = false;
     someRestored = false;
+    someStopped = false;
   }
 
   /** A node of the group that is being formed tells; of the others it is not known. */
@@ -111,10 +124,10 @@ public final class StepProgress {
 
   /**
    * A member of the group that has ended tells which step it holds, and knows that no other can
-   * hold a later one. One that is in doubt tells nothing of others: see {@link #reached}.
+   * hold a later one. One that is in doubt tells nothing of others: see {@link #stoppedAt}.
    */
   public void last(long step) {
-    reached(step);
+    stoppedAt(step);
     if (!lastTold && step >= 0) {
       lastTold = true;
       lostHolders.lastStep(committed);
