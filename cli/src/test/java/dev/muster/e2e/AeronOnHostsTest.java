@@ -90,6 +90,43 @@ class AeronOnHostsTest {
         .containsAllEntriesOf(losses);
   }
 
+  @Test
+  void givenSlowNetworkToTheMaster_whenHostsShareAnother_thenCopiesTakeIt_untilItFails()
+      throws Exception {
+    var runs = Files.createDirectory(shared.resolve("runs"));
+    up = hosts.up(List.of(runs), List.of());
+    folder = new RunFolder(up.disk("a", runs.resolve("r1")));
+    var cable = "ip link add fast netns %s type veth peer name fast netns %s";
+    var plugging = new ProcessBuilder(cable.formatted(pidOf("a"), pidOf("b")).split(" "));
+    assertThat(plugging.inheritIO().start().waitFor()).isZero();
+    for (var host : List.of("a", "b")) {
+      String address = TestHosts.address(host).replace(".0.", ".1.");
+      up.sh(host, "ip addr add " + address + "/24 dev fast; ip link set fast up");
+      up.limit(host, "50mbit");
+    }
+    startMaster(runs.resolve("r1"));
+    startAgent("a");
+    startAgent("b");
+    await("a names the network", () -> choiceOf("a", "b").contains("network fast, which moves"));
+    awaitRounds(2);
+    long before = receivedOverFast("b");
+    awaitRounds(2);
+    assertThat(receivedOverFast("b")).isGreaterThan(before + SHARD_BYTES_MIN);
+
+    up.sh("b", "ip link delete fast");
+    await("a goes back", () -> choiceOf("a", "b").contains("the faster network has failed"));
+    awaitRounds(2);
+    assertThat(events("generation.formed")).hasSize(1);
+  }
+
+  private String pidOf(String host) throws IOException {
+    return up.seen(host, Path.of("/")).getName(1).toString();
+  }
+
+  private long receivedOverFast(String host) throws IOException {
+    return Long.parseLong(up.sh(host, "awk '$1 == \"fast:\" { print $2 }' /proc/net/dev").strip());
+  }
+
   /** A busy machine may send a pair to TCP for a while, so a round may need to be repeated. */
   private void awaitCopiesOverAeron(String host) throws Exception {
     await(host + " is on Aeron", () -> choiceOf("a", host).contains("over aeron"));

@@ -31,6 +31,10 @@ final class CarrierChoices {
     return choices.containsKey(peer);
   }
 
+  synchronized void forget(InetSocketAddress peer) {
+    choices.remove(peer);
+  }
+
   synchronized boolean usesAeron(InetSocketAddress peer) {
     return known(peer) && choices.get(peer).aeron();
   }

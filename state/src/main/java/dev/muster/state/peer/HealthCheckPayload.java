@@ -13,6 +13,7 @@ import java.io.IOException;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
 import java.util.Arrays;
+import java.util.Locale;
 import java.util.stream.IntStream;
 
 /**
@@ -85,6 +86,11 @@ final class HealthCheckPayload {
     long startNs = System.nanoTime();
     connection.fetch(REQUEST, (_, _) -> Destination.blocks((_, _) -> {}));
     return Math.max(1, System.nanoTime() - startNs);
+  }
+
+  /** Returns the speed of a fetch that has taken this long, for people. */
+  static String rate(long ns) {
+    return String.format(Locale.ROOT, "%.0f MB/s", BYTES * 1e3 / ns);
   }
 
   /** Arrays, as their code is fast before it is compiled. */

@@ -12,9 +12,12 @@ import dev.muster.state.snapshot.SnapshotPlaces;
 import dev.muster.state.snapshot.SnapshotPoint;
 import java.io.IOException;
 import java.net.InetSocketAddress;
+import java.time.Duration;
 import java.util.Collection;
+import java.util.List;
 import java.util.Optional;
 import java.util.function.Predicate;
+import java.util.function.Supplier;
 
 /**
  * The snapshots that lie on one host, as other hosts see them: takes copies of theirs, gives any it
@@ -30,26 +33,36 @@ import java.util.function.Predicate;
  * have the copy all the same.
  */
 public final class PeerStore implements AutoCloseable {
+  /** Enough to measure a network of 1 Gbit/s against three others. */
+  private static final Duration SURVEY_WAIT = Duration.ofSeconds(2);
+
   private final String run;
   private final String node;
   private final SnapshotPlaces places;
   private final Copies copies;
   private final Routes routes;
+  private final Entrances entrances;
+  private final NetworkChoices networks;
   private final BulkServer server;
 
-  private PeerStore(
+  PeerStore(
       BulkTransport transport,
       InetSocketAddress address,
       String run,
       String node,
-      SnapshotPlaces places)
+      SnapshotPlaces places,
+      Supplier<List<HostInterface>> interfaces,
+      Duration surveyWait)
       throws IOException {
     this.run = run;
     this.node = node;
     this.places = places;
     this.copies = new Copies(places);
     this.routes = new Routes(transport, address.getAddress());
-    this.server = transport.serve(address, new Door());
+    var door = new Door();
+    this.entrances = new Entrances(transport, door, node, address.getAddress(), interfaces);
+    this.networks = new NetworkChoices(routes, entrances, surveyWait);
+    this.server = transport.serve(address, door);
   }
 
   /**
@@ -69,7 +82,7 @@ public final class PeerStore implements AutoCloseable {
       String node,
       SnapshotPlaces places)
       throws IOException {
-    return new PeerStore(transport, address, run, node, places);
+    return new PeerStore(transport, address, run, node, places, HostInterface::all, SURVEY_WAIT);
   }
 
   /** Where peers reach it, with the port that was found free. */
@@ -82,7 +95,7 @@ public final class PeerStore implements AutoCloseable {
    * transport's {@link BulkTransport#connect}.
    */
   public void use(BulkCarrier carrier, CarrierListener listener) {
-    routes.use(carrier, listener);
+    routes.use(carrier, networks.telling(listener));
   }
 
   /** Sets which copies a later one must not replace. By default that is the newest of its name. */
@@ -119,7 +132,7 @@ public final class PeerStore implements AutoCloseable {
       throws TransferException {
     try {
       var moved =
-          routes.run(
+          networks.run(
               peer,
               connection -> {
                 // Each attempt pins anew: a lease may run out while a peer is probed or connected.
@@ -128,7 +141,7 @@ public final class PeerStore implements AutoCloseable {
                   return new Moved(copyName(alias), source.sizeBytes());
                 }
               });
-      routes.copied(peer, moved.bytes());
+      routes.copied(networks.addressOf(peer), moved.bytes());
       return moved;
     } catch (TransferException e) {
       if (Refusal.ALREADY_HERE.is(e)) {
@@ -160,7 +173,7 @@ public final class PeerStore implements AutoCloseable {
     if (held.isPresent()) {
       return new Moved(held.get(), 0);
     }
-    return routes.run(
+    return networks.run(
         peer,
         connection -> {
           byte[] request = PeerJson.encode(new Request(run, node, point));
@@ -240,6 +253,9 @@ public final class PeerStore implements AutoCloseable {
       if (HealthCheckPayload.asked(request)) {
         return HealthCheckPayload.offer();
       }
+      if (Entrances.asked(request)) {
+        return entrances.answer(request);
+      }
       var wanted = PeerJson.decode(request, Request.class);
       requireRun(wanted.run(), wanted.node());
       for (String name : names(wanted.point())) {
@@ -264,6 +280,7 @@ public final class PeerStore implements AutoCloseable {
   @Override
   public void close() {
     server.close();
+    entrances.close();
     routes.close();
   }
 }

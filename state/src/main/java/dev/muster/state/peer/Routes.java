@@ -7,7 +7,6 @@ import dev.muster.state.bulk.TransferException;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.time.Duration;
-import java.util.Locale;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 import org.slf4j.Logger;
@@ -93,6 +92,11 @@ final class Routes implements AutoCloseable {
     };
   }
 
+  /** The next transfer with this address chooses its carrier anew, and reports it. */
+  void forget(InetSocketAddress peer) {
+    choices.forget(peer);
+  }
+
   /** Other failures would recur over TCP, or undo what caused them, such as dropping a copy. */
   private <T> T withFallback(InetSocketAddress peer, Calls.Transfer<T> transfer)
       throws TransferException {
@@ -156,7 +160,11 @@ final class Routes implements AutoCloseable {
         break;
       }
     }
-    var rates = "Aeron moves " + rate(aeronNs) + " and TCP " + rate(tcpNs);
+    var rates =
+        "Aeron moves "
+            + HealthCheckPayload.rate(aeronNs)
+            + " and TCP "
+            + HealthCheckPayload.rate(tcpNs);
     LOG.info("transports compared: peer={} {}", peer, rates);
     if (slower) {
       chooseTcp(peer, "TCP is clearly faster: " + rates);
@@ -164,10 +172,6 @@ final class Routes implements AutoCloseable {
     } else {
       chooseAeron(peer, true, rates);
     }
-  }
-
-  private static String rate(long ns) {
-    return String.format(Locale.ROOT, "%.0f MB/s", HealthCheckPayload.BYTES * 1e3 / ns);
   }
 
   @FunctionalInterface

@@ -30,9 +30,20 @@ final class Host implements AutoCloseable {
   }
 
   Host(Path folder, String node, BulkTransport transport, String run) throws IOException {
+    this(
+        folder,
+        node,
+        places -> PeerStore.open(transport, BulkTransport.LOOPBACK, run, node, places));
+  }
+
+  interface Opener {
+    PeerStore open(SnapshotPlaces places) throws IOException;
+  }
+
+  Host(Path folder, String node, Opener opener) throws IOException {
     shared = folder.resolve(node + "-shm");
     places = new SnapshotPlaces(shared, folder.resolve(node + "-disk"), note -> {});
-    store = PeerStore.open(transport, BulkTransport.LOOPBACK, run, node, places);
+    store = opener.open(places);
   }
 
   InetSocketAddress address() {
