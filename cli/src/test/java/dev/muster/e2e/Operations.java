@@ -17,6 +17,9 @@ import java.util.regex.Pattern;
  * hold-N} exists, so each operation meets a known step.
  */
 final class Operations {
+  /** The master refuses an order to save while a periodic checkpoint is due. */
+  static final String NO_PERIODIC_CHECKPOINT = "-Dmuster.checkpoint.persist=1h";
+
   private static final Pattern STEP = Pattern.compile("step (\\d+) will be saved");
   private static final int STEPS_BETWEEN = 4;
 
