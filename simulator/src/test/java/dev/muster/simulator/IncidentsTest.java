@@ -1,5 +1,8 @@
 package dev.muster.simulator;
 
+import dev.muster.protocol.WorkerId;
+import java.util.HashSet;
+import java.util.Set;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.muster.master.job.Job;
@@ -44,6 +47,8 @@ class IncidentsTest {
   private final List<ModelAgent> agents = new ArrayList<>();
   private final List<Host<JobEvent>> masters = new ArrayList<>();
   private final List<String> told = new ArrayList<>();
+  private final Set<WorkerId> givenUp = new HashSet<>();
+  private int skips;
   private long seed;
   private JobSpec spec;
   private World world;
@@ -73,6 +78,8 @@ class IncidentsTest {
     agents.clear();
     masters.clear();
     told.clear();
+ givenUp.clear();
+ skips = 0;
     result = null;
     formed = 0;
     masterDown = false;
@@ -242,18 +249,32 @@ class IncidentsTest {
     return result != null || formations().size() > formed;
   }
 
+  /** The master announces each dead node for which it has stopped waiting. */
+  private void noteWorkersGivenUp() {
+    var skipped = notes().filter(note -> note.topic().equals("node.skipped")).toList();
+    for (var note : skipped.subList(skips, skipped.size())) {
+      agents.stream()
+          .flatMap(agent -> agent.workers().stream())
+          .filter(worker -> worker.node().name().equals(note.fields().get("node")))
+          .forEach(givenUp::add);
+    }
+    skips = skipped.size();
+  }
+
   private void assertStartsWhereTheNewestStateIs() {
     var all = formations();
     if (all.size() == formed) {
       return;
     }
     formed = all.size();
+ noteWorkersGivenUp();
     long start = ((Number) all.getLast().fields().get("startStep")).longValue();
     long best =
         agents.stream()
             .filter(agent -> !agent.mute || world.nowNs() - agent.leasedNs < LEASE_NS)
             .flatMap(agent -> agent.workers().stream())
-            .mapToLong(worker -> shared.holds.getOrDefault(worker, 0L))
+.filter(worker -> !givenUp.contains(worker))
+.mapToLong(worker -> shared.holds.getOrDefault(worker, 0L))
             .max()
             .orElse(0);
     assertThat(start)

@@ -127,11 +127,11 @@ class AdoptionTest {
   }
 
   @Test
-  void givenLostNodeThatMayHoldLaterStep_thenItsLeaseIsWaitedFor() {
+  void givenLostNode_whenNoMemberTellsWhereItHasStopped_thenTheExtendedLeaseIsWaitedFor() {
     var job = round(2, B);
     member(job, B, FOURTH, 50);
     job.passes(3 * SECOND);
-    leaves(job, B, 50, true);
+    job.says(B, new ToMaster.Revoked(B, job.revoked(B), List.of(), List.of(), true));
     settle(job);
 
     job.passes(2 * DrivenJob.LEASE_NS);

@@ -65,13 +65,10 @@ class HostProbesTest {
   }
 
   @Test
-  void givenAHostWithoutPower_whenItMayHoldALaterStep_thenItsLeaseIsWaitedForAllTheSame() {
+  void givenAHostWithoutPower_whenItMayHoldOneStepMore_thenItsLeaseIsNotWaitedFor() {
     job.losesPower(LOST);
     job.passes(2 * SECOND);
     othersEnd(true);
-    job.passes(LEASE_NS - 3 * SECOND);
-    assertThat(job.groups()).as(job.notes()).isEqualTo(1);
-    job.passes(4 * SECOND);
     assertThat(job.groups()).as(job.notes()).isEqualTo(2);
   }
 

@@ -86,26 +86,22 @@ class MachinesApartTest {
   }
 
   @Test
-  void givenALostMachine_whenTheOtherIsInDoubt_thenItsLeaseIsWaitedForBeforeTheStepIsGivenUp() {
+  void givenALostMachine_whenTheOtherIsInDoubt_thenTheStepInDoubtIsRunAgainAtOnce() {
     trainsTo(10);
     job.fallsSilent(THERE);
     job.passes(6 * SECOND);
     job.says(HERE, revoked(HERE, 10, true));
     sparesHere();
-    job.passes(2 * SECOND);
-    assertThat(job.groups()).as(job.notes()).isEqualTo(1);
-    job.passes(LEASE_NS);
     assertThat(job.groups()).as(job.notes()).isEqualTo(2);
     assertThat(job.latestForm().startStep()).isEqualTo(10);
   }
 
   @Test
-  void givenALostMachineThatComesBack_whenItHoldsTheStepInDoubt_thenTheStepIsKept() {
+  void givenALostMachineWithTheStepInDoubt_whenItIsBackBeforeTheNextGroup_thenTheStepIsKept() {
     trainsTo(10);
     job.fallsSilent(THERE);
     job.passes(6 * SECOND);
     job.says(HERE, revoked(HERE, 10, true));
-    sparesHere();
     job.registers(
         THERE,
         1,

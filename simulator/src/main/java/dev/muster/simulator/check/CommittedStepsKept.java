@@ -24,6 +24,7 @@ final class CommittedStepsKept extends Invariant {
 
   private final boolean sharded;
   private final TreeMap<Long, Held> generations = new TreeMap<>();
+  private final Set<Integer> draining = new HashSet<>();
   private long soundStep = NONE; // later steps are about to be rolled back on purpose
 
   private static final class Held {
@@ -41,7 +42,12 @@ final class CommittedStepsKept extends Invariant {
       this.step = step;
     }
 
-    int holdersOn(int node) {
+    void writeOff(int node) {
+ holders -= holdersOn(node);
+ writtenOff.add(node);
+ }
+
+ int holdersOn(int node) {
       int members = trains ? group.on(new NodeId("n" + node)).size() : 0;
       return writtenOff.contains(node) ? 0 : members + changes.getOrDefault(node, 0);
     }
@@ -59,9 +65,16 @@ final class CommittedStepsKept extends Invariant {
     if (ROLLED_BACK.contains(note.topic())) {
       soundStep = number(note, "soundStep");
     } else if (note.topic().equals("node.skipped")) {
-      int node = Integer.parseInt(note.fields().get("node").toString().substring(1));
-      generations.values().forEach(held -> skip(nowNs, node, number(note, "step"), held));
+      generations.values().forEach(held -> skip(nowNs, nodeOf(note), number(note, "step"), held));
+    } else if (note.topic().equals("node.draining")) {
+      draining.add(nodeOf(note));
+    } else if (note.topic().equals("node.left") || note.topic().equals("node.lost")) {
+      draining.remove(nodeOf(note));
     }
+  }
+
+  private static int nodeOf(Observation note) {
+    return Integer.parseInt(note.fields().get("node").toString().substring(1));
   }
 
   /** One step is free, since the master cannot know of a step in doubt. */
@@ -75,8 +88,7 @@ final class CommittedStepsKept extends Invariant {
           "a node was given up too early: node=n%d held=%d presentStep=%d redoNs=%d waitedNs=%d"
               .formatted(node, held.step, presentStep, redoNs, waitedNs));
     }
-    held.holders -= holders;
-    held.writtenOff.add(node);
+    held.writeOff(node);
   }
 
   @Override
@@ -91,6 +103,10 @@ final class CommittedStepsKept extends Invariant {
         violated(nowNs, givenUp(form, held));
       }
     }
+    // A draining node's workers are told to end once a group continues from their step without them.
+    draining.stream()
+        .filter(node -> !form.group().spans(new NodeId("n" + node)))
+        .forEach(node -> generations.values().forEach(held -> held.writeOff(node)));
     generations.put(form.group().generation().number(), new Held(form.group(), form.startStep()));
   }
 
