@@ -14,7 +14,8 @@ from muster._snapshots import saver as module
 from muster._state.state import State
 from muster._tensors import tensors
 from muster._tensors.host_memory import available_bytes
-from muster._tensors.tensors import TensorFile, read
+from muster._tensors.tensors import TensorFile
+from state_files import read
 
 
 @pytest.fixture

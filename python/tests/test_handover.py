@@ -15,6 +15,7 @@ import torch
 import torch.distributed as dist
 from muster._groups import completion, replicas, shared_slots, transfer
 from muster._state import ddp_sync, initial_values, updates
+from muster._state.sharded_optimizer import BY_ELEMENT
 from muster._state.state import State
 from muster._state.validation import StateError
 from muster._tensors.heap import Heap
@@ -269,11 +270,29 @@ def test_an_optimizer_is_settled_without_all_gradients_at_once() -> None:
     model, optimizer = objects["model"], objects["optimizer"]
     plain, alive = optimizer.step, []
     optimizer.step = lambda: (alive.append(sum(p.grad.numel() for p in model.parameters() if p.grad is not None)), plain())
-    with mock.patch.object(updates, "SHARE_BYTES_MIN", 1):
-        updates.settle(optimizer)
-    assert max(alive) == WIDTH * WIDTH
+    updates.settle(optimizer)
+    assert alive == [min(p.numel() for p in model.parameters())]
     assert [int(optimizer.state[p]["step"]) for p in model.parameters()] == [1] * 7
     assert_equal({"model": model}, {"model": built(1)["model"]})
+
+
+@pytest.mark.parametrize("kind", BY_ELEMENT)
+def test_a_settled_optimizer_has_the_tensors_of_one_that_has_updated(kind: Any) -> None:
+    def state(prepare: Any) -> dict[Any, Any]:
+        shapes = [(4, 3, 2, 2), (), (5,), (2, 3), (0,), (7, 2)]
+        parameters = [nn.Parameter(torch.ones(shape, dtype=dtype)) for dtype in (torch.float32, torch.float64) for shape in shapes]
+        parameters[0] = nn.Parameter(parameters[0].detach().to(memory_format=torch.channels_last))
+        parameters[3].requires_grad_(False)
+        optimizer = kind([{"params": parameters[:9], "momentum": 0.9, "amsgrad": True}, {"params": parameters[9:]}], lr=0.1)
+        prepare(optimizer)
+        entries = optimizer.state_dict()["state"].items()
+        return {(at, key): (each.dtype, each.shape, each.stride()) for at, of in entries for key, each in of.items() if each is not None}
+
+    def update(optimizer: Any) -> None:
+        sum(p.sum() for p in updates.parameters_of(optimizer)).backward()
+        optimizer.step()
+
+    assert state(updates.settle) == state(update) != {}
 
 
 @pytest.mark.parametrize("changed", [False, True])
@@ -354,8 +373,7 @@ def test_a_step_hook_runs_once_on_survivors_and_on_new_ranks() -> None:
         state = State(objects, rank=0)
         if former:
             state.borrow(State(former, rank=0))
-        with mock.patch.object(updates, "SHARE_BYTES_MIN", 1):
-            state.settle()
+        state.settle()
         assert calls == [1]
 
 

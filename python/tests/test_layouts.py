@@ -13,7 +13,8 @@ from muster._state import records
 from muster._state.state import State
 from muster._tensors import skeleton
 from muster._tensors.parts import Part
-from muster._tensors.tensors import TensorFile, read
+from muster._tensors.tensors import TensorFile
+from state_files import read
 from processes import ranks
 from test_tensors import Holder
 from torch import nn

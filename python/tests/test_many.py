@@ -12,6 +12,7 @@ from muster._state import loading
 from muster._state.state import State
 from muster._tensors import coalescing, tensors
 from processes import ranks
+from state_files import read
 
 LAYERS = 300
 
@@ -56,7 +57,7 @@ class ManyTensorsTest(unittest.TestCase):
                 file.write(state.tensors())
             self.assertLess(copies.call_count, 20)
             self.assertEqual(1, heads.call_count)
-            other.load(tensors.read(os.path.join(folder, "state")))
+            other.load(read(os.path.join(folder, "state")))
             self.assert_same(state, other)
 
     def test_large_ones_are_alone_and_no_batch_is_larger_than_it_may_be(self) -> None:

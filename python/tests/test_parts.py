@@ -9,7 +9,8 @@ import torch
 from muster._snapshots.hoststates import Value
 from muster._tensors.parts import Part
 from muster._state.state import State
-from muster._tensors.tensors import LENGTH, TensorFile, read
+from muster._tensors.tensors import LENGTH, TensorFile
+from state_files import read
 from muster._state.updates import settle
 
 

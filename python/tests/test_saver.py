@@ -10,6 +10,7 @@ import torch
 from muster._tensors import tensors
 from muster._snapshots.saver import Saver
 from muster._state.state import State
+from state_files import read
 
 
 class SaverTest(unittest.TestCase):
@@ -45,7 +46,7 @@ class SaverTest(unittest.TestCase):
                 file = tensors.TensorFile(path, disk)
                 file.write({"a": torch.arange(3.0)})
                 file.write({"a": torch.arange(4.0)})
-            self.assertEqual([0, 1, 2, 3], tensors.read(path)["a"].tolist())
+            self.assertEqual([0, 1, 2, 3], read(path)["a"].tolist())
             self.assertEqual(["page.state"], os.listdir(disk))
             tensors.remove(path)
             self.assertEqual([[], []], [os.listdir(disk), os.listdir(folder + "/gone")])
@@ -57,7 +58,7 @@ class SaverTest(unittest.TestCase):
             file.write({"a": torch.zeros(3)})
             os.unlink(path)
             file.write({"a": torch.arange(3.0)})
-            self.assertEqual([0, 1, 2], tensors.read(path)["a"].tolist())
+            self.assertEqual([0, 1, 2], read(path)["a"].tolist())
 
 
 if __name__ == "__main__":

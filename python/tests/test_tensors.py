@@ -8,7 +8,8 @@ import unittest
 import torch
 
 from muster._state.state import State
-from muster._tensors.tensors import TensorFile, as_bytes, read
+from muster._tensors.tensors import TensorFile, as_bytes
+from state_files import read
 
 
 class Holder:

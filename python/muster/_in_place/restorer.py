@@ -119,7 +119,7 @@ class Restorer:
         except OSError as problem:
             raise Unreadable(problem) from problem
         saved: list[Any] = records.take_from(found, large)
-        run.state.load(found)
+        run.state.load(found, is_given=True)
         return saved
 
     def _complete(self, former: Any) -> None:

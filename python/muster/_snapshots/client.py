@@ -6,9 +6,10 @@ What goes into a snapshot is up to its users: `saver` has the state that recover
 
 from __future__ import annotations
 
+import contextlib
 import os
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import Future
 from typing import Any, NamedTuple
 
@@ -16,9 +17,10 @@ import torch
 
 from .._agent.connection import Connection
 from .._tensors.host_memory import await_room
-from .._tensors.tensors import TensorFile, read, remove
+from .._tensors.tensors import TensorFile, remove
 from .buffers import Buffer, Buffers
 from .preparation import Preparation
+from .ring import Ring
 
 MEMORY, STORAGE = "memory", "storage"
 SCRATCH = "files"  # in both folders of the snapshots; the Java class Checkpoints removes it
@@ -177,23 +179,28 @@ class Client:
 
     # ---- loading
 
-    def recall(self, generation: int, point: Point, parts: Any = None, gives_up: Callable[[], bool] = never, **names: Any) -> dict[str, Any]:
-        """The tensors of a saved state. Their memory is free once they are.
+    def recall(
+        self,
+        generation: int,
+        point: Point,
+        parts: Any = None,
+        gives_up: Callable[[], bool] = never,
+        live: Mapping[str, torch.Tensor] | None = None,
+        **names: Any,
+    ) -> dict[str, torch.Tensor]:
+        """The tensors of a saved state, which belong to the caller.
 
         parts: tensors that say which shards are wanted
+        live: tensors that receive the saved ones of their name, type and shape. After an error, they may hold anything
         names: `whole` or `prefixes`, as in the message `recall`"""
-        await_room(os.path.dirname(self._path), gives_up)  # or a sound state would count as one that does not load
+        folder = os.path.dirname(self._path)
+        await_room(folder, gives_up)  # or a sound state would count as one that does not load
         if parts:
             self.file.describe(parts)
-        self.file = TensorFile(self._path, self._disk)  # the agent makes another one
+        self.file = TensorFile(self._path, self._disk)
         state = {"restoreGeneration": point.generation, "startStep": point.number, "restoreFrom": point.place}
-        answer = self._requests.send("recall", generation=generation, **state, **names)
-        self._requests.wait_for(lambda: answer.done() or gives_up())
-        if gives_up():
-            raise OSError("the group ended")
         try:
-            if answer.result()["problem"]:
-                raise OSError(answer.result()["problem"])
-            return read(self._path)
+            with contextlib.closing(Ring(folder, live or {}, self._disk, gives_up)) as ring:
+                return ring.receive(self._requests.send("recall", generation=generation, **state, ring=ring.path, **names))
         finally:
             remove(self._path)

@@ -72,14 +72,15 @@ class Folder:
                 file.truncate(size)
 
     def _move(self, name: str, content: torch.Tensor) -> None:
-        """Frees the shared pages of each chunk that it has written, so that the host needs room for only one copy."""
+        """Frees the pages of each chunk that it has written, so that the host needs room for only one copy."""
         advise = ctypes.CDLL(None).madvise
         for offset in range(0, len(content), CHUNK_BYTES):
             chunk = content[offset : offset + CHUNK_BYTES]
             self._write(name, offset, chunk)
             lead = -chunk.data_ptr() % mmap.PAGESIZE
             pages = max(0, len(chunk) - lead) // mmap.PAGESIZE
-            advise(ctypes.c_void_p(chunk.data_ptr() + lead), ctypes.c_size_t(pages * mmap.PAGESIZE), mmap.MADV_REMOVE)
+            for advice in (mmap.MADV_REMOVE, mmap.MADV_DONTNEED):  # for a mapped file, and for private memory
+                advise(ctypes.c_void_p(chunk.data_ptr() + lead), ctypes.c_size_t(pages * mmap.PAGESIZE), advice)
 
     def _write(self, name: str, offset: int, content: torch.Tensor) -> None:
         with open(self.path / name, "r+b") as file:

@@ -162,7 +162,7 @@ class HostStates:
             found = self._left_out(state, problem)
         if not all(gather(found is not None)):
             return None
-        own.load(found)
+        own.load(found, is_given=True)
         return {name: value.state_dict() for name, value in own.objects.items()}
 
     def _recall(self, state):
@@ -172,8 +172,8 @@ class HostStates:
             return self._left_out(state, problem)
 
     def _read(self, state, wanted, whole):
-        found = self._client.recall(self._member.generation, state, wanted, whole=whole)
-        return {name: tensor.clone() for name, tensor in found.items()}
+        """Into new tensors, because the script keeps its objects as they are if no state can be read."""
+        return self._client.recall(self._member.generation, state, wanted, whole=whole)
 
     def _left_out(self, state, problem):
         self._unread = unreadable(state, str(problem), is_partial=GONE in str(problem))

@@ -279,14 +279,14 @@ class Saver:
 
     def recall(self, form: dict[str, Any], state: Any) -> dict[str, Any]:
         """The tensors that `state` needs of what the group starts from, with the records of ranks; OSError: they
-        cannot be read."""
+        cannot be read. Most of them are the state's own tensors, which are overwritten."""
         if not state.whole():
-            return self._recall(form, None, None)
+            return self._recall(form, state, None, None)
         state.settle()
         ranks = [f"{records.TENSOR}{rank}" for rank in records.read_by(form["rank"], form["worldSize"])]
-        return read_parts(state, lambda wanted, whole: self._recall(form, wanted, whole + ranks))
+        return read_parts(state, lambda wanted, whole: self._recall(form, state, wanted, whole + ranks))
 
-    def _recall(self, form: dict[str, Any], wanted: Any, whole: list[str] | None) -> dict[str, Any]:
+    def _recall(self, form: dict[str, Any], state: Any, wanted: Any, whole: list[str] | None) -> dict[str, Any]:
         self._settle()  # a snapshot of the former group may still be read from the file
         generation, point = form["generation"], Point(form["restoreGeneration"], form["startStep"], form["restoreFrom"])
-        return self._client.recall(generation, point, wanted, lambda: self._agent.over(generation), whole=whole)
+        return self._client.recall(generation, point, wanted, lambda: self._agent.over(generation), state.targets(), whole=whole)

@@ -344,13 +344,15 @@ class State:
         return unpack(rest.tensor if isinstance(rest, Part) else rest)
 
     @without_collector()
-    def load(self, found: dict[str, Any]) -> None:
-        """The inverse of `tensors`. What cannot be written in place is cloned: some objects keep the very tensors they are given."""
+    def load(self, found: dict[str, Any], is_given: bool = False) -> None:
+        """The inverse of `tensors`. What cannot be written in place is cloned: some objects keep the very tensors they are given.
+
+        is_given: nothing else refers to the tensors, so none is cloned"""
         rest = self._rest(found)
         self._groups.follow(rest.get(added_groups.KEY, {}))
         self._check(rest)
         self.loaded_as_constructed = rest.get(hyperparameters.KEY)
-        targets = self._targets(self.objects if self._rank is not None else self.models())
+        targets = self.targets()
         leaves_now = dict(self._leaves()) if self._rank is not None else {}
         own = {}
         for name, value in found.items():
@@ -359,7 +361,7 @@ class State:
                 write(target, tensor)
                 own[name] = leaves_now.get(name, target)
             else:
-                own[name] = like(leaves_now.get(name), tensor.clone())
+                own[name] = like(leaves_now.get(name), tensor if is_given else tensor.clone())
         self._join(rest, own)
         for name in rest.keys() & set(self._apart or ()):
             if all(place.name in own for place in places(rest[name])):
@@ -402,6 +404,10 @@ class State:
     def models(self) -> dict[str, Any]:
         """The objects that are modules, by name."""
         return {name: own for name, own in self.objects.items() if isinstance(own, torch.nn.Module)}
+
+    def targets(self) -> dict[str, torch.Tensor]:
+        """The tensors that `load` writes a saved state into."""
+        return self._targets(self.objects if self._rank is not None else self.models())
 
     def _targets(self, names: Collection[str]) -> dict[str, torch.Tensor]:
         """The tensors of these objects that a state can be written straight into, as `tensors` names them."""

@@ -13,17 +13,13 @@ import torch
 from .._overhead.budget import BOOKKEEPING, charged
 from .._patching import Patches
 from .._patching.compiler import compiler_probe, uncompiled
-from .._tensors.memory import size_of
+from .._tensors.memory import prefer_huge_pages
 from .._tensors.parts import DTensor, Part, like, local, stored
 from .fused_update import Condition, FusedUpdate
 from .scalers import ScaleAttributes
 from .sharded_optimizer import as_whole, is_elementwise, zeros
 from .unseen_updates import UnseenUpdates
 from .zero import is_zero
-
-# `settle` makes gradients for this many shares of the parameters, one share after the other.
-SHARES = 8
-SHARE_BYTES_MIN = 16 << 20
 
 
 class Updates:
@@ -208,11 +204,16 @@ def settle(optimizer: Any) -> None:
         group["lr"] = torch.zeros_like(group["lr"]) if torch.is_tensor(group["lr"]) else 0.0
     optimizer.zero_grad(set_to_none=True)
     try:
-        for share in _shares(optimizer):
-            for parameter in share:
-                parameter.grad = zeros(parameter)
-            optimizer.step()
-            optimizer.zero_grad(set_to_none=True)
+        kinds = _kinds(optimizer)
+        for parameter, *_ in kinds:
+            parameter.grad = zeros(parameter)
+        optimizer.step()
+        optimizer.zero_grad(set_to_none=True)
+        for example, *others in (kind for kind in kinds if kind[0] in optimizer.state):
+            for parameter in others:
+                optimizer.state[parameter] = {key: _blank(value, parameter) for key, value in optimizer.state[example].items()}
+        for parameter in filter(optimizer.state.__contains__, parameters_of(optimizer)):  # in the order that an update gives
+            optimizer.state[parameter] = optimizer.state.pop(parameter)
     except BaseException:
         optimizer.state.clear()  # a part of it would pass for all
         raise
@@ -221,22 +222,25 @@ def settle(optimizer: Any) -> None:
             group["lr"] = rate
 
 
-def _shares(optimizer: Any) -> list[list[torch.Tensor]]:
-    """One share for an optimizer that may need all gradients at once."""
-    trained = [p for p in parameters_of(optimizer) if p.requires_grad]
-    if not is_elementwise(optimizer):
-        return [trained]
-    sizes = [size_of(stored(p)) for p in trained]
-    limit = max(SHARE_BYTES_MIN, sum(sizes) // SHARES)
-    shares: list[list[torch.Tensor]] = [[]]
-    filled = 0
-    for parameter, size in zip(trained, sizes):
-        if filled and filled + size > limit:
-            shares.append([])
-            filled = 0
-        shares[-1].append(parameter)
-        filled += size
-    return shares
+def _kinds(optimizer: Any) -> list[list[torch.Tensor]]:
+    """The trained parameters, in lists whose states differ only in their shapes. An update of each list's first and smallest
+    parameter shows the state of the others, and takes no time."""
+    kinds: dict[Any, list[torch.Tensor]] = {}
+    is_by_element = is_elementwise(optimizer)
+    for number, group in enumerate(optimizer.param_groups):
+        for p in (p for p in group["params"] if p.requires_grad):
+            is_alike = is_by_element and p.dim() and type(p) in (torch.nn.Parameter, torch.Tensor, DTensor)
+            kinds.setdefault((number, type(p), p.dtype, p.device) if is_alike else id(p), []).append(p)
+    return [sorted(kind, key=lambda p: p.numel()) for kind in kinds.values()]
+
+
+def _blank(example: Any, parameter: torch.Tensor) -> Any:
+    """example: an entry in the state of another parameter"""
+    if not torch.is_tensor(example) or not example.dim():
+        return example.clone() if torch.is_tensor(example) else example
+    blank = torch.empty_like(stored(parameter), dtype=example.dtype)
+    prefer_huge_pages(blank)
+    return like(parameter, blank.zero_())
 
 
 def borrow_state(optimizer: Any, former: Any) -> bool:

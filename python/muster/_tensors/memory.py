@@ -64,9 +64,9 @@ def prefer_huge_pages(tensor: torch.Tensor) -> None:
 
 
 def advise_huge_pages(address: int, size: int) -> None:
-    """For the whole pages in this range of bytes."""
-    begin = address + -address % mmap.PAGESIZE
-    length = (address + size - begin) // mmap.PAGESIZE * mmap.PAGESIZE
+    """For all pages that this range of bytes touches, so that a huge page can span the border between two tensors."""
+    begin = address - address % mmap.PAGESIZE
+    length = address + size - begin
     with contextlib.suppress(AttributeError):  # only Linux has them
         ctypes.CDLL(None).madvise(ctypes.c_void_p(begin), ctypes.c_size_t(length), mmap.MADV_HUGEPAGE)
 

@@ -223,7 +223,7 @@ final class LargeTrainerRuns {
   void assertOperationsAreExact() throws IOException {
     var operator = new Operations(muster);
     var run = named(0, ranks, " --nnodes 1 " + Operations.NO_PERIODIC_CHECKPOINT + EVERY_SECOND);
- operator.pauseSaveAndReplace(run);
+    operator.pauseSaveAndReplace(run);
     assertThat(operator.reload(0)).contains("reload 1 took over after step " + operator.held());
     assertThat(run.awaitExit()).isZero();
     assertThat(resumes(run.output())).hasSize(3);

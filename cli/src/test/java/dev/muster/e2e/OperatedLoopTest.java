@@ -30,7 +30,7 @@ class OperatedLoopTest {
             "2",
             "--elastic=" + elastic,
             "-Dmuster.checkpoint.memory-every=2",
- Operations.NO_PERIODIC_CHECKPOINT,
+            Operations.NO_PERIODIC_CHECKPOINT,
             Torch.python(),
             script.toString());
     operator.pauseSaveAndReplace(run);

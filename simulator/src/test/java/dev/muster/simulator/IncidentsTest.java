@@ -1,8 +1,5 @@
 package dev.muster.simulator;
 
-import dev.muster.protocol.WorkerId;
-import java.util.HashSet;
-import java.util.Set;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.muster.master.job.Job;
@@ -15,6 +12,7 @@ import dev.muster.master.wiring.JournalSnapshots;
 import dev.muster.protocol.NodeId;
 import dev.muster.protocol.PeerId;
 import dev.muster.protocol.RunId;
+import dev.muster.protocol.WorkerId;
 import dev.muster.protocol.core.Buggified;
 import dev.muster.protocol.core.CounterRandom;
 import dev.muster.protocol.core.Observation;
@@ -24,8 +22,10 @@ import dev.muster.protocol.message.ToMaster;
 import dev.muster.protocol.run.Result;
 import java.io.IOException;
 import java.util.ArrayList;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -78,8 +78,8 @@ class IncidentsTest {
     agents.clear();
     masters.clear();
     told.clear();
- givenUp.clear();
- skips = 0;
+    givenUp.clear();
+    skips = 0;
     result = null;
     formed = 0;
     masterDown = false;
@@ -267,14 +267,14 @@ class IncidentsTest {
       return;
     }
     formed = all.size();
- noteWorkersGivenUp();
+    noteWorkersGivenUp();
     long start = ((Number) all.getLast().fields().get("startStep")).longValue();
     long best =
         agents.stream()
             .filter(agent -> !agent.mute || world.nowNs() - agent.leasedNs < LEASE_NS)
             .flatMap(agent -> agent.workers().stream())
-.filter(worker -> !givenUp.contains(worker))
-.mapToLong(worker -> shared.holds.getOrDefault(worker, 0L))
+            .filter(worker -> !givenUp.contains(worker))
+            .mapToLong(worker -> shared.holds.getOrDefault(worker, 0L))
             .max()
             .orElse(0);
     assertThat(start)

@@ -3,35 +3,24 @@ package dev.muster.worker.host;
 import dev.muster.protocol.WorkerId;
 import dev.muster.protocol.local.FromWorker;
 import dev.muster.protocol.local.LocalMessage;
-import dev.muster.protocol.local.RestoreProblem;
 import dev.muster.protocol.local.ToWorker;
-import dev.muster.state.restore.Restore;
-import dev.muster.state.restore.StateSource;
-import dev.muster.state.restore.StorageRetries;
 import dev.muster.state.snapshot.Outcome;
 import dev.muster.state.snapshot.SharedBuffers;
 import dev.muster.state.snapshot.SnapshotPlaces;
 import dev.muster.state.snapshot.SnapshotPoint;
 import dev.muster.state.snapshot.SnapshotWriter;
 import dev.muster.state.storage.MappedState;
-import dev.muster.state.storage.MappedState.Wanted;
-import dev.muster.state.storage.SavedFiles;
 import dev.muster.worker.agent.AgentEvent;
-import dev.muster.worker.runtime.SavedStates;
 import java.io.IOException;
 import java.lang.foreign.Arena;
 import java.lang.management.ManagementFactory;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.util.Collection;
-import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.concurrent.CancellationException;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.BiConsumer;
 import java.util.function.Consumer;
-import java.util.stream.Stream;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -49,17 +38,14 @@ final class StateDesk implements AutoCloseable {
 
   private final Pages pages;
   private final Checkpoints checkpoints;
-  private final NodeMemory memory;
+
   private final BufferAllocator allocator;
   private final BiConsumer<WorkerId, ToWorker> answers;
   private final Consumer<AgentEvent> sink;
   private final BatchQueue queue = new BatchQueue("agent-states");
   private final Map<WorkerId, SnapshotWriter> writers = new ConcurrentHashMap<>();
   private volatile long resuming; // the newest generation whose ranks have asked for a state
-  private final SharedSources sources = new SharedSources();
-  private final StorageRetries retries = new StorageRetries();
-  private final SpaceClaims claims = new SpaceClaims();
-  private volatile long recallingGeneration; // of the newest request
+  private final Recalls recalls;
 
   StateDesk(
       Pages pages,
@@ -69,8 +55,9 @@ final class StateDesk implements AutoCloseable {
       Consumer<AgentEvent> sink) {
     this.pages = pages;
     this.checkpoints = checkpoints;
-    this.memory = memory;
+
     this.allocator = new BufferAllocator(checkpoints, memory, sink, System::nanoTime);
+    this.recalls = new Recalls(pages, checkpoints, bytes -> allocator.choose(bytes, places()));
     this.answers = answers;
     this.sink = sink;
   }
@@ -87,13 +74,13 @@ final class StateDesk implements AutoCloseable {
       case FromWorker.Prepare m -> inParallel(worker, () -> prepare(worker, m));
       case FromWorker.Reserve m -> inParallel(worker, () -> reserve(worker, m));
       case FromWorker.Filled m -> inParallel(worker, () -> filled(worker, m));
-      case FromWorker.Recall m when m.prefixes() != null ->
-          inParallel(worker, () -> recall(worker, m));
+
       case FromWorker.Recall recall -> resume(worker, recall);
       case FromWorker.Persist persist -> execute(() -> persist(worker, persist));
       // The listing that follows has the snapshots of all earlier requests.
       case FromWorker.FindState m -> {
         resuming = m.generation();
+        recalls.supersede(m.generation());
         yield execute(() -> sink.accept(new AgentEvent.Said(worker, m)));
       }
       case FromWorker.Note note -> {
@@ -118,7 +105,10 @@ final class StateDesk implements AutoCloseable {
 
   /** At the same time as the other recalls of that state, but never as a save: it rolls back. */
   private boolean resume(WorkerId worker, FromWorker.Recall m) {
-    recallingGeneration = m.generation();
+    recalls.supersede(m.generation());
+    if (m.prefixes() != null) { // a rank that saves files rolls nothing back
+      return inParallel(worker, () -> recall(worker, m));
+    }
     var state = List.of(m.generation(), m.restoreGeneration(), m.startStep());
     queue.inBatch(state, worker, () -> recall(worker, m));
     return true;
@@ -284,11 +274,7 @@ final class StateDesk implements AutoCloseable {
   private void recall(WorkerId worker, FromWorker.Recall m) {
     String problem = "";
     try {
-      if (ToWorker.Form.STORAGE.equals(m.restoreFrom())) {
-        retries.read(() -> read(worker, m), checkpoints::opened);
-      } else {
-        read(worker, m);
-      }
+      recalls.read(worker, m);
       if (m.prefixes() == null) { // a rank that saves files names the snapshot to keep
         rollBack(worker, m);
       }
@@ -298,62 +284,6 @@ final class StateDesk implements AutoCloseable {
     answers.accept(worker, new ToWorker.Recalled(m.generation(), m.startStep(), problem));
   }
 
-  private Void read(WorkerId worker, FromWorker.Recall m) throws IOException {
-    sources.read(sourceKey(m), () -> open(m), source -> load(worker, m, source));
-    return null;
-  }
-
-  /** A source in memory has only the snapshots that were complete when it was opened. */
-  private List<?> sourceKey(FromWorker.Recall m) {
-    var snapshots = ToWorker.Form.MEMORY.equals(m.restoreFrom()) ? checkpoints.census() : List.of();
-    return List.of(m.restoreFrom(), m.restoreGeneration(), m.startStep(), snapshots);
-  }
-
-  /** The agent's own client of a bucket has its connections open, and limits their number. */
-  private StateSource open(FromWorker.Recall m) throws IOException {
-    return ToWorker.Form.STORAGE.equals(m.restoreFrom())
-        ? checkpoints.signed(m.startStep(), m.restoreGeneration())
-        : new SavedStates(checkpoints.snapshots(), checkpoints.storage())
-            .open(m.restoreFrom(), m.restoreGeneration(), m.startStep());
-  }
-
-  private void load(WorkerId worker, FromWorker.Recall m, StateSource source) throws IOException {
-    if (source.pieces().isEmpty()) {
-      throw new IOException(
-          "not in the memory of this host: generation=%d step=%d absent=%s"
-              .formatted(m.restoreGeneration(), m.startStep(), source.absent()));
-    }
-    long beganNs = System.nanoTime();
-    try (var arena = Arena.ofShared()) {
-      var wanted = wanted(worker, m, source, arena);
-      long bytes = MappedState.sizeBytes(wanted);
-      try (var _ = claims.claim(bytes, this::sharedMemoryLeft)) {
-        var targets = MappedState.create(room(worker, bytes), wanted, arena);
-        var loaded = Restore.load(source, targets, () -> requireWanted(m));
-        long ms = (System.nanoTime() - beganNs) / 1_000_000;
-        LOG.info(
-            "recalled: worker={} step={} bytes={} ms={}",
-            worker,
-            loaded.step(),
-            loaded.bytes(),
-            ms);
-      }
-    }
-  }
-
-  /** A mapped file takes its pages only as it is filled, from the same memory as the ranks. */
-  private long sharedMemoryLeft() {
-    var shared = checkpoints.places().shared().getParent();
-    return Math.min(checkpoints.script().loaders().forSnapshots(shared), memory.forSnapshots(true));
-  }
-
-  /** The next group must not wait for minutes of reading for a group that has ended. */
-  private void requireWanted(FromWorker.Recall m) {
-    if (m.prefixes() == null && m.generation() < recallingGeneration) {
-      throw new CancellationException("the group has ended: generation=" + m.generation());
-    }
-  }
-
   private synchronized void rollBack(WorkerId worker, FromWorker.Recall m) {
     if (checkpoints.isNamedByPlace(worker) && !checkpoints.snapshots().isEmpty()) {
       writer(worker); // it goes on with the snapshots of a process before it
@@ -361,64 +291,11 @@ final class StateDesk implements AutoCloseable {
     writers.values().forEach(w -> w.rollBack(m.restoreGeneration(), m.startStep()));
   }
 
-  private Collection<Wanted> wanted(
-      WorkerId worker, FromWorker.Recall m, StateSource source, Arena arena) throws IOException {
-    boolean files = source.pieces().stream().anyMatch(piece -> SavedFiles.isNote(piece.name()));
-    if (files != (m.prefixes() != null)) {
-      throw new IOException(
-          RestoreProblem.MISMATCH.tagged(
-              files ? "it consists of the files of a framework's own save" : "it has no files"));
-    }
-    if (files) {
-      return all(source).stream()
-          .filter(tensor -> m.prefixes().stream().anyMatch(tensor.name()::startsWith))
-          .toList();
-    }
-    return m.whole() == null ? all(source) : parts(worker, m.whole(), source, arena);
-  }
-
-  /** Returns a request for the whole of each tensor in the source. */
-  private static Collection<Wanted> all(StateSource source) {
-    var wanted = new LinkedHashMap<String, Wanted>();
-    for (var piece : source.pieces()) {
-      wanted.putIfAbsent(piece.name(), Wanted.whole(piece.name(), piece.type(), piece.shape()));
-    }
-    return wanted.values();
-  }
-
-  /** What the worker has asked for in its file, and of these the whole, where there are any. */
-  private List<Wanted> parts(WorkerId worker, List<String> whole, StateSource source, Arena arena)
-      throws IOException {
-    var others = all(source).stream().filter(tensor -> whole.contains(tensor.name()));
-    var parts =
-        MappedState.read(file(worker), arena).stream()
-            .filter(tensor -> !whole.contains(tensor.name()))
-            .map(Wanted::like);
-    return Stream.concat(parts, others).toList();
-  }
-
   private Path file(WorkerId worker) {
     return LocalMessage.stateFile(pages.file(worker));
   }
 
   /** Without room in shared memory a state lies on disk, with a link in its place. */
-  private Path room(WorkerId worker, long bytes) throws IOException {
-    var file = file(worker);
-    remove(file);
-    if (checkpoints.snapshots().isEmpty()) {
-      return file;
-    }
-    var shared = Path.of(checkpoints.snapshots().getFirst());
-    var chosen = allocator.choose(bytes, places());
-    if (chosen.equals(shared)) {
-      return file;
-    }
-    var onDisk = chosen.resolve(file.getFileName());
-    Files.deleteIfExists(onDisk);
-    Files.createSymbolicLink(file, onDisk);
-    return onDisk;
-  }
-
   private static void remove(Path file) throws IOException {
     if (Files.isSymbolicLink(file)) {
       Files.deleteIfExists(Files.readSymbolicLink(file));
@@ -446,7 +323,7 @@ final class StateDesk implements AutoCloseable {
   /** Waits for the saves that are under way. */
   @Override
   public void close() {
-    recallingGeneration = Long.MAX_VALUE;
+    recalls.supersede(Long.MAX_VALUE);
     execute(() -> writers.values().forEach(SnapshotWriter::close));
     queue.finish();
   }

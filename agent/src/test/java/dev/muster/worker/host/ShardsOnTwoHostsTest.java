@@ -16,13 +16,13 @@ import dev.muster.protocol.message.ToMaster;
 import dev.muster.protocol.run.RunFolder;
 import dev.muster.state.bulk.BulkLimits;
 import dev.muster.state.bulk.BulkTransport;
+import dev.muster.state.restore.Wanted;
 import dev.muster.state.snapshot.HostMemory;
 import dev.muster.state.snapshot.SnapshotCensus;
 import dev.muster.state.snapshot.SnapshotPoint;
 import dev.muster.state.snapshot.SnapshotWriter;
 import dev.muster.state.storage.ElementType;
 import dev.muster.state.storage.MappedState;
-import dev.muster.state.storage.MappedState.Wanted;
 import dev.muster.worker.agent.AgentAction;
 import dev.muster.worker.agent.AgentEvent;
 import java.io.IOException;
@@ -46,8 +46,8 @@ import org.junit.jupiter.api.io.TempDir;
 @Timeout(120)
 class ShardsOnTwoHostsTest {
   private static final long SHARD_BYTES = HeldSnapshots.IN_PLACE_BYTES_MIN;
-  private static final List<Wanted> STATE =
-      List.of(Wanted.whole("w", ElementType.I64, List.of(SHARD_BYTES / Long.BYTES)));
+  private static final Wanted STATE =
+      Wanted.whole("w", ElementType.I64, List.of(SHARD_BYTES / Long.BYTES));
 
   @TempDir Path folder;
   private volatile long availableBytes = 1L << 40;
@@ -104,7 +104,7 @@ class ShardsOnTwoHostsTest {
 
     ToWorker.Reserved reserve(long step, boolean last) throws Exception {
       try (var arena = Arena.ofShared()) {
-        MappedState.create(LocalMessage.stateFile(pages.file(worker)), STATE, arena);
+        StateFiles.create(LocalMessage.stateFile(pages.file(worker)), STATE, arena);
       }
       return ask(request(step, last), ToWorker.Reserved.class);
     }
@@ -230,7 +230,8 @@ class ShardsOnTwoHostsTest {
     var allocator = new BufferAllocator(first.checkpoints, first.memory, _ -> {}, nowNs::get);
     try (var arena = Arena.ofShared();
         var writer = new SnapshotWriter(places, Checkpoints.name(first.worker))) {
-      var state = MappedState.create(folder.resolve("state"), STATE, arena);
+      StateFiles.create(folder.resolve("state"), STATE, arena);
+      var state = MappedState.read(folder.resolve("state"), arena);
       long bytes = writer.shared().describe(new SnapshotPoint(3, 1, 0, 2), state);
       var request = first.request(3, false);
       assertThat(allocator.reserve(first.worker, request, writer.shared(), bytes, places))

@@ -11,13 +11,12 @@ import dev.muster.protocol.local.FromWorker;
 import dev.muster.protocol.local.LocalMessage;
 import dev.muster.protocol.local.ToWorker;
 import dev.muster.protocol.run.RunFolder;
+import dev.muster.state.restore.Wanted;
 import dev.muster.state.snapshot.SnapshotPlaces;
 import dev.muster.state.snapshot.SnapshotReader;
 import dev.muster.state.storage.Box;
 import dev.muster.state.storage.Box.Side;
 import dev.muster.state.storage.ElementType;
-import dev.muster.state.storage.MappedState;
-import dev.muster.state.storage.MappedState.Wanted;
 import dev.muster.worker.agent.AgentAction;
 import dev.muster.worker.agent.AgentEvent;
 import java.io.IOException;
@@ -59,6 +58,7 @@ class StateDeskTest {
   private final BlockingQueue<ToWorker> answers = new LinkedBlockingQueue<>();
   private final BlockingQueue<AgentEvent> events = new LinkedBlockingQueue<>();
   private volatile long availableBytes = 1L << 40;
+  private final List<ReceivingRank> ranks = new ArrayList<>();
   private List<Long> keeps;
   private Long keepFreeBytes;
   private Pages pages;
@@ -78,8 +78,11 @@ class StateDeskTest {
   }
 
   @AfterEach
-  void close() {
+  void close() throws IOException {
     desk.close();
+    for (var rank : ranks) {
+      rank.close();
+    }
     checkpoints.close();
   }
 
@@ -108,8 +111,7 @@ class StateDeskTest {
     int from = 7 * shard / shards;
     int to = 7 * (shard + 1) / shards;
     try (var arena = Arena.ofShared()) {
-      var memory =
-          MappedState.create(file(worker), List.of(part(from, to)), arena).getFirst().memory();
+      var memory = StateFiles.create(file(worker), part(from, to), arena);
       for (int i = from; i < to; i++) {
         memory.setAtIndex(ValueLayout.JAVA_LONG, i - from, 100 * step + i);
       }
@@ -120,7 +122,7 @@ class StateDeskTest {
 
   private ToWorker.Reserved reserve(long step, boolean last) throws Exception {
     try (var arena = Arena.ofShared()) {
-      MappedState.create(file(ONE), List.of(part(0, 7)), arena);
+      StateFiles.create(file(ONE), part(0, 7), arena);
     }
     desk.takes(
         ONE, new FromWorker.Reserve(1, step, 0, 1, 1, true, false, last, keeps, keepFreeBytes));
@@ -169,16 +171,24 @@ class StateDeskTest {
   private List<Long> recall(WorkerId worker, String place, long step, int from, int to)
       throws Exception {
     try (var arena = Arena.ofShared()) {
-      MappedState.create(file(worker), List.of(part(from, to)), arena);
+      StateFiles.create(file(worker), part(from, to), arena);
     }
-    desk.takes(worker, new FromWorker.Recall(2, step, place, 1, List.of("none such"), null));
+    var rank = rank().serving();
+    desk.takes(
+        worker,
+        new FromWorker.Recall(
+            2, step, place, 1, rank.socket.toString(), List.of("none such"), null));
     assertThat(answer(ToWorker.Recalled.class).problem()).isEmpty();
-    try (var arena = Arena.ofShared()) {
-      var memory = MappedState.read(file(worker), arena).getFirst().memory();
-      return IntStream.range(0, to - from)
-          .mapToObj(i -> memory.getAtIndex(ValueLayout.JAVA_LONG, i))
-          .toList();
-    }
+    return rank.numbers();
+  }
+
+  private ReceivingRank rank() throws IOException {
+    ranks.add(new ReceivingRank(folder));
+    return ranks.getLast();
+  }
+
+  private String ring() throws IOException {
+    return rank().serving().socket.toString();
   }
 
   private ToWorker.Noted note(String name, String text) throws InterruptedException {
@@ -364,18 +374,13 @@ class StateDeskTest {
     persistTogether();
     GatedModule.gate = new CountDownLatch(2);
     try (var arena = Arena.ofShared()) {
-      MappedState.create(file(ONE), List.of(part(0, 3)), arena);
-      MappedState.create(file(OTHER), List.of(part(3, 7)), arena);
-      desk.takes(ONE, new FromWorker.Recall(2, 5, "storage", 1, List.of(), null));
-      desk.takes(OTHER, new FromWorker.Recall(2, 5, "storage", 1, List.of(), null));
+      StateFiles.create(file(ONE), part(0, 3), arena);
+      StateFiles.create(file(OTHER), part(3, 7), arena);
+      desk.takes(ONE, new FromWorker.Recall(2, 5, "storage", 1, ring(), List.of(), null));
+      desk.takes(OTHER, new FromWorker.Recall(2, 5, "storage", 1, ring(), List.of(), null));
       assertThat(answer(ToWorker.Recalled.class).problem()).isEmpty();
       assertThat(answer(ToWorker.Recalled.class).problem()).isEmpty();
-      assertThat(
-              MappedState.read(file(OTHER), arena)
-                  .getFirst()
-                  .memory()
-                  .toArray(ValueLayout.JAVA_LONG_UNALIGNED))
-          .containsExactly(503, 504, 505, 506);
+      assertThat(ranks.getLast().numbers()).containsExactly(503L, 504L, 505L, 506L);
     }
   }
 
@@ -383,11 +388,28 @@ class StateDeskTest {
   void givenARecallOfAGroupThatHasEnded_whenTheNextAsks_thenItIsGivenUp() throws Exception {
     persistTogether();
     GatedModule.gate = new CountDownLatch(2);
-    desk.takes(ONE, new FromWorker.Recall(2, 5, "storage", 1, null, null));
-    desk.takes(ONE, new FromWorker.Recall(3, 5, "storage", 1, null, null));
+    desk.takes(ONE, new FromWorker.Recall(2, 5, "storage", 1, ring(), null, null));
+    desk.takes(ONE, new FromWorker.Recall(3, 5, "storage", 1, ring(), null, null));
     GatedModule.gate.countDown();
-    assertThat(answer(ToWorker.Recalled.class).problem()).contains("the group has ended");
+    assertThat(answer(ToWorker.Recalled.class).problem())
+        .containsAnyOf("the group has ended", "no longer waits");
     assertThat(answer(ToWorker.Recalled.class)).isEqualTo(new ToWorker.Recalled(3, 5, ""));
+  }
+
+  @Test
+  void givenARankThatFreezesWhileItIsRestored_whenTheNextGroupAsks_thenThatGroupGetsItsState()
+      throws Exception {
+    keep(ONE, 5, 0, 1);
+    var frozen = rank();
+    desk.takes(ONE, new FromWorker.Recall(2, 5, "memory", 1, frozen.socket.toString(), null, null));
+    try (var _ = frozen.accept()) {
+      desk.takes(OTHER, new FromWorker.Recall(3, 5, "memory", 1, ring(), null, null));
+      assertThat(answer(ToWorker.Recalled.class).problem())
+          .isNotEmpty()
+          .doesNotContain("[damaged]");
+      assertThat(answer(ToWorker.Recalled.class)).isEqualTo(new ToWorker.Recalled(3, 5, ""));
+    }
+    assertThat(ranks.getLast().numbers()).hasSize(7).startsWith(500L);
   }
 
   /** The job of this test leaves its ranks 1 ns to stop. */
@@ -431,11 +453,11 @@ class StateDeskTest {
   void givenAStateThatNobodyHas_whenRecalled_thenTheAnswerSaysSo() throws Exception {
     keep(ONE, 4, 0, 1);
     persist(ONE, 4);
-    desk.takes(ONE, new FromWorker.Recall(2, 5, "memory", 1, null, null));
+    desk.takes(ONE, new FromWorker.Recall(2, 5, "memory", 1, ring(), null, null));
     var ofMemory = answer(ToWorker.Recalled.class);
     assertThat(ofMemory).isEqualTo(new ToWorker.Recalled(2, 5, ofMemory.problem()));
     assertThat(ofMemory.problem()).contains("memory of this host", "step=5", "generation=1");
-    desk.takes(ONE, new FromWorker.Recall(2, 5, "storage", 1, null, null));
+    desk.takes(ONE, new FromWorker.Recall(2, 5, "storage", 1, ring(), null, null));
     assertThat(answer(ToWorker.Recalled.class).problem()).contains("step=5");
     assertThat(recall(OTHER, "memory", 4, 0, 2)).as("the other state").containsExactly(400L, 401L);
   }
@@ -461,16 +483,16 @@ class StateDeskTest {
   void givenStatesOfBothKinds_whenRecalledAsTheOther_thenTheyDoNotFit() throws Exception {
     keep(ONE, 5, 0, 1);
     try (var arena = Arena.ofShared()) {
-      MappedState.create(
-          file(ONE), List.of(Wanted.whole("muster.files.0.json", ElementType.U8, SHAPE)), arena);
+      StateFiles.create(
+          file(ONE), Wanted.whole("muster.files.0.json", ElementType.U8, SHAPE), arena);
     }
     desk.takes(ONE, new FromWorker.Keep(1, 6, 0, 1, 0, 0));
     answer(ToWorker.Kept.class);
-    desk.takes(OTHER, new FromWorker.Recall(2, 5, "memory", 1, null, List.of()));
+    desk.takes(OTHER, new FromWorker.Recall(2, 5, "memory", 1, ring(), null, List.of()));
     assertThat(answer(ToWorker.Recalled.class).problem()).startsWith("[mismatch]");
-    desk.takes(OTHER, new FromWorker.Recall(2, 6, "memory", 1, null, null));
+    desk.takes(OTHER, new FromWorker.Recall(2, 6, "memory", 1, ring(), null, null));
     assertThat(answer(ToWorker.Recalled.class).problem()).startsWith("[mismatch]");
-    desk.takes(OTHER, new FromWorker.Recall(2, 6, "memory", 1, null, List.of()));
+    desk.takes(OTHER, new FromWorker.Recall(2, 6, "memory", 1, ring(), null, List.of()));
     assertThat(answer(ToWorker.Recalled.class).problem()).isEmpty();
   }
 }

@@ -11,10 +11,12 @@ import mmap
 import os
 import shutil
 import socket
+import subprocess
 import sys
 import threading
 import time
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -24,10 +26,14 @@ import torch.distributed as dist
 import torch.distributed.checkpoint as dcp
 from torch.distributed.checkpoint.filesystem import SerializationFormat
 from torch.distributed.checkpoint.staging import DefaultStager, StagingOptions
+from torch.distributed.checkpoint.state_dict import get_state_dict, set_state_dict
 from torch.distributed.device_mesh import init_device_mesh
-from torch.distributed.tensor import Shard, empty
+from torch.distributed.fsdp import fully_shard
 
-WIDTH, CHUNK_BYTES, LINK_PORT = 2048, 8 << 20, 29501
+WIDTH, CHUNK_BYTES, LANES = 2048, 4 << 20, (1, 4)
+GROUP_PORT, LINK_PORT, LOADER_PORT = 29500, 29501, 29502
+PAUSE_SECONDS = 3  # as in a training; pages that were freed a moment ago are much cheaper on a virtual machine
+ALLOCATORS = {"small pages": {}, "huge pages": {"THP_MEM_ALLOC_ENABLE": "1"}}
 RANK, LAYERS, ROUNDS, FOLDER = int(sys.argv[1]), int(sys.argv[2]), int(sys.argv[3]), Path(sys.argv[4])
 SHARE_BYTES = LAYERS * WIDTH * WIDTH * 12 // 2
 FILE_FLAGS = {"through the page cache": 0, "O_DIRECT": os.O_DIRECT}
@@ -46,12 +52,17 @@ def timed(work: Work, prepare: Work) -> float:
     return float(slowest)
 
 
-def measure(figure: str, settings: dict[str, Work], prepare: Work = lambda: None) -> None:
-    tried = {name: timed(work, prepare) for name, work in settings.items()}
+def report(figure: str, settings: dict[str, Callable[[], float]]) -> None:
+    """settings: each returns the same seconds on both ranks"""
+    tried = {name: time_once() for name, time_once in settings.items()}
     best = min(tried, key=tried.__getitem__)
-    seconds = [timed(settings[best], prepare) for _ in range(ROUNDS)]
+    seconds = [settings[best]() for _ in range(ROUNDS)]
     if RANK == 0:
         print(figure, *seconds, ";", best, flush=True)
+
+
+def measure(figure: str, settings: dict[str, Work], prepare: Work = lambda: None) -> None:
+    report(figure, {name: partial(timed, work, prepare) for name, work in settings.items()})
 
 
 def empty_folder() -> None:
@@ -97,17 +108,36 @@ def exchange(link: socket.socket, source: mmap.mmap, target: mmap.mmap) -> None:
     sender.join()
 
 
-def write(flags: int, source: mmap.mmap) -> None:
-    with open(os.open(FOLDER / str(RANK), os.O_WRONLY | os.O_CREAT | flags), "wb", buffering=0) as file:
-        if sum(map(file.write, chunks(source))) != SHARE_BYTES:
-            raise OSError(f"the disk of {FOLDER} is full")
-        os.fsync(file.fileno())
+def in_lanes(flags: int, move: Callable[[int, memoryview, int], int], buffers: list[memoryview]) -> None:
+    """Each lane moves its chunks of the file through one small buffer, so only the device and the kernel take time."""
+
+    def lane(number: int) -> int:
+        return sum(move(descriptor, buffers[number], at) for at in range(number * CHUNK_BYTES, SHARE_BYTES, len(buffers) * CHUNK_BYTES))
+
+    descriptor = os.open(FOLDER / str(RANK), os.O_RDWR | os.O_CREAT | flags)
+    try:
+        os.posix_fallocate(descriptor, 0, SHARE_BYTES)
+        with ThreadPoolExecutor(len(buffers)) as threads:
+            if sum(threads.map(lane, range(len(buffers)))) != SHARE_BYTES:
+                raise OSError(f"the disk of {FOLDER} has moved fewer bytes than it was asked to")
+        os.fsync(descriptor)
+    finally:
+        os.close(descriptor)
 
 
-def read(flags: int, target: mmap.mmap) -> None:
-    with open(os.open(FOLDER / str(RANK), os.O_RDONLY | flags), "rb", buffering=0) as file:
-        if sum(map(file.readinto, chunks(target))) != SHARE_BYTES:
-            raise OSError(f"a file in {FOLDER} is too short")
+def disk(noise: bytes) -> None:
+    memory = mmap.mmap(-1, max(LANES) * CHUNK_BYTES, mmap.MAP_PRIVATE)
+    memory.madvise(mmap.MADV_HUGEPAGE)
+    buffers = chunks(memory)
+    for buffer in buffers:
+        buffer[:] = noise
+
+    def settings(move: Callable[[int, memoryview, int], int]) -> dict[str, Work]:
+        ways = [(name, flags, lanes) for name, flags in FILE_FLAGS.items() for lanes in LANES]
+        return {f"{name}, threads={lanes}": partial(in_lanes, flags, move, buffers[:lanes]) for name, flags, lanes in ways}
+
+    measure("DISK_WRITE", settings(os.pwrite), empty_folder)
+    measure("DISK_READ", settings(lambda descriptor, buffer, at: os.preadv(descriptor, [buffer], at)), drop_cache)
 
 
 def devices() -> None:
@@ -119,41 +149,83 @@ def devices() -> None:
     measure("FRESH_MEMORY", {"": partial(copy, source)})
     with connect() as link:
         measure("LINK", {"": partial(exchange, link, source, target)})
-    measure("DISK_WRITE", {name: partial(write, flags, source) for name, flags in FILE_FLAGS.items()}, empty_folder)
-    measure("DISK_READ", {name: partial(read, flags, target) for name, flags in FILE_FLAGS.items()}, drop_cache)
+    disk(noise)
 
 
-def checkpoints() -> None:
-    mesh = init_device_mesh("cpu", (2,))
+def built(layers: int) -> tuple[torch.nn.Module, torch.optim.Optimizer]:
+    """As in train.py."""
+    with torch.device("meta"):
+        model = torch.nn.Sequential(*(torch.nn.Linear(WIDTH, WIDTH, bias=False) for _ in range(layers)))
+    fully_shard(model, mesh=init_device_mesh("cpu", (2,)))
+    return model.to_empty(device="cpu"), torch.optim.AdamW(model.parameters(), fused=True)
 
-    def new_state() -> dict[str, Any]:
-        return {f"tensor{number}": empty(WIDTH, WIDTH, device_mesh=mesh, placements=[Shard(0)]) for number in range(3 * LAYERS)}
 
+def state_of(model: torch.nn.Module, optimizer: torch.optim.Optimizer) -> dict[str, Any]:
+    return dict(zip(("model", "optimizer"), get_state_dict(model, optimizer)))
+
+
+def shards(model: torch.nn.Module, optimizer: torch.optim.Optimizer) -> list[torch.Tensor]:
+    moments = [entry[name] for entry in optimizer.state.values() for name in ("exp_avg", "exp_avg_sq")]
+    return [tensor.detach().to_local() for tensor in (*model.parameters(), *moments)]
+
+
+def shard_noise() -> torch.Tensor:
+    return torch.rand(WIDTH // 2, WIDTH, generator=torch.Generator().manual_seed(RANK))
+
+
+def saves() -> None:
     def save(threads: int, form: SerializationFormat) -> None:
         dcp.save(state, storage_writer=dcp.FileSystemWriter(FOLDER, thread_count=threads, serialization_format=form))
 
-    def forget() -> None:
-        state.update(new_state())
-        drop_cache()
+    def delete_and_pause() -> None:
+        empty_folder()
+        time.sleep(PAUSE_SECONDS)
 
-    state, noise = new_state(), torch.rand(WIDTH // 2, WIDTH)
-    for tensor in state.values():
-        tensor.to_local().copy_(noise)
+    trained, noise = built(LAYERS), shard_noise()
+    state = state_of(*trained)
+    for tensor in shards(*trained):
+        tensor.copy_(noise)
     stager = DefaultStager(StagingOptions(False, False, False, False))
     measure("DCP_STAGE", {"a stager that keeps its buffers": partial(stager.stage, state)})
     stager.close()
-    saves = {f"{form.value}, thread_count={threads}": partial(save, threads, form) for form in SerializationFormat for threads in (1, 4)}
-    measure("DCP_SAVE", dict(saves), empty_folder)
+    ways = {f"{form.value}, thread_count={threads}": partial(save, threads, form) for form in SerializationFormat for threads in LANES}
+    measure("DCP_SAVE", dict(ways), delete_and_pause)
     empty_folder()
+    dist.barrier()
     save(1, SerializationFormat.TORCH_SAVE)  # the only format that its reader loads
-    measure("DCP_LOAD", {"": lambda: dcp.load(state, checkpoint_id=FOLDER)}, forget)
-    if not all(torch.equal(tensor.to_local(), noise) for tensor in state.values()):
+
+
+def load() -> None:
+    """In a new process. Like `run.restore`, it includes the creation of the optimizer's state."""
+
+    def restore() -> None:
+        state = state_of(*trained)
+        dcp.load(state, checkpoint_id=FOLDER)
+        set_state_dict(*trained, model_state_dict=state["model"], optim_state_dict=state["optimizer"])
+
+    state_of(*built(1))  # loads what PyTorch needs for a first update, as a waiting rank of Muster has
+    drop_cache()
+    time.sleep(PAUSE_SECONDS)
+    trained, noise = built(LAYERS), shard_noise()
+    print(timed(restore, lambda: None))
+    if not all(torch.equal(tensor, noise) for tensor in shards(*trained)):
         raise AssertionError("torch.distributed.checkpoint has loaded another state than it saved")
 
 
-dist.init_process_group("gloo", init_method="tcp://a:29500", rank=RANK, world_size=2)
+def checkpoints() -> None:
+    def loaded(environment: dict[str, str]) -> float:
+        line = [sys.executable, *sys.argv[:5], "load"]
+        return float(subprocess.run(line, env={**os.environ, **environment}, stdout=subprocess.PIPE, check=True).stdout)
+
+    saves()
+    report("DCP_LOAD", {name: partial(loaded, environment) for name, environment in ALLOCATORS.items()})
+
+
+is_loader = sys.argv[5:] == ["load"]
+dist.init_process_group("gloo", init_method=f"tcp://a:{LOADER_PORT if is_loader else GROUP_PORT}", rank=RANK, world_size=2)
 for section in sys.argv[5:]:
-    {"devices": devices, "dcp": checkpoints}[section]()
+    {"devices": devices, "dcp": checkpoints, "load": load}[section]()
 dist.barrier()
-empty_folder()
+if not is_loader:
+    empty_folder()
 dist.destroy_process_group()

@@ -1,6 +1,5 @@
 package dev.muster.master.job;
 
-import static dev.muster.master.job.DrivenJob.LEASE_NS;
 import static dev.muster.master.job.DrivenJob.SECOND;
 import static dev.muster.master.job.JobFixtures.workerReport;
 import static org.assertj.core.api.Assertions.assertThat;

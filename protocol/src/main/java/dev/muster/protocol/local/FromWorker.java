@@ -268,12 +268,13 @@ public sealed interface FromWorker extends LocalMessage {
   record Note(String name, @Nullable String text) implements FromWorker {}
 
   /**
-   * Wants the state that the {@link ToWorker.Form} names in its {@link LocalMessage#stateFile}.
-   * Answered by {@link ToWorker.Recalled}.
+   * Wants the state that the {@link ToWorker.Form} names. Answered by {@link ToWorker.Recalled}.
    *
    * @param restoreFrom and the others: as the form has them
+   * @param ring the Unix socket on which the worker waits for the tensors
    * @param whole names of tensors that are wanted whole, where there are any, beside the parts that
-   *     the state file asks for; null: all tensors are, and there is no such file
+   *     its {@link LocalMessage#stateFile} asks for; null: all tensors are, and there is no such
+   *     file
    * @param prefixes instead, of a state of files: the tensors whose names begin with one of these
    */
   record Recall(
@@ -281,6 +282,7 @@ public sealed interface FromWorker extends LocalMessage {
       long startStep,
       String restoreFrom,
       long restoreGeneration,
+      String ring,
       @Nullable List<String> whole,
       @Nullable List<String> prefixes)
       implements FromWorker {}

@@ -294,7 +294,7 @@ public sealed interface ToWorker extends LocalMessage {
   /**
    * Answer to {@link FromWorker.Recall}.
    *
-   * @param problem empty: the file holds the state; or why not
+   * @param problem empty: the worker has received the state; or why not
    */
   record Recalled(long generation, long step, String problem) implements ToWorker {}
 

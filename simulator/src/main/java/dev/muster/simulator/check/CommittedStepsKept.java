@@ -43,11 +43,11 @@ final class CommittedStepsKept extends Invariant {
     }
 
     void writeOff(int node) {
- holders -= holdersOn(node);
- writtenOff.add(node);
- }
+      holders -= holdersOn(node);
+      writtenOff.add(node);
+    }
 
- int holdersOn(int node) {
+    int holdersOn(int node) {
       int members = trains ? group.on(new NodeId("n" + node)).size() : 0;
       return writtenOff.contains(node) ? 0 : members + changes.getOrDefault(node, 0);
     }
@@ -103,7 +103,8 @@ final class CommittedStepsKept extends Invariant {
         violated(nowNs, givenUp(form, held));
       }
     }
-    // A draining node's workers are told to end once a group continues from their step without them.
+    // A draining node's workers are told to end once a group continues from their step without
+    // them.
     draining.stream()
         .filter(node -> !form.group().spans(new NodeId("n" + node)))
         .forEach(node -> generations.values().forEach(held -> held.writeOff(node)));

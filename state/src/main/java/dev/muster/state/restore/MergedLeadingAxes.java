@@ -1,6 +1,6 @@
 package dev.muster.state.restore;
 
-import dev.muster.worker.NamedTensor;
+import dev.muster.state.storage.Box;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.Collection;
@@ -15,13 +15,13 @@ final class MergedLeadingAxes {
   private MergedLeadingAxes() {}
 
   /** The target in the shape of the pieces, in as many parts as that takes; else as it is. */
-  static List<NamedTensor> of(NamedTensor target, Collection<Piece> pieces) {
-    long[] wanted = target.globalShape();
+  static List<Target> of(Target target, Collection<Piece> pieces) {
+    long[] wanted = sides(target.wanted().shape());
     var shapes = pieces.stream().map(Piece::shape).distinct().toList();
     if (shapes.size() != 1) {
       return List.of(target);
     }
-    long[] stored = shapes.getFirst().stream().mapToLong(side -> side).toArray();
+    long[] stored = sides(shapes.getFirst());
     if (merged(wanted, stored)) {
       return rows(target, stored);
     }
@@ -36,10 +36,10 @@ final class MergedLeadingAxes {
         && Arrays.equals(apart, 2, apart.length, together, 1, together.length);
   }
 
-  private static List<NamedTensor> rows(NamedTensor target, long[] stored) {
-    var parts = new ArrayList<NamedTensor>();
-    long height = target.globalShape()[1];
-    long[][] box = target.box();
+  private static List<Target> rows(Target target, long[] stored) {
+    var parts = new ArrayList<Target>();
+    long height = target.wanted().shape().get(1);
+    long[][] box = target.wanted().box().bounds();
     for (long plane = box[0][0]; plane < box[0][1]; plane++) {
       long[][] part = Arrays.copyOfRange(box, 1, box.length);
       part[0] = new long[] {plane * height + box[1][0], plane * height + box[1][1]};
@@ -48,10 +48,10 @@ final class MergedLeadingAxes {
     return parts;
   }
 
-  private static List<NamedTensor> planes(NamedTensor target, long[] stored) {
-    var parts = new ArrayList<NamedTensor>();
+  private static List<Target> planes(Target target, long[] stored) {
+    var parts = new ArrayList<Target>();
     long height = stored[1];
-    long[][] box = target.box();
+    long[][] box = target.wanted().box().bounds();
     for (long from = box[0][0]; from < box[0][1]; ) {
       long plane = from / height;
       long to = Math.min(box[0][1], (plane + 1) * height);
@@ -66,20 +66,14 @@ final class MergedLeadingAxes {
   }
 
   /** The memory behind that of the parts before. */
-  private static NamedTensor part(
-      NamedTensor target, long[] shape, long[][] box, List<NamedTensor> before) {
-    long from = before.stream().mapToLong(part -> part.memory().byteSize()).sum();
-    long bytes = target.dtype().sizeBytes();
-    for (long[] side : box) {
-      bytes *= side[1] - side[0];
-    }
-    return new NamedTensor(
-        target.name(),
-        target.dtype(),
-        shape,
-        box,
-        target.memory().asSlice(from, bytes),
-        target.replicated(),
-        target.stored());
+  private static Target part(Target target, long[] shape, long[][] box, List<Target> before) {
+    long from = before.stream().mapToLong(part -> part.wanted().bytes()).sum();
+    var sides = Arrays.stream(shape).boxed().toList();
+    var wanted = new Wanted(target.name(), target.wanted().type(), sides, Box.of(box));
+    return new Target(wanted, target.sink().from(from));
+  }
+
+  private static long[] sides(List<Long> shape) {
+    return shape.stream().mapToLong(side -> side).toArray();
   }
 }

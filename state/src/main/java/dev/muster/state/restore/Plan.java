@@ -1,13 +1,10 @@
 package dev.muster.state.restore;
 
-import dev.muster.collectives.DType;
 import dev.muster.state.restore.StateSource.Copy;
 import dev.muster.state.restore.UnusableStateException.Reason;
 import dev.muster.state.storage.Box;
 import dev.muster.state.storage.ElementType;
-import dev.muster.worker.NamedTensor;
 import java.util.ArrayList;
-import java.util.Arrays;
 import java.util.Collection;
 import java.util.HashMap;
 import java.util.List;
@@ -28,8 +25,7 @@ record Plan(List<Copy> copies) {
    * @throws UnusableStateException a target's tensor is unknown, another one, or has a part that no
    *     piece holds
    */
-  static Plan of(Collection<Piece> pieces, List<NamedTensor> targets)
-      throws UnusableStateException {
+  static Plan of(Collection<Piece> pieces, List<Target> targets) throws UnusableStateException {
     Map<String, List<Piece>> byName = new HashMap<>();
     pieces.forEach(p -> byName.computeIfAbsent(p.name(), n -> new ArrayList<>()).add(p));
     var copies = new ArrayList<Copy>();
@@ -42,11 +38,13 @@ record Plan(List<Copy> copies) {
     return new Plan(copies);
   }
 
-  private static void add(NamedTensor wanted, List<Piece> pieces, List<Copy> copies)
+  private static void add(Target given, List<Piece> pieces, List<Copy> copies)
       throws UnusableStateException {
+    var wanted = given.wanted();
     boolean asBytes = !pieces.isEmpty() && pieces.stream().allMatch(p -> isBytesOf(p, wanted));
-    var target = asBytes ? bytes(wanted) : wanted;
-    var box = Box.of(target.box());
+    var target =
+        asBytes ? Wanted.whole(wanted.name(), ElementType.U8, List.of(wanted.bytes())) : wanted;
+    var box = target.box();
     if (pieces.isEmpty()) {
       throw new UnusableStateException(
           Reason.UNKNOWN_TENSOR, "no such tensor: tensor=" + target.name() + " box=" + box);
@@ -58,27 +56,18 @@ record Plan(List<Copy> copies) {
     for (var piece : preferred(pieces, box)) {
       if (missing.meets(piece.box())) {
         missing = missing.without(piece.box());
-        copies.add(new Copy(piece, box, target.memory()));
+        copies.add(new Copy(piece, box, given.sink()));
       }
     }
     requireNone(missing, target, box);
   }
 
   /** Checkpoints hold element types as bytes that were not known when they were written. */
-  private static boolean isBytesOf(Piece piece, NamedTensor wanted) {
+  private static boolean isBytesOf(Piece piece, Wanted wanted) {
     return piece.type() == ElementType.U8
-        && piece.type() != wanted.stored()
-        && piece.shape().equals(List.of(wanted.memory().byteSize()))
-        && Box.of(wanted.box()).equals(Box.whole(shape(wanted)));
-  }
-
-  private static NamedTensor bytes(NamedTensor wanted) {
-    var shape = new long[] {wanted.memory().byteSize()};
-    return NamedTensor.replicated(wanted.name(), DType.UINT8, shape, wanted.memory());
-  }
-
-  private static List<Long> shape(NamedTensor tensor) {
-    return Arrays.stream(tensor.globalShape()).boxed().toList();
+        && piece.type() != wanted.type()
+        && piece.shape().equals(List.of(wanted.bytes()))
+        && wanted.box().equals(Box.whole(wanted.shape()));
   }
 
   private static List<Piece> preferred(List<Piece> pieces, Box box) {
@@ -87,9 +76,9 @@ record Plan(List<Copy> copies) {
         .toList();
   }
 
-  private static void requireSame(NamedTensor target, Piece piece) throws UnusableStateException {
-    var type = target.stored();
-    var shape = shape(target);
+  private static void requireSame(Wanted target, Piece piece) throws UnusableStateException {
+    var type = target.type();
+    var shape = target.shape();
     if (piece.type() != type || !piece.shape().equals(shape)) {
       throw new UnusableStateException(
           Reason.OTHER_TENSOR,
@@ -106,7 +95,7 @@ record Plan(List<Copy> copies) {
     }
   }
 
-  private static void requireNone(Region missing, NamedTensor target, Box box)
+  private static void requireNone(Region missing, Wanted target, Box box)
       throws UnusableStateException {
     if (!missing.isEmpty()) {
       throw new UnusableStateException(

@@ -2,6 +2,7 @@ package dev.muster.state.restore;
 
 import dev.muster.protocol.local.RestoreProblem;
 import dev.muster.state.storage.Box;
+import dev.muster.state.storage.Sink;
 import dev.muster.worker.NamedTensor;
 import java.io.IOException;
 import java.util.ArrayList;
@@ -48,24 +49,25 @@ public final class Restore {
    * @throws IllegalArgumentException a target's memory is not that of its box, or cannot be written
    */
   public static Loaded load(StateSource source, List<NamedTensor> targets) throws IOException {
-    return load(source, targets, () -> {});
+    targets.forEach(Restore::check);
+    var sinks = targets.stream().map(t -> new Target(Wanted.like(t), Sink.of(t.memory())));
+    return load(source, sinks.toList(), () -> {});
   }
 
   /**
-   * The same for a restore that may become unnecessary.
+   * The same for sinks of any kind, and for a restore that may become unnecessary.
    *
    * @param meanwhile called often; ends the restore if it throws
    */
-  public static Loaded load(StateSource source, List<NamedTensor> targets, Runnable meanwhile)
+  public static Loaded load(StateSource source, List<Target> targets, Runnable meanwhile)
       throws IOException {
-    targets.forEach(Restore::check);
     var restore = new Restore(source, meanwhile);
     var files = restore.fill(targets).stream().map(Piece::file).distinct().toList();
     return new Loaded(source.step(), bytes(targets), files, restore.damaged);
   }
 
   /** Returns the pieces that were taken. Ends: each round is the last or has fewer pieces. */
-  private List<Piece> fill(List<NamedTensor> targets) throws IOException {
+  private List<Piece> fill(List<Target> targets) throws IOException {
     var taken = new ArrayList<Piece>();
     for (var open = targets; !open.isEmpty(); ) {
       var copies = plan(open).copies();
@@ -87,8 +89,8 @@ public final class Restore {
     return taken;
   }
 
-  private static long bytes(List<NamedTensor> targets) {
-    return targets.stream().mapToLong(t -> t.memory().byteSize()).sum();
+  private static long bytes(List<Target> targets) {
+    return targets.stream().mapToLong(t -> t.wanted().bytes()).sum();
   }
 
   private static void check(NamedTensor target) {
@@ -114,7 +116,7 @@ public final class Restore {
     return damaged.isEmpty() && !source.pieces().isEmpty();
   }
 
-  private Plan plan(List<NamedTensor> targets) throws UnusableStateException {
+  private Plan plan(List<Target> targets) throws UnusableStateException {
     try {
       return Plan.of(source.pieces().stream().filter(p -> !unusable.contains(p)).toList(), targets);
     } catch (UnusableStateException e) {

@@ -13,7 +13,6 @@ import dev.muster.state.storage.TransferPools;
 import dev.muster.state.transfer.Transfer;
 import java.io.IOException;
 import java.io.UncheckedIOException;
-import java.lang.foreign.MemorySegment;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.Collections;
@@ -152,8 +151,7 @@ public final class SnapshotSource implements StateSource {
             .flatMap(SnapshotSource::blocks)
             .gather(Gatherers.windowFixed(BLOCKS_PER_TRANSFER))
             .<Transfer>map(blocks -> () -> blocks.forEach(block -> take(block, problems)));
-    long bytes =
-        copies.stream().map(Copy::target).distinct().mapToLong(MemorySegment::byteSize).sum();
+    long bytes = copies.stream().mapToLong(SnapshotSource::bytes).sum();
     TransferPools.unlessConfined(TransferPools.MEMORY, copies.stream().map(Copy::target))
         .run(
             transfers.toList(),
@@ -163,6 +161,12 @@ public final class SnapshotSource implements StateSource {
               meanwhile.run();
             });
     return problems;
+  }
+
+  private static long bytes(Copy copy) {
+    var piece = copy.piece();
+    return piece.box().intersect(copy.box()).map(Box::elements).orElse(0L)
+        * piece.type().sizeBytes();
   }
 
   private static Stream<Block> blocks(Copy copy) {

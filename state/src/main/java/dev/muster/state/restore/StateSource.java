@@ -1,9 +1,9 @@
 package dev.muster.state.restore;
 
 import dev.muster.state.storage.Box;
+import dev.muster.state.storage.Sink;
 import java.io.Closeable;
 import java.io.IOException;
-import java.lang.foreign.MemorySegment;
 import java.util.List;
 import java.util.Map;
 
@@ -12,9 +12,9 @@ public interface StateSource extends Closeable {
   /**
    * What a piece has in common with a box is to be copied.
    *
-   * @param target memory of exactly {@code box}; the rest of it stays
+   * @param target of exactly {@code box}; the rest of it stays
    */
-  record Copy(Piece piece, Box box, MemorySegment target) {}
+  record Copy(Piece piece, Box box, Sink target) {}
 
   /** The last one applied. */
   long step();

@@ -68,7 +68,7 @@ public final class BoxCopy {
       MemorySegment block,
       long offset,
       Box sourceBox,
-      MemorySegment target,
+      Sink target,
       Box targetBox,
       int elementBytes) {
     var common = sourceBox.intersect(targetBox);
@@ -76,8 +76,9 @@ public final class BoxCopy {
       var copy = new BoxCopy(sourceBox, targetBox, common.get(), elementBytes);
       copy.windowFrom = offset;
       copy.windowTo = offset + block.byteSize();
-      copy.visit(
-          0, 0, 0, (from, to, size) -> MemorySegment.copy(block, from - offset, target, to, size));
+      target.take(writer ->
+          copy.<RuntimeException>visit(
+              0, 0, 0, (from, to, size) -> writer.write(block, from - offset, to, size)));
     }
   }
 

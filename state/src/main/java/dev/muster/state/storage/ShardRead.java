@@ -188,7 +188,7 @@ final class ShardRead implements Closeable {
             bytes,
             block.offsetInTensor(),
             tensor.box(),
-            target.memory(),
+            target.sink(),
             target.box(),
             tensor.dtype().sizeBytes());
       }

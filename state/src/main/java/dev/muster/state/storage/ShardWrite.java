@@ -2,6 +2,7 @@ package dev.muster.state.storage;
 
 import dev.muster.state.storage.ShardBlocks.Block;
 import dev.muster.state.transfer.Transfer;
+import dev.muster.state.transfer.TransferPool;
 import dev.muster.worker.NamedTensor;
 import java.io.IOException;
 import java.lang.foreign.MemorySegment;
@@ -55,7 +56,9 @@ final class ShardWrite {
       }
       transfers.add(range(out, first, at, Math.min(sizeBytes, at + ranges.bytes())));
     }
-    TransferPools.unlessConfined(ranges.pool(), tensors.values().stream().map(NamedTensor::memory))
+    (tensors.values().stream().map(NamedTensor::memory).anyMatch(TransferPools::isConfined)
+            ? TransferPool.SEQUENTIAL
+            : ranges.pool())
         .run(transfers, sizeBytes, this::renewIfMoving);
     lender.renew();
     out.finish();

@@ -23,8 +23,12 @@ public final class TransferPools {
 
   private TransferPools() {}
 
-  /** Returns the pool, unless some of the memory is confined to the caller's thread. */
-  public static TransferPool unlessConfined(TransferPool pool, Stream<MemorySegment> memory) {
-    return memory.allMatch(each -> each.isAccessibleBy(ANOTHER)) ? pool : TransferPool.SEQUENTIAL;
+  /** Returns the pool, unless one of the sinks is confined to the caller's thread. */
+  public static TransferPool unlessConfined(TransferPool pool, Stream<Sink> sinks) {
+    return sinks.anyMatch(Sink::isConfined) ? TransferPool.SEQUENTIAL : pool;
+  }
+
+  static boolean isConfined(MemorySegment memory) {
+    return !memory.isAccessibleBy(ANOTHER);
   }
 }

@@ -3,7 +3,6 @@ package dev.muster.state.storage;
 import dev.muster.state.storage.ShardRead.Scope;
 import dev.muster.state.storage.Verification.Finding;
 import java.io.IOException;
-import java.lang.foreign.MemorySegment;
 import java.util.List;
 import java.util.function.Consumer;
 import java.util.stream.Collectors;
@@ -17,12 +16,12 @@ public record VerifiedReader(CheckpointStorage storage, Manifest manifest) {
   private static final long RANGE_BYTES_MAX = 32 << 20;
 
   /**
-   * Memory that gets what its box has in common with a stored tensor.
+   * A box that gets what it has in common with a stored tensor.
    *
    * @param file the shard file that holds the tensor
-   * @param memory holds exactly the box, row-major; elements outside the overlap stay unchanged
+   * @param sink of exactly the box; elements outside the overlap stay unchanged
    */
-  public record Target(String file, Manifest.Tensor tensor, Box box, MemorySegment memory) {}
+  public record Target(String file, Manifest.Tensor tensor, Box box, Sink sink) {}
 
   /**
    * Opens a checkpoint by reading its manifest.
@@ -82,7 +81,7 @@ public record VerifiedReader(CheckpointStorage storage, Manifest manifest) {
   private List<Finding> run(List<ShardRead> reads, List<Target> targets, Runnable meanwhile)
       throws IOException {
     var pool =
-        TransferPools.unlessConfined(storage.transfers(), targets.stream().map(Target::memory));
+        TransferPools.unlessConfined(storage.transfers(), targets.stream().map(Target::sink));
     long bytes = reads.stream().mapToLong(ShardRead::neededBytes).sum();
     long rangeBytes =
         Math.min(

@@ -1,9 +1,5 @@
 package dev.muster.state.storage;
 
-import java.util.Arrays;
-import java.util.stream.Collectors;
-import java.util.stream.IntStream;
-
 /**
  * Of what tensor an array is a part, as text for the metadata of a file: {@code 1000,512@500,0} is
  * a part of 1,000 x 512 elements that begins at row 500.
@@ -13,12 +9,6 @@ import java.util.stream.IntStream;
  */
 record WholeShape(long[] shape, long[] offset) {
   private static final int DIGITS_MAX = 18;
-
-  static WholeShape of(MappedState.Wanted tensor) {
-    var box = tensor.box();
-    var offset = IntStream.range(0, box.dimensions()).mapToLong(d -> box.side(d).from()).toArray();
-    return new WholeShape(tensor.shape().stream().mapToLong(Long::longValue).toArray(), offset);
-  }
 
   /** Of a tensor that the file has in full. */
   static WholeShape whole(TensorSpec tensor) {
@@ -84,13 +74,5 @@ record WholeShape(long[] shape, long[] offset) {
       bounds[d] = new long[] {offset[d], offset[d] + part.shape().get(d)};
     }
     return bounds;
-  }
-
-  String text() {
-    return text(shape) + "@" + text(offset);
-  }
-
-  private static String text(long[] list) {
-    return Arrays.stream(list).mapToObj(String::valueOf).collect(Collectors.joining(","));
   }
 }

@@ -58,14 +58,16 @@ final class LargeShardProcess {
           shard.tensors().stream()
               .map(t ->
                   new VerifiedReader.Target(
-                      shard.file(), t, t.box(), arena.allocate(t.sizeBytes())))
+                      shard.file(), t, t.box(), Sink.of(arena.allocate(t.sizeBytes()))))
               .toList();
       var findings = reader.read(targets, () -> {});
       if (findings.isEmpty()) {
         assertThat(targets).hasSameSizeAs(tensors);
         for (var target : targets) {
           var saved = tensors.get(Integer.parseInt(target.tensor().name().substring(1)));
-          assertThat(target.memory().mismatch(saved.memory())).as(saved.name()).isEqualTo(-1);
+          assertThat(((Sink.InMemory) target.sink()).memory().mismatch(saved.memory()))
+              .as(saved.name())
+              .isEqualTo(-1);
         }
       }
       return findings;

@@ -20,7 +20,6 @@ class WholeShapeTest {
 
     assertThat(whole.shape()).containsExactly(1000, 512);
     assertThat(whole.bounds(PART)).isDeepEqualTo(new long[][] {{500, 1000}, {0, 512}});
-    assertThat(whole.text()).isEqualTo(TEXT);
   }
 
   @ParameterizedTest
