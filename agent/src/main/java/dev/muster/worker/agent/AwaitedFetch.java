@@ -23,6 +23,10 @@ final class AwaitedFetch {
     return Optional.ofNullable(order).filter(o -> o.generation().equals(generation));
   }
 
+  boolean isOrdered() {
+    return order != null;
+  }
+
   void ended() {
     order = null;
   }

@@ -187,9 +187,11 @@ final class JoinDuty {
         .ifPresent(member -> revoking.end("member is gone: worker=" + member.worker(), fx));
   }
 
-  /** The form that follows waits for it. */
+  /** The form that follows waits for it, unless it is early. */
   void fetch(ToAgent.Fetch order, Effects<AgentEvent> fx) {
-    if (order.generation().isBefore(link.seen())) {
+    if (order.generation().equals(Generation.NONE)) {
+      fx.perform(new AgentAction.FetchSnapshots(order));
+    } else if (order.generation().isBefore(link.seen())) {
       link.refuse(order.generation(), "fetch snapshots", fx);
     } else {
       fetch.order(order);
@@ -198,7 +200,10 @@ final class JoinDuty {
 
   void arriving(
       AgentEvent.SnapshotsArriving event, ProgressReports progress, Effects<AgentEvent> fx) {
-    if (current.active(event.generation()) && tellProgress(fx)) {
+    // The group's own fetch waits behind an early one.
+    boolean isEarly = event.generation() == Generation.NONE.number() && fetch.isOrdered();
+    if ((isEarly ? current.get().active() : current.active(event.generation()))
+        && tellProgress(fx)) {
       progress.fetches(current.get().generation(), fx);
     }
   }

@@ -327,6 +327,7 @@ class CheckpointDutyTest {
             Map.of(),
             null));
     assertThat(agent.fx.performed(AgentAction.FetchSnapshots.class))
+        .filteredOn(fetch -> !fetch.order().generation().equals(Generation.NONE))
         .containsExactly(new AgentAction.FetchSnapshots(order));
     assertThat(forms()).as("not before the snapshots are here").isEmpty();
   }
@@ -350,6 +351,31 @@ class CheckpointDutyTest {
     assertThat(agent.lastRevoked().orElseThrow().inDoubt()).isFalse();
     agent.advanceMs(3_000);
     assertThat(agent.fx.performed(AgentAction.Signal.class)).isEmpty();
+  }
+
+  @Test
+  void givenAnEarlyFetch_whenTheGroupWaitsBehindIt_thenItsProgressCounts_andItsFailureDoesNot() {
+    var holder = new ToAgent.Peer(new NodeId("n1"), "127.0.0.1:4000");
+    var early =
+        new ToAgent.Fetch(Generation.NONE, FIRST, 50, 1, List.of(new ToAgent.ShardAt(0, holder)));
+    agent.ready(1);
+    agent.order(early);
+    assertThat(agent.fx.performed(AgentAction.FetchSnapshots.class))
+        .containsExactly(new AgentAction.FetchSnapshots(early));
+    formAfterFetch();
+    for (int second = 0; second < 20; second++) {
+      agent.advanceMs(1_000);
+      var beat = agent.sent(ToMaster.Beat.class).getLast().nodes().getFirst();
+      agent.order(new ToAgent.Lease(beat.sequence(), new Generation(2), false));
+      agent.on(new AgentEvent.SnapshotsArriving(0));
+    }
+    assertThat(agent.sent(ToMaster.Fetching.class))
+        .containsExactly(new ToMaster.Fetching(NODE, new Generation(2)));
+    agent.on(new AgentEvent.SnapshotsFetched(0, new NodeId("n1"), "connection refused"));
+    assertThat(agent.sent(ToMaster.RestoreFailed.class)).isEmpty();
+    assertThat(forms()).isEmpty();
+    agent.on(AgentEvent.SnapshotsFetched.all(2));
+    assertThat(forms()).hasSize(1);
   }
 
   private long looksForHangs() {

@@ -650,7 +650,12 @@ public final class DrivenJob {
   }
 
   public List<ToAgent.Fetch> fetches() {
-    return fetches;
+    return fetches.stream().filter(fetch -> !fetch.equals(fetch.early())).toList();
+  }
+
+  /** Returns the orders to fetch for which no group waits. */
+  public List<ToAgent.Fetch> earlyFetches() {
+    return fetches.stream().filter(fetch -> fetch.equals(fetch.early())).toList();
   }
 
   public List<ToAgent.CommitCheckpoint> commits() {

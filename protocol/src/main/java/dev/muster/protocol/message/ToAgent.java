@@ -355,12 +355,18 @@ public sealed interface ToAgent extends Message {
    * Before the {@link Form} of {@code generation} is passed on: fetch these snapshots, which its
    * local members are to restore from.
    *
+   * @param generation {@link Generation#NONE}: at once, for a group that has yet to form
    * @param savedBy generation of the group that saved them
    * @param shards of how many they are some
    */
   record Fetch(
       Generation generation, Generation savedBy, long step, int shards, List<ShardAt> wanted)
-      implements ToAgent {}
+      implements ToAgent {
+    /** Returns the same order, for which no group waits. */
+    public Fetch early() {
+      return new Fetch(Generation.NONE, savedBy, step, shards, wanted);
+    }
+  }
 
   /**
    * Answer to {@link ToMaster.StatesHeld}.

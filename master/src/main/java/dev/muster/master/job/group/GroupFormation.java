@@ -31,10 +31,12 @@ import dev.muster.protocol.message.ToAgent;
 import dev.muster.protocol.run.GroupFormed;
 import dev.muster.protocol.run.Recovery;
 import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.Optional;
+import java.util.SortedMap;
 import java.util.TreeMap;
 import java.util.stream.IntStream;
 
@@ -58,6 +60,7 @@ public final class GroupFormation {
   private final AnomalyPolicy anomalies;
   private StartChoice.Start start; // of the current group
   private boolean hasStepped; // likewise
+  private Generation guessedAfter = Generation.NONE; // the newest group with early fetches
 
   /**
    * Creates the formation stage for the groups of one job.
@@ -159,7 +162,43 @@ public final class GroupFormation {
   }
 
   private StartChoice startChoice() {
-    return new StartChoice(state, fleet, ledger, choice, storages, parts, tainted);
+    return startChoice(state.group());
+  }
+
+  private StartChoice startChoice(Group group) {
+    return new StartChoice(group, state, fleet, ledger, choice, storages, parts, tainted);
+  }
+
+  /**
+   * Returns by node what the replacements of lost members are likely to need, once for each group
+   * that has ended. Their nodes can fetch it while they start. A wrong guess costs only a transfer,
+   * because the next group orders what it needs in any case.
+   */
+  SortedMap<NodeId, ToAgent.Fetch> earlyFetches() {
+    var former = state.group();
+    int vacancies = former.worldSize() - fleet.count().survivors();
+    if (state.hasStandIns()
+        || state.files().used()
+        || !state.sharded()
+        || vacancies == 0
+        || vacancies > fleet.count().starting() + fleet.count().spares()
+        || former.generation().equals(guessedAfter)) {
+      return new TreeMap<>();
+    }
+    var newcomers =
+        fleet.workers(worker -> worker.eligible() && !former.contains(worker.id)).stream()
+            .sorted(Comparator.comparing(worker -> !worker.ready()))
+            .limit(vacancies)
+            .map(worker -> worker.id)
+            .toList();
+    if (newcomers.size() < vacancies) {
+      return new TreeMap<>();
+    }
+    guessedAfter = former.generation();
+    var members = RankPlan.replace(former, fleet.survivors(), newcomers, former.worldSize());
+    var fetches = startChoice(new Group(state.highest().next(), members)).fetches();
+    fetches.replaceAll((_, fetch) -> fetch.early());
+    return fetches;
   }
 
   /**

@@ -135,6 +135,11 @@ public final class GroupStartup {
     }
   }
 
+  /** The next group cannot form yet. */
+  void fetchEarly(Effects<JobEvent> fx) {
+    formation.earlyFetches().forEach((node, fetch) -> orders.send(node, fetch, fx));
+  }
+
   /** With the order to fetch first what the node's members are to restore from. */
   void tell(NodeId node, Effects<JobEvent> fx) {
     formation.fetch(node).ifPresent(fetch -> orders.send(node, fetch, fx));

@@ -64,9 +64,10 @@ final class StartChoice {
   private final Group group;
 
   /**
-   * @param job whose newest group is to begin
+   * @param group that is to begin; its survivors have their ranks of the job's newest group
    */
   StartChoice(
+      Group group,
       JobView job,
       Fleet fleet,
       CheckpointLedger ledger,
@@ -81,21 +82,28 @@ final class StartChoice {
     this.storages = storages;
     this.parts = parts;
     this.tainted = tainted;
-    this.group = job.group();
+    this.group = group;
   }
 
   /**
    * @param saveEvery so many steps
    */
   Start choose(int saveEvery) {
+    boolean ownGroups = job.spec().worker().ownGroups();
+    return state().over(HostParts.of(group, fleet, ownGroups), saveEvery, storages.keepers());
+  }
+
+  /** Returns by node what the group would have to fetch. */
+  SortedMap<NodeId, ToAgent.Fetch> fetches() {
+    return state().fetches();
+  }
+
+  private Start state() {
     var live = job.sharded() ? inPlace() : fromMembers();
     var saved = choice.next(this::enough);
-    var start =
-        saved.isPresent() && (ledger.goesBack() || saved.get().point().step() > live.startStep())
-            ? fromSaved(saved.get())
-            : Start.unread(live);
-    boolean ownGroups = job.spec().worker().ownGroups();
-    return start.over(HostParts.of(group, fleet, ownGroups), saveEvery, storages.keepers());
+    return saved.isPresent() && (ledger.goesBack() || saved.get().point().step() > live.startStep())
+        ? fromSaved(saved.get())
+        : Start.unread(live);
   }
 
   /** Returns whether a saved state exists that such a group could read. */

@@ -248,10 +248,13 @@ public final class TrainingGroup {
         && drain.allowsGroup(fx)
         && reloads.allowsGroup(fx)
         && !joining.store().backsOff(fx)) {
-      gathering
-          .decide(fx)
-          .ifPresentOrElse(decision -> decided(decision, fx), () -> fitness.waits(fx));
+      gathering.decide(fx).ifPresentOrElse(decision -> decided(decision, fx), () -> waits(fx));
     }
+  }
+
+  private void waits(Effects<JobEvent> fx) {
+    fitness.waits(fx);
+    joining.fetchEarly(fx);
   }
 
   /** Gathers after a message that every node sends, and that may be one of thousands in a row. */

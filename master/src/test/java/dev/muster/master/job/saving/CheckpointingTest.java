@@ -297,12 +297,14 @@ class CheckpointingTest {
     job.says(B, exited(SECOND, first));
     job.says(A, revoked(A, first, shard(0, 90), shard(1, 90)));
     job.says(B, revokedHolding(B, first, List.of(), List.of()));
+    final var beforeItWasReady = job.earlyFetches();
     job.says(B, workerReady(new WorkerId(B, 1), 1, "tokens", true));
     assertThat(job.latestForm().startStep()).isEqualTo(90);
     var holder = new ToAgent.Peer(A, DrivenJob.bulk(A));
-    assertThat(job.fetches())
-        .containsExactly(
-            new ToAgent.Fetch(generation(), first, 90, 2, List.of(new ToAgent.ShardAt(1, holder))));
+    var fetch =
+        new ToAgent.Fetch(generation(), first, 90, 2, List.of(new ToAgent.ShardAt(1, holder)));
+    assertThat(beforeItWasReady).containsExactly(fetch.early());
+    assertThat(job.fetches()).containsExactly(fetch);
   }
 
   /** The holder's answer is awaited by nobody: what it told may be gone since. */
