@@ -87,6 +87,17 @@ class DeadHolderTest {
   }
 
   @Test
+  void givenASurvivorThatWasCutShortAfterItsUpdate_whenOthersAreReady_thenNoLeaseIsWaitedFor() {
+    trainsFor(2 * SECOND);
+    job.loses(B);
+    job.passes(2 * SECOND);
+    var survivor = List.of(new ToMaster.Survivor(workerOn(A), -1));
+    job.says(A, new ToMaster.Revoked(A, first.generation(), survivor));
+    replacementsAreReady();
+    assertThat(job.groups()).as(job.notes()).isEqualTo(2);
+  }
+
+  @Test
   void givenStepsOfTenMinutesAtStake_whenOthersAreReady_thenTheyWaitForTheLease() {
     otherRankIsKilled(600 * SECOND);
     job.passes(8 * SECOND);

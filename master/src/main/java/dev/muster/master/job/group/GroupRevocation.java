@@ -160,12 +160,15 @@ public final class GroupRevocation {
       fleet.holds(survivor.worker(), survivor.appliedStep());
       newest = Math.max(newest, survivor.appliedStep());
     }
+    revocation.acknowledged().add(revoked.node());
+    if (revoked.survivors().isEmpty()) {
+      return;
+    }
     if (revoked.inDoubt()) {
       steps.stoppedAt(newest);
     } else {
       steps.last(newest);
     }
-    revocation.acknowledged().add(revoked.node());
   }
 
   /** Whether it is over; waits for the other live nodes to know what they hold. */

@@ -14,7 +14,7 @@ public final class StepProgress {
   private long committed;
   private SkippedBatches skipped = SkippedBatches.NONE; // since training went back
   private boolean lastTold; // by a member of the group that has ended
-  private boolean someStopped; // a member of the newest group has told where it has stopped
+  private boolean someStopped; // a member of the newest group has left it
   private long told; // newest that agents knew of when they registered
   private boolean someRestored; // a node has told that its members hold the state of the group
   private boolean asWhole;
@@ -58,13 +58,18 @@ public final class StepProgress {
     anySeen |= step > 0;
   }
 
-  /** A member has left its group with this step, which no other member can have left far behind. */
+  /**
+   * A member has left its group, so the others cannot get far beyond the last step that it
+   * reported.
+   *
+   * @param step that it holds; -1: none, as after an update that was not committed
+   */
   public void stoppedAt(long step) {
     reached(step);
-    someStopped |= step >= 0;
+    someStopped = true;
   }
 
-  /** Returns whether {@link #committed} is the newest group's last step, or the one before. */
+  /** Returns whether {@link #committed} is the newest group's last step, or a few before. */
   public boolean isEndKnown() {
     return someStopped;
   }
