@@ -14,8 +14,8 @@ from muster._state.state import State
 from muster._tensors import skeleton
 from muster._tensors.parts import Part
 from muster._tensors.tensors import TensorFile
-from state_files import read
 from processes import ranks
+from state_files import read
 from test_tensors import Holder
 from torch import nn
 

@@ -44,6 +44,8 @@ public final class MappedState {
   }
 
   /**
+   * Describes one tensor of the file.
+   *
    * @param part null: the tensor is whole, and the same on all ranks
    */
   private static NamedTensor tensor(TensorSpec spec, String part, MemorySegment data)
