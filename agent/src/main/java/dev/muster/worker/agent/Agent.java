@@ -591,6 +591,7 @@ public final class Agent implements Core<AgentEvent> {
           link.register(reports(event.readings()), event.snapshots(), history.report(), fx);
       case BEAT -> beat(event.readings(), fx);
       case SNAPSHOTS -> revoking.counted(event.snapshots(), fx);
+      case FETCHED -> joining.holds(event.snapshots(), fx);
       case HANG -> {
         group().flatMap(g -> hangs.looked(g, event, fx)).ifPresent(why -> revoking.end(why, fx));
         joining.restoring(fx);

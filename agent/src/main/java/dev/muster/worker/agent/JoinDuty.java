@@ -224,7 +224,16 @@ final class JoinDuty {
     return due;
   }
 
+  /** The master may need an early copy, if its source is lost before the group forms. */
+  void holds(List<ToMaster.Snapshot> snapshots, Effects<AgentEvent> fx) {
+    link.tell(new ToMaster.SnapshotsHeld(node, snapshots), fx);
+  }
+
   void fetched(AgentEvent.SnapshotsFetched event, Effects<AgentEvent> fx) {
+    if (event.generation() == Generation.NONE.number()) {
+      fx.perform(new AgentAction.Look(Reading.Purpose.FETCHED, List.of()));
+      return;
+    }
     if (!current.active(event.generation())) {
       return; // over by now
     }

@@ -54,11 +54,13 @@ public record Reading(
     BEAT,
     HANG,
     /** What this node's memory holds, for the next group. */
-    SNAPSHOTS;
+    SNAPSHOTS,
+    /** The same after an early fetch, of which no group tells the master. */
+    FETCHED;
 
     /** Whether the snapshots in this node's memory are wanted, too. */
     public boolean counts() {
-      return this == REGISTER || this == SNAPSHOTS;
+      return this == REGISTER || this == SNAPSHOTS || this == FETCHED;
     }
   }
 }

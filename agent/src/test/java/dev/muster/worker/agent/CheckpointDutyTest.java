@@ -372,6 +372,8 @@ class CheckpointDutyTest {
     assertThat(agent.sent(ToMaster.Fetching.class))
         .containsExactly(new ToMaster.Fetching(NODE, new Generation(2)));
     agent.on(new AgentEvent.SnapshotsFetched(0, new NodeId("n1"), "connection refused"));
+    agent.answerLooks();
+    assertThat(agent.sent(ToMaster.SnapshotsHeld.class)).as("some may have arrived").hasSize(1);
     assertThat(agent.sent(ToMaster.RestoreFailed.class)).isEmpty();
     assertThat(forms()).isEmpty();
     agent.on(AgentEvent.SnapshotsFetched.all(2));

@@ -284,8 +284,9 @@ public sealed interface ToMaster extends Message {
   record LastSaved(NodeId node, Generation generation) implements ToMaster {}
 
   /**
-   * The snapshots of a node that cannot answer {@link ToAgent.SaveLast} yet, because a member is
-   * still in its step. They are stored if the step outlasts the stop.
+   * The snapshots of a node after an early {@link ToAgent.Fetch}, or of one that cannot answer
+   * {@link ToAgent.SaveLast} yet, because a member is still in its step. The latter are stored if
+   * the step outlasts the stop.
    */
   record SnapshotsHeld(NodeId node, List<Snapshot> snapshots) implements ToMaster {
     public SnapshotsHeld {
