@@ -97,7 +97,10 @@ final class CommittedStepsKept extends Invariant {
       generations.clear();
       soundStep = NONE;
     }
-    generations.values().removeIf(held -> held.holders <= 0);
+    // Once a sharded group has gone back, a later shard is of no use to any group.
+    generations
+        .values()
+        .removeIf(held -> held.holders <= 0 || sharded && form.startStep() < held.step);
     for (var held : generations.entrySet()) {
       if (!sharded && form.startStep() < held.getValue().step) {
         violated(nowNs, givenUp(form, held));
