@@ -203,4 +203,5 @@ class Client:
             with contextlib.closing(Ring(folder, live or {}, self._disk, gives_up)) as ring:
                 return ring.receive(self._requests.send("recall", generation=generation, **state, ring=ring.path, **names))
         finally:
-            remove(self._path)
+            if not gives_up():  # or the agent may have yet to read the file, and would blame the storage
+                remove(self._path)

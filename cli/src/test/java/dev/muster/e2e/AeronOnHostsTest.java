@@ -71,7 +71,7 @@ class AeronOnHostsTest {
     var groups = new EventTail(folder.events()).poll().stream().map(GroupFormed::in);
     var second = groups.flatMap(Optional::stream).toList().get(1);
     assertThat(second.source()).isEqualTo("memory");
-    assertThat(second.fetched()).isOne();
+    assertThat(events("node c fetches the snapshot of step " + second.startStep())).hasSize(1);
     assertThat(second.startStep()).isPositive();
     awaitCopiesOverAeron("c");
 
@@ -102,7 +102,7 @@ class AeronOnHostsTest {
     for (var host : List.of("a", "b")) {
       String address = TestHosts.address(host).replace(".0.", ".1.");
       up.sh(host, "ip addr add " + address + "/24 dev fast; ip link set fast up");
-      up.limit(host, "50mbit");
+      up.limit(host, "20mbit");
     }
     startMaster(runs.resolve("r1"));
     startAgent("a");
@@ -157,7 +157,7 @@ class AeronOnHostsTest {
 
   private void startAgent(String host) throws IOException {
     var agent = "agent --join a:7400 --slots 1 --node " + host;
-    start(host, "agent", JavaCommand.service(agent.split(" ")));
+    start(host, "agent", JavaCommand.encryptingService(agent.split(" ")));
   }
 
   private void start(String host, String what, List<String> command) throws IOException {

@@ -120,7 +120,11 @@ final class NetworkChoices {
       var choice = survey(peer);
       firstAddresses.put(choice.address(), peer);
       choices.put(peer, choice);
-      isWorthWaiting = System.nanoTime() - beganNs < surveyWait.toNanos();
+      boolean isInTime = System.nanoTime() - beganNs < surveyWait.toNanos();
+      if (!isInTime && !choice.reason().isEmpty()) {
+        routes.forget(peer); // the report of its first transfer has named no network
+      }
+      isWorthWaiting = isInTime;
     } catch (TransferException e) {
       LOG.info("the networks of a peer are unknown: peer={} reason={}", peer, e.getMessage());
       choices.put(peer, new Choice(peer, "", false));

@@ -137,7 +137,15 @@ public final class GroupStartup {
 
   /** The next group cannot form yet. */
   void fetchEarly(Effects<JobEvent> fx) {
-    formation.earlyFetches().forEach((node, fetch) -> orders.send(node, fetch, fx));
+    formation
+        .earlyFetches()
+        .forEach((node, fetch) -> {
+          orders.send(node, fetch, fx);
+          fx.note(
+              "copies.fetched",
+              "node %s fetches the snapshot of step %d ahead of the next group: shards=%d"
+                  .formatted(node, fetch.step(), fetch.wanted().size()));
+        });
   }
 
   /** With the order to fetch first what the node's members are to restore from. */
