@@ -71,6 +71,7 @@ class AeronOnHostsTest {
     var groups = new EventTail(folder.events()).poll().stream().map(GroupFormed::in);
     var second = groups.flatMap(Optional::stream).toList().get(1);
     assertThat(second.source()).isEqualTo("memory");
+    assertThat(second.fetched()).isOne();
     assertThat(events("node c fetches the snapshot of step " + second.startStep())).hasSize(1);
     assertThat(second.startStep()).isPositive();
     awaitCopiesOverAeron("c");

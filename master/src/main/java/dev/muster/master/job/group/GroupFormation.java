@@ -61,6 +61,7 @@ public final class GroupFormation {
   private StartChoice.Start start; // of the current group
   private boolean hasStepped; // likewise
   private Generation guessedAfter = Generation.NONE; // the newest group with early fetches
+  private SortedMap<NodeId, ToAgent.Fetch> guessed = new TreeMap<>(); // for the next group
 
   /**
    * Creates the formation stage for the groups of one job.
@@ -198,6 +199,7 @@ public final class GroupFormation {
     var members = RankPlan.replace(former, fleet.survivors(), newcomers, former.worldSize());
     var fetches = startChoice(new Group(state.highest().next(), members)).fetches();
     fetches.replaceAll((_, fetch) -> fetch.early());
+    guessed = new TreeMap<>(fetches);
     return fetches;
   }
 
@@ -380,6 +382,20 @@ public final class GroupFormation {
     return warm ? Recovery.Kind.SPARE : Recovery.Kind.COLD;
   }
 
+  /** Shards that have arrived early count too. */
+  private long shardsFromPeers() {
+    var fetches = new TreeMap<>(guessed);
+    guessed.clear();
+    var saved = start.saved();
+    if (saved == null || saved.from() != ToAgent.Medium.MEMORY) {
+      return 0;
+    }
+    fetches.keySet().removeIf(node -> !state.group().spans(node));
+    fetches.values().removeIf(fetch -> fetch.step() != saved.point().step());
+    fetches.putAll(start.fetches());
+    return fetches.values().stream().mapToLong(fetch -> fetch.wanted().size()).sum();
+  }
+
   private void noteFormed(
       String reason, long lost, boolean back, boolean discards, Effects<JobEvent> fx) {
     var saved = start.saved();
@@ -392,7 +408,7 @@ public final class GroupFormation {
                 back,
                 reason,
                 saved == null ? "" : saved.from().name().toLowerCase(Locale.ROOT),
-                start.fetches().values().stream().mapToLong(f -> f.wanted().size()).sum(),
+                shardsFromPeers(),
                 state.memberNames(),
                 discards)
             .observation());
