@@ -77,7 +77,8 @@ public final class Export {
   /** Whether a file is a former export, which a newer one may replace. */
   public static boolean made(Path file) {
     try (var channel = FileChannel.open(file)) {
-      var metadata = SafetensorsReader.header(new PosixFile(file, channel)).metadata();
+      var metadata =
+          SafetensorsReader.header(new PosixFile(file, channel, new Mount(file))).metadata();
       return metadata.keySet().containsAll(Set.of(FORMAT, STEP));
     } catch (IOException other) {
       return false;

@@ -27,7 +27,7 @@ public final class MappedState {
    */
   public static List<NamedTensor> read(Path file, Arena arena) throws IOException {
     try (var channel = FileChannel.open(file, StandardOpenOption.READ)) {
-      var header = SafetensorsReader.header(new PosixFile(file, channel));
+      var header = SafetensorsReader.header(new PosixFile(file, channel, new Mount(file)));
       return tensors(header, channel.map(MapMode.READ_ONLY, 0, channel.size(), arena));
     }
   }

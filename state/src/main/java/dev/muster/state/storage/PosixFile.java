@@ -13,10 +13,6 @@ record PosixFile(Path path, FileChannel channel, DirectChannel direct) implement
     this(path, channel, new DirectChannel(path, StandardOpenOption.READ, mount));
   }
 
-  PosixFile(Path path, FileChannel channel) {
-    this(path, channel, new Mount(path));
-  }
-
   @Override
   public String name() {
     return path.toString();
