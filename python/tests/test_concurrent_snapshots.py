@@ -28,6 +28,7 @@ def saving(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Any:
     answer_at_once(parts.agent)
     parts.run.configure_mock(generation=1, step=4, step_ns=9, sharded=False, form={"shard": 0, "shards": 1})
     parts.run.tensors.return_value = {"a": torch.zeros(2)}
+    parts.run.state.steady.return_value = []
     parts.saver = module.Saver(parts.agent)
     return parts
 

@@ -79,7 +79,8 @@ class EngineLoops(nesting.Loops):
         return None if has_gradients else int(engine.global_steps)
 
     def _write(self, folder: Path) -> dict[str, Any]:
-        self._engine.save_checkpoint(str(folder))
+        with zero.saving_snapshot():
+            self._engine.save_checkpoint(str(folder))
         return {"micro_steps": self._engine.micro_steps, "own_batches": self._own_data.count if self._own_data else 0}
 
     def _numbers(self, level: nesting.Level) -> dict[str, Any]:

@@ -17,6 +17,8 @@ import torch.distributed as dist
 
 from .._groups.spread import fingerprint
 from .._groups.transfer import there
+from .._snapshots.capture import alone
+from .._tensors.tensors import as_bytes
 
 Box = Tuple[Any, Tuple[int, ...], Tuple[int, ...]]  # the name of a whole tensor, and the offset and shape of a piece within it
 
@@ -37,7 +39,7 @@ class Pieces:
         if self._writers is None:
             self._writers = self._divide(tensors)
         writers = {box: self._writers[box] for box in tensors if box in self._writers}
-        own = {box: _bytes_of(each) for box, each in tensors.items() if box not in writers or self._is_here(writers[box])}
+        own = {box: alone(as_bytes(each)) for box, each in tensors.items() if box not in writers or self._is_here(writers[box])}
         types = {box: each.dtype for box, each in tensors.items()}
         saved = {"place": self._place, "types": types, "writers": writers, "bytes": own, "rest": rest}
         torch.save(saved, folder / _file_of(dist.get_rank()))
@@ -117,14 +119,6 @@ def _file_of(rank: int) -> str:
 
 def _read(file: Path) -> Any:
     return torch.load(file, map_location="cpu", weights_only=False, mmap=True)
-
-
-def _bytes_of(tensor: torch.Tensor) -> torch.Tensor:
-    """With a storage of its own extent, since `torch.save` would write all of a flat buffer."""
-    tensor = tensor.detach().contiguous()
-    start = tensor.storage_offset() * tensor.element_size()
-    empty = torch.empty(0, dtype=torch.uint8, device=tensor.device)
-    return empty.set_(tensor.untyped_storage()[start : start + tensor.nbytes]) if tensor.nbytes else empty
 
 
 def _tensor_of(saved: Any, box: Box) -> torch.Tensor:

@@ -2,20 +2,23 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
 import shutil
 import subprocess
 import sys
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from typing import Any
 
 import torch
 
 from .._groups.spread import gather
 from .._patching import Patches
+from .._snapshots.capture import alone
 from .._snapshots.folder import Folder
 
 SAME_RANKS = "DeepSpeed has partitioned the state among that many ranks, and Muster cannot keep this loop's global batch on others"
+CLONING = ("deepspeed.runtime.engine", "deepspeed.runtime.pipe.module")
 
 
 def obstacle(config: Mapping[str, Any]) -> str | None:
@@ -29,6 +32,28 @@ def obstacle(config: Mapping[str, Any]) -> str | None:
         "another checkpoint engine": checkpoint.get("writer") or config.get("nebula", {}).get("enabled") or "datastates_ckpt" in config,
     }
     return next((f"Muster takes no snapshots of DeepSpeed with {name}" for name, is_used in used.items() if is_used), None)
+
+
+@contextlib.contextmanager
+def saving_snapshot() -> Iterator[None]:
+    """Within it, an engine's save does not wait for the GPU. Its barriers are needless, since each rank has a folder of its own."""
+    with contextlib.closing(Patches()) as patches:
+        if "deepspeed" in sys.modules:
+            patches.skip(sys.modules["deepspeed.comm"], "barrier")
+            patches.skip(sys.modules["deepspeed"].DeepSpeedEngine, "checkpoint_tag_validation_enabled")
+            for name in CLONING:
+                if hasattr(sys.modules.get(name), "clone_tensors_for_torch_save"):
+                    patches.set(sys.modules[name], "clone_tensors_for_torch_save", _without_neighbors)
+        yield
+
+
+def _without_neighbors(value: Any, *_: Any, **__: Any) -> Any:
+    """DeepSpeed would copy each tensor to the CPU, only so that `torch.save` does not write all of a flat buffer."""
+    if isinstance(value, dict):
+        return type(value)({key: _without_neighbors(each) for key, each in value.items()})
+    if type(value) in (list, tuple):
+        return type(value)(map(_without_neighbors, value))
+    return alone(value) if torch.is_tensor(value) and value.layout == torch.strided else value
 
 
 def map_weights(folder: Folder, patches: Patches) -> None:

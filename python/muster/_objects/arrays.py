@@ -133,6 +133,11 @@ class Array(Node):
         self._has_moved = self._has_moved or self._differs(deep)
         return {"": _alias(self._array)} if self._has_moved else {}
 
+    def on_gpu(self) -> torch.Tensor | None:
+        """The tensor, if it has not been seen to change, and a look at it would wait for a GPU."""
+        array = self._array
+        return array if not self._has_moved and torch.is_tensor(array) and array.is_cuda and is_array(array) else None
+
     def write(self, key: Any, value: Any) -> None:
         array, self._has_moved = self._array, True
         if not torch.is_tensor(array):
@@ -164,6 +169,9 @@ class Buffer(Array):
     def digest(self) -> tuple[int, int | None] | None:
         """Returns the checksums of the baseline, if the buffer is persistent."""
         return (self._print, self._sum) if self._is_persistent and is_array(self._array) and not self._has_moved else None
+
+    def on_gpu(self) -> torch.Tensor | None:
+        return super().on_gpu() if self._buffers.get(self._name) is self._array else None
 
     def pin(self) -> None:
         """It is recorded although it has not changed."""

@@ -35,6 +35,7 @@ OBJECTS_MAX = 20_000  # in a small copy
 LARGE_BYTES_MAX, LARGE_OBJECTS_MAX = 32 << 20, 500_000  # in a large one, beside its arrays
 CHUNK = 64  # entries of a long list, which are pickled once
 BLOCK = 16 * CHUNK  # entries whose chunks are then kept as one
+UNREAD_MAX = 512  # small tensors that stay on their GPU; more of them are cheaper to read together
 BY_NAME = (type, types.FunctionType, types.BuiltinFunctionType)  # how pickle writes these
 LARGE = b"L"  # begins a fingerprint, and no pickle
 
@@ -63,10 +64,14 @@ class _Chunk(NamedTuple):
 
 
 class Copier:
-    """Copies the slots that differ from one baseline, through all steps."""
+    """Copies the slots that differ from one baseline, through all steps.
 
-    def __init__(self, paths: Mapping[int, str]) -> None:
-        self.paths = paths
+    reads_gpus: False if the caller saves the large copies itself. Tensors on a GPU then count as large, and no fingerprint is made
+    """
+
+    def __init__(self, paths: Mapping[int, str], reads_gpus: bool = True) -> None:
+        self.paths, self._reads_gpus = paths, reads_gpus
+        self.unread_left = 0 if reads_gpus else UNREAD_MAX
         self.chunks: dict[tuple[int, int], _Chunk] = {}  # by the list's address and the position; of the last copy
         self.used: dict[tuple[int, int], _Chunk] = {}
         self._held: dict[Any, tuple[Any, Any, Any]] = {}  # large arrays: each with its stamp, and its value at that time
@@ -82,14 +87,15 @@ class Copier:
         kept = {slots: entry for slots, entry in (reused or {}).items() if entry.startswith(LARGE) and slots[0] in changes}
         held: dict[Any, Any] = {}
         found, room = Copy(kept, {}, []), RECORD_BYTES_MAX
-        self._copy_tensors(changes, found, held if reused is None else None)
+        read = changes if self._reads_gpus else {slot: value for slot, value in changes.items() if not _is_on_gpu(value)}
+        self._copy_tensors(read, found, held if reused is None else None)
         skipped = {slot for slots in found.entries for slot in slots}
         self.chunks, self.used = {} if deep else self.used, {}
         pickled, uncopied = self._pickled({slot: value for slot, value in changes.items() if slot not in skipped})
         found.uncopied.extend(uncopied)
         for slots, (raw, writer) in pickled.items():
             if writer and (writer.arrays or writer.count > OBJECTS_MAX or len(raw) > min(VALUE_BYTES_MAX, room)):
-                stamped = [(each, (arrays.version_of(each), arrays.fingerprint(each))) for each in writer.arrays]
+                stamped = [(each, (arrays.version_of(each), arrays.fingerprint(each))) for each in writer.arrays if self._reads_gpus]
                 found.large[slots] = [raw, *([self._hold(*each, held) for each in stamped] if reused is None else writer.arrays)]
                 raw = _fingerprint(raw, [stamp[1] for _, stamp in stamped])
             found.entries[slots] = raw
@@ -160,6 +166,10 @@ def _fingerprint(raw: bytes, of_arrays: list[int]) -> bytes:
     return LARGE + b"%08x" % zlib.crc32(repr(of_arrays).encode(), zlib.crc32(raw))
 
 
+def _is_on_gpu(value: Any) -> bool:
+    return type(value) is torch.Tensor and value.is_cuda
+
+
 def _searched(value: Any) -> Any:
     """For GPU tensors."""
     return value.entries if type(value) is Content else value
@@ -198,6 +208,7 @@ class _Writer(Writer):
         super().__init__(self._out, protocol=4)
         self._copier, self._room = copier, room
         self._lists: dict[int, int] = {}
+        self._unread: dict[int, int] = {}  # positions in `arrays`, by the address of the tensor
         self.arrays: list[Any] = []
         self.new: dict[int, Any] = {}
         self.count = 0
@@ -241,6 +252,12 @@ class _Writer(Writer):
 
     def _array(self, array: Any) -> Any:
         size = arrays.bytes_in(array)
+        if size <= VALUE_BYTES_MAX and self._copier.unread_left and _is_on_gpu(array) and id(array) not in self._unread:
+            self._copier.unread_left -= 1
+            self._unread[id(array)] = len(self.arrays)
+            self.arrays.append(arrays.clone(array))  # a view would bring all of its storage
+        if id(array) in self._unread:
+            return "array", self._unread[id(array)], False
         if size <= self._room:
             self._room -= size
             return None
@@ -294,6 +311,7 @@ class _Reader(pickle.Unpickler):
         super().__init__(io.BytesIO(raw))
         self._objects, self._large = objects, large
         self._lists: dict[int, list[Any]] = {}
+        self._arrays: dict[int, Any] = {}
 
     def persistent_load(self, key: Any) -> Any:
         if type(key) is str:
@@ -302,7 +320,7 @@ class _Reader(pickle.Unpickler):
         if kind in ("gone", "function"):
             return Gone if kind == "gone" else _function(*content)
         if kind == "array":
-            array = arrays.clone(self._large[content])
+            array = self._arrays[content] = self._arrays[content] if content in self._arrays else arrays.clone(self._large[content])
             return torch.nn.Parameter(array, self._large[content].requires_grad) if more else array
         entries = [] if more is None else self._lists.setdefault(more, [])
         for part in content:

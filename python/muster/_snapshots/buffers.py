@@ -36,6 +36,10 @@ class Buffer:
         if self._in_memory and not self._registration:
             self._registration = Registration(self._memory)
 
+    @property
+    def is_registered(self) -> bool:
+        return self._registration is not None
+
     def places(self, found: dict[str, Any]) -> dict[str, torch.Tensor] | None:
         """None unless it is registered."""
         return self.views(found) if self._registration else None

@@ -80,6 +80,14 @@ def is_under_way() -> bool:
     return getattr(_saving, "is_captured", False)
 
 
+def alone(tensor: torch.Tensor) -> torch.Tensor:
+    """The same elements in a storage of their own extent, since `torch.save` would write all of a flat buffer. It copies only a
+    tensor that is not contiguous."""
+    tensor = tensor.detach().contiguous()
+    start = tensor.storage_offset() * tensor.element_size()
+    return tensor.new_empty(0).set_(tensor.untyped_storage()[start : start + tensor.nbytes], 0, tensor.shape) if tensor.nbytes else tensor.clone()
+
+
 def torch_saved(value: Any) -> Content:
     """The file that `torch.save` would write, without the checksums of its tensors, which `torch.load` does not read."""
     return _archived(value).content()

@@ -1,6 +1,6 @@
 """Keeps the files of a framework's own save in the agent's snapshots.
 
-Before each save the ranks meet in one small collective. There they learn whether all have completed the save before, whose
+Before each save the ranks meet. There they learn whether all have completed the save before, whose
 buffers then stay untouched, and take the interval that rank 0 has from the master.
 """
 
@@ -22,6 +22,7 @@ import torch.distributed as dist
 from .._agent import script
 from .._agent.page import ControlPage
 from .._before_script import muster_attempts
+from .._groups.meeting import Meeting
 from .._groups.reductions import highest
 from .._groups.spread import gather
 from .._overhead.budget import RECENT_STEPS, SNAPSHOTS, budget
@@ -38,6 +39,7 @@ from .store_member import FIRST_STEPS, Member
 Content = List[torch.Tensor]  # 1-D pieces of uint8, on the CPU or a GPU; the file is their concatenation
 
 SLACK_BYTES = 1 << 20  # that the agent adds to each buffer
+TEMPORARY_BYTES_MAX = 64 << 20  # that a framework's save may allocate on the GPU, and a copy may keep during the next step
 
 stop_points: StopPoints | None = None  # set by the hooks; without them, a stop saves nothing
 _member: Member | None = None
@@ -103,6 +105,12 @@ def peek(owner: str) -> Saved | None:
     return _saved(member, Loader(member, owner, StoreGather(member)).newest()) if member else None
 
 
+def before_update() -> None:
+    """Called ahead of every optimizer's step. A snapshot may still be copying what that step changes."""
+    if _store:
+        _store.before_update()
+
+
 def unclaimed() -> Choice | None:
     """For a training without snapshots. None if the job makes none, or they have another owner."""
     member = None if _store else _this_member()
@@ -127,6 +135,7 @@ def _saved(member: Member, loaded: Loaded | None) -> Saved | None:
 class Store:
     """All ranks call its methods together, on their training threads; `room` is the exception.
 
+    meeting: for the owner's own questions to all ranks
     node, is_first_of_node: the ranks of a node have one agent, and the same folders
     foreign_step: after `load`, as in `Loader`
     """
@@ -135,6 +144,8 @@ class Store:
         self.owner, self.node, self.is_first_of_node = owner, member.node, member.is_first_of_node
         self._member, self.choice, self.foreign_step = member, member.choice, 0
         self._page = ControlPage(member.welcome["controlPage"])
+        self.meeting = Meeting()
+        self._allocated: int | None = None  # on the GPU, before the save that is due; None: that save has to block
         self._world_sizes: list[int] = []
         self._binding = ""
         self._reason, self._durable = "", True
@@ -230,7 +241,7 @@ class Store:
         the last step before one, and the process then ends in `save`. The first save of a large state may only prepare buffers.
 
         is_wanted: the caller saves this step in any case"""
-        self._rehearses = False
+        self._rehearses, self._allocated = False, None
         if HostStates.in_use or self._begun is None:
             self.ends()
             return False
@@ -247,16 +258,18 @@ class Store:
         if not (self._has_met or is_wanted or self._has_saved) and self._size >= LARGE_BYTES_MIN:
             on_gpu = torch.cuda.is_initialized()
             self._has_met = self._rehearses = preparation.is_time(number - self._begun, -number % self._every, on_gpu)
+        if self._has_met and not is_wanted and torch.cuda.is_initialized():  # a wanted snapshot must not be lost to a change
+            self._allocated = torch.cuda.memory_allocated(_gpu())
         self._charge(time.monotonic_ns() - self._waited_ns)
         return self._has_met
 
     def _meet(self) -> None:
-        """The wait in the collective is not charged: it is one for the slowest rank's step."""
+        """The wait in the meeting is not charged: it is one for the slowest rank's step."""
         member, started_ns = self._member, time.monotonic_ns()
         lacks = not self._is_complete()
         self._waited_ns = time.monotonic_ns() - started_ns
         own = self._figures._replace(step_ns=statistics.median_low(self._steps_ns or [self._figures.step_ns]))
-        some_lack, self._every, self._size, *figures = highest([lacks, 0 if member.rank else member.interval(), self._size, *own])
+        some_lack, self._every, self._size, *figures = self.meeting.highest([lacks, 0 if member.rank else member.interval(), self._size, *own])
         self._figures = Figures(*figures)
         if self._completing and not some_lack:
             member.whole = Point(member.generation, self._completing.result()["step"])
@@ -274,27 +287,35 @@ class Store:
         return self._completing is not None
 
     def save(
-        self, step: int, files: dict[str, Content], began_ns: int, last: bool = False, durable: bool = True
+        self,
+        step: int,
+        files: dict[str, Content],
+        began_ns: int,
+        last: bool = False,
+        durable: bool = True,
+        doubt: torch.Tensor | None = None,
     ) -> dict[str, torch.Tensor] | None:
         """Copies the files, and returns views of them that are valid until the next save. None if there was no room.
 
         began_ns: when the framework's save began, by `time.monotonic_ns`
         last: the rank is about to exit, so this waits until the snapshot is safe
-        durable: False if the owner brings its files to storage itself; this then waits until the agent has them"""
+        durable: False if the owner brings its files to storage itself; this then waits until the agent has them
+        doubt: a boolean on the GPU; if it is true, the snapshot is skipped"""
         if HostStates.in_use:
             return None
         last, views = last or self._stops, None
         is_again = last and durable and self._has_saved and step + self._offset == self._newest
         self._prepare(step, sum(piece.numel() for pieces in files.values() for piece in pieces), durable)
         rehearses, self._rehearses = self._rehearses, False
+        gpu = self._concurrent_gpu(files) if durable and not last else None
         if rehearses and durable and not last:
-            self._member.snapshots.prepare(files, self._savers)
+            self._member.snapshots.prepare(files, self._savers, gpu)
             self._charge(began_ns)
             return None
         persists = durable and last and self._member.stores_last()
         if not (is_again and self._member.whole == Point(self._member.generation, self._newest)):
             self._advance(step)
-            views = self._write(step, files, began_ns, last)
+            views = self._write(step, files, began_ns, last, gpu, doubt)
         if (last or not durable) and not self._is_complete():
             views = None
         if persists and self._completing:
@@ -302,6 +323,22 @@ class Store:
         self._charge(began_ns)
         self._end_if_stopped(step)
         return views
+
+    @property
+    def may_stage(self) -> bool:
+        """Whether the save that is due may be copied during the next step."""
+        return self._allocated is not None
+
+    def _concurrent_gpu(self, files: dict[str, Content]) -> torch.device | None:
+        """The GPU that may copy these files during the next step. Pinned memory may still be receiving a copy from the GPU."""
+        allocated, self._allocated = self._allocated, None
+        if allocated is None or torch.cuda.memory_allocated(_gpu()) - allocated > TEMPORARY_BYTES_MAX:
+            return None
+        return None if any(piece.is_cpu and piece.is_pinned() for pieces in files.values() for piece in pieces) else _gpu()
+
+    def before_update(self) -> None:
+        if torch.cuda.is_initialized() and not torch.cuda.is_current_stream_capturing():
+            self._member.snapshots.before_update()
 
     def _prepare(self, step: int, size: int, durable: bool) -> None:
         """Has all collectives of a save."""
@@ -323,17 +360,19 @@ class Store:
         self._newest = max(step + self._offset, self._newest + 1)
         self._completing = None
 
-    def _write(self, step: int, files: dict[str, Content], began_ns: int, last: bool) -> dict[str, torch.Tensor] | None:
-        member = self._member
+    def _write(
+        self, step: int, files: dict[str, Content], began_ns: int, last: bool, gpu: torch.device | None, doubt: torch.Tensor | None
+    ) -> dict[str, torch.Tensor] | None:
+        member, stalled_ns = self._member, self._member.snapshots.stalled_ns() if gpu is not None else 0
         world_sizes, reason = self._sizes()
         sizes = {"world_size": member.world_size, "world_sizes": world_sizes, "reason": reason}
         note = {"owner": self.owner, "step": step, **sizes, **self._figures._asdict()}
         try:
-            written = member.snapshots.write(self._newest, files, note, member.whole, self._savers, waits=last)
+            written = member.snapshots.write(self._newest, files, note, member.whole, self._savers, last, gpu, doubt)
         except OSError as problem:
             written = None
             member.failed(self._newest, str(problem), self._durable)
-        cost_ns = max(1, time.monotonic_ns() - began_ns + self._waited_ns - (written.setup_ns if written else 0))
+        cost_ns = max(1, time.monotonic_ns() - began_ns + self._waited_ns + stalled_ns - (written.setup_ns if written else 0))
         self._figures = self._figures._replace(cost_ns=cost_ns)
         if written is None:
             return None
@@ -360,5 +399,10 @@ class Store:
             if self._stops:
                 stop_points.end("stopped without a snapshot of this step")
             stop_points.leave()
+        self._member.snapshots.release()
         with contextlib.suppress(OSError):
             self._is_complete()
+
+
+def _gpu() -> torch.device:
+    return torch.device("cuda", torch.cuda.current_device())

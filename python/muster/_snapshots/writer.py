@@ -10,7 +10,7 @@ from typing import Any
 from .._data.run_view import RunView
 from .._tensors.tensors import TensorFile
 from .buffers import LARGE_BYTES_MIN, Buffer, Buffers
-from .staging import Staging, on_gpu
+from .staging import Staging, names_of, on_gpu
 from .stripes import Stripes
 
 
@@ -137,7 +137,8 @@ class Writer:
         try:
             rooms = target.places(found) if self._staging else None
             if self._staging and rooms:
-                self._staging.begin({name: each for name, each in found.items() if name not in without}, run.state.steady(), rooms)
+                own = {name: each for name, each in found.items() if name not in without}
+                self._staging.begin(own, names_of(run.state.steady(), own), rooms)
                 return True
         except RuntimeError as problem:
             self._stop_staging(problem)

@@ -15,6 +15,7 @@ import torch
 from .._recovery import levels, progress, rank, unused_state
 from .._recovery.rank import PATCHES, tolerated
 from .._recovery.training import TrainingNotes, how_to_resume
+from .._snapshots import store
 from .._snapshots.hoststates import HostStates
 from . import loops, origin, wrapped
 
@@ -120,6 +121,7 @@ class Updates:
     def __call__(self, optimizer: Any, is_after: bool) -> None:
         was_open, self._is_open = self._is_open, not is_after
         if not is_after:
+            store.before_update()
             self._outer = self._outer if was_open else weakref.ref(optimizer)
             if not (self._has_begun or StepCounter.current or is_counted_elsewhere() or _prepares()):
                 self._has_begun = True

@@ -8,6 +8,7 @@ from typing import Any
 import torch
 
 from .._objects import copies
+from .._objects.constants import Constants
 from .._objects.graph import Graph, Roots
 from .._objects.ownership import is_scripts
 from .._objects.script_state import named
@@ -26,6 +27,8 @@ class ScriptObjects:
     is_sharded: the framework rewires the layers of `roots.models` in each step, so only those of the script's classes are walked
     further: models that the framework does not save, such as an average
     keeps_results: also a tensor that still belongs to the graph of its step, such as a recurrent state
+
+    doubt: after `state`, a boolean on the GPU that is true if the state lacks a tensor which has changed for the first time
     """
 
     def __init__(self, roots: Roots, is_sharded: bool, further: Sequence[torch.nn.Module] = (), keeps_results: bool = False) -> None:
@@ -34,6 +37,8 @@ class ScriptObjects:
         self._further, self._is_sharded = further, is_sharded
         roots = roots._replace(models=[*roots.models, *further])
         self._graph = Graph(_without_wiring(roots) if is_sharded else roots)
+        self._constants = Constants()
+        self.doubt: torch.Tensor | None = None
 
     def begun(self) -> None:
         """The callbacks have set their hooks, as they do in each process."""
@@ -43,12 +48,22 @@ class ScriptObjects:
     def _tensors(self) -> list[torch.Tensor]:
         return [getattr(each, "ds_tensor", each).detach() for model in self._further for each in model.parameters()]
 
-    def state(self) -> dict[str, Any]:
-        changes = {(path, key): value for path, node in self._graph.nodes.items() for key, value in node.changes(True).items()}
+    def _changes(self, may_doubt: bool) -> dict[Any, Any]:
+        nodes = self._graph.nodes
+        checked = self._constants.check(nodes) if may_doubt else None
+        constant, self.doubt = checked or (set(), None)
+        changes = {(path, key): value for path, node in nodes.items() if path not in constant for key, value in node.changes(True).items()}
+        if may_doubt and not checked:
+            self._constants.note(nodes)
+        return changes
+
+    def state(self, may_doubt: bool = False) -> dict[str, Any]:
+        """may_doubt: the caller drops the state if `doubt` turns out true"""
+        changes = self._changes(may_doubt)
         if self._keeps_results:
             changes = {slot: each.detach() if type(each) is torch.Tensor and each.grad_fn else each for slot, each in changes.items()}
         kept = {slot: value for slot, value in changes.items() if not (self._is_sharded and _is_wiring(slot[1], value))}
-        copy = copies.Copier(self._graph.paths).copy(kept, reused={})
+        copy = copies.Copier(self._graph.paths, reads_gpus=False).copy(kept, reused={})
         if copy.uncopied:
             raise InexactError(f"a resume could not restore {named(copy.uncopied)}; see muster.stateless")
         entries = {slots: copy.large.get(slots, [entry]) for slots, entry in copy.entries.items()}

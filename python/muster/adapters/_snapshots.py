@@ -357,7 +357,7 @@ class Snapshots:
         random = generators.state_dict()
         progress.pause()
         try:
-            files = self._capture(write, random) if len(failed) < FAILED_SAVES_MAX else {}
+            files = self._capture(write, random, self._store.may_stage and not last) if len(failed) < FAILED_SAVES_MAX else {}
         except InexactError as error:
             failure = str(error)
             if not (self.step or self._has_saved):  # else the object may be gone again by the next snapshot
@@ -373,7 +373,9 @@ class Snapshots:
             self.give_up(failed[-1])
         generators.load_state_dict(random)
         binds = any(binds_size(each.value.state_dict()) for each in self.run.positions.values())
-        problem, failure, is_bound = (next(filter(None, each), None) for each in zip(*gather((self._problem, failure, binds))))
+        has_trouble, is_bound = self._store.meeting.highest([bool(self._problem or failure), binds])
+        troubles = gather((self._problem, failure)) if has_trouble else [(None, None)]
+        problem, failure = (next(filter(None, each), None) for each in zip(*troubles))
         if problem:
             rank.say_for_all(f"no snapshots are taken from step {step} on, because {problem}")
             self._stop()
@@ -386,24 +388,24 @@ class Snapshots:
             if last and self.run.rank == 0:
                 self._saves.flush()
             self._store.bind_size(OWN_PARTS if is_bound else "")
-            self._store.save(step, files, began_ns, last)
+            self._store.save(step, files, began_ns, last, doubt=self._objects and self._objects.doubt)
         progress.resume()
         return not (problem or failure)
 
-    def _capture(self, write: Callable[[Path], Any], random: Any) -> dict[str, store.Content]:
+    def _capture(self, write: Callable[[Path], Any], random: Any, may_doubt: bool) -> dict[str, store.Content]:
         folder = self._store.room(SMALL_FILES_BYTES) / f"save-{self.run.rank}"
         self.is_saving = True
         try:
             with Capture(folder) as capture:
                 entries = write(folder)
-                self._write_record(folder, {**(entries if isinstance(entries, dict) else {}), "random": random})
+                self._write_record(folder, {**(entries if isinstance(entries, dict) else {}), "random": random}, may_doubt)
         finally:
             self.is_saving = False
         return capture.files()
 
-    def _write_record(self, folder: Path, record: dict[str, Any]) -> None:
+    def _write_record(self, folder: Path, record: dict[str, Any], may_doubt: bool) -> None:
         positions = {name: each.value.state_dict() for name, each in self.run.positions.items()}
-        objects = self._objects and self._objects.state()
+        objects = self._objects and self._objects.state(may_doubt)
         settings = {"settings": self._settings and self._settings.saved, "revision": revision()}
         torch.save({**record, **settings, "positions": positions, "objects": objects}, folder / _record_of(self.run.rank))
         if self.run.rank == 0:

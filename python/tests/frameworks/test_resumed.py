@@ -28,6 +28,7 @@ from muster._before_script.muster_hooks import ADAPTERS
 from muster._frameworks import hooks
 from muster._frameworks.lightning import snapshots as lightning_snapshots
 from muster._frameworks.trainer import snapshot_files
+from muster._groups.meeting import Meeting
 from muster._recovery import progress, stop
 from muster._snapshots import choice, store
 from resumed_probe import KILLED
@@ -58,6 +59,7 @@ class FolderChoice(choice.Choice):
 class FolderStore:
     def __init__(self):
         self.choice, self.foreign_step = FolderChoice(None, 0), 0
+        self.meeting, self.may_stage = Meeting(), False
         self._rank, self._size = int(os.environ["RANK"]), int(os.environ["WORLD_SIZE"])
         self.folder = Path(f"host{self._rank}").absolute()
         self.folder.mkdir(exist_ok=True)
@@ -79,7 +81,7 @@ class FolderStore:
     def is_due(self, step, is_wanted=False):
         return step % EVERY == 0
 
-    def save(self, step, files, began_ns, last=False):
+    def save(self, step, files, began_ns, last=False, doubt=None):
         joined = {name: torch.cat([piece.cpu() for piece in pieces]) for name, pieces in files.items()}
         torch.save((step, self._size, joined), f"snapshot{self._rank}")
 

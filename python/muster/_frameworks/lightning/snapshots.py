@@ -151,7 +151,7 @@ class LightningSnapshots:
         if self._has_shards:
             self._write_shards(folder)
         else:
-            with self._own_files():
+            with self._own_files(), zero.saving_snapshot():
                 trainer.strategy.save_checkpoint(hyperparameters.dump(trainer), folder / CHECKPOINT)
         record = {"passes": self.batches.passes, "metrics": self._metrics.state(), "micro_steps": engine and engine.micro_steps}
         return {**record, "ignored": self._ignored().state_dict(), "logs": self._logs.state()}

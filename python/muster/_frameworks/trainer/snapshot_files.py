@@ -15,7 +15,7 @@ from transformers.trainer import SCHEDULER_NAME, TRAINER_STATE_NAME
 from ..._patching import Patches
 from ..._snapshots.folder import Folder
 from ..._state import ddp_ignored
-from .. import accelerate_state, shards
+from .. import accelerate_state, shards, zero
 
 WEIGHTS = "pytorch_model.bin"
 LOADERS = ("_load_from_checkpoint", "_load_optimizer_and_scheduler", "_load_scaler")
@@ -32,7 +32,8 @@ def write(trainer: Any, folder: Path) -> None:
     if trainer.is_fsdp_enabled:
         _write_shards(trainer, folder)
     else:
-        Trainer._save_optimizer_and_scheduler(trainer, str(folder))
+        with zero.saving_snapshot():
+            Trainer._save_optimizer_and_scheduler(trainer, str(folder))
     Trainer._save_scaler(trainer, str(folder))
     Trainer._save_rng_state(trainer, str(folder))
     if trainer.args.should_save:

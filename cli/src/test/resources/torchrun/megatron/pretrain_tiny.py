@@ -18,6 +18,9 @@ from megatron.core.enums import ModelType
 from megatron.core.models.gpt import GPTModel, gpt_layer_specs
 from megatron.training import arguments, get_args, global_vars, inprocess_restart, pretrain
 
+sys.path.append(str(Path(__file__).parents[2] / "frameworks"))
+import snapshot_waits  # noqa: F401
+
 IS_FORMER = not hasattr(global_vars, "get_run_config")
 LENGTH = 16
 begun = 0  # the newest step

@@ -18,6 +18,8 @@ from torchtitan.trainer import Trainer
 from torchtitan_recipes.tests.models.llama3 import llama3_debugmodel
 
 sys.path.append(str(Path(__file__).parent.with_name("background")))
+sys.path.append(str(Path(__file__).parents[2] / "frameworks"))
+import snapshot_waits  # noqa: F401
 from my_recipes import CausalAttention, provide_assets
 
 STEPS = int(os.environ["STEPS"])

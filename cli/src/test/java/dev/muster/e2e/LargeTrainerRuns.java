@@ -307,6 +307,7 @@ final class LargeTrainerRuns {
     for (int kill = 0; kill < 10; kill++) { // in the worst case, a kill tears the newest snapshot
       assertThat(resumes(output(master)).get(kill)).isBetween(2L * kill, 2L * kill + 6);
     }
+    GpuSnapshotsTest.assertOnlyTheFirstWaits(output(master));
 
     int held = lose(master, lost, 27);
     join(master, "c", "2,3");

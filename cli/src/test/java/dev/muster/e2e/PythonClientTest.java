@@ -25,6 +25,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 class PythonClientTest {
   private static final String RESUMED = "tests/frameworks/test_resumed.py";
   private static final String STREAMS = "tests/frameworks/test_streams.py";
+  private static final String STAGING = "tests/frameworks/test_staging.py";
   private static final String REPORTED = "tests/frameworks/test_reported.py";
 
   @Test
@@ -63,6 +64,7 @@ class PythonClientTest {
         "--ignore=" + RESUMED,
         "--ignore=" + STREAMS,
         "--ignore=" + REPORTED,
+        "--ignore=" + STAGING,
         report("frameworks"));
   }
 
@@ -95,6 +97,13 @@ class PythonClientTest {
     variables.put("DS_ACCELERATOR", "cuda"); // its search would start the driver before the forks
     pytest(
         variables, Libraries.python("deepspeed"), RESUMED, "-k", "on_gpus", report("resumed-gpus"));
+  }
+
+  @Test
+  @Tag("gate")
+  @Tag("gpus")
+  void givenTensorsOnGpus_whenTheyChangeDuringTheirCopy_thenNoWrongCopyCounts() throws Exception {
+    pytest(EmulatedGpus.environment(), FrameworkRuns.python(), STAGING, report("staging"));
   }
 
   @Test
