@@ -1,4 +1,4 @@
-"""Reads a state file, as the agent does."""
+"""A state in one safetensors file: the header that the agent reads, followed by what a snapshot's buffer gets."""
 
 from __future__ import annotations
 
@@ -7,7 +7,13 @@ import mmap
 from typing import Any
 
 import torch
-from muster._tensors.tensors import DTYPES, LENGTH
+from muster._tensors.tensors import DTYPES, LENGTH, TensorFile, tensors_of
+
+
+def write(path: str, found: dict[str, Any], file: TensorFile | None = None) -> None:
+    layout = (file or TensorFile(path)).describe(found)
+    with open(path, "r+b") as opened:
+        layout.write(mmap.mmap(opened.fileno(), 0), len(layout.head), tensors_of(found))
 
 
 def read(path: str) -> dict[str, torch.Tensor]:

@@ -9,24 +9,24 @@ from unittest import mock
 
 import pytest
 import torch
-from answering import answer_at_once
+from answering import answer_at_once, sent
 from muster._snapshots import saver as module
+from muster._snapshots.buffers import Buffers
 from muster._state.state import State
-from muster._tensors import tensors
 from muster._tensors.host_memory import available_bytes
 from muster._tensors.tensors import TensorFile
-from state_files import read
 
 
 @pytest.fixture
 def saving(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Any:
     monkeypatch.setattr(module, "on_gpu", lambda _: True)
-    monkeypatch.setattr("muster._tensors.tensors.Registration", mock.Mock())
+    monkeypatch.setattr("muster._snapshots.buffers.Registration", mock.Mock())
     parts = mock.Mock()
     monkeypatch.setattr("muster._snapshots.writer.Staging", lambda: parts.staging)
     parts.agent.configure_mock(welcome={"controlPage": str(tmp_path / "page")}, save_every=1)
-    answer_at_once(parts.agent)
-    parts.run.configure_mock(generation=1, step=4, step_ns=9, sharded=False, form={"shard": 0, "shards": 1})
+    (tmp_path / "buffer").write_bytes(bytes(8))
+    answer_at_once(parts.agent, reserve=lambda: {"file": str(tmp_path / "buffer"), "offset": 0, "bytes": 8, "dataOffset": 0})
+    parts.run.configure_mock(generation=1, step=4, step_ns=9, sharded=False, form={"shard": 0, "shards": 1}, rank=0, world_size=1)
     parts.run.tensors.return_value = {"a": torch.zeros(2)}
     parts.run.state.steady.return_value = []
     parts.saver = module.Saver(parts.agent)
@@ -38,12 +38,12 @@ def test_the_step_goes_on_and_the_snapshot_keeps_its_number(saving: Any, tmp_pat
     saving.staging.begin.side_effect = lambda _found, _steady, rooms: rooms["a"].fill_(1)
     saving.staging.finish.side_effect = copied.wait
     saving.saver.after(saving.run)
-    saving.agent.link.send.assert_not_called()
+    assert not sent(saving.agent, "filled")
     saving.run.step = 5
     copied.set()
     saving.saver.finish()
     assert saving.agent.link.send.call_args[1]["step"] == 4
-    assert read(str(tmp_path / "page.state"))["a"].tolist() == [1, 1]
+    assert torch.frombuffer(bytearray((tmp_path / "buffer").read_bytes()), dtype=torch.float32).tolist() == [1, 1]
 
 
 def test_a_state_that_changed_during_the_copy_is_not_saved(saving: Any) -> None:
@@ -51,17 +51,17 @@ def test_a_state_that_changed_during_the_copy_is_not_saved(saving: Any) -> None:
     saving.saver.after(saving.run)
     saving.saver.before_update(saving.run)
     saving.saver.finish()
-    saving.agent.link.send.assert_not_called()
+    assert not sent(saving.agent, "filled")
     saving.staging.finish.return_value = True
     saving.saver.after(saving.run)
     saving.saver.finish()
-    saving.agent.link.send.assert_called_once()
+    assert len(sent(saving.agent, "filled")) == 1
 
 
 def test_without_pinned_memory_the_step_waits_for_the_copy(saving: Any) -> None:
     saving.staging.begin.side_effect = RuntimeError("out of memory")
     saving.saver.after(saving.run)
-    assert saving.agent.link.send.call_args[0] == ("keep",)
+    assert saving.agent.link.send.call_args[0] == ("filled",)
 
 
 def test_the_step_of_the_scripts_checkpoint_is_saved_outside_the_interval(saving: Any) -> None:
@@ -69,25 +69,31 @@ def test_the_step_of_the_scripts_checkpoint_is_saved_outside_the_interval(saving
     for saving.run.step in (4, 5):
         saving.saver.after(saving.run)
     saving.saver.finish()
-    assert [call[1]["step"] for call in saving.agent.link.send.call_args_list] == [5]
+    assert [each["step"] for each in sent(saving.agent, "filled")] == [5]
 
 
-def test_the_places_of_a_file_hold_what_a_write_would(saving: Any, tmp_path: Path) -> None:
+def buffer_for(found: dict[str, Any], path: Path, disk: str | None = None) -> Any:
+    layout = TensorFile("").layout(found)
+    path.write_bytes(bytes(layout.size))
+    buffer = Buffers(disk).open({"file": str(path), "offset": 0, "bytes": layout.size, "dataOffset": 0}, layout)[0]
+    buffer.register()
+    return buffer
+
+
+def test_the_places_of_a_buffer_hold_what_a_write_would(saving: Any, tmp_path: Path) -> None:
     found = {"a": torch.randn(3, 2).T, "b": torch.tensor(7), "c": torch.zeros(0, 4, dtype=torch.float16), "d": torch.tensor([True])}
-    TensorFile(str(tmp_path / "written")).write(found)
-    for name, place in TensorFile(str(tmp_path / "placed")).places(found).items():
+    buffer_for(found, tmp_path / "written").write(found)
+    for name, place in buffer_for(found, tmp_path / "placed").places(found).items():
         place.copy_(found[name])
     assert (tmp_path / "placed").read_bytes() == (tmp_path / "written").read_bytes()
 
 
-def test_a_state_for_which_memory_is_short_lies_on_disk_and_the_step_waits(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    found = {"a": torch.ones(tensors.PIECE_BYTES // 2)}
-    rooms = iter([1 << 40, tensors.SPARED_BYTES])  # another rank takes the rest meanwhile
-    monkeypatch.setattr(tensors, "available_bytes", lambda: next(rooms))
-    file = TensorFile(str(tmp_path / "state"), str(tmp_path / "disk"))
-    assert file.places(found) is None
-    file.write(found)
-    assert read(str(tmp_path / "disk" / "state"))["a"].eq(1).all()
+def test_a_buffer_on_disk_has_no_places_so_the_step_waits(saving: Any, tmp_path: Path) -> None:
+    found = {"a": torch.ones(5, dtype=torch.uint8)}
+    buffer = buffer_for(found, tmp_path / "buffers", disk=str(tmp_path))
+    assert buffer.places(found) is None
+    buffer.write(found)
+    assert (tmp_path / "buffers").read_bytes() == bytes([1] * 5)
 
 
 def test_the_cache_of_a_control_group_counts_as_available(tmp_path: Path) -> None:

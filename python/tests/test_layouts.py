@@ -13,9 +13,8 @@ from muster._state import records
 from muster._state.state import State
 from muster._tensors import skeleton
 from muster._tensors.parts import Part
-from muster._tensors.tensors import TensorFile
 from processes import ranks
-from state_files import read
+from state_files import read, write
 from test_tensors import Holder
 from torch import nn
 
@@ -100,7 +99,7 @@ def with_buffer(tensor):
 
 
 def through_file(folder, state, into):
-    TensorFile(str(folder / "state")).write(state.tensors())
+    write(str(folder / "state"), state.tensors())
     into.load(read(str(folder / "state")))
 
 

@@ -87,7 +87,7 @@ def test_a_restarted_rank_reports_no_step_after_its_lease_and_does_not_reach_the
     assert (page.ControlPage("page").step(), Path("checkpoint").read_text()) == (2, "2")
 
 
-@pytest.mark.parametrize("kind", ["reserve", "keep", "filled", "persist", "note"])
+@pytest.mark.parametrize("kind", ["reserve", "filled", "persist", "note"])
 def test_a_restarted_rank_has_nothing_saved_after_its_lease(kind: str) -> None:
     def save() -> None:
         requests = restarted_rank().requests

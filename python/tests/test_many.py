@@ -12,7 +12,7 @@ from muster._state import loading
 from muster._state.state import State
 from muster._tensors import coalescing, tensors
 from processes import ranks
-from state_files import read
+from state_files import read, write
 
 LAYERS = 300
 
@@ -53,8 +53,8 @@ class ManyTensorsTest(unittest.TestCase):
             state, other = built(), built()
             joins = mock.patch.object(tensors, "join_into", wraps=coalescing.join_into)
             with joins as copies, mock.patch.object(tensors.json, "dumps", wraps=tensors.json.dumps) as heads:
-                file.write(other.tensors())
-                file.write(state.tensors())
+                write(os.path.join(folder, "state"), other.tensors(), file)
+                write(os.path.join(folder, "state"), state.tensors(), file)
             self.assertLess(copies.call_count, 20)
             self.assertEqual(1, heads.call_count)
             other.load(read(os.path.join(folder, "state")))

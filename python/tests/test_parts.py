@@ -9,8 +9,8 @@ import torch
 from muster._snapshots.hoststates import Value
 from muster._tensors.parts import Part
 from muster._state.state import State
-from muster._tensors.tensors import LENGTH, TensorFile
-from state_files import read
+from muster._tensors.tensors import LENGTH
+from state_files import read, write
 from muster._state.updates import settle
 
 
@@ -22,7 +22,7 @@ class PartTest(unittest.TestCase):
     def test_the_file_says_what_it_is_a_part_of(self):
         with tempfile.TemporaryDirectory() as folder:
             path = os.path.join(folder, "state")
-            TensorFile(path).write({"w": Part(torch.ones(2, 3), (4, 3), (2, 0)), "b": torch.ones(3)})
+            write(path, {"w": Part(torch.ones(2, 3), (4, 3), (2, 0)), "b": torch.ones(3)})
             with open(path, "rb") as file:
                 head = json.loads(file.read(LENGTH.unpack(file.read(LENGTH.size))[0]))
             self.assertEqual({"w": "4,3@2,0"}, head["__metadata__"])

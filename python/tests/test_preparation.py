@@ -40,6 +40,7 @@ def rig(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Any:
     form = {"shard": 0, "shards": 2, "hostOf": [0, 0]}
     parts.run.configure_mock(generation=1, step_ns=9, sharded=True, form=form, rank=0, world_size=2, own=None, extra_snapshot=0)
     parts.run.tensors.return_value = {"a": torch.ones(LARGE_BYTES_MIN, dtype=torch.uint8)}
+    parts.run.state.steady.return_value = []
     parts.saver = saver.Saver(parts.agent)
     yield parts
     parts.may_register.set()
@@ -89,10 +90,10 @@ def test_on_cpus_they_are_made_halfway_to_the_first_snapshot(rig: Any) -> None:
     assert rig.agent.link.send.call_args[0] == ("filled",)
 
 
-def test_a_small_state_needs_none(rig: Any) -> None:
+def test_those_of_a_small_state_are_left_to_its_first_snapshot(rig: Any) -> None:
     rig.run.tensors.return_value = {"a": torch.ones(3)}
     train(rig, range(1, 17))
-    assert not sent(rig.agent, "prepare", "reserve")
+    assert [call[0][0] for call in rig.agent.link.send.call_args_list] == ["reserve", "filled"]
 
 
 def test_the_files_of_a_framework_go_into_prepared_buffers(rig: Any) -> None:

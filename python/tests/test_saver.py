@@ -10,7 +10,7 @@ import torch
 from muster._tensors import tensors
 from muster._snapshots.saver import Saver
 from muster._state.state import State
-from state_files import read
+from state_files import read, write
 
 
 class SaverTest(unittest.TestCase):
@@ -23,7 +23,7 @@ class SaverTest(unittest.TestCase):
         )
         run = types.SimpleNamespace(
             generation=1, step=10, sharded=False, tensors=lambda _: State({"model": torch.nn.Linear(2, 2)}).tensors(), step_ns=1,
-            form={"shard": 0, "shards": 1},
+            form={"shard": 0, "shards": 1}, rank=0, world_size=1, own=None,
         )
         saver = Saver(agent)
         saver.after(run)
@@ -35,17 +35,17 @@ class SaverTest(unittest.TestCase):
         with tempfile.TemporaryDirectory() as folder:
             path, disk = folder + "/gone/page.state", folder + "/disk"
             os.mkdir(folder + "/gone")
-            made = tensors._made
+            made = tensors._write_head
 
-            def full(where, size, **named):
+            def full(where, layout):
                 if where == path:
                     raise OSError(28, "No space left on device")
-                return made(where, size, **named)
+                return made(where, layout)
 
-            with mock.patch.object(tensors, "_made", full):
+            with mock.patch.object(tensors, "_write_head", full):
                 file = tensors.TensorFile(path, disk)
-                file.write({"a": torch.arange(3.0)})
-                file.write({"a": torch.arange(4.0)})
+                write(path, {"a": torch.arange(3.0)}, file)
+                write(path, {"a": torch.arange(4.0)}, file)
             self.assertEqual([0, 1, 2, 3], read(path)["a"].tolist())
             self.assertEqual(["page.state"], os.listdir(disk))
             tensors.remove(path)
@@ -55,9 +55,9 @@ class SaverTest(unittest.TestCase):
         with tempfile.TemporaryDirectory() as folder:
             path = folder + "/page.state"
             file = tensors.TensorFile(path)
-            file.write({"a": torch.zeros(3)})
+            write(path, {"a": torch.zeros(3)}, file)
             os.unlink(path)
-            file.write({"a": torch.arange(3.0)})
+            write(path, {"a": torch.arange(3.0)}, file)
             self.assertEqual([0, 1, 2], read(path)["a"].tolist())
 
 

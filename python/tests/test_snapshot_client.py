@@ -118,7 +118,7 @@ def test_a_snapshot_is_settled_only_by_the_agents_answer(agent: Any) -> None:
     client = Client(agent)
     client.hold()
     assert client.settle(lambda: True) == STOPPING
-    client.complete(client.file, step=8)
+    client.complete(step=8)
     assert not client.is_free()
     threading.Thread(target=agent.requests.takes, args=({"type": "kept", "problem": "no room"},)).start()
     assert client.settle() == "no room"
@@ -126,6 +126,6 @@ def test_a_snapshot_is_settled_only_by_the_agents_answer(agent: Any) -> None:
 
 def test_a_closed_connection_ends_the_wait(agent: Any) -> None:
     client = Client(agent)
-    client.complete(client.file, step=8)
+    client.complete(step=8)
     threading.Thread(target=agent.requests.close).start()
     assert client.settle() == STOPPING

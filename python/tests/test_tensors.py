@@ -9,7 +9,7 @@ import torch
 
 from muster._state.state import State
 from muster._tensors.tensors import TensorFile, as_bytes
-from state_files import read
+from state_files import read, write
 
 
 class Holder:
@@ -33,8 +33,8 @@ class TensorsTest(unittest.TestCase):
 
     def through(self, state, into):
         file = TensorFile(self.path)
-        file.write(state.tensors())
-        file.write(state.tensors())  # the same pages again
+        write(self.path, state.tensors(), file)
+        write(self.path, state.tensors(), file)  # the same pages again
         into.load(read(self.path))
 
     def test_any_type_and_shape_comes_back(self):
@@ -69,7 +69,7 @@ class TensorsTest(unittest.TestCase):
         found = state.tensors()
         for dtype in types:
             self.assertEqual((dtype, (2, 3)), (found[str(dtype)].dtype, tuple(found[str(dtype)].shape)))
-        TensorFile(self.path).write(found)
+        write(self.path, found)
         with open(self.path, "rb") as file:
             table = json.loads(file.read(int.from_bytes(file.read(8), "little")))
         self.assertEqual(("BOOL", [2, 3]), (table["torch.bool"]["dtype"], table["torch.bool"]["shape"]))

@@ -16,7 +16,6 @@ from .page import ControlPage
 ANSWERS = {
     "prepare": "prepared",
     "reserve": "reserved",
-    "keep": "kept",
     "filled": "kept",
     "persist": "persisted",
     "recall": "recalled",

@@ -1,4 +1,4 @@
-"""The agent's snapshot buffers, as the rank that writes a large state into them sees them."""
+"""The agent's snapshot buffers, as the rank that writes its state into them sees them."""
 
 from __future__ import annotations
 
@@ -12,12 +12,12 @@ import torch
 from .._tensors.registration import Registration
 from .._tensors.tensors import tensors_of
 
-LARGE_BYTES_MIN = 32 << 20  # a smaller state is copied twice, which spares the step a round trip to the agent
+LARGE_BYTES_MIN = 32 << 20  # the buffers of a smaller state are made in no time
 MAP_POPULATE = 0x8000  # `mmap` has it from Python 3.10 on
 
 
 class Buffer:
-    """Stays mapped and registered from one snapshot to the next. It is written like a `TensorFile`."""
+    """Stays mapped and registered from one snapshot to the next."""
 
     layout: Any  # a `Layout`, or a `Stripe` of one
     reserved: dict[str, Any]

@@ -69,8 +69,8 @@ class Reserved(NamedTuple):
 
 
 class Client:
-    """A state is written into `file`, which the agent copies, or into a buffer from `reserve`. `complete` then makes it a
-    snapshot. Methods raise OSError. Those that wait take `gives_up`, which is asked whenever the agent has sent something.
+    """A state is written into a buffer from `reserve`, and `complete` then makes it a snapshot. Methods raise OSError. Those that
+    wait take `gives_up`, which is asked whenever the agent has sent something.
     """
 
     has_files = False  # this process has told its agent that the master is to time its snapshots
@@ -78,7 +78,7 @@ class Client:
     def __init__(self, agent: Connection) -> None:
         self._link, self._requests, self._disk = agent.link, agent.requests, disk_of(agent.welcome)
         self._path = agent.welcome["controlPage"] + ".state"
-        self.file = TensorFile(self._path, self._disk)
+        self._file = TensorFile(self._path, self._disk)
         self.buffers = Buffers(self._disk)
         self._preparation = Preparation(self.buffers)
         self._is_held = False
@@ -116,7 +116,7 @@ class Client:
 
         make_room: called before the agent allocates
         request: the fields of the message `reserve`"""
-        layout, started_ns = self.file.describe(found), time.monotonic_ns()
+        layout, started_ns = self._file.describe(found), time.monotonic_ns()
         if not self._preparation.wait(gives_up):
             return None
         make_room()
@@ -150,11 +150,11 @@ class Client:
             self._is_held = False
             self._requests.news.notify_all()
 
-    def complete(self, written: TensorFile | Buffer, **snapshot: Any) -> Future[Any]:
+    def complete(self, **snapshot: Any) -> Future[Any]:
         """The agent makes the snapshot while training continues; any thread.
 
-        snapshot: the fields of the message `keep` or `filled`"""
-        self._kept = kept = self._requests.send("filled" if isinstance(written, Buffer) else "keep", **snapshot)
+        snapshot: the fields of the message `filled`"""
+        self._kept = kept = self._requests.send("filled", **snapshot)
         self.release()
         return kept
 
@@ -196,8 +196,7 @@ class Client:
         folder = os.path.dirname(self._path)
         await_room(folder, gives_up)  # or a sound state would count as one that does not load
         if parts:
-            self.file.describe(parts)
-        self.file = TensorFile(self._path, self._disk)
+            self._file.describe(parts)
         state = {"restoreGeneration": point.generation, "startStep": point.number, "restoreFrom": point.place}
         try:
             with contextlib.closing(Ring(folder, live or {}, self._disk, gives_up)) as ring:

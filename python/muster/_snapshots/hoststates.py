@@ -1,6 +1,7 @@
 """States that the agent of this host keeps for a script, and how all ranks read the one that the master names."""
 
 import atexit
+import contextlib
 import os
 import re
 import sys
@@ -20,6 +21,7 @@ from .choice import Facts, unreadable
 from .client import Client
 from .saver import read_parts
 from .shared_storage import all_see
+from .staging import on_gpu
 from .store_member import Member
 from .store_snapshots import GONE
 
@@ -41,6 +43,7 @@ class HostStates:
         self._rank, self._size = int(of["RANK"]), int(of["WORLD_SIZE"])
         self._host, self._hosts = int(of["GROUP_RANK"]), int(of["GROUP_WORLD_SIZE"])
         self._speaks = int(of["LOCAL_RANK"]) == 0  # for its host, where all ranks hold the same
+        self._neighbors = int(of["LOCAL_WORLD_SIZE"])
         self._client = self._member.client
         self._newest = 0  # the step that was loaded or saved last
         self._has_copies = False
@@ -64,8 +67,9 @@ class HostStates:
             self._has_copies = True
             self._client.announce(generation, self._newest, None, "", durable=False)
         self._newest = step
+        point = {"generation": generation, "step": step, "shard": place[0], "shards": place[1]}
         try:
-            self._client.file.write(_of(state, self._rank if sharded else None).tensors())
+            is_on_gpu = self._write(_of(state, self._rank if sharded else None).tensors(), point, self._neighbors if sharded else 1)
         except (OSError, TypeError) as problem:
             self._complain(step, str(problem))
             self._client.failed(generation, step, str(problem))
@@ -73,13 +77,22 @@ class HostStates:
                 self._client.persist(generation, step)
             return
         completion.arrived()  # the watchdog aborts collectives a moment before it ends the process
-        point = {"generation": generation, "step": step, "shard": place[0], "shards": place[1]}
-        self._awaited.append(self._client.complete(self._client.file, **point, blockedNs=0, stepNs=0))
+        self._awaited.append(self._client.complete(generation=generation, step=step, blockedNs=0, stepNs=0, onGpu=is_on_gpu))
         if durable:
             self._awaited.append(self._client.persist(generation, step))
             if self._warns_of_storage:
                 self._warns_of_storage = False
                 print(UNSHARED.format(self._member.welcome["checkpoints"]), file=sys.stderr, flush=True)
+
+    def _write(self, found, point, savers):
+        """Returns whether the tensors are on a GPU. Unlike a periodic snapshot, this one waits for a buffer if it has to."""
+        request = {**point, "savers": savers, "hasReplicas": False, "onGpu": on_gpu(found)}
+        buffer = (self._client.reserve(found, **request, last=False) or self._client.reserve(found, **request, last=True)).buffer
+        if request["onGpu"]:
+            with contextlib.suppress(RuntimeError):  # the driver then copies through a buffer of its own
+                buffer.register()
+        buffer.write(found)
+        return request["onGpu"]
 
     def _wait(self):
         while self._awaited:

@@ -22,7 +22,8 @@ import torch
 
 from .._tensors.host_memory import available_bytes
 from .._tensors.memory import prefer_huge_pages
-from .._tensors.tensors import DTYPES, LENGTH, PIECE_BYTES, SPARED_BYTES, as_bytes
+from .._tensors.tensors import DTYPES, LENGTH, SPARED_BYTES, as_bytes
+from .buffers import LARGE_BYTES_MIN
 
 PARCEL = struct.Struct("<6q")  # slot, tensor, offset in the tensor, bytes of a run, runs, distance between runs
 POLL_SECONDS = 0.1
@@ -114,7 +115,7 @@ class Ring:
 
 def _fits(size: int) -> bool:
     """The other ranks of the host ask for as much at the same time."""
-    available = available_bytes() if size > PIECE_BYTES else None
+    available = available_bytes() if size > LARGE_BYTES_MIN else None
     return available is None or size * int(os.environ.get("LOCAL_WORLD_SIZE", "1")) + SPARED_BYTES <= available
 
 

@@ -1,5 +1,4 @@
-"""Snapshots of the state in the memory of the host. A large state is written straight into the agent's buffer, and a small one into
-a file that the agent copies."""
+"""Snapshots of the state in the memory of the host. The rank writes them straight into the agent's buffers."""
 
 from __future__ import annotations
 
@@ -18,7 +17,7 @@ from .._overhead.budget import SNAPSHOTS, budget, charged
 from .._state import records
 from .._state.hyperparameters import revision
 from .._tensors.memory import size_of
-from .._tensors.tensors import TensorFile, tensors_of
+from .._tensors.tensors import tensors_of
 from .buffers import LARGE_BYTES_MIN, Buffer
 from .client import BETWEEN_TRIES_SECONDS, STOPPING, Client, Point, disk_of
 from .estimate import Estimate, size_of_state
@@ -35,13 +34,13 @@ def _is_untried(run: RunView) -> bool:
     return bool(revision() and run.form.get("restoreFrom") and run.held == run.form["startStep"])
 
 
-def _needs(run: RunView) -> dict[str, Any]:
-    """What the agent plans this host's buffers by."""
+def _needs(run: RunView, is_large: bool = True) -> dict[str, Any]:
+    """What the agent plans this host's buffers by. Only a large state does without a second buffer because it has replicas."""
     hosts = run.form.get("hostOf") or [0] * run.world_size
     return {
         "savers": hosts.count(hosts[run.rank]) if run.sharded else 1,
-        "hasReplicas": run.world_size > 1 and not run.sharded and not run.left,
-        "keepFreeBytes": run.own.large_values.keep_free_bytes() if run.own else 0,
+        "hasReplicas": is_large and run.world_size > 1 and not run.sharded and not run.left,
+        "keepFreeBytes": run.own.large_values.keep_free_bytes() if run.own and is_large else 0,
     }
 
 
@@ -220,17 +219,17 @@ class Saver:
             target.write(found)
         except (OSError, RuntimeError) as problem:
             return str(problem)
-        self._client.complete(target, **point, blockedNs=0, stepNs=run.step_ns, onGpu=on_gpu(found))
+        self._client.complete(generation=point["generation"], step=step, blockedNs=0, stepNs=run.step_ns, onGpu=on_gpu(found))
         return self._settle()
 
-    def _target(self, found: dict[str, Any], run: RunView, point: dict[str, int], last: bool) -> TensorFile | Buffer | None:
+    def _target(self, found: dict[str, Any], run: RunView, point: dict[str, int], last: bool) -> Buffer | None:
         """Where the state is to be written. None: this snapshot is left out. Raises OSError if there is no room."""
-        if sum(each.numel() * each.element_size() for each in tensors_of(found).values()) < LARGE_BYTES_MIN:
-            return self._client.file
+        is_large = sum(map(size_of, tensors_of(found).values())) >= LARGE_BYTES_MIN
         self._writer.await_stripes()  # of a snapshot that an error has cut short
         gives_up = self._agent.is_stopped if last else lambda: self._agent.over(point["generation"])
         is_on_gpu = on_gpu(found)
-        reserved = self._client.reserve(found, gives_up, self.make_room, **point, **_needs(run), onGpu=is_on_gpu, last=last)
+        make_room = self.make_room if is_large else lambda: None
+        reserved = self._client.reserve(found, gives_up, make_room, **point, **_needs(run, is_large), onGpu=is_on_gpu, last=last)
         if not reserved:
             return None
         started = time.monotonic_ns()
@@ -255,11 +254,11 @@ class Saver:
             self._failed(run.generation, run.step, problem)
             return
         blocked_ns = time.monotonic_ns() - started - self._setup_ns
-        snapshot = {**point, "blockedNs": blocked_ns, "stepNs": budget.step_ns or run.step_ns, "onGpu": is_on_gpu}
+        snapshot = {"generation": run.generation, "step": run.step, "blockedNs": blocked_ns, "stepNs": budget.step_ns or run.step_ns, "onGpu": is_on_gpu}
 
         def keep() -> None:
             self._saved = point["generation"], point["step"]
-            self._client.complete(target, **snapshot)
+            self._client.complete(**snapshot)
 
         def give_up(problem: Exception | None) -> None:
             if problem:
@@ -287,6 +286,6 @@ class Saver:
         return read_parts(state, lambda wanted, whole: self._recall(form, state, wanted, whole + ranks))
 
     def _recall(self, form: dict[str, Any], state: Any, wanted: Any, whole: list[str] | None) -> dict[str, Any]:
-        self._settle()  # a snapshot of the former group may still be read from the file
+        self._settle()  # a snapshot of the former group may still be copied from the tensors
         generation, point = form["generation"], Point(form["restoreGeneration"], form["startStep"], form["restoreFrom"])
         return self._client.recall(generation, point, wanted, lambda: self._agent.over(generation), state.targets(), whole=whole)

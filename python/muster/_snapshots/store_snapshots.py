@@ -43,7 +43,6 @@ class Written(NamedTuple):
     setup_ns: spent on a new buffer, which says nothing about the next snapshot
     """
 
-    buffer: Buffer
     files: dict[str, torch.Tensor]
     on_gpu: bool
     is_under_way: bool
@@ -126,7 +125,7 @@ class Snapshots:
                 _join(pieces, views[path])
             for each in gpus:
                 torch.cuda.current_stream(each).synchronize()
-        return Written(reserved.buffer, views, bool(gpus), is_under_way, setup_ns)
+        return Written(views, bool(gpus), is_under_way, setup_ns)
 
     def _begin(self, files: dict[str, list[torch.Tensor]], views: dict[str, torch.Tensor], gpu: torch.device, doubt: torch.Tensor | None) -> bool:
         """Returns False if the GPU has no room for a batch."""
@@ -172,7 +171,7 @@ class Snapshots:
     def complete(self, number: int, written: Written, cost_ns: int, step_ns: int) -> Future[Any]:
         """The agent adds checksums while training continues."""
         costs = {"blockedNs": cost_ns, "stepNs": step_ns, "onGpu": written.on_gpu}
-        hand_over = functools.partial(self._client.complete, written.buffer, generation=self._generation, step=number, **costs)
+        hand_over = functools.partial(self._client.complete, generation=self._generation, step=number, **costs)
         if not written.is_under_way:
             return hand_over()
         answer: Future[Any] = Future()

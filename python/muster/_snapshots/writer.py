@@ -8,7 +8,6 @@ from collections.abc import Callable, Collection
 from typing import Any
 
 from .._data.run_view import RunView
-from .._tensors.tensors import TensorFile
 from .buffers import LARGE_BYTES_MIN, Buffer, Buffers
 from .staging import Staging, names_of, on_gpu
 from .stripes import Stripes
@@ -23,7 +22,7 @@ class Writer:
 
     def __init__(self, buffers: Buffers) -> None:
         self._buffers = buffers
-        self._staging: Staging | None = Staging()  # None: CUDA cannot copy to the file
+        self._staging: Staging | None = Staging()  # None: CUDA cannot copy to the buffers
         self._stripes: Stripes | None = None  # from the group's first large snapshot on
         self._replicated: dict[Any, Any] | None = None  # while this step's stripes have yet to be assigned
         self._group_error: RuntimeError | None = None  # raised once the snapshot is handed over
@@ -40,12 +39,12 @@ class Writer:
                 replicas.barrier()  # so that the first plan finds all ranks
             self._replicated = replicated
 
-    def write(self, target: TensorFile | Buffer, found: dict[str, Any], run: RunView, stages: bool) -> bool:
+    def write(self, target: Buffer, found: dict[str, Any], run: RunView, stages: bool) -> bool:
         """Returns whether the copy is still under way. Then `in_background` must follow.
 
         stages: the GPU may copy while it computes"""
         assigned: Collection[str] = ()
-        if self._replicated and self._stripes and isinstance(target, Buffer):
+        if self._replicated and self._stripes:
             replicated, self._replicated = self._replicated, None
             try:
                 assigned = self._stripes.assign(run.step, target, found, replicated)
@@ -55,7 +54,7 @@ class Writer:
                 self._group_error = error  # the buffer has given up its former snapshot; other ranks can only write the same bytes
         if stages and self._begin_copy(target, found, run, assigned):
             return True
-        if assigned and isinstance(target, Buffer):
+        if assigned:
             target.write_only(found, found.keys() - assigned)
             target.write_only(found, self.await_stripes())
         else:
@@ -133,7 +132,7 @@ class Writer:
             self._stop_staging(problem)
         return buffer
 
-    def _begin_copy(self, target: TensorFile | Buffer, found: dict[str, Any], run: RunView, without: Collection[str] = ()) -> bool:
+    def _begin_copy(self, target: Buffer, found: dict[str, Any], run: RunView, without: Collection[str] = ()) -> bool:
         try:
             rooms = target.places(found) if self._staging else None
             if self._staging and rooms:

@@ -1,10 +1,8 @@
-"""Tensors in a safetensors file that a worker and its agent share: the file is mapped, so a tensor is
-copied once, wherever it is. Of one that is spread over ranks it has this rank's part, and in its
-metadata what it is a part of."""
+"""The places of a state's tensors in a snapshot's buffer, and the safetensors header that tells the agent of them. Of a tensor
+that is spread over ranks the buffer has this rank's part, and the header's metadata says what it is a part of."""
 
 from __future__ import annotations
 
-import errno
 import functools
 import itertools
 import json
@@ -17,10 +15,8 @@ import torch
 
 from .coalescing import batches, elements, join_into
 from .garbage_collection import without_collector
-from .host_memory import available_bytes, leaves_room_for_loaders
 from .layouts import resolved
 from .parts import Part
-from .registration import Registration
 
 # By their names in safetensors. PyTorch has some of them only in newer versions.
 NAMES = {
@@ -49,8 +45,6 @@ DTYPES = {word: dtype for dtype, word in TYPES.items()}
 LENGTH = struct.Struct("<Q")
 
 SPARED_BYTES = 256 << 20  # of the host's or the container's memory, which a file in shared memory leaves to the ranks
-SMALL_BYTES = 1 << 20  # of a file that is in no loader worker's way
-PIECE_BYTES = 32 << 20  # that are taken at once, since the other ranks of the host take theirs at the same time
 
 
 def plain(tensor: torch.Tensor) -> torch.Tensor:
@@ -73,15 +67,14 @@ def tensors_of(found: dict[str, Any]) -> dict[str, torch.Tensor]:
 
 
 class TensorFile:
-    """Written again and again by one process; its pages are taken once. Where shared memory has no room
-    it lies on disk, with a link in its place."""
+    """Has only the header; the rest is a hole, which takes no memory. Where shared memory has no room, the file lies on disk, with
+    a link in its place."""
 
     def __init__(self, path: str, disk: str | None = None) -> None:
         self._path = path
         self._disk = disk  # folder; None: shared memory only
-        self._map: mmap.mmap | None = None
         self._layout: Layout | None = None  # most states have the same one each time
-        self._registration: Registration | None = None  # of the map
+        self._described: Layout | None = None
 
     @without_collector()
     def layout(self, found: dict[str, Any]) -> Layout:
@@ -93,65 +86,31 @@ class TensorFile:
             self._layout = Layout(kinds, parts, tensors)
         return self._layout
 
-    def _lay_out(self, found: dict[str, Any]) -> tuple[mmap.mmap, Layout]:
-        layout = self.layout(found)
-        memory = self._room(len(layout.head) + layout.size)
-        memory[: len(layout.head)] = layout.head
-        return memory, layout
-
-    def places(self, found: dict[str, Any]) -> dict[str, torch.Tensor] | None:
-        """Instead of `write`: the place of each tensor, to which a GPU can copy directly. None while the file lies on disk.
-        Raises RuntimeError if CUDA cannot use the memory."""
-        memory, layout = self._lay_out(found)
-        if os.path.islink(self._path):
-            return None
-        self._registration = self._registration or Registration(memory)
-        return layout.places(memory, len(layout.head), tensors_of(found))
-
-    def write(self, found: dict[str, Any]) -> None:
-        memory, layout = self._lay_out(found)
-        layout.write(memory, len(layout.head), tensors_of(found))
-
     def describe(self, found: dict[str, Any]) -> Layout:
-        """Writes only the header. The rest of the file is a hole, which takes no memory."""
         layout = self.layout(found)
-        self._room(len(layout.head))[:] = layout.head
-        os.truncate(self._path, len(layout.head) + layout.size)
-        self._map = None
+        if layout is self._described and os.path.exists(self._path):
+            return layout
+        self._described = None
+        remove(self._path)  # a reader may still have the former file mapped
+        try:
+            _write_head(self._path, layout)
+        except OSError as problem:
+            if self._disk is None or isinstance(problem, FileNotFoundError):  # the agent recreates a deleted folder
+                raise
+            remove(self._path)
+            os.makedirs(self._disk, exist_ok=True)
+            place = os.path.join(self._disk, os.path.basename(self._path))
+            remove(place)
+            _write_head(place, layout)
+            os.symlink(place, self._path)
+        self._described = layout
         return layout
 
-    def _room(self, size: int) -> mmap.mmap:
-        if self._map is None or len(self._map) != size or not os.path.exists(self._path):
-            self._map = self._registration = None
-            remove(self._path)  # a reader may still have the former file mapped
-            try:
-                self._map = _made(self._path, size, in_memory=self._disk is not None)
-            except OSError as problem:
-                if self._disk is None or isinstance(problem, FileNotFoundError):  # the agent recreates a deleted folder
-                    raise
-                os.makedirs(self._disk, exist_ok=True)
-                place = os.path.join(self._disk, os.path.basename(self._path))
-                remove(place)
-                self._map = _made(place, size)
-                os.symlink(place, self._path)
-        return self._map
 
-
-def _made(path: str, size: int, in_memory: bool = False) -> mmap.mmap:
-    """in_memory: the pages count against the memory limit, and taking too many would end in an OOM kill"""
-    if in_memory and size > SMALL_BYTES and not leaves_room_for_loaders(os.path.dirname(path), size):
-        raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC), path)
-    with open(path, "x+b") as file:
-        try:
-            for at in range(0, size, PIECE_BYTES):
-                available = available_bytes() if in_memory and size > PIECE_BYTES else None
-                if available is not None and size - at + SPARED_BYTES > available:
-                    raise OSError(errno.ENOMEM, os.strerror(errno.ENOMEM), path)
-                os.posix_fallocate(file.fileno(), at, min(PIECE_BYTES, size - at))  # a write without room ends the process
-            return mmap.mmap(file.fileno(), size)
-        except OSError:
-            os.unlink(path)
-            raise
+def _write_head(path: str, layout: Layout) -> None:
+    with open(path, "xb") as file:
+        file.write(layout.head)
+        file.truncate(len(layout.head) + layout.size)
 
 
 def remove(path: str) -> None:

@@ -2,6 +2,8 @@ package dev.muster.e2e;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.muster.suite.RoutineCases;
+import java.nio.file.Path;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -26,6 +28,8 @@ class GpuSnapshotsTest {
     return new FrameworkRuns(muster, "changes_in_forward.py", arguments)
         .onEmulatedGpus()
         .libraries("deepspeed")
+        .environment(
+            "PYTHONPATH", FrameworkRuns.SCRIPTS + ":" + Path.of("../python").toAbsolutePath())
         .environment("DS_ACCELERATOR", "cuda")
         .realTorchrun()
         .restartedAsWhole()

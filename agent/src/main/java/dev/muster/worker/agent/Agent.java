@@ -479,8 +479,7 @@ public final class Agent implements Core<AgentEvent> {
       }
       case FromWorker.Estimate m -> checkpoints.estimated(worker, m, fx);
       case FromWorker.Gang _ -> {} // the gangs have a core of their own
-      case FromWorker.Keep _,
-          FromWorker.Prepare _,
+      case FromWorker.Prepare _,
           FromWorker.Reserve _,
           FromWorker.Filled _,
           FromWorker.Persist _,

@@ -6,7 +6,6 @@ import dev.muster.state.snapshot.SharedBuffers;
 import dev.muster.state.snapshot.SnapshotPlaces;
 import dev.muster.state.snapshot.SnapshotPoint;
 import dev.muster.state.snapshot.SnapshotWriter;
-import dev.muster.worker.NamedTensor;
 import dev.muster.worker.agent.AgentEvent;
 import java.io.IOException;
 import java.nio.file.Path;
@@ -176,19 +175,6 @@ final class BufferAllocator {
 
   private static long usableBytes(Path folder) {
     return folder.toFile().getUsableSpace();
-  }
-
-  /** Before a small state is copied: its two snapshots leave the loader workers their room too. */
-  void placeCopies(
-      WorkerId worker, SnapshotWriter writer, List<NamedTensor> state, SnapshotPlaces places) {
-    long bytes = MemoryPlan.COPIES_MAX * state.stream().mapToLong(t -> t.memory().byteSize()).sum();
-    if (!writer.isPlaced() && loaders.forSnapshots(places.shared()) < bytes) {
-      if (usableBytes(places.folder()) >= 2 * bytes) {
-        moveToDisk(worker, writer);
-      }
-    } else {
-      giveBack(worker, writer, places);
-    }
   }
 
   /**

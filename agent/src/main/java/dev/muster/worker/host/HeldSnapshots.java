@@ -19,7 +19,7 @@ import java.util.concurrent.ConcurrentLinkedQueue;
  * own node as well, which never keeps their rank from saving.
  */
 final class HeldSnapshots {
-  /** The Python package copies a smaller state through a file. */
+  /** A smaller shard is copied on its own node in no time. */
   static final long IN_PLACE_BYTES_MIN = 32 << 20;
 
   private final SnapshotPlaces places;

@@ -4,7 +4,6 @@ import dev.muster.protocol.WorkerId;
 import dev.muster.protocol.local.FromWorker;
 import dev.muster.protocol.local.LocalMessage;
 import dev.muster.protocol.local.ToWorker;
-import dev.muster.state.snapshot.Outcome;
 import dev.muster.state.snapshot.SharedBuffers;
 import dev.muster.state.snapshot.SnapshotPlaces;
 import dev.muster.state.snapshot.SnapshotPoint;
@@ -26,10 +25,9 @@ import org.slf4j.LoggerFactory;
 
 /**
  * Makes snapshots for workers that have no writer of their own, such as those in Python, and reads
- * saved states for them: a small state goes through a file in shared memory, and a worker writes a
- * large one into the snapshot's buffer. To the agent's core it is as if the worker had saved by
- * itself. Large snapshots of different workers are completed at the same time, and so are their
- * recalls.
+ * saved states for them: the worker writes its state into the snapshot's buffer. To the agent's
+ * core it is as if the worker had saved by itself. Snapshots of different workers are completed at
+ * the same time, and so are their recalls.
  */
 final class StateDesk implements AutoCloseable {
   private static final Logger LOG = LoggerFactory.getLogger(StateDesk.class);
@@ -70,7 +68,6 @@ final class StateDesk implements AutoCloseable {
       execute(this::leaveSharedMemory);
     }
     return switch (message) {
-      case FromWorker.Keep keep -> execute(() -> keep(worker, keep));
       case FromWorker.Prepare m -> inParallel(worker, () -> prepare(worker, m));
       case FromWorker.Reserve m -> inParallel(worker, () -> reserve(worker, m));
       case FromWorker.Filled m -> inParallel(worker, () -> filled(worker, m));
@@ -152,36 +149,6 @@ final class StateDesk implements AutoCloseable {
               worker,
               new ToWorker.Persisted(m.generation(), m.step(), isOfOtherHost ? "" : problem));
         });
-  }
-
-  /** Always answers: the worker may wait for it. */
-  private void keep(WorkerId worker, FromWorker.Keep m) {
-    boolean first = !writers.containsKey(worker); // it also loads classes and takes pages
-    long beganNs = first ? 0 : cpuNs();
-    FromWorker told = null;
-    String problem = null;
-    try (var arena = Arena.ofShared()) { // the writer copies with a thread of its own
-      var state = MappedState.read(file(worker), arena);
-      var point = new SnapshotPoint(m.step(), m.generation(), m.shard(), m.shards());
-      allocator.placeCopies(worker, writer(worker), state, places());
-      switch (writer(worker).save(point, state)) {
-        case Outcome.Saved _ -> {
-          long blockedNs = m.blockedNs() + (first ? 0 : cpuNs() - beganNs);
-          told = new FromWorker.Saved(m.generation(), m.step(), blockedNs, m.stepNs());
-        }
-        case Outcome.Skipped skipped -> problem = skipped.toString();
-      }
-    } catch (IOException | RuntimeException e) {
-      problem = problem(worker, m.step(), e);
-      told = new FromWorker.SaveFailed(m.generation(), m.step(), problem);
-    }
-    if (told != null) {
-      sink.accept(new AgentEvent.Said(worker, told));
-    }
-    answers.accept(worker, new ToWorker.Kept(m.generation(), m.step(), problem));
-    if (first) {
-      cpuNs(); // its first call is slow, and must not hold up a snapshot
-    }
   }
 
   private void prepare(WorkerId worker, FromWorker.Prepare m) {

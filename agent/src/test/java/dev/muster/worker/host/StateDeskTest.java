@@ -21,7 +21,6 @@ import dev.muster.worker.agent.AgentAction;
 import dev.muster.worker.agent.AgentEvent;
 import java.io.IOException;
 import java.lang.foreign.Arena;
-import java.lang.foreign.ValueLayout;
 import java.nio.ByteBuffer;
 import java.nio.ByteOrder;
 import java.nio.channels.FileChannel;
@@ -35,7 +34,7 @@ import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.TimeUnit;
-import java.util.stream.IntStream;
+import java.util.stream.LongStream;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
@@ -110,13 +109,27 @@ class StateDeskTest {
   private ToWorker.Kept keep(WorkerId worker, long step, int shard, int shards) throws Exception {
     int from = 7 * shard / shards;
     int to = 7 * (shard + 1) / shards;
+    return keep(worker, step, shard, shards, part(from, to));
+  }
+
+  private ToWorker.Kept keep(WorkerId worker, long step, int shard, int shards, Wanted tensor)
+      throws Exception {
     try (var arena = Arena.ofShared()) {
-      var memory = StateFiles.create(file(worker), part(from, to), arena);
-      for (int i = from; i < to; i++) {
-        memory.setAtIndex(ValueLayout.JAVA_LONG, i - from, 100 * step + i);
-      }
+      StateFiles.create(file(worker), tensor, arena);
     }
-    desk.takes(worker, new FromWorker.Keep(1, step, shard, shards, 0, 0));
+    desk.takes(
+        worker, new FromWorker.Reserve(1, step, shard, shards, 1, false, false, false, null, null));
+    return write(worker, step, answer(ToWorker.Reserved.class), tensor.box().side(0));
+  }
+
+  private ToWorker.Kept write(WorkerId worker, long step, ToWorker.Reserved reserved, Side elements)
+      throws Exception {
+    var data = ByteBuffer.allocate(7 * Long.BYTES).order(ByteOrder.nativeOrder());
+    LongStream.range(elements.from(), elements.to()).forEach(i -> data.putLong(100 * step + i));
+    try (var file = FileChannel.open(Path.of(reserved.file()), StandardOpenOption.WRITE)) {
+      file.write(data.flip(), reserved.offset() + reserved.dataOffset());
+    }
+    desk.takes(worker, new FromWorker.Filled(1, step, 0, 1, false));
     return answer(ToWorker.Kept.class);
   }
 
@@ -129,16 +142,10 @@ class StateDeskTest {
     return answer(ToWorker.Reserved.class);
   }
 
-  /** Writes what {@link #keep} would, straight into the buffer. */
+  /** As {@link #keep}, for a state that has replicas. */
   private ToWorker.Reserved fill(long step, boolean last) throws Exception {
     var reserved = reserve(step, last);
-    var data = ByteBuffer.allocate(7 * Long.BYTES).order(ByteOrder.nativeOrder());
-    IntStream.range(0, 7).forEach(i -> data.putLong(100 * step + i));
-    try (var file = FileChannel.open(Path.of(reserved.file()), StandardOpenOption.WRITE)) {
-      file.write(data.flip(), reserved.offset() + reserved.dataOffset());
-    }
-    desk.takes(ONE, new FromWorker.Filled(1, step, 0, 1, false));
-    assertThat(answer(ToWorker.Kept.class).problem()).isNull();
+    assertThat(write(ONE, step, reserved, new Side(0, 7)).problem()).isNull();
     return reserved;
   }
 
@@ -338,6 +345,8 @@ class StateDeskTest {
     fill(5, false);
     desk.takes(ONE, new FromWorker.Filled(1, 6, 0, 1, false));
     assertThat(answer(ToWorker.Kept.class).problem()).contains("no snapshot buffer is reserved");
+    assertThat(events)
+        .anyMatch(event -> event instanceof AgentEvent.Said(var _, FromWorker.SaveFailed _));
     assertThat(states()).containsExactly("1 5 memory");
   }
 
@@ -441,12 +450,10 @@ class StateDeskTest {
   }
 
   @Test
-  void givenAFileThatIsNoState_whenHandedOver_thenWorkerAndAgentHearWhy() throws Exception {
+  void givenAFileThatIsNoState_whenABufferIsAskedFor_thenTheWorkerHearsWhy() throws Exception {
     Files.writeString(file(ONE), "not a state");
-    desk.takes(ONE, new FromWorker.Keep(1, 5, 0, 1, 0, 0));
-    assertThat(answer(ToWorker.Kept.class).problem()).contains("safetensors");
-    var said = (AgentEvent.Said) events.poll(30, TimeUnit.SECONDS);
-    assertThat(said.message()).isInstanceOf(FromWorker.SaveFailed.class);
+    desk.takes(ONE, new FromWorker.Reserve(1, 5, 0, 1, 1, false, false, false, null, null));
+    assertThat(answer(ToWorker.Reserved.class).problem()).contains("safetensors");
   }
 
   @Test
@@ -482,12 +489,7 @@ class StateDeskTest {
   @Test
   void givenStatesOfBothKinds_whenRecalledAsTheOther_thenTheyDoNotFit() throws Exception {
     keep(ONE, 5, 0, 1);
-    try (var arena = Arena.ofShared()) {
-      StateFiles.create(
-          file(ONE), Wanted.whole("muster.files.0.json", ElementType.U8, SHAPE), arena);
-    }
-    desk.takes(ONE, new FromWorker.Keep(1, 6, 0, 1, 0, 0));
-    answer(ToWorker.Kept.class);
+    keep(ONE, 6, 0, 1, Wanted.whole("muster.files.0.json", ElementType.I64, SHAPE));
     desk.takes(OTHER, new FromWorker.Recall(2, 5, "memory", 1, ring(), null, List.of()));
     assertThat(answer(ToWorker.Recalled.class).problem()).startsWith("[mismatch]");
     desk.takes(OTHER, new FromWorker.Recall(2, 6, "memory", 1, ring(), null, null));

@@ -12,6 +12,7 @@ import time
 from collections.abc import Callable
 
 import torch
+from muster._snapshots.buffers import Buffers
 from muster._tensors.tensors import TensorFile
 
 TENSORS = 16
@@ -39,7 +40,11 @@ def main() -> None:
             copies[name].copy_(tensor, non_blocking=gpu)
 
     with tempfile.TemporaryDirectory(dir="/dev/shm") as memory:
-        shared = TensorFile(os.path.join(memory, "state"))
+        path = os.path.join(memory, "state")
+        layout = TensorFile(path).describe(state)
+        shared = Buffers(None).open({"file": path, "offset": 0, "bytes": layout.size, "dataOffset": 0}, layout)[0]
+        if gpu:
+            shared.register()
         ways: dict[str, Callable[[], object]] = {
             "muster": lambda: shared.write(state),
             "copy": copy,

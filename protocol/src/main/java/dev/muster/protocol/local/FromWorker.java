@@ -147,18 +147,6 @@ public sealed interface FromWorker extends LocalMessage {
   record SaveFailed(long generation, long step, String problem) implements FromWorker {}
 
   /**
-   * The state of this step lies in this worker's {@link LocalMessage#stateFile}: for workers
-   * without a writer of snapshots the agent makes one of it, as if they had {@link Saved} it.
-   * Answered by {@link ToWorker.Kept}.
-   *
-   * @param shard as {@link ToWorker.Form} has it
-   * @param blockedNs by which it delayed the step after it
-   * @param stepNs of a step
-   */
-  record Keep(long generation, long step, int shard, int shards, long blockedNs, long stepNs)
-      implements FromWorker {}
-
-  /**
    * What the first snapshot of a large state is expected to cost, sent before it is due.
    *
    * @param stepNs of a step
@@ -214,12 +202,17 @@ public sealed interface FromWorker extends LocalMessage {
       boolean durable)
       implements FromWorker {}
 
-  /** The reserved buffer holds the state. Otherwise like {@link Keep}. */
+  /**
+   * The reserved buffer holds the state. The agent completes the snapshot, as if this worker had
+   * {@link Saved} it. Answered by {@link ToWorker.Kept}.
+   *
+   * @param blockedNs by which it delayed the step after it
+   */
   record Filled(long generation, long step, long blockedNs, long stepNs, boolean onGpu)
       implements FromWorker {}
 
   /**
-   * A rank that is restarted with all others: the snapshot that was made last of its {@link Keep}
+   * A rank that is restarted with all others: the snapshot that was made last of its {@link Filled}
    * is to go to storage. Answered by {@link ToWorker.Persisted}.
    *
    * @param optional true: the script has not asked for it, so a failure does not fail the run

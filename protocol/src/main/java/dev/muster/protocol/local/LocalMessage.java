@@ -13,7 +13,7 @@ public sealed interface LocalMessage permits FromWorker, ToWorker {
   int MAX_FRAME_BYTES = 1 << 20;
 
   /**
-   * Where a worker describes its state, or hands it over: a safetensors file in shared memory.
+   * Where a worker describes its state: the header of a safetensors file in shared memory.
    *
    * @param controlPage as {@link ToWorker.Welcome} names it
    */

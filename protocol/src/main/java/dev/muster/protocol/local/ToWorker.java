@@ -228,7 +228,7 @@ public sealed interface ToWorker extends LocalMessage {
   record SaveEvery(long generation, int steps) implements ToWorker {}
 
   /**
-   * Answer to {@link FromWorker.Keep}: the file may be written again.
+   * Answer to {@link FromWorker.Filled}: the next buffer may be reserved.
    *
    * @param problem null: the host's memory holds the state; or why not
    */

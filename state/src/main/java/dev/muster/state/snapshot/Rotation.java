@@ -68,10 +68,6 @@ final class Rotation implements AutoCloseable {
     return avoidsMemory;
   }
 
-  boolean isPlaced() {
-    return visible != null;
-  }
-
   /** Whether the next save would go to a file that is in memory already. */
   boolean isInMemory() {
     return visible != null && !avoidsMemory && isInMemory(visible);

@@ -72,11 +72,6 @@ public final class SnapshotWriter implements AutoCloseable {
     return shared;
   }
 
-  /** Whether it has a file with a snapshot, also one of an earlier process. */
-  public boolean isPlaced() {
-    return rotation.isPlaced();
-  }
-
   /** Whether its snapshots are in shared memory, and stay there. */
   public boolean isInMemory() {
     return rotation.isInMemory();
