@@ -8,7 +8,7 @@ import random
 import pytest
 import torch
 from muster._snapshots import capture
-from muster._snapshots.folder import Folder
+from muster._snapshots.folder import Folder, _one_of_each_rank
 
 
 def loaded(content):
@@ -55,6 +55,53 @@ def test_a_folder_gets_files_that_share_pages_and_frees_their_memory(tmp_path, m
     shared.copy_(torch.arange(len(shared)) % 251 + 1)
     files = {f"tag/{number}": part for number, part in enumerate(shared.tensor_split([7, 7, 9000, 9001, 90_000]))}
     expected = {name: bytes(part.tolist()) for name, part in files.items()}
-    Folder(tmp_path, files)
+    folder = Folder(tmp_path, files)
     assert {name: (tmp_path / name).read_bytes() for name in expected} == expected
+    folder.remove()
     assert shared.count_nonzero() < len(shared) / 2
+
+
+def recalled(value):
+    return torch.cat([torch.zeros(64, dtype=torch.uint8), *capture.torch_saved(value)])[64:]
+
+
+def is_within(tensor, content):
+    return content.data_ptr() <= tensor.data_ptr() < content.data_ptr() + len(content)
+
+
+@pytest.mark.parametrize("seed", range(5))
+@pytest.mark.parametrize("maps", [False, *([True] if capture.CAN_SKIP_DATA else [])])
+def test_a_ranks_own_file_is_loaded_from_memory_and_a_mapping_copies_no_large_tensor(tmp_path, seed, maps):
+    draws = random.Random(seed)
+    tensors = [torch.rand(draws.choice((0, 1, 4096, 4096, 9000, 1_200_000))).to(draws.choice((torch.float32, torch.bfloat16))) for _ in range(20)]
+    tensors += [draws.choice(tensors)[1::2] for _ in range(5)]
+    content = recalled({"tensors": tensors, "text": "x" * 20_000})
+    folder = Folder(tmp_path / "resume", {"tag/rank-0.pt": content})
+    assert (folder.path / "tag/rank-0.pt").stat().st_blocks == 0
+    for path in (folder.path / "tag/rank-0.pt", f"{folder.path}/tag/./rank-0.pt"):
+        found = torch.load(path, map_location="cpu", **({"mmap": True} if maps else {}))["tensors"]
+        assert all(torch.equal(*pair) for pair in zip(found, tensors)) and len(found) == len(tensors)
+        assert {is_within(each, content) for each in found if each.numel() > 8192} == {maps}
+    folder.remove()
+    del content
+    assert all(torch.equal(*pair) for pair in zip(found, tensors))
+
+
+def test_a_file_that_a_rank_asks_for_is_written_out(tmp_path):
+    folder = Folder(tmp_path, {"muster/shards-0.pt": recalled(torch.arange(9000))})
+    folder.fetch(["muster/shards-0.pt"])
+    assert torch.equal(torch.load(io.BytesIO((tmp_path / "muster/shards-0.pt").read_bytes())), torch.arange(9000))
+    folder.remove()
+
+
+@pytest.mark.parametrize(
+    ("names", "kept"),
+    [
+        ([["rank-0.pt", "model.pt"], ["rank-1.pt"]], {"rank-0.pt", "rank-1.pt"}),
+        ([["rank-0.pt", "rank-1.pt"], []], set()),
+        ([["rank-0.pt"], ["rank-0.pt"]], set()),
+        ([["muster/rank-0.pt", "zero_pp_rank_0_optim_states.pt"], ["muster/rank-1.pt"]], {"muster/rank-0.pt", "muster/rank-1.pt"}),
+    ],
+)
+def test_files_that_other_ranks_may_read_do_not_stay_in_memory(names, kept):
+    assert _one_of_each_rank(names) == kept

@@ -24,6 +24,11 @@ def trained(folder: Path, elements: int) -> heap.Heap:
     return own
 
 
+def reclaimable() -> int:
+    with open("/proc/self/smaps_rollup", encoding="ascii") as file:
+        return next(int(line.split()[1]) << 10 for line in file if line.startswith("LazyFree:"))
+
+
 def faults() -> int:
     return resource.getrusage(resource.RUSAGE_SELF).ru_minflt
 
@@ -34,9 +39,7 @@ def test_a_spare_builds_a_model_in_pages_that_it_has_faulted_in(tmp_path: Path) 
         trained(tmp_path, ELEMENTS)
         with mock.patch.object(heap, "available_bytes", return_value=1 << 40):
             heap.Heap(str(tmp_path)).prepare(lambda _: False)
-        with open("/proc/self/smaps_rollup", encoding="ascii") as file:
-            reclaimable = next(int(line.split()[1]) << 10 for line in file if line.startswith("LazyFree:"))
-        assert reclaimable > (heap.PREPARED_MODELS - 1) * heap.MODEL_BYTES_MIN
+        assert reclaimable() > (heap.PREPARED_MODELS - 1) * heap.MODEL_BYTES_MIN
         torch.ones(1024).sum()
         before = faults()
         model = torch.ones(3 * ELEMENTS)
@@ -76,6 +79,16 @@ def test_a_spare_takes_no_memory_that_is_scarce(tmp_path: Path) -> None:
     trained(tmp_path, ELEMENTS)
     spare = heap.Heap(str(tmp_path))
     assert heap.available_bytes() > 0
-    with mock.patch.object(heap, "available_bytes", return_value=10 * heap.MODEL_BYTES_MIN):
+    with mock.patch.object(heap, "available_bytes", return_value=2 * heap.MODEL_BYTES_MIN):
         spare.prepare(lambda _: False)
     assert not spare._keeps
+
+
+def test_a_spare_prepares_as_much_as_fits(tmp_path: Path) -> None:
+    def work(_: int) -> None:
+        trained(tmp_path, ELEMENTS)
+        with mock.patch.object(heap, "available_bytes", return_value=9 * heap.MODEL_BYTES_MIN):
+            heap.Heap(str(tmp_path)).prepare(lambda _: False)
+        assert heap.MODEL_BYTES_MIN < reclaimable() <= 3 * heap.MODEL_BYTES_MIN + heap.PIECE_BYTES
+
+    assert ranks(1, work) == [0]

@@ -68,8 +68,11 @@ def load(model: torch.nn.Module, optimizers: Sequence[Any], folder: Folder) -> N
         handle.reshard(False)  # Accelerate has converted the flat parameter, and FSDP would write the former views back into it
     _reshard(model)
     own, parameters = _read(folder, _rank()), _saved_parameters(model)
+    was_in_memory = folder.is_in_memory(_file_of(_rank()))
     others = set(own["writers"].values()) - {_rank()}
     folder.fetch([_file_of(each) for each in others])
+    if was_in_memory and not folder.is_in_memory(_file_of(_rank())):
+        own = _read(folder, _rank())
     files = {_rank(): own, **{each: _read(folder, each) for each in others}}
     entries = {name: files[writer]["parameters"][name] for name, writer in own["writers"].items()}
     _check({name: each["weights"].shape for name, each in entries.items()}, {name: stored(each).shape for name, each in parameters.items()})

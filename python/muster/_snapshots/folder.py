@@ -1,7 +1,12 @@
-"""Writes a snapshot out as a folder on each host, from which the framework loads as from any checkpoint."""
+"""Presents a snapshot as a folder on each host, from which the framework loads as from any checkpoint.
+
+The files that only their own rank reads, which are most of the state, stay in that rank's memory, where `torch.load` finds them.
+Any other reader finds only zeros there, which no format accepts.
+"""
 
 from __future__ import annotations
 
+import collections
 import ctypes
 import importlib
 import mmap
@@ -19,12 +24,15 @@ from .._groups.spread import gather
 from .._groups.transfer import there
 from .._patching import Patches
 from .._tensors.memory import view_of
+from . import memory_file
 
 CHUNK_BYTES = 16 << 20
 
 # Files that only their own rank reads whole. DeepSpeed insists that those of the other ranks exist.
 OF_ONE_RANK = r"zero_pp_rank_\d+.*optim_states\.pt$|rng_state_\d+\.pth$|^muster/|\.distcp$|(^|/)rank-\d+($|[./])"
 WITHOUT_MODEL_PARALLELISM = r"|zero_pp_rank_\d+_mp_rank_00_model_states\.pt$"
+# Those of them that are read with `torch.load`.
+LOADED = r"zero_pp_rank_\d+.*optim_states\.pt$|^muster/shards-\d+\.pt$|(^|/)rank-\d+\.pt$"
 
 
 class Range(NamedTuple):
@@ -53,6 +61,8 @@ class Folder:
         if self.leads:
             self._lay_out(sizes)
         gather(None)
+        self._in_memory = {name: files.pop(name) for name in _one_of_each_rank([list(each) for _, each in listed]).intersection(files)}
+        self._patches.wrap(torch, "load", self._load)
         while files:
             name, content = files.popitem()
             if self._writers[name] == self._rank:
@@ -61,6 +71,13 @@ class Folder:
         self._fetch([Range(name, 0, size) for name, size in sizes.items() if self.leads and not re.search(private, name)])
         if len(neighbors) < len(listed) and any(name.endswith(".distcp") for name in sizes):
             self._patches.wrap(importlib.import_module("torch.distributed.checkpoint").FileSystemReader, "read_data", self._read_data)
+
+    def is_in_memory(self, name: str) -> bool:
+        return name in self._in_memory
+
+    def _load(self, plain: Callable[..., Any], f: Any, *more: Any, **named: Any) -> Any:
+        name = os.path.relpath(f, self.path) if isinstance(f, (str, os.PathLike)) else None
+        return memory_file.load(self._in_memory[name], plain, *more, **named) if name in self._in_memory else plain(f, *more, **named)
 
     def _lay_out(self, sizes: dict[str, int]) -> None:
         shutil.rmtree(self.path, ignore_errors=True)
@@ -88,7 +105,10 @@ class Folder:
             file.write(view_of(content))
 
     def fetch(self, names: list[str]) -> None:
-        """Called by all ranks, each with the files of other ranks that it will read."""
+        """Called by all ranks, each with the files of other ranks that it will read. What a rank has loaded from such a file
+        of its own is invalid afterwards."""
+        for name in set().union(*gather(names)).intersection(self._in_memory):
+            self._move(name, self._in_memory.pop(name))
         self._fetch([Range(name, 0, (self.path / name).stat().st_size) for name in names])
 
     def _fetch(self, ranges: list[Range]) -> None:
@@ -117,6 +137,18 @@ class Folder:
 
     def remove(self) -> None:
         self._patches.close()
+        self._in_memory = {}
         gather(None)
         if self.leads:
             shutil.rmtree(self.path, ignore_errors=True)
+
+
+def _one_of_each_rank(names: list[list[str]]) -> set[str]:
+    """The files of those kinds of which each rank has exactly one. Other kinds, and those of another world size, have several readers.
+
+    names: by rank"""
+    kinds: dict[str, list[tuple[int, str]]] = collections.defaultdict(list)
+    for rank, name in ((rank, name) for rank, own in enumerate(names) for name in own if re.search(LOADED, name)):
+        kinds[re.sub(r"\d+", "", name)].append((rank, name))
+    even = [dict(found) for found in kinds.values() if len(found) == len(names)]
+    return {name for by_rank in even if len(set(by_rank.values())) == len(names) for name in by_rank.values()}

@@ -2,7 +2,7 @@
 
 glibc returns freed gradients and buckets to the kernel, and faults them in again 4 KiB at a time. So the heap is not trimmed, and
 in a recovery it grows into address space that is marked for huge pages. A GPU's caching allocator needs no such help.
-A spare faults its heap in while it waits, if that takes under a third of the available memory. It marks these pages as free: like a
+A spare faults its heap in while it waits, up to a third of the available memory. It marks these pages as free: like a
 file's cache they count as available, and the kernel takes them back when anything else needs them.
 """
 
@@ -69,8 +69,10 @@ class Heap:
             if is_wanted(LOOK_SECONDS):
                 return
         model_bytes = self._hinted()
-        size = PREPARED_MODELS * model_bytes
-        if not size or is_wanted(LOOK_SECONDS) or size > AVAILABLE_SHARE_MAX * (available_bytes() or 0):
+        if not model_bytes or is_wanted(LOOK_SECONDS):
+            return
+        size = min(PREPARED_MODELS * model_bytes, int(AVAILABLE_SHARE_MAX * (available_bytes() or 0)))
+        if size < model_bytes:
             return
         with self._reserved(RESERVED_MODELS * model_bytes) as room:
             for piece in range(room + -room % HUGE_PAGE_BYTES, room + size, PIECE_BYTES) if room else ():
