@@ -212,7 +212,11 @@ final class PlanCommand implements Callable<Integer> {
   }
 
   private static RunFolder folder(String run) {
-    return RunsDirectory.standard().findWithMaster(run.equals("latest") ? null : run);
+    try {
+      return RunsDirectory.standard().findWithHistory(run.equals("latest") ? null : run);
+    } catch (IOException e) {
+      throw UserError.failed("cannot read the run: run=" + run + " cause=" + e.getMessage());
+    }
   }
 
   private double faster() {

@@ -96,6 +96,26 @@ public record RunsDirectory(Path path, KnownRuns elsewhere) {
     return folder;
   }
 
+  /**
+   * As {@link #findWithMaster}; for a named run, the folder of the node whose master has recorded
+   * steps last.
+   */
+  public RunFolder findWithHistory(String name) throws IOException {
+    var root = find(name).root();
+    var pointer = RunPointer.read(root);
+    if (pointer.isEmpty()) {
+      return findWithMaster(name);
+    }
+    return pointer.get().nodeFolders(root).stream()
+        .filter(node -> Files.exists(node.history()))
+        .max(Comparator.comparingLong(node -> node.history().toFile().lastModified()))
+        .orElseThrow(() ->
+            UserError.failed(
+                "no master has recorded steps in this working directory: run="
+                    + pointer.get().name()
+                    + "; use this command on the master's host"));
+  }
+
   /** What a user calls a run in this working directory so that {@link #find} finds it. */
   public static String nameOf(RunFolder folder) {
     boolean standard =

@@ -4,6 +4,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import dev.muster.cli.UserError;
+import dev.muster.cli.rendezvous.RunPointer;
+import dev.muster.protocol.NodeId;
 import dev.muster.protocol.run.RunFolder;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -36,6 +38,24 @@ class RunsDirectoryTest {
     Files.delete(own.root());
     assertThat(runs.all()).containsExactly(standard);
     assertThat(runs.find(null).root()).isEqualTo(standard.root());
+  }
+
+  @Test
+  void givenANamedRun_whenItsHistoryIsLookedFor_thenThatOfItsLastMasterIsFound() throws Exception {
+    var runs = new RunsDirectory(folder.resolve("runs"), new KnownRuns(folder.resolve("state")));
+    var root = folder.toRealPath().resolve("runs/llama");
+    var pointer = new RunPointer("llama", root.resolve("checkpoints").toString());
+    pointer.write(root);
+    Files.createDirectories(pointer.nodeFolder(root, new NodeId("agent")).root());
+    assertThatThrownBy(() -> runs.findWithHistory("llama")).hasMessageContaining("master's host");
+
+    for (int second : new int[] {1, 3, 2}) {
+      var node = pointer.nodeFolder(root, new NodeId("n" + second));
+      Files.createDirectories(node.root());
+      Files.setLastModifiedTime(
+          Files.createFile(node.history()), FileTime.fromMillis(second * 1000L));
+    }
+    assertThat(runs.findWithHistory("llama")).isEqualTo(pointer.nodeFolder(root, new NodeId("n3")));
   }
 
   private static RunFolder begin(RunsDirectory runs, Path root, int second) throws IOException {

@@ -24,7 +24,7 @@ final class AtomicFile implements PendingFile {
   private boolean renamed;
 
   /**
-   * @param temporary in the same directory; must not exist
+   * @param temporary on the same file system; must not exist
    */
   AtomicFile(Disk disk, Path file, Path temporary) throws IOException {
     this.disk = disk;

@@ -7,7 +7,7 @@ import java.lang.foreign.MemorySegment;
 
 /** Reads a range of a file in pieces of any size, through an aligned buffer. One thread. */
 final class DirectRange implements StoredFile.Range {
-  private final StoredFile cached;
+  private final PosixFile cached;
   private final DirectChannel direct;
   private final long end;
   private final Arena arena = Arena.ofConfined();
@@ -20,7 +20,7 @@ final class DirectRange implements StoredFile.Range {
    *
    * @param cached the same file, which reads whatever direct I/O does not, or says why it cannot
    */
-  DirectRange(StoredFile cached, DirectChannel direct, long offset, long bytes) {
+  DirectRange(PosixFile cached, DirectChannel direct, long offset, long bytes) {
     this.cached = cached;
     this.direct = direct;
     this.offset = offset;
@@ -37,7 +37,7 @@ final class DirectRange implements StoredFile.Range {
       rest = rest.asSlice(bytes);
       offset += bytes;
     }
-    cached.read(offset, rest);
+    cached.readCached(offset, rest);
     offset += rest.byteSize();
   }
 

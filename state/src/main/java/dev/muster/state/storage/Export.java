@@ -87,8 +87,9 @@ public final class Export {
 
   private void write(PendingFile out) throws IOException {
     var header = SafetensorsHeader.layOut(specs, metadata());
-    var writer = new SafetensorsWriter(out, header);
-    try (var arena = Arena.ofConfined()) {
+    try (var ranges = new RangeCollector(out, header.sizeBytes());
+        var arena = Arena.ofConfined()) {
+      var writer = new SafetensorsWriter(ranges, header);
       var staging = arena.allocate(SLAB_BYTES, 64);
       for (var placed : header.tensors()) {
         var spec = placed.spec();
@@ -106,8 +107,8 @@ public final class Export {
               writer.write(spec.name(), memory);
             });
       }
+      writer.finish();
     }
-    writer.finish();
   }
 
   /** The usual loaders refuse a file that does not say the format of which library it has. */

@@ -25,6 +25,17 @@ record PosixFile(Path path, FileChannel channel, DirectChannel direct) implement
 
   @Override
   public void read(long offset, MemorySegment target) throws IOException {
+    if (isDirect(target.byteSize())) {
+      try (var range = range(offset, target.byteSize())) {
+        range.read(target);
+      }
+    } else {
+      readCached(offset, target);
+    }
+  }
+
+  /** Reads through the page cache. */
+  void readCached(long offset, MemorySegment target) throws IOException {
     long piece = SafetensorsWriter.PIECE_BYTES;
     for (long at = 0; at < target.byteSize(); at += piece) {
       var bytes = target.asSlice(at, Math.min(piece, target.byteSize() - at)).asByteBuffer();
@@ -33,9 +44,13 @@ record PosixFile(Path path, FileChannel channel, DirectChannel direct) implement
   }
 
   /** Small ranges are mostly headers and scalars, which several ranks of a host read. */
+  private boolean isDirect(long bytes) {
+    return bytes >= DirectChannel.BUFFER_BYTES && direct.isUsable();
+  }
+
   @Override
   public Range range(long offset, long bytes) throws IOException {
-    return bytes >= DirectChannel.BUFFER_BYTES && direct.isUsable()
+    return isDirect(bytes)
         ? new DirectRange(this, direct, offset, bytes)
         : StoredFile.super.range(offset, bytes);
   }

@@ -3,11 +3,9 @@ package dev.muster.state.storage;
 import java.io.IOException;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
-import java.nio.channels.FileChannel;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
-import java.nio.file.StandardOpenOption;
 import java.util.Arrays;
 import java.util.Comparator;
 import java.util.Map;
@@ -87,7 +85,8 @@ public final class SavedFiles {
       var root = Files.createDirectory(draft.resolve("files")); // with the user's usual permissions
       var staging = arena.allocate(SLAB_BYTES);
       for (var file : byPath.entrySet()) {
-        write(file.getValue().tensor(), root.resolve(file.getKey()), staging);
+        write(
+            file.getValue().tensor(), root.resolve(file.getKey()), draft.resolve("next"), staging);
       }
       Files.move(root, target, StandardCopyOption.ATOMIC_MOVE);
     } finally {
@@ -97,11 +96,12 @@ public final class SavedFiles {
     }
   }
 
-  private void write(Manifest.Tensor tensor, Path file, MemorySegment staging) throws IOException {
+  private void write(Manifest.Tensor tensor, Path file, Path temporary, MemorySegment staging)
+      throws IOException {
     Files.createDirectories(file.getParent());
-    try (var out =
-        FileChannel.open(file, StandardOpenOption.CREATE_NEW, StandardOpenOption.WRITE)) {
-      var whole = Box.whole(tensor.shape());
+    var whole = Box.whole(tensor.shape());
+    try (var pending = new AtomicFile(new PosixDisk(), file, temporary);
+        var out = new RangeCollector(pending, whole.elements())) {
       BoxSlabs.<IOException>forEach(
           whole,
           whole,
@@ -114,7 +114,7 @@ public final class SavedFiles {
               out.write(bytes);
             }
           });
-      out.force(false);
+      pending.finish();
     }
   }
 }

@@ -3,14 +3,22 @@ package dev.muster.state.storage;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import dev.muster.collectives.DType;
+import dev.muster.worker.NamedTensor;
 import java.io.IOException;
+import java.lang.foreign.Arena;
+import java.lang.foreign.ValueLayout;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.Arrays;
 import java.util.HexFormat;
 import java.util.List;
+import java.util.Random;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 class ExportTest {
   @TempDir private Path folder;
@@ -53,6 +61,30 @@ class ExportTest {
           .as("worldSize=%s", worldSize)
           .isEqualTo(expected);
     }
+  }
+
+  @ParameterizedTest
+  @ValueSource(ints = {-1, 0, 1, 5_000_003})
+  void givenAFileOfSeveralRanges_whenExported_thenEachByteIsInItsPlace(int more)
+      throws IOException {
+    int headerBytes = (int) Files.size(exportBytes(1, new byte[10_000_000])) - 10_000_000;
+    var content = new byte[(int) (2 * AtomicFile.RANGE_BYTES) - headerBytes + more];
+    new Random(more).nextBytes(content);
+    var exported = Files.readAllBytes(exportBytes(2, content));
+    assertThat(Arrays.mismatch(exported, headerBytes, exported.length, content, 0, content.length))
+        .isEqualTo(-1);
+  }
+
+  private Path exportBytes(long step, byte[] content) throws IOException {
+    var writer = new CheckpointWriter(storage, "run-1");
+    var memory = Arena.ofAuto().allocateFrom(ValueLayout.JAVA_BYTE, content);
+    var tensor = NamedTensor.replicated("bytes", DType.UINT8, new long[] {content.length}, memory);
+    writer.writePart(step, 1, 1, writer.writeShard(step, 1, 0, List.of(tensor)));
+    writer.commitParts("job", step, 1, 1);
+    try (var reader = CheckpointReader.open(storage, step)) {
+      Export.write(reader, folder.resolve("bytes.safetensors"));
+    }
+    return folder.resolve("bytes.safetensors");
   }
 
   @Test
