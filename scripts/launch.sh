@@ -43,6 +43,9 @@ case $(locale charmap 2>/dev/null) in
 ANSI_X3.4-1968 | "") export LC_ALL=C.UTF-8 ;;
 esac
 
+# The JVM would suspend threads with SIGUSR2, which Muster takes for a scheduler's notice: a flight recording would stop the run.
+export _JAVA_SR_SIGNUM="${_JAVA_SR_SIGNUM:-40}"
+
 # What a simulation needs of the JVM. Classes loaded and methods profiled by ten days of a fleet are kept for all later ones (JEP 514, 515).
 simulates="-XX:+UseSerialGC -XX:+UseCompactObjectHeaders -Xms1g -Xmx1g"
 # With its default inlining the JIT compiler works for longer than a large drill runs.
@@ -97,7 +100,7 @@ launch() {
     tiers=$thresholds
     [ "$1" = agent ] || tiers=$early_jit # agents encrypt: only the full compiler does that fast
     # shellcheck disable=SC2086
-    set -- $small $tiers -Xmx256m -Dmuster.log.level=INFO @"$home/scripts/service.options" -cp "$classpath" dev.muster.cli.MusterCommand "$@" ;;
+    set -- $small $tiers -Dmuster.log.level=INFO @"$home/scripts/service.options" -cp "$classpath" dev.muster.cli.MusterCommand "$@" ;;
   drill) # weeks of a large cluster; the JVM's warnings stay out of stdout, which may be JSON
     cache=$kept/drill.aot
     # shellcheck disable=SC2086
@@ -114,8 +117,10 @@ launch() {
     # shellcheck disable=SC2086
     set -- $options @"$home/scripts/service.options" -cp "$classpath" dev.muster.cli.MusterCommand "$@" ;;
   *) # starts fast
+    tiers=$early_jit
+    [ "${1:-}" != checkpoints ] || tiers=$thresholds # reads and hashes gigabytes
     # shellcheck disable=SC2086
-    set -- $small $early_jit -Xmx128m @"$home/scripts/service.options" -cp "$classpath" dev.muster.cli.MusterCommand "$@" ;;
+    set -- $small $tiers @"$home/scripts/service.options" -cp "$classpath" dev.muster.cli.MusterCommand "$@" ;;
   esac
   if [ -f "$cache" ]; then
     set -- "-XX:AOTCache=$cache" -XX:AOTMode=auto "$@"

@@ -68,8 +68,8 @@ final class CheckpointsListCommand implements Callable<Integer> {
     if (!entry.complete()) {
       return row(entry, entry.modifiedMs(), OptionalInt.empty(), "leftover");
     }
-    try (var reader = CheckpointReader.open(folder.storage(), entry.step())) {
-      var manifest = reader.manifest();
+    try {
+      var manifest = CheckpointReader.manifest(folder.storage(), entry.step());
       return row(
           entry,
           manifest.createdMs(),

@@ -38,14 +38,14 @@ public final class JavaCommand {
 
   /**
    * A JVM fills its young generation before it collects, so that size is what it takes of the
-   * memory; it grows when needed. An archive that is mapped at its own address need not be
-   * rewritten, and all processes share its pages. Verifying the classes of our own jars, and
+   * memory; it grows when needed. The heap has only the JVM's own limit, since the manifest of a
+   * large job's checkpoint takes gigabytes. An archive that is mapped at its own address need not
+   * be rewritten, and all processes share its pages. Verifying the classes of our own jars, and
    * generating one for each kind of reflective call, would only slow the start.
    */
   private static final List<String> SMALL =
       List.of(
           "-Xms64m",
-          "-Xmx256m",
           "-XX:NewSize=8m",
           "-XX:+UnlockDiagnosticVMOptions",
           "-XX:ArchiveRelocationMode=0",

@@ -94,7 +94,9 @@ public record Box(List<Side> sides) {
 
   /** Elements of one row: of the dimensions from this one on. */
   long elements(int fromDimension) {
-    return product(sides.stream().skip(fromDimension).mapToLong(Side::length).toArray());
+    var lengths = new long[Math.max(0, dimensions() - fromDimension)];
+    Arrays.setAll(lengths, d -> length(fromDimension + d));
+    return product(lengths);
   }
 
   /** A zero anywhere makes the product zero, also where the rest alone would overflow. */

@@ -51,7 +51,8 @@ public final class CheckpointReader implements Closeable {
     return new CheckpointReader(storage, manifest(storage, step));
   }
 
-  static Manifest manifest(CheckpointStorage storage, long step) throws IOException {
+  /** Reads only the manifest, with the exceptions of {@link #open}. */
+  public static Manifest manifest(CheckpointStorage storage, long step) throws IOException {
     try (var file = storage.open(step, CheckpointStorage.MANIFEST)) {
       var json = new byte[Math.toIntExact(file.sizeBytes())];
       file.read(0, MemorySegment.ofArray(json));

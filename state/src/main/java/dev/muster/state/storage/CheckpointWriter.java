@@ -209,10 +209,10 @@ public final class CheckpointWriter {
    *     indefinite: the checkpoint may be there, and is whole then
    */
   public void commit(Manifest manifest) throws IOException {
-    ManifestCheck.check(manifest);
     new Catalog(storage).requireOf(manifest.run());
+    var json = ManifestJson.encodeChecked(manifest);
     removeLeftovers(manifest.step());
-    storage.commit(manifest.step(), manifest.files(), ManifestJson.encode(manifest));
+    storage.commit(manifest.step(), manifest.files(), json);
   }
 
   /** What cannot be removed costs space, not the checkpoint. */

@@ -19,8 +19,10 @@ import com.fasterxml.jackson.databind.SerializerProvider;
 import com.fasterxml.jackson.databind.json.JsonMapper;
 import com.fasterxml.jackson.databind.module.SimpleModule;
 import java.io.IOException;
+import java.lang.foreign.MemorySegment;
+import java.lang.ref.SoftReference;
 import java.util.List;
-import java.util.function.Supplier;
+import java.util.function.Function;
 
 /**
  * Manifests and parts to JSON and back. A box is {@code [[from, to], ...]}. Strict, but for unknown
@@ -45,10 +47,43 @@ final class ManifestJson {
                   .addDeserializer(Manifest.Shard.class, new ShardIn()))
           .build();
 
+  private static final int REMEMBERED_BYTES_MIN = 1 << 20;
+
+  /** A manifest that has passed its checks, and what tells its JSON from any other. */
+  private record Known(int sizeBytes, int crc32c, Manifest manifest) {}
+
+  /**
+   * A commit, a restore and an export each read the newest manifest several times, and decoding
+   * that of a large job takes many seconds. They still read its bytes, so they notice any damage.
+   */
+  private static volatile SoftReference<Known> last = new SoftReference<>(null);
+
   private ManifestJson() {}
 
   static byte[] encode(Manifest manifest) throws IOException {
     return MAPPER.writeValueAsBytes(manifest);
+  }
+
+  /**
+   * Encodes a manifest that is about to be stored.
+   *
+   * @throws DamagedCheckpointException it contradicts itself
+   */
+  static byte[] encodeChecked(Manifest manifest) throws IOException {
+    ManifestCheck.check(manifest);
+    var json = encode(manifest);
+    remember(json, manifest);
+    return json;
+  }
+
+  private static void remember(byte[] json, Manifest checked) {
+    if (json.length >= REMEMBERED_BYTES_MIN) {
+      last = new SoftReference<>(new Known(json.length, checksum(json), checked));
+    }
+  }
+
+  private static int checksum(byte[] json) {
+    return Crc32c.of(MemorySegment.ofArray(json));
   }
 
   static byte[] encode(Part part) throws IOException {
@@ -60,9 +95,14 @@ final class ManifestJson {
    * @throws DamagedCheckpointException not a manifest, or one that contradicts itself
    */
   static Manifest decode(String where, byte[] json) throws DamagedCheckpointException {
-    var manifest = read(where, "manifest", json, Manifest.class);
+    var known = last.get();
+    if (known != null && known.sizeBytes == json.length && known.crc32c == checksum(json)) {
+      return known.manifest;
+    }
+    var manifest = read(where, "manifest", json, Manifest.class, new SharedValues());
     try {
       ManifestCheck.check(manifest);
+      remember(json, manifest);
       return manifest;
     } catch (DamagedCheckpointException e) {
       throw new DamagedCheckpointException(e.getMessage() + " file=" + where, e);
@@ -71,16 +111,19 @@ final class ManifestJson {
 
   /**
    * @param where for the message
+   * @param shared by all parts of one checkpoint
    * @throws DamagedCheckpointException not a part
    */
-  static Part decodePart(String where, byte[] json) throws DamagedCheckpointException {
-    return read(where, "part", json, Part.class);
+  static Part decodePart(String where, byte[] json, SharedValues shared)
+      throws DamagedCheckpointException {
+    return read(where, "part", json, Part.class, shared);
   }
 
-  private static <T> T read(String where, String what, byte[] json, Class<T> type)
+  private static <T> T read(
+      String where, String what, byte[] json, Class<T> type, SharedValues shared)
       throws DamagedCheckpointException {
     try {
-      return MAPPER.readValue(json, type);
+      return MAPPER.readerFor(type).withAttribute(SharedValues.class, shared).readValue(json);
     } catch (JsonProcessingException e) {
       throw new DamagedCheckpointException(
           "not a " + what + ": file=" + where + " reason=" + e.getOriginalMessage(), e);
@@ -115,7 +158,7 @@ final class ManifestJson {
 
   /** The mapper requires every argument of a constructor, so the optional fields are none. */
   private static final class StoredShard {
-    private final Supplier<Manifest.Shard> shard;
+    private final Function<SharedValues, Manifest.Shard> shard;
 
     @JsonProperty
     @JsonSetter(nulls = Nulls.FAIL)
@@ -138,9 +181,16 @@ final class ManifestJson {
         @JsonProperty("tensors") List<Manifest.Tensor> tensors) {
       var copy = List.copyOf(tensors);
       shard =
-          () ->
+          shared ->
               new Manifest.Shard(
-                  rank, file, sizeBytes, crc32c, copy, blockCrc32c, blockSha256, signature);
+                  rank,
+                  file,
+                  sizeBytes,
+                  crc32c,
+                  copy.stream().map(shared::of).toList(),
+                  blockCrc32c,
+                  blockSha256,
+                  signature);
     }
   }
 
@@ -148,7 +198,8 @@ final class ManifestJson {
     @Override
     public Manifest.Shard deserialize(JsonParser in, DeserializationContext context)
         throws IOException {
-      return context.readValue(in, StoredShard.class).shard.get();
+      var shared = (SharedValues) context.getAttribute(SharedValues.class);
+      return context.readValue(in, StoredShard.class).shard.apply(shared);
     }
   }
 }

@@ -6,17 +6,20 @@ import java.lang.foreign.MemorySegment;
 import java.nio.file.NoSuchFileException;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.OptionalLong;
 import java.util.stream.IntStream;
 
 /** The parts that the ranks of one group have left under a step, as a manifest. */
 final class Parts {
   private static final long BYTES_MAX = 1 << 30;
+  private static final long MANIFEST_BYTES_MAX = 2_000_000_000; // an array holds little more
 
   private final CheckpointStorage storage;
   private final String run;
   private final long step;
   private final long generation;
   private final int worldSize;
+  private final SharedValues shared = new SharedValues();
 
   Parts(CheckpointStorage storage, String run, long step, long generation, int worldSize) {
     this.storage = storage;
@@ -32,6 +35,7 @@ final class Parts {
    */
   Manifest manifest(String job, long createdMs) throws IOException {
     requireAll();
+    requireRoom();
     var parts = new Read[worldSize];
     var transfers =
         IntStream.range(0, worldSize).<Transfer>mapToObj(rank -> () -> parts[rank] = read(rank));
@@ -79,13 +83,31 @@ final class Parts {
     }
   }
 
+  /** The manifest is about as long as its parts together. */
+  private void requireRoom() throws IOException {
+    var generations = OptionalLong.of(generation);
+    long bytes =
+        storage.files(step).stream()
+            .filter(each -> StorageNames.part(each.file()))
+            .filter(each -> StorageNames.generationOf(each.file()).equals(generations))
+            .mapToLong(CheckpointStorage.Stored::sizeBytes)
+            .sum();
+    if (bytes > MANIFEST_BYTES_MAX) {
+      throw new IOException(
+          ("cannot commit checkpoint: its manifest would be too long: step=%d worldSize=%d bytes=%d"
+                  + " bytesMax=%d; the former checkpoint stays; shard the model among fewer ranks"
+                  + " and replicate it, as HSDP does")
+              .formatted(step, worldSize, bytes, MANIFEST_BYTES_MAX));
+    }
+  }
+
   private record Read(String file, Part part) {}
 
   private Read read(int rank) throws IOException {
     try (var file = storage.open(step, CheckpointStorage.partFile(rank, generation))) {
       var json = new byte[Math.toIntExact(Math.min(file.sizeBytes(), BYTES_MAX))];
       file.read(0, MemorySegment.ofArray(json));
-      return new Read(file.name(), ManifestJson.decodePart(file.name(), json));
+      return new Read(file.name(), ManifestJson.decodePart(file.name(), json, shared));
     } catch (NoSuchFileException gone) {
       throw new DamagedCheckpointException(
           "a part of the shard has disappeared: " + gone.getMessage(), gone);
@@ -123,7 +145,6 @@ final class Parts {
   }
 
   private void requireShards(Manifest manifest) throws IOException {
-    ManifestCheck.check(manifest);
     var verification = Verifier.verify(storage, manifest);
     if (!verification.valid()) {
       throw new DamagedCheckpointException(

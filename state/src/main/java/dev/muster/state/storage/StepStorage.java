@@ -19,6 +19,8 @@ import java.util.stream.Stream;
  * allows.
  */
 public abstract class StepStorage implements CheckpointStorage {
+  private static final int PIECE_BYTES = 1 << 20;
+
   /** Where a step is, for messages. */
   protected abstract String place(long step);
 
@@ -75,8 +77,8 @@ public abstract class StepStorage implements CheckpointStorage {
 
   private void write(long step, String file, byte[] content) throws IOException {
     try (var out = create(step, file)) {
-      for (var bytes = ByteBuffer.wrap(content); bytes.hasRemaining(); ) {
-        out.write(bytes);
+      for (int at = 0; at < content.length; ) { // The JDK copies each piece to native memory first.
+        at += out.write(ByteBuffer.wrap(content, at, Math.min(PIECE_BYTES, content.length - at)));
       }
       out.finish();
     }

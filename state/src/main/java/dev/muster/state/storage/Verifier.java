@@ -9,8 +9,10 @@ import dev.muster.state.transfer.Transfer;
 import java.io.IOException;
 import java.nio.file.NoSuchFileException;
 import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.TreeMap;
 import java.util.TreeSet;
@@ -133,17 +135,23 @@ final class Verifier {
 
   static void requireHeader(Manifest.Shard shard, SafetensorsHeader header)
       throws DamagedCheckpointException {
-    var expected = new TreeMap<String, String>();
-    var actual = new TreeMap<String, String>();
-    shard.tensors().forEach(t -> expected.put(t.name(), t.inFile() + "@" + t.offset()));
-    header
-        .tensors()
-        .forEach(
-            t -> actual.put(t.spec().name(), t.spec() + "@" + (header.dataStart() + t.offset())));
+    record Place(TensorSpec spec, long offset) {
+      @Override
+      public String toString() {
+        return spec + "@" + offset;
+      }
+    }
+
+    var expected = new HashMap<String, Place>();
+    var actual = new HashMap<String, Place>();
+    shard.tensors().forEach(t -> expected.put(t.name(), new Place(t.inFile(), t.offset())));
+    for (var t : header.tensors()) {
+      actual.put(t.spec().name(), new Place(t.spec(), header.dataStart() + t.offset()));
+    }
     if (!expected.equals(actual)) {
       var different = new TreeSet<>(expected.keySet());
       different.addAll(actual.keySet());
-      different.removeIf(name -> actual.getOrDefault(name, "").equals(expected.get(name)));
+      different.removeIf(name -> Objects.equals(actual.get(name), expected.get(name)));
       throw new DamagedCheckpointException(
           "header and manifest disagree: tensor="
               + different.first()
