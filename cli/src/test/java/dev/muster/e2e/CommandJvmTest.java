@@ -23,7 +23,7 @@ class CommandJvmTest {
 
   @Test
   void givenTheManifestOfALargeJob_whenListed_thenItFitsInTheHeap() throws IOException {
-    var place = muster.directory().resolve("checkpoints");
+    var place = muster.directory().resolve(ProcessTable.unique("large"));
     var manifest = Files.createDirectories(place.resolve("step-1")).resolve("manifest.json");
     try (var out = Files.newBufferedWriter(manifest)) {
       out.write(
@@ -54,7 +54,8 @@ class CommandJvmTest {
 
   @Test
   void givenAFlightRecording_whenItSamplesThreads_thenTheRunIsNotStopped() {
-    muster.environment("JAVA_TOOL_OPTIONS", "-XX:StartFlightRecording -Xlog:jfr+startup=off");
+    muster.environment(
+        "JAVA_TOOL_OPTIONS", "-XX:StartFlightRecording:settings=profile -Xlog:jfr+startup=off");
     var run = muster.run("--nproc-per-node", "1", "--no-python", "true");
     assertThat(run.awaitExit()).as(run.output()).isZero();
     assertThat(run.output()).contains("succeeded");
