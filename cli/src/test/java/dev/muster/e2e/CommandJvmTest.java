@@ -3,8 +3,9 @@ package dev.muster.e2e;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.muster.protocol.run.RunFolder;
-import java.io.IOException;
 import java.nio.file.Files;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.stream.Collectors;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.Tag;
@@ -12,7 +13,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
 
-/** The options with which the command starts its JVM. */
+/** The options with which Muster starts its JVMs. */
 @Timeout(Await.TEST_SECONDS)
 @Tag("recovery")
 class CommandJvmTest {
@@ -22,7 +23,7 @@ class CommandJvmTest {
   @RegisterExtension final MusterRuns muster = new MusterRuns();
 
   @Test
-  void givenTheManifestOfALargeJob_whenListed_thenItFitsInTheHeap() throws IOException {
+  void givenTheManifestOfALargeJob_whenListed_thenItFitsInTheHeap() throws Exception {
     var place = muster.directory().resolve(ProcessTable.unique("large"));
     var manifest = Files.createDirectories(place.resolve("step-1")).resolve("manifest.json");
     try (var out = Files.newBufferedWriter(manifest)) {
@@ -39,6 +40,7 @@ class CommandJvmTest {
     var list = muster.command(new RunFolder(place), "checkpoints", "list", place.toString());
     assertThat(list.awaitExit()).as(list.output()).isZero();
     assertThat(list.output()).contains("shards missing or of the wrong size: " + RANKS);
+    assertThat(launched("", "checkpoints", "list", place.toString())).isEqualTo(list.output());
   }
 
   private static String shard(int rank) {
@@ -53,11 +55,32 @@ class CommandJvmTest {
   }
 
   @Test
-  void givenAFlightRecording_whenItSamplesThreads_thenTheRunIsNotStopped() {
-    muster.environment(
-        "JAVA_TOOL_OPTIONS", "-XX:StartFlightRecording:settings=profile -Xlog:jfr+startup=off");
-    var run = muster.run("--nproc-per-node", "1", "--no-python", "true");
-    assertThat(run.awaitExit()).as(run.output()).isZero();
-    assertThat(run.output()).contains("succeeded");
+  void givenAFlightRecording_whenItSamplesThreads_thenTheRunIsNotStopped() throws Exception {
+    var options = "-XX:StartFlightRecording:settings=profile -Xlog:jfr+startup=off";
+    assertThat(launched(options, "run", "--nproc-per-node", "1", "--no-python", "true"))
+        .contains("succeeded");
+  }
+
+  /** Runs a command as {@code ./muster} does after its build, and returns its output. */
+  private String launched(String jvmOptions, String... arguments) throws Exception {
+    var words =
+        new ArrayList<>(
+            List.of("sh", "-c", ". \"$home/scripts/launch.sh\"; launch \"$@\"", "muster"));
+    words.addAll(List.of(arguments));
+    var log = Files.createTempFile(muster.directory(), "launched", ".log");
+    var builder = new ProcessBuilder(words).directory(muster.directory().toFile());
+    builder.environment().put("home", System.getProperty("muster.home"));
+    builder.environment().put("JDK", System.getProperty("java.home"));
+    builder.environment().put("jar", System.getProperty("java.class.path"));
+    if (!jvmOptions.isEmpty()) {
+      builder.environment().put("JAVA_TOOL_OPTIONS", jvmOptions);
+    }
+    var process = builder.redirectErrorStream(true).redirectOutput(log.toFile()).start();
+    try {
+      assertThat(process.waitFor()).as(Files.readString(log)).isZero();
+      return Files.readString(log);
+    } finally {
+      process.destroy();
+    }
   }
 }
