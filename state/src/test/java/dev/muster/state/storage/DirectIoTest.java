@@ -116,13 +116,24 @@ class DirectIoTest {
         .doesNotContain("left behind");
   }
 
+  @Tag("slow")
+  @Test
+  void givenFuseMount_whenLargeShardIsWrittenAndRead_thenItIsWhole() throws Exception {
+    assertThat(runAfter("bindfs lower mounted")).contains("the shard is whole");
+  }
+
   private String runOn(String type) throws Exception {
+    return runAfter("mount -t " + type + " none mounted");
+  }
+
+  private String runAfter(String mount) throws Exception {
     var script =
         """
-        mkdir lower upper work mounted && mount -t %s none mounted && "$@"
+        mkdir lower upper work mounted && %s && "$@"
         find mounted -type f -printf 'left behind: %%p\\n'
+        umount mounted
         """
-            .formatted(type);
+            .formatted(mount);
     var command = new ArrayList<>(List.of("unshare", "--map-root-user", "--mount"));
     command.addAll(List.of("sh", "-c", script, "sh"));
     command.addAll(SmallJvm.command(LargeShardProcess.class, List.of("mounted")));

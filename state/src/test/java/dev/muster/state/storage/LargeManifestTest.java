@@ -16,9 +16,9 @@ class LargeManifestTest {
   private static final int RANKS = 16;
   private static final int TENSORS = 1000;
 
-  private static Manifest manifest() {
+  private static Manifest manifest(long step) {
     var shards = IntStream.range(0, RANKS).mapToObj(LargeManifestTest::shard).toList();
-    return Checkpoints.manifest(7, 1, RANKS, shards);
+    return Checkpoints.manifest(step, 1, RANKS, shards);
   }
 
   private static Manifest.Shard shard(int rank) {
@@ -35,8 +35,8 @@ class LargeManifestTest {
 
   @Test
   void givenManyShards_whenDecoded_thenTheyShareNamesShapesAndBoxes() throws IOException {
-    var decoded = ManifestJson.decode("manifest", ManifestJson.encode(manifest()));
-    assertThat(decoded).isEqualTo(manifest());
+    var decoded = ManifestJson.decode("manifest", ManifestJson.encode(manifest(1)));
+    assertThat(decoded).isEqualTo(manifest(1));
     var first = decoded.shards().getFirst().tensors();
     var last = decoded.shards().getLast().tensors();
     assertThat(last.getLast().name()).isSameAs(first.getLast().name());
@@ -46,7 +46,7 @@ class LargeManifestTest {
 
   @Test
   void givenARememberedManifest_whenOneOfItsBytesChanges_thenTheDamageIsFound() throws IOException {
-    var manifest = manifest();
+    var manifest = manifest(2);
     var json = ManifestJson.encodeChecked(manifest);
     assertThat(ManifestJson.decode("manifest", json.clone())).isSameAs(manifest);
     var changed = new String(json, UTF_8).replaceFirst("layer.500", "layer.50x").getBytes(UTF_8);
