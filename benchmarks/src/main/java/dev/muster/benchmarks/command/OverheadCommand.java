@@ -1,6 +1,7 @@
 package dev.muster.benchmarks.command;
 
 import dev.muster.benchmarks.overhead.Contender;
+import dev.muster.benchmarks.overhead.EarlyStepsBench;
 import dev.muster.benchmarks.overhead.OverheadBench;
 import dev.muster.benchmarks.overhead.Workload;
 import dev.muster.cli.UserError;
@@ -77,6 +78,13 @@ final class OverheadCommand extends TestbedCommand {
       description = "Measure only the time to the first step, so that many pairs take little time.")
   private boolean onlyStarts;
 
+  @Option(
+      names = "--early-steps",
+      description =
+          "Time the first 600 steps of runs that do not take turns, with and without --elastic."
+              + " --pairs is the number of runs of each launcher.")
+  private boolean earlySteps;
+
   @Override
   protected boolean measure() throws IOException, InterruptedException {
     if (seconds < 1 || pairs < 1) {
@@ -91,7 +99,9 @@ final class OverheadCommand extends TestbedCommand {
     boolean good = true;
     for (var workload : workloads) {
       try {
-        if (onlyStarts) {
+        if (earlySteps) {
+          new EarlyStepsBench(testbed, pairs, this::say).measure(workload);
+        } else if (onlyStarts) {
           bench.measureStarts(workload);
         } else {
           good &= bench.measure(workload);

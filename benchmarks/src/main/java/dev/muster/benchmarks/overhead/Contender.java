@@ -84,7 +84,8 @@ public enum Contender {
             --standalone --local-addr 127.0.0.1 --nproc-per-node 2 --max-restarts 3 %s
           """
               .formatted(script);
-      case MUSTER -> "\"$BENCH_MUSTER\" run --run-dir run --elastic --nproc-per-node 2 " + script;
+      case MUSTER ->
+          "\"$BENCH_MUSTER\" run --run-dir run $BENCH_LEVEL --nproc-per-node 2 " + script;
       // DLRover fails to start its master under current PyTorch; this is the command it would use.
       case DLROVER ->
           """

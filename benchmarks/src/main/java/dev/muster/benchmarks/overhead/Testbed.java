@@ -48,6 +48,7 @@ public final class Testbed {
           "with_accelerate.py",
           "with_deepspeed.py");
 
+  private static final String LEVEL = "BENCH_LEVEL";
   private static final double QUIET_CORES = 0.25;
 
   private final Set<Workload.Model> prepared = new HashSet<>();
@@ -82,6 +83,13 @@ public final class Testbed {
   /** Starts plain torchrun, whose processes share no memory. */
   Job startBaseline(Workload workload) throws IOException, InterruptedException {
     return new Job(builder(Contender.BASELINE, workload), job -> Memory.of(job.privateBytes()));
+  }
+
+  /** Starts Muster at one of its two levels, without measuring its memory. */
+  Job startMuster(Workload workload, boolean isElastic) throws IOException, InterruptedException {
+    var builder = builder(Contender.MUSTER, workload);
+    builder.environment().computeIfPresent(LEVEL, (_, flag) -> isElastic ? flag : "");
+    return new Job(builder, _ -> Memory.of(0));
   }
 
   /** Starts a job whose memory is all that the host gains, except in this JVM and those jobs. */
@@ -139,6 +147,7 @@ public final class Testbed {
         Map.of("PYTHON_EXEC", python, "BENCH_MUSTER", muster, "BENCH_SCRIPTS", scripts.toString()));
     variables.putAll(
         Map.of("HF_HUB_OFFLINE", "1", "GLOO_SOCKET_IFNAME", "lo", "OMP_NUM_THREADS", "1"));
+    variables.put(LEVEL, "--elastic");
     variables.put("XDG_STATE_HOME", home.resolve("state").toString());
     variables.put(
         "BENCH_SAVE_EVERY", "" + (contender.needsCheckpoints(workload) ? Contender.SAVE_EVERY : 0));
