@@ -8,6 +8,8 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.function.ToDoubleFunction;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
 
 /** Calculates what models of 8B and 70B parameters would cost at the measured rates. */
 public final class LargeModels {
@@ -18,11 +20,17 @@ public final class LargeModels {
   /** Amazon's guide to S3's performance advises one request for each 85 to 90 MB/s. */
   private static final double S3_MB_PER_SECOND = 85;
 
+  // A real node: PCIe 4.0 for each GPU, a network of 200 Gbit/s, and a few NVMe disks.
+  private static final double PCIE_MB_PER_SECOND = 25_000;
+  private static final double LINK_MB_PER_SECOND = 25_000;
+  private static final double DISK_MB_PER_SECOND = 10_000;
+
   private static final double OVERHEAD_BUDGET = 0.01;
   private static final FailureRate DAILY = new FailureRate(0, 0, Duration.ofDays(1).toNanos());
 
-  private static final Model SMALLER = new Model(8.03e9, 1);
-  private static final Model LARGER = new Model(70.6e9, 8);
+  private static final Model SMALLER = new Model(8.03e9, 1, false);
+  private static final Model LARGER = new Model(70.6e9, 8, false);
+  private static final Model ON_REAL_NODES = new Model(70.6e9, 8, true);
 
   private static final Figure[] NEEDED = {
     Figure.LINK,
@@ -38,7 +46,7 @@ public final class LargeModels {
     Figure.RECOVERY_MEMORY
   };
 
-  private record Model(double parameters, double stepSeconds) {
+  private record Model(double parameters, double stepSeconds, boolean isOnRealNodes) {
     double shareMb() {
       return parameters * BYTES_PER_PARAMETER / NODES / 1e6;
     }
@@ -69,8 +77,8 @@ public final class LargeModels {
 
   private List<String> table() {
     return List.of(
-        "| calculated, not measured | 8B | 70B |",
-        "| --- | ---: | ---: |",
+        "| calculated, not measured | 8B | 70B | 70B, real nodes |",
+        "| --- | ---: | ---: | ---: |",
         row("a node's share of the state", "GB", model -> model.shareMb() / 1e3),
         row("host memory for snapshots and copies", "GB", m -> gb(m, Figure.SHARED_MEMORY)),
         row("host memory at the peak of a recovery", "GB", this::recoveryGb),
@@ -86,13 +94,9 @@ public final class LargeModels {
   }
 
   private static String row(String name, String unit, ToDoubleFunction<Model> value) {
-    return format(
-        "| %s | %s %s | %s %s |",
-        name,
-        number(value.applyAsDouble(SMALLER)),
-        unit,
-        number(value.applyAsDouble(LARGER)),
-        unit);
+    return Stream.of(SMALLER, LARGER, ON_REAL_NODES)
+        .map(model -> number(value.applyAsDouble(model)) + " " + unit)
+        .collect(Collectors.joining(" | ", "| " + name + " | ", " |"));
   }
 
   private static String number(double value) {
@@ -100,11 +104,29 @@ public final class LargeModels {
   }
 
   private double seconds(Model model, Figure figure) {
-    return model.shareMb() / large.mbPerSecond(figure);
+    return model.shareMb() / mbPerSecond(model, figure);
   }
 
+  /**
+   * A measured host has one rank and about one core, and a real node has cores for all its ranks.
+   */
+  private double mbPerSecond(Model model, Figure figure) {
+    if (!model.isOnRealNodes) {
+      return large.mbPerSecond(figure);
+    }
+    double ofCores = RANKS_PER_NODE * large.mbPerSecond(figure);
+    return switch (figure) {
+      case LINK -> LINK_MB_PER_SECOND;
+      case COPY -> Math.min(LINK_MB_PER_SECOND, ofCores);
+      default -> Math.min(DISK_MB_PER_SECOND, ofCores);
+    };
+  }
+
+  /** A GPU copies its state during the next step. */
   private double snapshotSeconds(Model model) {
-    return seconds(model, Figure.SNAPSHOT) / RANKS_PER_NODE;
+    return model.isOnRealNodes
+        ? Math.max(0, model.shareMb() / RANKS_PER_NODE / PCIE_MB_PER_SECOND - model.stepSeconds)
+        : seconds(model, Figure.SNAPSHOT) / RANKS_PER_NODE;
   }
 
   private double secondsOnS3(Model model, Figure figure) {
@@ -143,10 +165,11 @@ public final class LargeModels {
 
   /** A wait of fixed length can hide the transfer at small sizes, but not at large ones. */
   private double resumeSeconds(Model model) {
-    return extrapolated(
-        model,
-        size -> size.median(Figure.HOST_LOSS_FIRST_STEP) - ShardedJob.STEP_SECONDS,
-        1 / large.mbPerSecond(Figure.COPY));
+    ToDoubleFunction<Samples> measured =
+        size -> size.median(Figure.HOST_LOSS_FIRST_STEP) - ShardedJob.STEP_SECONDS;
+    double base = measured.applyAsDouble(large);
+    double growth = extrapolated(model, measured, 1 / large.mbPerSecond(Figure.COPY)) - base;
+    return base + growth * large.mbPerSecond(Figure.COPY) / mbPerSecond(model, Figure.COPY);
   }
 
   private double newStepSeconds(Model model) {
@@ -168,6 +191,12 @@ public final class LargeModels {
             large.mbPerSecond(Figure.COPY),
             large.mbPerSecond(Figure.DISK_CHECKPOINT),
             large.mbPerSecond(Figure.SNAPSHOT)),
+        format(
+            "- A real node has PCIe of %.0f GB/s for each GPU, a link of %.0f GB/s and disks of %.0f GB/s. Up to those rates, each of its ranks is as fast as a measured host, so it copies %.1f GB/s. No such node was measured.",
+            PCIE_MB_PER_SECOND / 1e3,
+            LINK_MB_PER_SECOND / 1e3,
+            DISK_MB_PER_SECOND / 1e3,
+            mbPerSecond(ON_REAL_NODES, Figure.COPY) / 1e3),
         format(
             "- S3 gives each connection %.0f MB/s. A node reaches the measured multiple of that, up"
                 + " to its link's %.0f MB/s.",

@@ -87,24 +87,24 @@ class SizeReportTest {
   void givenAResult_thenTheTableScalesItsRatesAndLeavesFixedPartsAsTheyAre() {
     assertThat(LargeModels.lines(result("")))
         .contains(
-            "| calculated, not measured | 8B | 70B |",
-            "| a node's share of the state | 24 GB | 212 GB |",
-            "| host memory for snapshots and copies | 96 GB | 847 GB |",
-            "| host memory at the peak of a recovery | 121 GB | 1,060 GB |",
-            "| a snapshot blocks a step for | 0.8 s | 6.6 s |",
-            "| copy to another host | 48 s | 424 s |",
-            "| checkpoint to S3 | 24 s | 212 s |",
-            "| restore from S3 | 57 s | 498 s |",
-            "| steps lost with a host, on average | 86 steps | 93 steps |",
-            "| from the loss of a host until training resumes | 82 s | 645 s |",
-            "| the same until the next new step | 169 s | 1,394 s |");
+            "| calculated, not measured | 8B | 70B | 70B, real nodes |",
+            "| a node's share of the state | 24 GB | 212 GB | 212 GB |",
+            "| host memory for snapshots and copies | 96 GB | 847 GB | 847 GB |",
+            "| host memory at the peak of a recovery | 121 GB | 1,060 GB | 1,060 GB |",
+            "| a snapshot blocks a step for | 0.8 s | 6.6 s | 0.0 s |",
+            "| copy to another host | 48 s | 424 s | 53 s |",
+            "| checkpoint to S3 | 24 s | 212 s | 125 s |",
+            "| restore from S3 | 57 s | 498 s | 498 s |",
+            "| steps lost with a host, on average | 86 steps | 93 steps | 12 steps |",
+            "| from the loss of a host until training resumes | 82 s | 645 s | 92 s |",
+            "| the same until the next new step | 169 s | 1,394 s | 192 s |");
   }
 
   @Test
   void givenARecoveryThatAFixedWaitDominates_thenItStillGrowsAsACopyDoes() {
     var flat = result(Samples.line(2000, Figure.HOST_LOSS_FIRST_STEP, List.of(10.4)));
     assertThat(LargeModels.lines(flat))
-        .contains("| from the loss of a host until training resumes | 56 s | 432 s |");
+        .contains("| from the loss of a host until training resumes | 56 s | 432 s | 63 s |");
   }
 
   @Test
