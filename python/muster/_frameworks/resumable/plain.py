@@ -38,6 +38,7 @@ class PlainLoops(Loops):
         ownership.declare_scripts(caller.f_globals.get("__name__", ""))
         self._caller, self._items, self._objection = caller, items, objection
         self._entry = variables.read(caller)
+        self._clocks = {name for name, each in self._entry.items() if variables.is_reading_of_clock(each)}
         self._found = Found(self._reachable(), [items] if ownership.is_iterator(type(items)) else [])
         self._tensors = Tensors(self._found)
         self._variables = types.SimpleNamespace()  # those of the loops' functions, while a snapshot is saved or loaded
@@ -143,7 +144,7 @@ class PlainLoops(Loops):
         return self._items.start if isinstance(self._items, range) else None
 
     def _has_resumed_itself(self, record: dict[str, Any]) -> bool:
-        has_other_counts = any(self._entry.get(name) != count for name, count in record["counts"].items())
+        has_other_counts = any(self._entry.get(name) != count for name, count in record["counts"].items() if name not in self._clocks)
         return has_other_counts or record["beginning"] != self._beginning() or super()._has_resumed_itself(record)
 
     def _is_further(self, record: dict[str, Any]) -> bool:
@@ -155,7 +156,7 @@ class PlainLoops(Loops):
             if self._beginning() != reached:
                 return bool(self._beginning() > reached)
         loaded = {name: each for name, each in self._entry.items() if type(each) is int and each != record["counts"].get(name, each)}
-        return any(each > record.get("reached", {}).get(name, -1) for name, each in loaded.items())
+        return any(each > record.get("reached", {}).get(name, -1) for name, each in loaded.items() if name not in self._clocks)
 
     def _has_loaded(self) -> bool:
         return bool(self._started_at or self._beginning() or any(any(origin.states_of(each)) for each in self._found.optimizers))

@@ -7,6 +7,7 @@ import dis
 import functools
 import re
 import sys
+import time
 from types import CodeType, FrameType
 from typing import Any
 
@@ -14,6 +15,8 @@ JUMPS = frozenset((*dis.hasjrel, *dis.hasjabs))
 NO_FALL_THROUGH = ("JUMP_FORWARD", "JUMP_BACKWARD", "JUMP_ABSOLUTE", "RETURN_VALUE", "RETURN_CONST", "RAISE_VARARGS", "RERAISE")
 ACCESS = re.compile(r"(LOAD|STORE|DELETE)_(?:FAST|NAME|GLOBAL)")  # some instructions have two
 IS_COPIED = sys.version_info < (3, 13)  # `f_locals` of a function is a copy that its frame keeps
+RECENT_SECONDS = 30 * 86400  # a spare may have read the clock long before its loop begins
+IMPORTED_NS = time.monotonic_ns()
 
 
 def is_module(frame: FrameType) -> bool:
@@ -25,6 +28,14 @@ def read(frame: FrameType) -> dict[str, Any]:
     if IS_COPIED and not is_module(frame):
         frame.f_locals.clear()  # it would keep a step's activations until the next snapshot
     return {name: value for name, value in found.items() if not name.startswith("__")}
+
+
+def is_reading_of_clock(value: Any) -> bool:
+    """Such an integer grows from one start to the next, like a counter that the script has loaded from a checkpoint."""
+    if type(value) is not int or value.bit_length() > 64:
+        return False
+    is_monotonic = max(IMPORTED_NS - 60 * 10**9, 10**9) <= value <= time.monotonic_ns()
+    return is_monotonic or any(abs(value / per_second - time.time()) < RECENT_SECONDS for per_second in (1, 1e3, 1e6, 1e9))
 
 
 def assign(frame: FrameType, values: dict[str, Any]) -> None:
