@@ -81,8 +81,8 @@ class GpuHostTest {
   @Test
   void givenMemoryReleasedLate_whenSpareTakesOver_thenItWaitsForIt() throws IOException {
     var output = releaseLate("elastic", "--elastic", "-Dmuster.checkpoint.memory-every=2");
-    // CachingHostAllocator.h would round this state up to twice its size.
-    assertThat(output).containsPattern("rank 0 pins [12]\\.0 states, 0\\.0 through PyTorch");
+    // CachingHostAllocator.h would round this state up to twice its size. A buffer has 1 MiB more.
+    assertThat(output).containsPattern("rank 0 pins (1\\.2|2\\.5) states, 0\\.0 through PyTorch");
   }
 
   @Test

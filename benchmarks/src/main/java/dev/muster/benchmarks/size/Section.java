@@ -7,6 +7,7 @@ public enum Section {
   DEVICES,
   DCP,
   MEMORY,
+  RESTART,
   DISK,
   BUCKET;
 

@@ -48,8 +48,14 @@ final class ShardedJob implements AutoCloseable {
     static final Peaks NONE = new Peaks(0, 0);
   }
 
-  /** Starts the master with these further flags, and the agents of the hosts that train. */
+  /** Starts a job that recovers in place. */
   ShardedJob(Cluster cluster, SizeBench.Plan plan, int layers, List<String> flags)
+      throws IOException {
+    this(cluster, plan, layers, flags, true);
+  }
+
+  /** Starts the master with these further flags, and the agents of the hosts that train. */
+  ShardedJob(Cluster cluster, SizeBench.Plan plan, int layers, List<String> flags, boolean inPlace)
       throws IOException {
     this.cluster = cluster;
     this.plan = plan;
@@ -60,13 +66,15 @@ final class ShardedJob implements AutoCloseable {
     trainUntil(0);
     var launch =
         muster("master", "--listen", master, "--run-dir", run.root(), "--service-restarts", 0)
-            .with("--elastic", "--workers", Cluster.TRAINING.size(), "--spares", 0)
+            .with(inPlace ? List.of("--elastic") : List.of("--max-restarts", "100"))
+            .with("--workers", Cluster.TRAINING.size(), "--spares", 0)
             .with("-Dmuster.checkpoint.memory-every=" + SNAPSHOT_EVERY)
             .with("-Dmuster.job.hang.floor=" + PATIENCE.toSeconds() + "s")
             .with("-Dmuster.job.max-kills-without-progress=0", "--no-node-trials")
             .with(flags)
             .with(plan.python(), cluster.script("train.py"))
-            .with(layers, folder, SNAPSHOT_EVERY, STEP_SECONDS);
+            .with(
+                layers, folder, SNAPSHOT_EVERY, STEP_SECONDS, inPlace ? "in-place" : "from-memory");
     masterProcess = cluster.start(Cluster.MASTER, folder, launch).process();
     startAgents();
   }
@@ -115,7 +123,7 @@ final class ShardedJob implements AutoCloseable {
 
   void trainUntil(long step) throws IOException {
     lastStep = step;
-    RunFiles.writeText(folder.resolve("until"), "" + step);
+    RunFiles.writeText(folder.resolve("until"), " ".repeat(Math.toIntExact(step)));
   }
 
   /** Returns the step at which the ranks will wait. */

@@ -32,6 +32,9 @@ public final class SizeBench {
   /** Short enough that every snapshot is sent. */
   private static final String ALWAYS = "200ms";
 
+  private static final List<String> ONLY_COPIES =
+      List.of("-Dmuster.checkpoint.copy=" + ALWAYS, "-Dmuster.checkpoint.persist=0s");
+
   private static final String COPIED = "copies.complete";
   private static final String STORED = "checkpoint.committed";
   private static final int BUCKET_PORT = 9000;
@@ -81,6 +84,9 @@ public final class SizeBench {
       if (plan.sections().contains(Section.MEMORY)) {
         memory(cluster);
       }
+      if (plan.sections().contains(Section.RESTART)) {
+        restarts(cluster);
+      }
       if (plan.sections().contains(Section.DISK)) {
         disk(cluster);
       }
@@ -111,8 +117,7 @@ public final class SizeBench {
   }
 
   private void memory(Cluster cluster) throws IOException {
-    var flags = List.of("-Dmuster.checkpoint.copy=" + ALWAYS, "-Dmuster.checkpoint.persist=0s");
-    try (var job = new ShardedJob(cluster, plan, layers, flags)) {
+    try (var job = new ShardedJob(cluster, plan, layers, ONLY_COPIES)) {
       var copies = transfers(job, COPIED, COLD_SNAPSHOTS + plan.rounds());
       var cold = copies.stream().limit(COLD_SNAPSHOTS).map(copy -> copy.snapshot.seconds());
       var warm = copies.subList(COLD_SNAPSHOTS, copies.size());
@@ -122,13 +127,25 @@ public final class SizeBench {
       var peaks = job.takePeaks();
       sayShares(Figure.SHARED_MEMORY, peaks.sharedBytes());
       sayShares(Figure.TRAINING_MEMORY, peaks.allBytes());
-      loseHosts(job, copies.getLast().snapshot);
+      var losses = loseHosts(job, copies.getLast().snapshot);
+      say(Figure.HOST_LOSS_FIRST_STEP, losses.untilRedone);
+      say(Figure.HOST_LOSS, losses.untilNew);
       sayShares(Figure.RECOVERY_MEMORY, job.takePeaks().allBytes());
     }
   }
 
+  private void restarts(Cluster cluster) throws IOException {
+    try (var job = new ShardedJob(cluster, plan, layers, ONLY_COPIES, false)) {
+      var copied = transfers(job, COPIED, COLD_SNAPSHOTS).getLast().snapshot;
+      say(Figure.HOST_LOSS_RESTARTED, loseHosts(job, copied).untilNew);
+    }
+  }
+
+  /** The seconds from each loss until the first step after it, and until the first new one. */
+  private record Losses(List<Double> untilRedone, List<Double> untilNew) {}
+
   /** A host loses its power halfway between two snapshots, while another stands by. */
-  private void loseHosts(ShardedJob job, Span firstCopied) throws IOException {
+  private Losses loseHosts(ShardedJob job, Span firstCopied) throws IOException {
     var victims = List.of(Cluster.TRAINING.getLast(), Cluster.STANDBY);
     var untilRedone = new ArrayList<Double>();
     var untilNew = new ArrayList<Double>();
@@ -152,8 +169,7 @@ public final class SizeBench {
       untilRedone.add((redone.endedNs() - lostNs) / 1e9);
       untilNew.add((next.endedNs() - lostNs) / 1e9);
     }
-    say(Figure.HOST_LOSS_FIRST_STEP, untilRedone);
-    say(Figure.HOST_LOSS, untilNew);
+    return new Losses(untilRedone, untilNew);
   }
 
   private void disk(Cluster cluster) throws IOException {
