@@ -2,6 +2,7 @@
 
 import argparse
 import random
+import time
 
 import probe
 import torch
@@ -131,7 +132,9 @@ def cycle(loader):
 
 def counts(model, optimizer, data):
     batches, best = cycle(DataLoader(data, 6, shuffle=True)), None
+    logged, ticked = time.time_ns(), time.perf_counter_ns()  # unlike a counter, these say nothing of a checkpoint
     for step in resumable(range(1, STEPS + 1)):
+        logged, ticked = max(logged, time.time_ns()), max(ticked, time.perf_counter_ns())
         loss = update(model, optimizer, next(batches), step).sum().item()
         best = loss if best is None else min(best, loss)
     return best

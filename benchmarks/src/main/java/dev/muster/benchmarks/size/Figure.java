@@ -22,7 +22,7 @@ enum Figure {
   BUCKET_RESTORE("restore from the bucket", Unit.SECONDS),
   HOST_LOSS("host lost to next new step", Unit.SECONDS),
   HOST_LOSS_FIRST_STEP("host lost to first redone step", Unit.SECONDS),
-  HOST_LOSS_RESTARTED("from memory: host lost to next new step", Unit.SECONDS),
+  HOST_LOSS_RESTARTED("host lost to next new step, from memory", Unit.SECONDS),
   BUCKET_READ("read from the bucket in a restore", Unit.SHARES),
   SHARED_MEMORY("peak of /dev/shm in training", Unit.SHARES),
   TRAINING_MEMORY("peak of the host in training", Unit.SHARES),
