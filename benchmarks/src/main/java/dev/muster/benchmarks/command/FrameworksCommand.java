@@ -130,7 +130,9 @@ final class FrameworksCommand extends BenchmarkCommand {
     if (large) {
       var dlrover = PeerPackages.install(Contender.DLROVER, python);
       say(PeerPackages.release(Contender.DLROVER));
-      good &= new LargeComparison(python, flags, dlrover).run(scratch.resolve("large"), this::say);
+      good &=
+          new LargeComparison(python, flags, dlrover, restarts)
+              .run(scratch.resolve("large"), this::say);
     }
     return good;
   }

@@ -52,6 +52,12 @@ final class TrainersCommand extends BenchmarkCommand {
   private int betweenSeconds = 45;
 
   @Option(
+      names = "--every-step",
+      description =
+          "Muster takes a snapshot in every step, instead of one for each of torchrun's saves.")
+  private boolean everyStep;
+
+  @Option(
       names = "--async-mode",
       paramLabel = "MODE",
       description = "The async_mode of torchtitan's checkpointer. Default: async.")
@@ -71,6 +77,9 @@ final class TrainersCommand extends BenchmarkCommand {
     var version = Emulator.pyTorch();
     sayHeading();
     say("two ranks on emulated GPUs, %s; a save every %d steps; medians", version, EVERY);
+    if (everyStep) {
+      say("Muster takes a snapshot in every step");
+    }
     try {
       for (var trainer : trainers) {
         compare(
@@ -86,22 +95,26 @@ final class TrainersCommand extends BenchmarkCommand {
 
   private void compare(KilledTrainer runs) throws IOException {
     var torchrun = runs.underTorchrun(scratch().resolve(runs.trainer() + "-torchrun"));
-    var muster = runs.underMuster(scratch().resolve(runs.trainer() + "-muster"));
+    var muster =
+        runs.underMuster(scratch().resolve(runs.trainer() + "-muster"), everyStep ? 1 : EVERY);
     double copy = Math.min(torchrun.timeline().copy(), muster.timeline().copy());
     say("");
     say(
         "%s: %d MB for each rank, which a memory copy moves in %.3f s",
         runs.trainer().libraries(), muster.timeline().bytes() / 1_000_000, copy);
     say(ROW, "", "save blocks", "copies", "steps and save", "first step", "new step", "redone");
-    row("torchrun", torchrun, copy);
-    row("Muster", muster, copy);
+    row("torchrun", torchrun, torchrun.timeline().blocked(EVERY), copy);
+    double blocked =
+        everyStep
+            ? muster.timeline().pause(EVERY) - torchrun.timeline().pause(EVERY)
+            : muster.timeline().blocked(EVERY);
+    row("Muster", muster, blocked, copy);
     say(
         "from a kill to the next new step, Muster takes %.2f of torchrun's time",
         median(muster, Recovery::newSeconds) / median(torchrun, Recovery::newSeconds));
   }
 
-  private void row(String launcher, Result result, double copy) {
-    double blocked = result.timeline().blocked(EVERY);
+  private void row(String launcher, Result result, double blocked, double copy) {
     say(
         ROW,
         launcher,

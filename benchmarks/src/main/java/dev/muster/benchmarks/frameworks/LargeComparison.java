@@ -11,6 +11,7 @@ import java.util.Collections;
 import java.util.List;
 import java.util.function.Consumer;
 import java.util.stream.IntStream;
+import java.util.stream.Stream;
 
 /**
  * Measures what a save and a kill cost Trainer with ZeRO-2 at 103 million parameters. Each launcher
@@ -18,8 +19,9 @@ import java.util.stream.IntStream;
  *
  * @param flags further flags of {@code muster run}
  * @param dlrover the folder of its packages
+ * @param kills of each launcher, each in a run of its own
  */
-public record LargeComparison(String python, List<String> flags, Path dlrover) {
+public record LargeComparison(String python, List<String> flags, Path dlrover, int kills) {
   /** The first snapshot into each of the two buffers faults its pages in. */
   private static final int COLD = 2;
 
@@ -48,7 +50,26 @@ public record LargeComparison(String python, List<String> flags, Path dlrover) {
     out.accept(row("Muster's snapshot", warm, copy));
     out.accept(row("DLRover's Flash Checkpoint", stock.values("dlrover"), copy));
     out.accept(row("Trainer's save to /dev/shm", stock.values("stock"), copy));
-    return ours.survived(1) && stock.survived(1) && !stock.values("dlrover").isEmpty();
+    var byMuster = new ArrayList<>(List.of(ours));
+    var byTorchrun = new ArrayList<>(List.of(stock));
+    for (int run = 2; run <= kills; run++) {
+      byMuster.add(
+          killed(Launcher.RESTARTING, folder.resolve("muster-" + run), SNAPSHOTS, List.of(), out));
+      byTorchrun.add(
+          killed(Launcher.TORCHRUN, folder.resolve("torchrun-" + run), 1, List.of("saves"), out));
+    }
+    if (!Stream.concat(byMuster.stream(), byTorchrun.stream()).allMatch(each -> each.survived(1))) {
+      return false;
+    }
+    out.accept(
+        format(
+            "medians of %d kills: Muster %.2f s, torchrun %.2f s",
+            kills, recoverySeconds(byMuster), recoverySeconds(byTorchrun)));
+    return !stock.values("dlrover").isEmpty();
+  }
+
+  private static double recoverySeconds(List<TrainingRecord> runs) {
+    return Median.of(runs.stream().map(each -> each.recoveries().getFirst().seconds()).toList());
   }
 
   private TrainingRecord killed(

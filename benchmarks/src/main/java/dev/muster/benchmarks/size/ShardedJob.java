@@ -35,6 +35,7 @@ final class ShardedJob implements AutoCloseable {
 
   private final Cluster cluster;
   private final SizeBench.Plan plan;
+  private final boolean inPlace;
   private final Path folder;
   private final RunFolder run;
   private final String master;
@@ -59,6 +60,7 @@ final class ShardedJob implements AutoCloseable {
       throws IOException {
     this.cluster = cluster;
     this.plan = plan;
+    this.inPlace = inPlace;
     folder = cluster.newFolder("master");
     run = new RunFolder(folder.resolve("size"));
     master = Cluster.MASTER + ":" + Launch.freePort();
@@ -67,7 +69,7 @@ final class ShardedJob implements AutoCloseable {
     var launch =
         muster("master", "--listen", master, "--run-dir", run.root(), "--service-restarts", 0)
             .with(inPlace ? List.of("--elastic") : List.of("--max-restarts", "100"))
-            .with("--workers", Cluster.TRAINING.size(), "--spares", 0)
+            .with("--workers", Cluster.TRAINING.size())
             .with("-Dmuster.checkpoint.memory-every=" + SNAPSHOT_EVERY)
             .with("-Dmuster.job.hang.floor=" + PATIENCE.toSeconds() + "s")
             .with("-Dmuster.job.max-kills-without-progress=0", "--no-node-trials")
@@ -129,6 +131,16 @@ final class ShardedJob implements AutoCloseable {
   /** Returns the step at which the ranks will wait. */
   long lastStep() {
     return lastStep;
+  }
+
+  /** Waits for the spare that a job which recovers in place starts on a host that stands by. */
+  void awaitSpare() throws IOException {
+    if (inPlace) {
+      poll(
+              PATIENCE,
+              () -> Optional.of(Runs.progress(run)).filter(progress -> progress.spares() > 0))
+          .orElseThrow(() -> new IOException("no spare is ready; see " + folder));
+    }
   }
 
   StepLog log() throws IOException {

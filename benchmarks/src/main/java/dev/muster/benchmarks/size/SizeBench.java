@@ -153,6 +153,7 @@ public final class SizeBench {
       var node = job.startAgent(victims.get((loss + 1) % 2));
       job.await(START, event -> event.text().contains("node " + node + " registered"))
           .orElseThrow(() -> new IOException("the host that stands by has not joined: " + node));
+      job.awaitSpare();
       var copied = loss == 0 ? firstCopied : transfer(job, COPIED, job.lastStep()).snapshot;
       job.trainToNextSnapshot();
       job.await(Kind.COMMIT, commit -> commit.step() == copied.step() + SNAPSHOT_EVERY / 2);

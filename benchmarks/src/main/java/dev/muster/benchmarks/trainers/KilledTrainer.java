@@ -31,10 +31,10 @@ public record KilledTrainer(
   public record Result(Timeline timeline, List<Recovery> recoveries) {}
 
   /** Muster takes snapshots, and the framework has no checkpoints of its own. */
-  public Result underMuster(Path folder) throws IOException {
+  public Result underMuster(Path folder, int snapshotEvery) throws IOException {
     var launch =
         Launch.muster("run", "--run-dir", folder.resolve("run"))
-            .with("-Dmuster.checkpoint.memory-every=" + every);
+            .with("-Dmuster.checkpoint.memory-every=" + snapshotEvery);
     return run(launch, trainer.program(0), folder);
   }
 

@@ -59,6 +59,11 @@ public record Timeline(List<Step> steps, long bytes, List<Double> copySeconds) {
         - median(warm.stream().filter(saved.negate()).mapToDouble(step -> step.pauseNs / 1e9));
   }
 
+  /** Returns the median pause between two steps. */
+  public double pause(int every) {
+    return median(warm(every).stream().mapToDouble(step -> step.pauseNs / 1e9));
+  }
+
   /** Returns the median time of so many steps and one save, with its background work. */
   public double cycle(int every) {
     var ends = warm(every).stream().filter(step -> step.number % every == 0).toList();

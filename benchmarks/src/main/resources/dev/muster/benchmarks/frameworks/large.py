@@ -1,7 +1,7 @@
 """Trainer with ZeRO-2 and 103 million parameters, which times the pause between two steps.
 
-With the arguments DLROVER_FOLDER BYTES,BYTES it saves after its first step. After training, it then times Trainer's save, a memory
-copy of so many bytes on each rank, and DLRover's Flash Checkpoint.
+With any argument it saves after its first step. With DLROVER_FOLDER BYTES,BYTES it also times, after training, Trainer's save, a
+memory copy of so many bytes on each rank, and DLRover's Flash Checkpoint.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ import torch
 import torch.distributed as dist
 from transformers import Trainer, TrainerCallback, TrainingArguments
 
-COMPARES = len(sys.argv) > 1
+SAVES, COMPARES = len(sys.argv) > 1, len(sys.argv) > 2
 _pause = threading.local()  # a resume restores other variables
 _pause.began = None
 
@@ -38,7 +38,7 @@ class Pauses(TrainerCallback):
 
     def on_step_end(self, args: Any, state: Any, control: Any, **_: Any) -> None:
         probe.step(state.global_step, model)
-        control.should_save = COMPARES and state.global_step == 1
+        control.should_save = SAVES and state.global_step == 1
         _pause.began = together()
 
     def on_step_begin(self, args: Any, state: Any, control: Any, **_: Any) -> None:
