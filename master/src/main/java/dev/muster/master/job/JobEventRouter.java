@@ -594,7 +594,12 @@ final class JobEventRouter {
       case ToMaster.ShardsWritten written -> groupLife.checkpoints().shardsWritten(written, fx);
       case ToMaster.MemoryShort report -> spareRelease.memoryShort(report, fx);
       case ToMaster.SavesFiles report -> savesFiles(report, fx);
-      case ToMaster.SaveCost cost -> saves.told(cost, fx);
+      case ToMaster.SaveCost cost -> {
+        if (cost.generation().equals(state.group().generation())) {
+          steps.timed(cost.stepNs());
+        }
+        saves.told(cost, fx);
+      }
       case ToMaster.WorkerTuned(var worker, var text) -> {
         heartbeats.lives(node.id, fx.nowNs());
         fx.note("worker.tuned", "%sworker %s: %s".formatted(asked(), worker, text));

@@ -55,6 +55,10 @@ class DeadHolderTest {
 
   private void otherRankIsKilled(long trainedNs) {
     trainsFor(trainedNs);
+    otherRankIsKilled();
+  }
+
+  private void otherRankIsKilled() {
     job.loses(B);
     job.says(
         A,
@@ -83,6 +87,14 @@ class DeadHolderTest {
     assertThat(job.groups()).as(job.notes()).isEqualTo(1);
     assertThat(job.notes()).endsWith("for as long as its steps would take to redo");
     job.passes(5 * SECOND);
+    assertThat(job.groups()).as(job.notes()).isEqualTo(2);
+  }
+
+  @Test
+  void givenShortStepsAfterALongPause_whenOthersAreReady_thenThePauseDoesNotLengthenTheWait() {
+    trainsFor(600 * SECOND);
+    job.says(A, new ToMaster.SaveCost(A, first.generation(), 1, SECOND / 20));
+    otherRankIsKilled();
     assertThat(job.groups()).as(job.notes()).isEqualTo(2);
   }
 

@@ -85,6 +85,11 @@ public final class AbsentStateHolders {
     return OptionalLong.of(Math.max(0, (isInDoubt ? steps.committed() : held) - presentStep()));
   }
 
+  /** Returns how long these steps take without pauses; empty: no node has told. */
+  OptionalLong usualNs(long count) {
+    return steps.usualStepNs().stream().map(ns -> count * ns).findFirst();
+  }
+
   private long presentStep() {
     return Math.max(fleet.newestStep(), ledger.savedUpTo(Long.MAX_VALUE).orElse(0));
   }

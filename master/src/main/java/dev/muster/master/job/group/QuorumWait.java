@@ -22,7 +22,6 @@ import dev.muster.protocol.core.Effects;
 import dev.muster.protocol.message.ToMaster;
 import dev.muster.protocol.run.JobDetail.Doing;
 import java.util.Optional;
-import java.util.OptionalLong;
 import java.util.stream.Stream;
 
 /** Waits until the next group can form: for workers, and for nodes that may hold later steps. */
@@ -274,8 +273,14 @@ public final class QuorumWait {
   /** Returns when the wait for dead nodes will have cost as much as their steps are worth. */
   private long redoLeftNs(long nowNs) {
     var steps = holders.stepsAtStake(nowNs);
-    var redoNs = steps.isPresent() ? meanwhile.redoNs(steps.getAsLong()) : OptionalLong.empty();
-    return redoNs.orElse(Long.MAX_VALUE) - Math.max(0, nowNs - state.gatheringSinceNs());
+    // The group's mean step includes its compilation and evaluations, which are not redone.
+    long redoNs =
+        steps.isEmpty()
+            ? Long.MAX_VALUE
+            : Math.min(
+                meanwhile.redoNs(steps.getAsLong()).orElse(Long.MAX_VALUE),
+                holders.usualNs(steps.getAsLong()).orElse(Long.MAX_VALUE));
+    return redoNs - Math.max(0, nowNs - state.gatheringSinceNs());
   }
 
   /** The next group forms now. */

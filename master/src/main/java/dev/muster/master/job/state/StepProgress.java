@@ -3,6 +3,7 @@ package dev.muster.master.job.state;
 import dev.muster.master.job.fleet.LostHolders;
 import dev.muster.master.job.fleet.Worker;
 import dev.muster.protocol.SkippedBatches;
+import java.util.OptionalLong;
 
 /**
  * How far a job has come, and which step a member that has fallen silent may hold: a later one than
@@ -19,6 +20,7 @@ public final class StepProgress {
   private boolean someRestored; // a node has told that its members hold the state of the group
   private boolean asWhole;
   private boolean anySeen;
+  private long usualStepNs; // 0: no node of the newest group has told it
 
   /** None is made yet. */
   public StepProgress(LostHolders lostHolders) {
@@ -120,6 +122,17 @@ public final class StepProgress {
     lastTold = false;
     someRestored = false;
     someStopped = false;
+    usualStepNs = 0;
+  }
+
+  /** A node of the newest group has timed its steps, without pauses such as evaluations. */
+  public void timed(long stepNs) {
+    usualStepNs = Math.max(usualStepNs, stepNs);
+  }
+
+  /** Returns the longest step time that a node of the newest group has told. */
+  public OptionalLong usualStepNs() {
+    return usualStepNs == 0 ? OptionalLong.empty() : OptionalLong.of(usualStepNs);
   }
 
   /** A node of the group that is being formed tells; of the others it is not known. */
