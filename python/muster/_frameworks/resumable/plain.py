@@ -155,11 +155,16 @@ class PlainLoops(Loops):
             reached = record.get("beginnings", [record["beginning"]])[0] + record["levels"][0][1] * cast(range, self._items).step
             if self._beginning() != reached:
                 return bool(self._beginning() > reached)
+        if record.get("has_optimizer_state") and not self._has_optimizer_state():
+            return False  # whatever has grown, it has not come from a checkpoint that is as whole as the snapshot
         loaded = {name: each for name, each in self._entry.items() if type(each) is int and each != record["counts"].get(name, each)}
         return any(each > record.get("reached", {}).get(name, -1) for name, each in loaded.items() if name not in self._clocks)
 
     def _has_loaded(self) -> bool:
-        return bool(self._started_at or self._beginning() or any(any(origin.states_of(each)) for each in self._found.optimizers))
+        return bool(self._started_at or self._beginning() or self._has_optimizer_state())
+
+    def _has_optimizer_state(self) -> bool:
+        return any(any(origin.states_of(each)) for each in self._found.optimizers)
 
     def _count_of_own_save(self) -> int | None:
         return None if self.snapshots.is_saving else max(map(origin.count_in, self._found.optimizers))
@@ -179,6 +184,7 @@ class PlainLoops(Loops):
                     counts.update({name: self._entry[name]} if is_outermost and type(self._entry.get(name)) is int else {})
         reached = {name: changed[key] for name in counts for key in [_name(self._caller, name)] if type(changed[key]) is int}
         data = {"beginning": self._beginning(), "reached": reached, "loaders": self._carried(), "persistent": self._persistent.passes}
+        data["has_optimizer_state"] = self._has_optimizer_state()
         return {"tensors": self._tensors.save(folder, self._steps.has_used_gradients), "counts": counts, **data}
 
     def _read(self, record: dict[str, Any], is_innermost: bool) -> None:

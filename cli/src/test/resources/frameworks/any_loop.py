@@ -1,6 +1,7 @@
 """Loops of several shapes in `muster.resumable`. The arguments name the shape and the parallelism. Each makes 24 steps."""
 
 import argparse
+import os
 import random
 import time
 
@@ -132,9 +133,9 @@ def cycle(loader):
 
 def counts(model, optimizer, data):
     batches, best = cycle(DataLoader(data, 6, shuffle=True)), None
-    logged, ticked = time.time_ns(), time.perf_counter_ns()  # unlike a counter, these say nothing of a checkpoint
+    logged, ticket = time.time_ns(), 100 * os.getpid()  # both grow from one start to the next, without any checkpoint
     for step in resumable(range(1, STEPS + 1)):
-        logged, ticked = max(logged, time.time_ns()), max(ticked, time.perf_counter_ns())
+        logged, ticket = max(logged, time.time_ns()), ticket + 1
         loss = update(model, optimizer, next(batches), step).sum().item()
         best = loss if best is None else min(best, loss)
     return best
