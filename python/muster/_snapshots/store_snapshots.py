@@ -185,10 +185,14 @@ class Snapshots:
                 answer.set_result({"step": number, "problem": str(problem)})
 
         if not self._finishing:
-            atexit.register(lambda: self._finishing and self._finishing.join(EXIT_SECONDS))
+            atexit.register(self._await_last_copy)
         self._finishing = threading.Thread(target=finish, daemon=True, name="muster-snapshot")
         self._finishing.start()
         return answer
+
+    def _await_last_copy(self) -> None:
+        if self._finishing:
+            self._finishing.join(EXIT_SECONDS)
 
 
 def _on_gpu(files: dict[str, list[torch.Tensor]], gpu: torch.device | None) -> dict[Hashable, torch.Tensor]:

@@ -67,7 +67,7 @@ class CommandJvmTest {
         new ArrayList<>(
             List.of("sh", "-c", ". \"$home/scripts/launch.sh\"; launch \"$@\"", "muster"));
     words.addAll(List.of(arguments));
-    var log = Files.createTempFile(muster.directory(), "launched", ".log");
+    final var log = Files.createTempFile(muster.directory(), "launched", ".log");
     var builder = new ProcessBuilder(words).directory(muster.directory().toFile());
     builder.environment().put("home", System.getProperty("muster.home"));
     builder.environment().put("JDK", System.getProperty("java.home"));

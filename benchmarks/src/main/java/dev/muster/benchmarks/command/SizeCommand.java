@@ -53,7 +53,8 @@ final class SizeCommand extends BenchmarkCommand {
       paramLabel = "NAME",
       split = ",",
       description =
-          "Any of devices, dcp, memory (snapshots, copies and lost hosts), restart (lost hosts at the level \"from memory\"), disk and bucket."
+          "Any of devices, dcp, memory (snapshots, copies and lost hosts), restart (lost hosts"
+              + " at the level \"from memory\"), disk and bucket."
               + " Default: all.")
   private List<Section> sections = List.of(Section.values());
 

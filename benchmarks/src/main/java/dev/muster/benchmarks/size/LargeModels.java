@@ -192,7 +192,9 @@ public final class LargeModels {
             large.mbPerSecond(Figure.DISK_CHECKPOINT),
             large.mbPerSecond(Figure.SNAPSHOT)),
         format(
-            "- A real node has PCIe of %.0f GB/s for each GPU, a link of %.0f GB/s and disks of %.0f GB/s. Up to those rates, each of its ranks is as fast as a measured host, so it copies %.1f GB/s. No such node was measured.",
+            "- A real node has PCIe of %.0f GB/s for each GPU, a link of %.0f GB/s and disks of"
+                + " %.0f GB/s. Up to those rates, each of its ranks is as fast as a measured host,"
+                + " so it copies %.1f GB/s. No such node was measured.",
             PCIE_MB_PER_SECOND / 1e3,
             LINK_MB_PER_SECOND / 1e3,
             DISK_MB_PER_SECOND / 1e3,
