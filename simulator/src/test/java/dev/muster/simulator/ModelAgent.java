@@ -128,6 +128,7 @@ final class ModelAgent {
           ToAgent.SaveEvery _,
           ToAgent.CheckStorage _,
           ToAgent.OfferPrelude _,
+          ToAgent.ExpectRanks _,
           ToAgent.OthersProgress _,
           ToAgent.Interrupt _,
           ToAgent.Reload _,

@@ -257,6 +257,7 @@ public final class Agent implements Core<AgentEvent> {
           throw new IllegalStateException("the answer to a registration is no order to obey");
       case ToAgent.Elsewhere _, ToAgent.ReadOutput _, ToAgent.ReadStack _ -> {} // its link does
       case ToAgent.CheckStorage _ -> {} // StorageProbe answers it
+      case ToAgent.ExpectRanks _ -> {} // NodeProfiles prepares for them
       case ToAgent.Gang _ -> {} // the gangs have a core of their own
       case ToAgent.Lease o -> {
         link.acknowledged(o, fx);

@@ -178,6 +178,7 @@ public final class AgentMain {
       runtime.onOrder(probe::ask);
     }
     runtime.onOrder(probe::answer);
+    runtime.shareProfiles(options.line(), report -> link.get().send(PeerId.MASTER, report));
     if (options.masters() != null) { // a named run has no controller
       runtime.hostGangs(peers, options.reachedAt(), said -> link.get().send(PeerId.MASTER, said));
     }

@@ -177,7 +177,15 @@ public final class AgentRuntime implements AutoCloseable {
   void expect(RunId run, Settings stored, NodeLine line) {
     int spread = Math.ceilDiv(stored.job().workers(), Math.max(1, stored.agents()));
     int usual = stored.ranksPerAgent() > 0 ? stored.ranksPerAgent() : spread;
-    workers.expect(run, line.applyTo(stored.job()), line.ranks() > 0 ? line.ranks() : usual);
+    workers.expect(run, line.applyTo(stored.job()), line.ranks() > 0 ? line.ranks() : usual, "");
+  }
+
+  /** Before the start: this node reports its profile, or prepares by that of another node. */
+  void shareProfiles(NodeLine line, Consumer<ToMaster> master) {
+    var ranks = workers.profiled(line);
+    var profiles = new NodeProfiles(settings.node(), settings.shared(), ranks, master);
+    onOrder(ranks.copies()::observe);
+    onOrder(profiles::observe);
   }
 
   Checkpoints checkpoints() {

@@ -30,15 +30,22 @@ final class BufferAllocator {
   private final Map<WorkerId, Long> blockedSinceNs = new ConcurrentHashMap<>();
   private final NodeMemory memory;
   private final LoaderRoom loaders;
+  private final ExpectedCopies copies;
   private final Consumer<AgentEvent> sink;
   private final Set<WorkerId> supplied = ConcurrentHashMap.newKeySet();
+  private final Map<WorkerId, Integer> promised = new ConcurrentHashMap<>(); // buffers in all
   private FromWorker.Reserve plannedFor; // null before the first plan
   private MemoryPlan plan;
   private volatile long diskBytes; // free when the plan was made
   private int announcedCopies = -1;
 
   BufferAllocator(
-      Checkpoints checkpoints, NodeMemory memory, Consumer<AgentEvent> sink, LongSupplier nowNs) {
+      Checkpoints checkpoints,
+      NodeMemory memory,
+      ExpectedCopies copies,
+      Consumer<AgentEvent> sink,
+      LongSupplier nowNs) {
+    this.copies = copies;
     this.nowNs = nowNs;
     this.checkpoints = checkpoints;
     this.memory = memory;
@@ -62,6 +69,10 @@ final class BufferAllocator {
         buffers.allocate(wanted, places.shared());
         supplied.add(worker);
       }
+    }
+    if (!request.hasReplicas()) {
+      copies.saves(new ExpectedCopies.Share(request.savers(), bytes));
+      copies.ofPartners();
     }
   }
 
@@ -89,11 +100,15 @@ final class BufferAllocator {
       long bytes,
       SnapshotPlaces places)
       throws IOException {
+    if (!request.hasReplicas()) {
+      copies.saves(new ExpectedCopies.Share(request.savers(), bytes));
+    }
     if (buffers.count() == 0) {
       supplied.remove(worker);
       var chosen = plan(worker, request, bytes, places);
       if (chosen.copies() > 0 && !buffers.avoidsMemory()) {
-        buffers.allocate(request.last() ? 1 : chosen.copies(), places.shared());
+        buffers.allocate(1, places.shared());
+        promised.put(worker, request.last() ? 1 : chosen.copies());
       } else if (request.last()) {
         buffers.allocate(1, orShared(bytes, places));
       } else {
@@ -104,7 +119,8 @@ final class BufferAllocator {
       grow(MemoryPlan.COPIES_MAX, request, buffers, bytes, places);
     }
     var held = checkpoints.held();
-    boolean inPlace = bytes >= HeldSnapshots.IN_PLACE_BYTES_MIN && buffers.count() > 1;
+    int count = Math.max(buffers.count(), promised.getOrDefault(worker, 0));
+    boolean inPlace = bytes >= HeldSnapshots.IN_PLACE_BYTES_MIN && count > 1;
     held.inPlace(checkpoints.snapshotsOf(worker), inPlace);
     Predicate<SnapshotPoint> needed =
         point ->
@@ -130,6 +146,19 @@ final class BufferAllocator {
       return buffers.reserve(needed);
     }
     return region;
+  }
+
+  /**
+   * A first snapshot waits only for its own buffer. This allocates the other one, once that
+   * snapshot is complete.
+   *
+   * @throws IllegalStateException there is no space any more; the next snapshot tries again
+   */
+  void completed(WorkerId worker, SharedBuffers buffers, SnapshotPlaces places) {
+    var count = promised.remove(worker);
+    if (count != null && buffers.count() > 0) {
+      buffers.allocate(count, places.shared());
+    }
   }
 
   /** The last snapshot may replace a step that is on its way, since no other one follows. */
@@ -183,6 +212,7 @@ final class BufferAllocator {
   void giveBack(WorkerId worker, SnapshotWriter writer, SnapshotPlaces places) {
     if (writer.isInMemory()
         && loaders.isShort(places.shared())
+        && !copies.giveUp()
         && usableBytes(places.folder()) >= 2 * places.takenBytes(places.shared())) {
       moveToDisk(worker, writer);
     }
@@ -232,6 +262,9 @@ final class BufferAllocator {
     long stateBytes = bytes * Math.max(1, request.savers() - supplied.size());
     int wanted = request.last() ? 1 : wanted(request);
     plan = measure(stateBytes, wanted, request, places);
+    if (plan.copies() < wanted && copies.giveUp()) {
+      plan = measure(stateBytes, wanted, request, places);
+    }
     if (plan.givesUpSpare()) {
       memory.giveUpSpares(plan.figures());
       plan = measure(stateBytes, wanted, request, places);
@@ -256,6 +289,7 @@ final class BufferAllocator {
   }
 
   void ended(WorkerId worker) {
+    promised.remove(worker);
     blockedSinceNs.remove(worker);
     supplied.remove(worker);
   }

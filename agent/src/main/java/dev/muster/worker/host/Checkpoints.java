@@ -11,6 +11,7 @@ import dev.muster.protocol.run.RunFiles;
 import dev.muster.protocol.run.RunFolder;
 import dev.muster.protocol.wire.Secret;
 import dev.muster.state.bulk.BulkTransport;
+import dev.muster.state.peer.PeerStore;
 import dev.muster.state.restore.CheckpointSource;
 import dev.muster.state.restore.StorageRetries;
 import dev.muster.state.snapshot.SnapshotCensus;
@@ -179,6 +180,11 @@ final class Checkpoints implements AutoCloseable {
 
   Histories histories() {
     return stores.histories();
+  }
+
+  /** Returns nothing if no other node can reach this one. */
+  Optional<PeerStore> peerStore() {
+    return peers.store();
   }
 
   HeldSnapshots held() {

@@ -18,6 +18,7 @@ import java.io.IOException;
 import java.net.InetSocketAddress;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Optional;
 import java.util.TreeMap;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ExecutorService;
@@ -91,6 +92,10 @@ final class Peers implements AutoCloseable {
 
   static boolean isCopy(String name) {
     return name.startsWith(COPY);
+  }
+
+  Optional<PeerStore> store() {
+    return Optional.ofNullable(store);
   }
 
   /** HOST:PORT; empty: none. */

@@ -18,6 +18,10 @@ import java.nio.file.Path;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.LinkedBlockingQueue;
+import java.util.concurrent.ThreadPoolExecutor;
+import java.util.concurrent.TimeUnit;
 import java.util.function.BiConsumer;
 import java.util.function.Consumer;
 import org.slf4j.Logger;
@@ -37,6 +41,16 @@ final class StateDesk implements AutoCloseable {
   private final Pages pages;
   private final Checkpoints checkpoints;
 
+  private final ExecutorService preparing =
+      new ThreadPoolExecutor(
+          0,
+          1,
+          0,
+          TimeUnit.SECONDS,
+          new LinkedBlockingQueue<>(),
+          Thread.ofPlatform().daemon().name("agent-pages").factory(),
+          new ThreadPoolExecutor.DiscardPolicy());
+  private final ExpectedCopies copies;
   private final BufferAllocator allocator;
   private final BiConsumer<WorkerId, ToWorker> answers;
   private final Consumer<AgentEvent> sink;
@@ -54,10 +68,15 @@ final class StateDesk implements AutoCloseable {
     this.pages = pages;
     this.checkpoints = checkpoints;
 
-    this.allocator = new BufferAllocator(checkpoints, memory, sink, System::nanoTime);
+    this.copies = new ExpectedCopies(checkpoints, memory, preparing);
+    this.allocator = new BufferAllocator(checkpoints, memory, copies, sink, System::nanoTime);
     this.recalls = new Recalls(pages, checkpoints, bytes -> allocator.choose(bytes, places()));
     this.answers = answers;
     this.sink = sink;
+  }
+
+  ExpectedCopies copies() {
+    return copies;
   }
 
   /** Whether the message was for this desk; any thread. */
@@ -117,6 +136,7 @@ final class StateDesk implements AutoCloseable {
 
   /** Snapshots of ranks that have ended. Those of living ranks move with their next one. */
   private void leaveSharedMemory() {
+    copies.giveUp();
     var places = checkpoints.places();
     var written = writers.keySet().stream().map(this::name).toList();
     try {
@@ -214,6 +234,11 @@ final class StateDesk implements AutoCloseable {
     }
     sink.accept(new AgentEvent.Said(worker, told));
     answers.accept(worker, new ToWorker.Kept(m.generation(), m.step(), problem));
+    try {
+      allocator.completed(worker, writer(worker).shared(), places());
+    } catch (RuntimeException e) {
+      LOG.info("a buffer is left to the next snapshot: worker={} reason={}", worker, e.toString());
+    }
   }
 
   private static String problem(WorkerId worker, long step, Exception e) {
@@ -291,6 +316,7 @@ final class StateDesk implements AutoCloseable {
   @Override
   public void close() {
     recalls.supersede(Long.MAX_VALUE);
+    preparing.shutdownNow();
     execute(() -> writers.values().forEach(SnapshotWriter::close));
     queue.finish();
   }

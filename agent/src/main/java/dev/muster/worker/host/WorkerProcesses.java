@@ -6,6 +6,7 @@ import dev.muster.protocol.Generation;
 import dev.muster.protocol.RunId;
 import dev.muster.protocol.WorkerId;
 import dev.muster.protocol.job.JobSpec;
+import dev.muster.protocol.job.NodeLine;
 import dev.muster.protocol.job.ScriptStart;
 import dev.muster.protocol.job.TrainingChecks;
 import dev.muster.protocol.local.FromWorker;
@@ -149,6 +150,7 @@ final class WorkerProcesses implements AutoCloseable {
 
   private void memoryShort(AgentEvent.MemoryShort event) {
     spares.giveUp(event.text());
+    states.copies().giveUp();
     sink.accept(event);
   }
 
@@ -305,8 +307,9 @@ final class WorkerProcesses implements AutoCloseable {
    * Workers of this job will be ordered.
    *
    * @param ranks on this node; a wrong guess only wastes what was prepared
+   * @param imports the import profile of another node; empty: none
    */
-  void expect(RunId run, JobSpec job, int ranks) {
+  void expect(RunId run, JobSpec job, int ranks, String imports) {
     var place =
         job.worker().managed()
             ? null
@@ -316,10 +319,35 @@ final class WorkerProcesses implements AutoCloseable {
         new AgentAction.LaunchProcess(
             new WorkerId(settings.node(), 0), place, run, job, Optional.empty());
     try {
-      launcher.expect(spec(first, HexFormat.of().formatHex(new byte[TOKEN_BYTES])));
+      launcher.expect(spec(first, HexFormat.of().formatHex(new byte[TOKEN_BYTES])), imports);
     } catch (IOException e) {
       LOG.info("nothing is prepared for the workers: cause={}", e.toString());
     }
+  }
+
+  /** Returns these workers as a profile sees them, on a node with this line. */
+  NodeProfiles.Ranks profiled(NodeLine line) {
+    return new NodeProfiles.Ranks() {
+      @Override
+      public int count() {
+        return rankPids().size();
+      }
+
+      @Override
+      public ExpectedCopies copies() {
+        return states.copies();
+      }
+
+      @Override
+      public String imports() {
+        return launcher.imports();
+      }
+
+      @Override
+      public void expect(ToAgent.Welcome welcome, int count, String imports) {
+        WorkerProcesses.this.expect(welcome.run(), line.applyTo(welcome.job()), count, imports);
+      }
+    };
   }
 
   private LaunchSpec spec(AgentAction.LaunchProcess a, String token) throws IOException {

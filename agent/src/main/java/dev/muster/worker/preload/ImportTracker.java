@@ -1,8 +1,11 @@
 package dev.muster.worker.preload;
 
+import dev.muster.protocol.frame.Frames;
+import dev.muster.protocol.run.RunJson;
 import dev.muster.worker.process.LaunchSpec;
 import dev.muster.worker.process.ProcessLauncher;
 import java.io.IOException;
+import java.io.UncheckedIOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -63,6 +66,38 @@ final class ImportTracker {
       return forgetEdited() || !first;
     }
     return forgetEdited();
+  }
+
+  /** Returns the profile for another node; empty if it is too large for a message. */
+  String text() {
+    try {
+      byte[] json = RunJson.bytes(learnt.took(0));
+      return json.length > Frames.MAX_BYTES / 2 ? "" : new String(json, StandardCharsets.UTF_8);
+    } catch (IOException e) {
+      throw new UncheckedIOException(e);
+    }
+  }
+
+  /**
+   * Takes the {@link #text} of another node if that knows more, and returns whether it did. This
+   * node's libraries may differ, so its first rank still records its imports.
+   */
+  boolean adopt(String text) {
+    if (text.isEmpty()) {
+      return false;
+    }
+    try {
+      var offered = RunJson.value(text.getBytes(StandardCharsets.UTF_8), ImportProfile.class);
+      if (!offered.exceeds(learnt)) {
+        return false;
+      }
+      learnt = offered.completed(false);
+      forgetEdited();
+      return true;
+    } catch (IOException e) {
+      LOG.info("cannot read another node's import profile: cause={}", "" + e);
+      return false;
+    }
   }
 
   /** Where Python looks first for what the script imports. */

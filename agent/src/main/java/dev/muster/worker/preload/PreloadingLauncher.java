@@ -71,6 +71,8 @@ public final class PreloadingLauncher implements WorkerLauncher {
       Executors.newSingleThreadScheduledExecutor(
           Thread.ofPlatform().daemon().name("preload").factory());
 
+  private volatile String shared = ""; // the profile of the newest parent that was ready
+
   // What follows belongs to the desk's thread.
   private final Set<String> noted = new HashSet<>();
   private final List<Start> waiting = new ArrayList<>();
@@ -154,12 +156,17 @@ public final class PreloadingLauncher implements WorkerLauncher {
     }
   }
 
-  /** A parent imports what earlier runs have imported while the master is still starting. */
+  /** A parent imports what earlier runs or other nodes have imported, before any rank waits. */
   @Override
-  public void expect(LaunchSpec spec) {
+  public void expect(LaunchSpec spec, String imports) {
     if (spec.preload()) {
-      post(() -> prepare(new Start(spec, null, PythonCommand.of(spec.command()))));
+      post(() -> prepare(new Start(spec, null, PythonCommand.of(spec.command())), imports));
     }
+  }
+
+  @Override
+  public String imports() {
+    return shared;
   }
 
   @Override
@@ -176,13 +183,15 @@ public final class PreloadingLauncher implements WorkerLauncher {
     });
   }
 
-  private void prepare(Start like) {
-    if (closing || newest != null || !unable(like).isEmpty()) {
+  private void prepare(Start like, String imports) {
+    boolean hasStartedRanks = newest != null && newest.listener != null;
+    if (closing || hasStartedRanks || !off.isEmpty() || !unable(like).isEmpty()) {
       return;
     }
-    known.outdatedBy(like.spec, like.command);
+    boolean isOutdated = known.outdatedBy(like.spec, like.command);
+    isOutdated |= known.adopt(imports);
     newest = like;
-    if (!known.learnt().nothing()) {
+    if (!known.learnt().nothing() && (isOutdated || parent == null || !parent.fits(like.spec))) {
       make(false);
     }
   }
@@ -387,6 +396,8 @@ public final class PreloadingLauncher implements WorkerLauncher {
           known.took(parent.seconds());
           show();
         }
+        shared = known.text();
+
         later(waiting.isEmpty() ? 0 : SETTLE_MS, this::extend);
         serve();
         serveAhead();

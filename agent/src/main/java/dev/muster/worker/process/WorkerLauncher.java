@@ -25,8 +25,17 @@ public interface WorkerLauncher extends AutoCloseable {
   /** Returns at once; the listener hears what came of it. */
   void start(LaunchSpec spec, Listener listener);
 
-  /** A process like this one is likely to be started soon: prepares what makes that quicker. */
-  default void expect(LaunchSpec spec) {}
+  /**
+   * A process like this one is likely to be started soon: prepares what makes that quicker.
+   *
+   * @param imports from {@link #imports} on another node; empty: none
+   */
+  default void expect(LaunchSpec spec, String imports) {}
+
+  /** Returns what the processes are known to import, for other nodes; empty: nothing. */
+  default String imports() {
+    return "";
+  }
 
   /**
    * Reports whether the ranks are past their group's first step. Until then nothing is prepared for

@@ -3,6 +3,8 @@ package dev.muster.worker.host;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.muster.protocol.Generation;
+import dev.muster.protocol.Group;
+import dev.muster.protocol.Member;
 import dev.muster.protocol.NodeId;
 import dev.muster.protocol.WorkerId;
 import dev.muster.protocol.job.BulkCarrier;
@@ -130,6 +132,16 @@ class ShardsOnTwoHostsTest {
       worker = new WorkerId(worker.node(), worker.number() + 1);
     }
 
+    /** Returns copies that are prepared on the caller's thread. */
+    ExpectedCopies copiesInGroup() {
+      var copies = new ExpectedCopies(checkpoints, memory, Runnable::run);
+      var members = hosts.stream().map(host -> new Member(host.worker, host.shard)).toList();
+      var group = new Group(new Generation(generation), members);
+      copies.observe(new ToAgent.Form(group, 0, 0, List.of()));
+      copies.saves(new ExpectedCopies.Share(1, SHARD_BYTES + 4096));
+      return copies;
+    }
+
     List<Integer> shardsOf(long step) {
       return SnapshotCensus.of(checkpoints.places()).complete().stream()
           .filter(found -> found.point().step() == step)
@@ -198,6 +210,44 @@ class ShardsOnTwoHostsTest {
   }
 
   @Test
+  void givenExpectedCopies_whenTheyArrive_thenTheyTakeThePagesThatArePrepared() throws Exception {
+    hosts.forEach(host -> host.copiesInGroup().ofPartners());
+    assertThat(hosts).extracting(Host::buffers).containsOnly(2L);
+    assertThat(first.checkpoints.census()).isEmpty();
+    round(1);
+    round(2);
+    assertThat(hosts).extracting(Host::buffers).containsOnly(4L);
+  }
+
+  @Test
+  void givenPagesThatNoCopyHasTaken_whenTheGroupsFirstRoundEnds_thenTheyAreFreed() {
+    var copies = first.copiesInGroup();
+    copies.ofLostNode(new ExpectedCopies.Share(3, SHARD_BYTES));
+    var group = new Generation(generation);
+    copies.observe(new ToAgent.HoldSnapshots(group, copied, 8));
+    assertThat(first.buffers()).isEqualTo(3);
+    copies.observe(new ToAgent.HoldSnapshots(group, new ToMaster.Stored(group, 8), 0));
+    assertThat(first.buffers()).isZero();
+  }
+
+  @Test
+  void givenLittleMemory_whenCopiesAreExpected_thenTheRanksOwnSnapshotsKeepTheirRoom() {
+    availableBytes = HostMemory.RESERVE_BYTES + 3 * SHARD_BYTES;
+    first.copiesInGroup().ofPartners();
+    assertThat(first.buffers()).isZero();
+  }
+
+  @Test
+  void givenAFirstSnapshot_thenItWaitsForOneBuffer_andTheOtherFollows() throws Exception {
+    first.reserve(1, false);
+    assertThat(first.buffers()).isEqualTo(1);
+    assertThat(first.checkpoints.held().isInPlace(Checkpoints.name(first.worker))).isTrue();
+    first.ask(new FromWorker.Filled(generation, 1, 0, 1, false), ToWorker.Kept.class);
+    first.ask(new FromWorker.Note("", null), ToWorker.Noted.class); // follows the allocation
+    assertThat(first.buffers()).isEqualTo(2);
+  }
+
+  @Test
   void givenARoundThatOneHostHasFailed_whenTheNextArrives_thenItReplacesThatOne() throws Exception {
     round(1);
     hold(2);
@@ -227,7 +277,9 @@ class ShardsOnTwoHostsTest {
     first.ask(new FromWorker.Note("", null), ToWorker.Noted.class); // the writer is closed
     var nowNs = new AtomicLong();
     var places = first.checkpoints.places();
-    var allocator = new BufferAllocator(first.checkpoints, first.memory, _ -> {}, nowNs::get);
+    var allocator =
+        new BufferAllocator(
+            first.checkpoints, first.memory, first.desk.copies(), _ -> {}, nowNs::get);
     try (var arena = Arena.ofShared();
         var writer = new SnapshotWriter(places, Checkpoints.name(first.worker))) {
       StateFiles.create(folder.resolve("state"), STATE, arena);

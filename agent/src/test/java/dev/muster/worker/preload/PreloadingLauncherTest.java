@@ -94,9 +94,13 @@ class PreloadingLauncherTest {
   }
 
   private PreloadingLauncher launcher(double loadingSecondsMin) {
+    return launcher(loadingSecondsMin, "cache");
+  }
+
+  private PreloadingLauncher launcher(double loadingSecondsMin, String cacheFolder) {
     var hook = Path.of("../python/muster/preload").toAbsolutePath().normalize();
     var places = new PreloadingLauncher.Places(hook, folder.resolve("s"), folder.resolve("n0"));
-    var cache = Map.of("XDG_CACHE_HOME", folder.resolve("cache").toString());
+    var cache = Map.of("XDG_CACHE_HOME", folder.resolve(cacheFolder).toString());
     var processes = new ProcessLauncher(null);
     var launcher = new PreloadingLauncher(processes, places, cache, notes::add, loadingSecondsMin);
     launchers.add(launcher);
@@ -139,7 +143,8 @@ class PreloadingLauncherTest {
     var next = launcher();
     var command = List.of("python3", "-u", script.toString());
     var variables = Map.of("PYTHONPATH", libraries.toString(), "RANK", "0");
-    next.expect(new LaunchSpec("w", command, variables, folder.resolve("none"), false, 0, true));
+    next.expect(
+        new LaunchSpec("w", command, variables, folder.resolve("none"), false, 0, true), "");
     var shown = folder.resolve("n0.parent");
     while (!Files.exists(shown)) {
       LockSupport.parkNanos(10_000_000); // until the time limit of the test
@@ -148,6 +153,20 @@ class PreloadingLauncherTest {
     var parent = RunFiles.read(shown, ParentFile.class).orElseThrow();
     assertThat(start(next).printed()).isEqualTo("False [] 1");
     assertThat(RunFiles.read(shown, ParentFile.class)).contains(parent);
+  }
+
+  @Test
+  void givenTheImportsOfAnotherNode_whenItsFirstRankStartsHere_thenItIsForked() throws Exception {
+    var other = launcher();
+    start(other).printed();
+    start(other).printed();
+    other.close();
+    var own = launcher(PreloadingLauncher.LOADING_SECONDS_MIN, "another-cache");
+    var command = List.of("python3", "-u", script.toString());
+    var variables = Map.of("PYTHONPATH", libraries.toString(), "RANK", "0");
+    var like = new LaunchSpec("w", command, variables, folder.resolve("none"), false, 0, true);
+    own.expect(like, other.imports());
+    assertThat(start(own).printed()).isEqualTo("False [] 2");
   }
 
   @Test

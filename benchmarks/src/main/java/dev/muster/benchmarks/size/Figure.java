@@ -15,7 +15,11 @@ enum Figure {
   /** The longest of those that may have had to allocate a buffer. */
   FIRST_SNAPSHOT("first snapshots", Unit.SECONDS),
   SNAPSHOT("snapshot", Unit.SECONDS),
+  /** Those that go into a buffer for the first time. */
+  FIRST_COPY("first copies", Unit.SECONDS),
   COPY("copy to the other host", Unit.SECONDS),
+  /** The slower host's, without the master's round and the commit. */
+  DISK_SHARD("shard to disk", Unit.SECONDS),
   DISK_CHECKPOINT("checkpoint to disk", Unit.SECONDS),
   DISK_RESTORE("restore from disk", Unit.SECONDS),
   BUCKET_CHECKPOINT("checkpoint to the bucket", Unit.SECONDS),

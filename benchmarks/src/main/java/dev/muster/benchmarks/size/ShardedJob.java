@@ -1,6 +1,8 @@
 package dev.muster.benchmarks.size;
 
+import com.sun.management.OperatingSystemMXBean;
 import dev.muster.benchmarks.harness.Launch;
+import dev.muster.benchmarks.harness.Logs;
 import dev.muster.benchmarks.harness.Runs;
 import dev.muster.benchmarks.harness.Wait;
 import dev.muster.benchmarks.size.StepLog.Kind;
@@ -10,6 +12,7 @@ import dev.muster.protocol.run.RunFiles;
 import dev.muster.protocol.run.RunFolder;
 import dev.muster.protocol.tls.Token;
 import java.io.IOException;
+import java.lang.management.ManagementFactory;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -17,7 +20,9 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.TreeMap;
+import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Predicate;
+import java.util.regex.Pattern;
 
 /**
  * A run of {@code train.py} with one rank on each of two hosts, which trains only as far as it is
@@ -32,6 +37,14 @@ final class ShardedJob implements AutoCloseable {
   private static final Duration POLL = Duration.ofMillis(100);
   private static final Duration PATIENCE = Duration.ofMinutes(10);
   private static final long SPILLED_BYTES_MIN = 16 << 20;
+  private static final Pattern SHARD_WRITTEN =
+      Pattern.compile("shard written: step=([0-9]+) .* ms=([0-9]+)");
+
+  /** Longer than a profile takes to reach a node that stands by. */
+  private static final Duration IDLE = Duration.ofSeconds(3);
+
+  private static final Duration IDLE_PATIENCE = Duration.ofSeconds(30);
+  private static final double IDLE_LOAD_MAX = 0.3;
 
   private final Cluster cluster;
   private final SizeBench.Plan plan;
@@ -126,6 +139,41 @@ final class ShardedJob implements AutoCloseable {
   void trainUntil(long step) throws IOException {
     lastStep = step;
     RunFiles.writeText(folder.resolve("until"), " ".repeat(Math.toIntExact(step)));
+  }
+
+  /** A real run trains for minutes before its first snapshot, and Muster prepares meanwhile. */
+  void pauseBeforeFirstSnapshot() throws IOException {
+    trainUntil(SNAPSHOT_EVERY - 1);
+    await(Kind.COMMIT, commit -> commit.step() == lastStep);
+    awaitIdleCores();
+    lastStep = 0;
+  }
+
+  /** Lets the hosts finish what they do in the background. On a busy machine it gives up. */
+  void awaitIdleCores() throws IOException {
+    var machine = ManagementFactory.getPlatformMXBean(OperatingSystemMXBean.class);
+    var busyNs = new AtomicLong(System.nanoTime());
+    Wait.every(Duration.ofSeconds(1), IDLE_PATIENCE)
+        .until(() -> {
+          if (machine.getCpuLoad() > IDLE_LOAD_MAX) {
+            busyNs.set(System.nanoTime());
+          }
+          return System.nanoTime() - busyNs.get() >= IDLE.toNanos();
+        });
+  }
+
+  /** Returns for each checkpoint how long the slower host has taken to write its shard. */
+  List<Double> shardSeconds() throws IOException {
+    var slower = new TreeMap<Long, Double>();
+    for (var home : agentHomes.values()) {
+      SHARD_WRITTEN
+          .matcher(Logs.text(home.resolve("output.log")))
+          .results()
+          .forEach(line ->
+              slower.merge(
+                  Long.valueOf(line.group(1)), Long.parseLong(line.group(2)) / 1e3, Math::max));
+    }
+    return List.copyOf(slower.values());
   }
 
   /** Returns the step at which the ranks will wait. */

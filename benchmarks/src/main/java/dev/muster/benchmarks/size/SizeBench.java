@@ -118,10 +118,14 @@ public final class SizeBench {
 
   private void memory(Cluster cluster) throws IOException {
     try (var job = new ShardedJob(cluster, plan, layers, ONLY_COPIES)) {
+      job.pauseBeforeFirstSnapshot();
       var copies = transfers(job, COPIED, COLD_SNAPSHOTS + plan.rounds());
-      var cold = copies.stream().limit(COLD_SNAPSHOTS).map(copy -> copy.snapshot.seconds());
+      var cold = copies.subList(0, COLD_SNAPSHOTS);
       var warm = copies.subList(COLD_SNAPSHOTS, copies.size());
-      say(Figure.FIRST_SNAPSHOT, List.of(cold.max(Double::compare).orElseThrow()));
+      say(
+          Figure.FIRST_SNAPSHOT,
+          List.of(cold.stream().mapToDouble(copy -> copy.snapshot.seconds()).max().orElseThrow()));
+      say(Figure.FIRST_COPY, cold.stream().map(Transfer::seconds).toList());
       say(Figure.SNAPSHOT, warm.stream().map(copy -> copy.snapshot.seconds()).toList());
       say(Figure.COPY, warm.stream().map(Transfer::seconds).toList());
       var peaks = job.takePeaks();
@@ -155,6 +159,7 @@ public final class SizeBench {
           .orElseThrow(() -> new IOException("the host that stands by has not joined: " + node));
       job.awaitSpare();
       var copied = loss == 0 ? firstCopied : transfer(job, COPIED, job.lastStep()).snapshot;
+      job.awaitIdleCores();
       job.trainToNextSnapshot();
       job.await(Kind.COMMIT, commit -> commit.step() == copied.step() + SNAPSHOT_EVERY / 2);
       long lostNs = epochNs();
@@ -177,6 +182,7 @@ public final class SizeBench {
     try (var folder = new ScratchFolder(cluster.newFolder("checkpoints"));
         var job = new ShardedJob(cluster, plan, layers, storageFlags(folder.path().toString()))) {
       var saved = checkpoints(job, Figure.DISK_CHECKPOINT);
+      say(Figure.DISK_SHARD, job.shardSeconds().stream().skip(1).toList());
       job.takePeaks();
       var seconds = new ArrayList<Double>();
       while (seconds.size() < plan.recoveries()) {

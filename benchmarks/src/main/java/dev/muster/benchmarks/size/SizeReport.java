@@ -18,7 +18,9 @@ public final class SizeReport {
   private static final Map<Figure, List<Figure>> DEVICES =
       Map.of(
           Figure.SNAPSHOT, List.of(Figure.MEMORY_COPY),
+          Figure.FIRST_COPY, List.of(Figure.MEMORY_COPY, Figure.LINK),
           Figure.COPY, List.of(Figure.MEMORY_COPY, Figure.LINK),
+          Figure.DISK_SHARD, List.of(Figure.MEMORY_COPY, Figure.DISK_WRITE),
           Figure.DISK_CHECKPOINT, List.of(Figure.MEMORY_COPY, Figure.DISK_WRITE),
           Figure.DISK_RESTORE, List.of(Figure.FRESH_MEMORY, Figure.DISK_READ));
 
@@ -28,6 +30,8 @@ public final class SizeReport {
           Figure.DISK_CHECKPOINT, Figure.DCP_SAVE,
           Figure.DISK_RESTORE, Figure.DCP_LOAD);
 
+  private static final List<Figure> HOST_LOSSES =
+      List.of(Figure.HOST_LOSS, Figure.HOST_LOSS_FIRST_STEP, Figure.HOST_LOSS_RESTARTED);
   private static final List<Figure> ON_BUCKET =
       List.of(Figure.BUCKET_CHECKPOINT, Figure.BUCKET_RESTORE);
 
@@ -58,7 +62,7 @@ public final class SizeReport {
     var values = size.values().get(figure);
     var range = format("(%.3f to %.3f)", Collections.min(values), Collections.max(values));
     var row = format("  %-34s %7.3f s %-20s", figure.label, size.median(figure), range);
-    if (figure == Figure.HOST_LOSS || figure == Figure.HOST_LOSS_FIRST_STEP) {
+    if (HOST_LOSSES.contains(figure)) {
       return row.stripTrailing();
     }
     return row + format(" %5.0f MB/s", size.mbPerSecond(figure)) + comparisons(size, figure);

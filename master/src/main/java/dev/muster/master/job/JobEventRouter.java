@@ -127,6 +127,7 @@ final class JobEventRouter {
   private final NodeLiveness nodes;
   private final LeaseRenewal leasing;
   private final PreludeOffers preludes;
+  private final transient ProfileOffers profiles;
   private final transient SlowRanks slow;
   private final HostProbes knocking;
   private final LeavingNodes departures;
@@ -187,6 +188,7 @@ final class JobEventRouter {
     knocking = new HostProbes(state, fleet, orders, heartbeats, witnesses, nodes);
     leasing = new LeaseRenewal(state, steps, fleet, orders, heartbeats, figures);
     preludes = new PreludeOffers(state, orders);
+    profiles = new ProfileOffers(state, orders);
     slow = new SlowRanks(state, orders);
     departures = new LeavingNodes(state, fleet, orders, drain, nodes, groupLife, recoveries);
     risks = new RiskyNodes(state, fleet, shares, drain);
@@ -529,11 +531,16 @@ final class JobEventRouter {
       case ToMaster.Beat beat -> {
         leasing.beat(node, beat, fx);
         preludes.update(node, fx);
+        profiles.passOn(node, fx);
         slow.passOn(node, fx);
       }
       case ToMaster.PreludeRecorded recorded -> {
         heartbeats.lives(node.id, fx.nowNs());
         preludes.recorded(recorded);
+      }
+      case ToMaster.Profiled(_, var profile) -> {
+        heartbeats.lives(node.id, fx.nowNs());
+        profiles.reported(profile);
       }
       case ToMaster.WorkerReady ready -> workers.ready(ready, fx);
       case ToMaster.WorkerExited exited -> {

@@ -81,7 +81,7 @@ final class JournaledEvents {
       // Repeated while in force. The notice that it may lead to is an event of its own.
       case ToMaster.NodesAtRisk _, ToMaster.GpusChecked _ -> false;
       // Only passed on to other agents, and sent again to each new master.
-      case ToMaster.PreludeRecorded _ -> false;
+      case ToMaster.PreludeRecorded _, ToMaster.Profiled _ -> false;
       // Only answered, and sent again to each new master.
       case ToMaster.ResumeAsked _ -> false;
       // Passed on to other agents, and puts off timers, whose expiry is an event of its own.

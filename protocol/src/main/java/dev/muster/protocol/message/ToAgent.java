@@ -465,6 +465,9 @@ public sealed interface ToAgent extends Message {
    */
   record OfferPrelude(String text) implements ToAgent {}
 
+  /** Lets a node without ranks prepare for ranks like those that train. */
+  record ExpectRanks(NodeProfile profile) implements ToAgent {}
+
   /** Another node has just reported {@link ToMaster.Progressing}: ranks that wait are excused. */
   record OthersProgress(Generation generation) implements ToAgent {}
 

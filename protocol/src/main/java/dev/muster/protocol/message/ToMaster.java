@@ -428,6 +428,9 @@ public sealed interface ToMaster extends Message {
   /** Passes on {@link dev.muster.protocol.local.FromWorker.Prelude}. */
   record PreludeRecorded(NodeId node, Generation generation, String text) implements ToMaster {}
 
+  /** From the first node of a group, whenever the profile changes, and to each new master. */
+  record Profiled(NodeId node, NodeProfile profile) implements ToMaster {}
+
   /** How many steps the training is to have in all, as a script says. For people. */
   record StepsPlanned(NodeId node, long steps) implements ToMaster {}
 

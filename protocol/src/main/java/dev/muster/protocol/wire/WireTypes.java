@@ -15,6 +15,7 @@ import dev.muster.protocol.job.JobSpec;
 import dev.muster.protocol.job.Revision;
 import dev.muster.protocol.job.TrainingChecks;
 import dev.muster.protocol.message.NodeHistory;
+import dev.muster.protocol.message.NodeProfile;
 import dev.muster.protocol.message.Standby;
 import dev.muster.protocol.message.ToAgent;
 import dev.muster.protocol.message.ToMaster;
@@ -161,6 +162,9 @@ final class WireTypes {
           new Registration(ToAgent.TryNode.class, 136),
           new Registration(ToAgent.OfferPrelude.class, 137),
           new Registration(ToMaster.PreludeRecorded.class, 170),
+          new Registration(NodeProfile.class, 181),
+          new Registration(ToMaster.Profiled.class, 182),
+          new Registration(ToAgent.ExpectRanks.class, 183),
           new Registration(ToAgent.CheckStorage.class, 138),
           new Registration(ToMaster.StorageUnchecked.class, 171),
           new Registration(ToMaster.StorageChecked.class, 172),

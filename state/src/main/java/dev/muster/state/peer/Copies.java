@@ -3,6 +3,7 @@ package dev.muster.state.peer;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
 import dev.muster.state.bulk.TransferException;
+import dev.muster.state.snapshot.BlankFiles;
 import dev.muster.state.snapshot.CopyRefusedException;
 import dev.muster.state.snapshot.SnapshotCopy;
 import dev.muster.state.snapshot.SnapshotDamagedException;
@@ -30,11 +31,13 @@ final class Copies {
       Comparator.comparingLong(SnapshotPoint::generation).thenComparingLong(SnapshotPoint::step);
 
   private final SnapshotPlaces places;
+  private final BlankFiles blanks;
   private final Map<String, Arrival> underWay = new TreeMap<>(); // by copy name
   private Predicate<SnapshotPoint> held = _ -> false;
 
-  Copies(SnapshotPlaces places) {
+  Copies(SnapshotPlaces places, BlankFiles blanks) {
     this.places = places;
+    this.blanks = blanks;
   }
 
   synchronized void hold(Predicate<SnapshotPoint> points) {
@@ -106,7 +109,7 @@ final class Copies {
 
   private SnapshotCopy begin(String name, Shipment shipment) throws TransferException {
     try {
-      return SnapshotCopy.begin(places, name, shipment.image(), held);
+      return SnapshotCopy.begin(places, name, shipment.image(), held, blanks);
     } catch (CopyRefusedException e) {
       throw Refusal.of(e.reason()).because(shipment.describe() + ": " + e.getMessage());
     } catch (IllegalArgumentException e) {

@@ -7,6 +7,7 @@ import dev.muster.state.bulk.BulkTransport;
 import dev.muster.state.bulk.Destination;
 import dev.muster.state.bulk.Offer;
 import dev.muster.state.bulk.TransferException;
+import dev.muster.state.snapshot.BlankFiles;
 import dev.muster.state.snapshot.SnapshotCensus;
 import dev.muster.state.snapshot.SnapshotPlaces;
 import dev.muster.state.snapshot.SnapshotPoint;
@@ -39,6 +40,7 @@ public final class PeerStore implements AutoCloseable {
   private final String run;
   private final String node;
   private final SnapshotPlaces places;
+  private final BlankFiles blanks;
   private final Copies copies;
   private final Routes routes;
   private final Entrances entrances;
@@ -57,7 +59,8 @@ public final class PeerStore implements AutoCloseable {
     this.run = run;
     this.node = node;
     this.places = places;
-    this.copies = new Copies(places);
+    this.blanks = new BlankFiles(places);
+    this.copies = new Copies(places, blanks);
     this.routes = new Routes(transport, address.getAddress());
     var door = new Door();
     this.entrances = new Entrances(transport, door, node, address.getAddress(), interfaces);
@@ -101,6 +104,19 @@ public final class PeerStore implements AutoCloseable {
   /** Sets which copies a later one must not replace. By default that is the newest of its name. */
   public void hold(Predicate<SnapshotPoint> points) {
     copies.hold(points);
+  }
+
+  /** Returns the files that arriving copies take instead of new ones. */
+  public BlankFiles blanks() {
+    return blanks;
+  }
+
+  /**
+   * Sends bytes to this store itself until the JVM has compiled the code of a transfer, which is
+   * several times slower before. Returns early when this node begins a real transfer.
+   */
+  public void warmUp() throws TransferException {
+    routes.warmUp(address());
   }
 
   /** Under which name the copy of a snapshot lies on another node. */
@@ -282,5 +298,6 @@ public final class PeerStore implements AutoCloseable {
     server.close();
     entrances.close();
     routes.close();
+    blanks.discard();
   }
 }

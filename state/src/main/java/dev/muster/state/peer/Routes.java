@@ -33,6 +33,8 @@ final class Routes implements AutoCloseable {
 
   private static final long COMPARISON_NS_MAX = Duration.ofSeconds(5).toNanos();
 
+  private static final int WARM_UP_ROUNDS = 48;
+
   private final InetAddress own;
   private final Duration stall;
   private final Calls.Transfer<Long> measurement;
@@ -42,6 +44,7 @@ final class Routes implements AutoCloseable {
   private final Map<InetSocketAddress, Thread> checks = new ConcurrentHashMap<>();
   private volatile BulkCarrier setting = BulkCarrier.TCP;
   private volatile CarrierListener listener = (_, _, _) -> {};
+  private volatile boolean isUsed;
   private volatile boolean closed;
 
   Routes(BulkTransport transport, InetAddress own) {
@@ -73,6 +76,7 @@ final class Routes implements AutoCloseable {
 
   /** Runs a transfer on the caller's thread, and again over TCP if Aeron fails. */
   <T> T run(InetSocketAddress peer, Calls.Transfer<T> transfer) throws TransferException {
+    isUsed = true;
     if (own.equals(peer.getAddress())) {
       return tcp.run(peer, transfer); // no network lies between them
     }
@@ -90,6 +94,18 @@ final class Routes implements AutoCloseable {
         yield choices.usesAeron(peer) ? withFallback(peer, transfer) : tcp.run(peer, transfer);
       }
     };
+  }
+
+  /** See {@link PeerStore#warmUp}. */
+  void warmUp(InetSocketAddress self) throws TransferException {
+    var likely = setting == BulkCarrier.TCP ? tcp : aeron;
+    try {
+      for (int round = 0; round < WARM_UP_ROUNDS && !isUsed; round++) {
+        likely.run(self, measurement);
+      }
+    } finally {
+      likely.forget(self);
+    }
   }
 
   /** The next transfer with this address chooses its carrier anew, and reports it. */

@@ -15,7 +15,7 @@ import java.util.stream.Stream;
  * other's name once it holds a complete snapshot; until then readers see the old one. Step thread.
  */
 final class Rotation implements AutoCloseable {
-  private static final int ROOM_FACTOR = 2; // holes cost nothing, a new file costs its pages
+  static final int ROOM_FACTOR = 2; // holes cost nothing, a new file costs its pages
 
   private final SnapshotPlaces places;
   private final String name;
@@ -97,6 +97,19 @@ final class Rotation implements AutoCloseable {
               avoidsMemory ? places.folder() : places.choose(SnapshotFile.HEADER_BYTES + 2 * bytes),
               bytes);
         });
+  }
+
+  /** The same for a copy, which takes a blank file rather than a new one. */
+  SnapshotFile target(long bytes, BlankFiles blanks) {
+    if (existing(bytes).isEmpty()) {
+      discardFresh();
+      Path path = SnapshotPlaces.fresh(SnapshotPlaces.file(places.shared(), name));
+      if (blanks.moveTo(path, bytes)) {
+        fresh = SnapshotFile.openToWrite(path, nowMs);
+        fresh.claim();
+      }
+    }
+    return target(bytes);
   }
 
   /** The same, unless it would have to be created. */

@@ -39,7 +39,11 @@ public final class SnapshotCopy implements AutoCloseable {
    * @throws CopyRefusedException says whether it makes sense to ask again
    */
   public static SnapshotCopy begin(
-      SnapshotPlaces places, String name, SnapshotImage image, Predicate<SnapshotPoint> held)
+      SnapshotPlaces places,
+      String name,
+      SnapshotImage image,
+      Predicate<SnapshotPoint> held,
+      BlankFiles blanks)
       throws CopyRefusedException {
     image.require();
     if (!image.readableHere()) {
@@ -52,7 +56,7 @@ public final class SnapshotCopy implements AutoCloseable {
     }
     var rotation = rotation(places, name);
     try {
-      return begin(rotation, image, held);
+      return begin(rotation, image, held, blanks);
     } catch (CopyRefusedException | RuntimeException e) {
       rotation.close();
       throw e;
@@ -68,7 +72,7 @@ public final class SnapshotCopy implements AutoCloseable {
   }
 
   private static SnapshotCopy begin(
-      Rotation rotation, SnapshotImage image, Predicate<SnapshotPoint> held)
+      Rotation rotation, SnapshotImage image, Predicate<SnapshotPoint> held, BlankFiles blanks)
       throws CopyRefusedException {
     Optional<SnapshotBuffer> same = rotation.holding(image.point());
     if (same.isPresent() && whole(same.get(), image.point())) {
@@ -76,7 +80,7 @@ public final class SnapshotCopy implements AutoCloseable {
           Reason.ALREADY_HERE, "the same snapshot is here: file=" + same.get().file());
     }
     var header = image.header(rotation.nextSequence());
-    var file = target(rotation, header);
+    var file = target(rotation, header, blanks);
     var turn =
         same.filter(file.buffers()::contains)
             .map(Turn::of)
@@ -96,10 +100,11 @@ public final class SnapshotCopy implements AutoCloseable {
     }
   }
 
-  private static SnapshotFile target(Rotation rotation, SnapshotBuffer.Header header)
+  private static SnapshotFile target(
+      Rotation rotation, SnapshotBuffer.Header header, BlankFiles blanks)
       throws CopyRefusedException {
     try {
-      return rotation.target(header.bytes());
+      return rotation.target(header.bytes(), blanks);
     } catch (IllegalStateException | UncheckedIOException e) {
       throw new CopyRefusedException(Reason.NO_ROOM, e.getMessage(), e);
     }

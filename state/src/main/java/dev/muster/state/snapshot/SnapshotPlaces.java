@@ -190,7 +190,7 @@ public record SnapshotPlaces(Path shared, Path folder, Consumer<String> notes) {
     return left;
   }
 
-  private static List<Path> list(Path directory) {
+  static List<Path> list(Path directory) {
     try (var files = Files.list(directory)) {
       return files
           .filter(f -> f.getFileName().toString().matches(NAMES))

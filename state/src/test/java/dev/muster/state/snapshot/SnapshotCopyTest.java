@@ -51,7 +51,7 @@ class SnapshotCopyTest {
   }
 
   private void copy(Saved saved, Random random, int largest) throws CopyRefusedException {
-    try (var copy = SnapshotCopy.begin(to, "c", saved.image(), _ -> false)) {
+    try (var copy = SnapshotCopy.begin(to, "c", saved.image(), _ -> false, new BlankFiles(to))) {
       for (int at = 0; at < saved.bytes().length; ) {
         int count = Math.min(saved.bytes().length - at, 1 + random.nextInt(largest));
         var piece = MemorySegment.ofArray(saved.bytes()).asSlice(at, count);
@@ -124,7 +124,7 @@ class SnapshotCopyTest {
   @Test
   void givenABlockIsMissing_whenCompleted_thenItThrowsAndNothingIsListed() throws Exception {
     var saved = save(at(1, 1), SavedState.of(arena, "t", 2 * MIB).fill(1));
-    try (var copy = SnapshotCopy.begin(to, "c", saved.image(), _ -> false)) {
+    try (var copy = SnapshotCopy.begin(to, "c", saved.image(), _ -> false, new BlankFiles(to))) {
       copy.take(0, MemorySegment.ofArray(saved.bytes()).asSlice(0, saved.bytes().length - 1));
       assertThatThrownBy(copy::complete)
           .isInstanceOf(IllegalStateException.class)
@@ -138,7 +138,7 @@ class SnapshotCopyTest {
   void givenAPieceOutOfPlace_whenTaken_thenItThrows() throws Exception {
     var saved = save(at(1, 1), SavedState.of(arena, "t", 100).fill(1));
     var all = MemorySegment.ofArray(saved.bytes());
-    try (var copy = SnapshotCopy.begin(to, "c", saved.image(), _ -> false)) {
+    try (var copy = SnapshotCopy.begin(to, "c", saved.image(), _ -> false, new BlankFiles(to))) {
       copy.take(0, all.asSlice(0, 50));
       assertThatThrownBy(() -> copy.take(60, all.asSlice(60, 1)))
           .hasMessageContaining("expectedOffset=50");
@@ -153,7 +153,8 @@ class SnapshotCopyTest {
     try (var writer = new SnapshotWriter(to, "c")) {
       writer.save(at(1, 1), state.fill(1).tensors());
       for (int i = 0; i < 3; i++) {
-        assertThatThrownBy(() -> SnapshotCopy.begin(to, "c", saved.image(), _ -> false))
+        assertThatThrownBy(
+                () -> SnapshotCopy.begin(to, "c", saved.image(), _ -> false, new BlankFiles(to)))
             .isInstanceOfSatisfying(
                 CopyRefusedException.class,
                 e -> assertThat(e.reason()).isEqualTo(CopyRefusedException.Reason.IN_USE));
@@ -182,7 +183,7 @@ class SnapshotCopyTest {
             image.dataBytes(),
             image.tableCrc(),
             image.sumsCrc());
-    assertThatThrownBy(() -> SnapshotCopy.begin(to, "c", other, _ -> false))
+    assertThatThrownBy(() -> SnapshotCopy.begin(to, "c", other, _ -> false, new BlankFiles(to)))
         .isInstanceOfSatisfying(
             CopyRefusedException.class,
             e -> assertThat(e.reason()).isEqualTo(CopyRefusedException.Reason.UNREADABLE));

@@ -1,0 +1,114 @@
+package dev.muster.worker.host;
+
+import dev.muster.protocol.Generation;
+import dev.muster.protocol.message.ToAgent;
+import dev.muster.state.peer.PeerStore;
+import java.io.IOException;
+import java.util.concurrent.Executor;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Prepares a node for the large shards that other nodes will send it: takes their pages, and has
+ * the JVM compile the code that moves them. The pages are the first thing to go when memory is
+ * short. Any thread.
+ */
+final class ExpectedCopies {
+  private static final Logger LOG = LoggerFactory.getLogger(ExpectedCopies.class);
+
+  /** Less state has arrived sooner than a warm-up would end. */
+  private static final long WARM_UP_BYTES_MIN = 512L << 20;
+
+  /** The shards of one node. */
+  record Share(int count, long bytesEach) {
+    static final Share NONE = new Share(0, 0);
+  }
+
+  private final Checkpoints checkpoints;
+  private final NodeMemory memory;
+  private final Executor background;
+  private volatile Generation generation = Generation.NONE; // of this node's newest group
+  private volatile boolean hasPartners;
+  private volatile Share own = Share.NONE;
+  private boolean isWarm; // belongs to the background
+
+  /**
+   * Expects nothing yet.
+   *
+   * @param background runs one task at a time
+   */
+  ExpectedCopies(Checkpoints checkpoints, NodeMemory memory, Executor background) {
+    this.checkpoints = checkpoints;
+    this.memory = memory;
+    this.background = background;
+  }
+
+  /** Follows the master's orders. After a group's first round of copies, each copy has a file. */
+  void observe(ToAgent order) {
+    if (order instanceof ToAgent.Form form) {
+      generation = form.group().generation();
+      hasPartners = form.group().nodes().size() > 1;
+    } else if (order instanceof ToAgent.HoldSnapshots hold
+        && hold.copied().generation().equals(generation)
+        && !generation.equals(Generation.NONE)) {
+      background.execute(this::giveUp);
+    }
+  }
+
+  /** Returns the large shards that this node sends to others. */
+  Share own() {
+    return own;
+  }
+
+  /** This node's ranks save shards of which there is no replica. */
+  void saves(Share shards) {
+    boolean isCopied = hasPartners && checkpoints.job().checkpoint().copied();
+    own = isCopied && shards.bytesEach >= HeldSnapshots.IN_PLACE_BYTES_MIN ? shards : Share.NONE;
+  }
+
+  /** This node's partners will send shards like its own, into two buffers each. */
+  void ofPartners() {
+    int partners = checkpoints.job().checkpoint().copies() - 1;
+    prepare(new Share(partners * own.count, own.bytesEach), MemoryPlan.COPIES_MAX);
+  }
+
+  /** This node would fetch these shards once, if it replaced another node. */
+  void ofLostNode(Share shards) {
+    prepare(shards, 1);
+  }
+
+  private void prepare(Share shards, int buffers) {
+    if (shards.count > 0) {
+      checkpoints
+          .peerStore()
+          .ifPresent(store -> background.execute(() -> prepare(store, shards, buffers)));
+    }
+  }
+
+  private void prepare(PeerStore store, Share shards, int buffers) {
+    var places = checkpoints.places();
+    long bytes = shards.count * shards.bytesEach;
+    try {
+      long missing = shards.count - places.names().stream().filter(Peers::isCopy).count();
+      long room =
+          Math.min(
+              memory.forSnapshots(false),
+              checkpoints.script().loaders().forSnapshots(places.shared()));
+      if (room >= 2 * buffers * bytes) { // as much again stays for the ranks' own snapshots
+        store.blanks().expect((int) missing);
+        store.blanks().prepare(buffers, shards.bytesEach);
+      }
+      if (bytes >= WARM_UP_BYTES_MIN && !isWarm) {
+        isWarm = true;
+        store.warmUp();
+      }
+    } catch (IOException | RuntimeException e) {
+      LOG.info("the first copies find less prepared: reason={}", e.toString());
+    }
+  }
+
+  /** Frees the pages that no copy has taken, and returns whether there were any. */
+  boolean giveUp() {
+    return checkpoints.peerStore().map(store -> store.blanks().discard()).orElse(false);
+  }
+}
