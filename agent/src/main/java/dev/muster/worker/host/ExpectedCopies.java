@@ -16,9 +16,6 @@ import org.slf4j.LoggerFactory;
 final class ExpectedCopies {
   private static final Logger LOG = LoggerFactory.getLogger(ExpectedCopies.class);
 
-  /** Less state has arrived sooner than a warm-up would end. */
-  private static final long WARM_UP_BYTES_MIN = 512L << 20;
-
   /** The shards of one node. */
   record Share(int count, long bytesEach) {
     static final Share NONE = new Share(0, 0);
@@ -98,7 +95,7 @@ final class ExpectedCopies {
         store.blanks().expect((int) missing);
         store.blanks().prepare(buffers, shards.bytesEach);
       }
-      if (bytes >= WARM_UP_BYTES_MIN && !isWarm) {
+      if (!isWarm) {
         isWarm = true;
         store.warmUp();
       }
