@@ -7,6 +7,7 @@ memory copy of so many bytes on each rank, and DLRover's Flash Checkpoint.
 from __future__ import annotations
 
 import ctypes
+import multiprocessing
 import os
 import shutil
 import sys
@@ -79,6 +80,7 @@ def measure_copy(size: int) -> None:
 def measure_dlrover(packages: str) -> None:
     """Its FlashCkptTrainer needs transformers 4, so this saves only the engine, which is a little less."""
     sys.path.append(packages)
+    multiprocessing.set_start_method("fork", force=True)  # from Python 3.14 on, its saver would run this script again
     os.environ["TORCHELASTIC_RUN_ID"] = f"bench{os.getppid()}"  # it names sockets and memory after this
     from dlrover.trainer.torch.flash_checkpoint.deepspeed import DeepSpeedCheckpointer, StorageType
 
