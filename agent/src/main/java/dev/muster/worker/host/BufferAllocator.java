@@ -54,8 +54,8 @@ final class BufferAllocator {
   }
 
   /**
-   * Allocates a rank's buffers ahead of its first snapshot, unless something would have to be given
-   * up for them. That snapshot may free memory first.
+   * Allocates a rank's buffers ahead of its first snapshot, unless more than the pages of expected
+   * copies would have to be given up for them. That snapshot may free memory first.
    */
   void prepare(
       WorkerId worker, FromWorker.Prepare request, SharedBuffers buffers, SnapshotPlaces places)
@@ -65,7 +65,8 @@ final class BufferAllocator {
       supplied.add(worker);
     } else if (!buffers.avoidsMemory()) {
       int wanted = MemoryPlan.wanted(checkpoints.job(), request.hasReplicas(), request.onGpu());
-      if (admits(worker, request, bytes, wanted, places)) {
+      if (admits(worker, request, bytes, wanted, places)
+          || copies.giveUp() && admits(worker, request, bytes, wanted, places)) {
         buffers.allocate(wanted, places.shared());
         supplied.add(worker);
       }
@@ -241,6 +242,9 @@ final class BufferAllocator {
       SnapshotPlaces places)
       throws IOException {
     var another = measure(bytes * request.savers(), 1, request, places);
+    if (another.copies() == 0 && copies.giveUp()) {
+      another = measure(bytes * request.savers(), 1, request, places);
+    }
     int fitting =
         buffers.isInMemory()
             ? another.copies()

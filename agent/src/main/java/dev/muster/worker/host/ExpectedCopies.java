@@ -25,7 +25,7 @@ final class ExpectedCopies {
   private final NodeMemory memory;
   private final Executor background;
   private volatile Generation generation = Generation.NONE; // of this node's newest group
-  private volatile boolean hasPartners;
+  private volatile int otherNodes;
   private volatile Share own = Share.NONE;
   private boolean isWarm; // belongs to the background
 
@@ -44,7 +44,7 @@ final class ExpectedCopies {
   void observe(ToAgent order) {
     if (order instanceof ToAgent.Form form) {
       generation = form.group().generation();
-      hasPartners = form.group().nodes().size() > 1;
+      otherNodes = form.group().nodes().size() - 1;
     } else if (order instanceof ToAgent.HoldSnapshots hold
         && hold.copied().generation().equals(generation)
         && !generation.equals(Generation.NONE)) {
@@ -59,13 +59,13 @@ final class ExpectedCopies {
 
   /** This node's ranks save shards of which there is no replica. */
   void saves(Share shards) {
-    boolean isCopied = hasPartners && checkpoints.job().checkpoint().copied();
+    boolean isCopied = otherNodes > 0 && checkpoints.job().checkpoint().copied();
     own = isCopied && shards.bytesEach >= HeldSnapshots.IN_PLACE_BYTES_MIN ? shards : Share.NONE;
   }
 
   /** This node's partners will send shards like its own, into two buffers each. */
   void ofPartners() {
-    int partners = checkpoints.job().checkpoint().copies() - 1;
+    int partners = Math.min(otherNodes, checkpoints.job().checkpoint().copies() - 1);
     prepare(new Share(partners * own.count, own.bytesEach), MemoryPlan.COPIES_MAX);
   }
 

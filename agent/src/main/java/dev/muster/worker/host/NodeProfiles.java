@@ -19,6 +19,8 @@ import org.slf4j.LoggerFactory;
 final class NodeProfiles {
   private static final Logger LOG = LoggerFactory.getLogger(NodeProfiles.class);
 
+  private static final int SIZES_PER_DOUBLING = 64;
+
   // As in python/muster/_tensors/heap.py.
   private static final String MODEL_BYTES_FILE = "model-bytes";
   private static final String MODEL_TRAINS_FILE = "model-trains";
@@ -43,6 +45,7 @@ final class NodeProfiles {
   private ToAgent.Welcome welcome; // null before the first
   private boolean isFirst; // of its newest group
   private NodeProfile reported; // null: this master has none
+  private ExpectedCopies.Share expected = ExpectedCopies.Share.NONE; // since the last group
 
   NodeProfiles(NodeId node, Path shared, Ranks ranks, Consumer<ToMaster> master) {
     this.node = node;
@@ -58,7 +61,10 @@ final class NodeProfiles {
         welcome = newest;
         reported = null;
       }
-      case ToAgent.Form form -> isFirst = form.group().nodes().getFirst().equals(node);
+      case ToAgent.Form form -> {
+        isFirst = form.group().nodes().getFirst().equals(node);
+        expected = ExpectedCopies.Share.NONE;
+      }
       case ToAgent.Lease _ when isFirst -> report();
       case ToAgent.ExpectRanks(var profile) when welcome != null -> prepare(profile);
       default -> {}
@@ -67,13 +73,19 @@ final class NodeProfiles {
 
   private void report() {
     var share = ranks.copies().own();
+    long shardBytes = roundedUp(share.bytesEach());
     var profile =
-        new NodeProfile(
-            ranks.count(), share.count(), share.bytesEach(), modelBytes(), ranks.imports());
+        new NodeProfile(ranks.count(), share.count(), shardBytes, modelBytes(), ranks.imports());
     if (profile.ranks() > 0 && !profile.equals(reported)) {
       reported = profile;
       master.accept(new ToMaster.Profiled(node, profile));
     }
+  }
+
+  /** A shard's pickled part grows with each snapshot, which is no reason for another report. */
+  private static long roundedUp(long bytes) {
+    long unit = Math.max(1, Long.highestOneBit(bytes) / SIZES_PER_DOUBLING);
+    return Math.ceilDiv(bytes, unit) * unit;
   }
 
   private long modelBytes() {
@@ -89,7 +101,11 @@ final class NodeProfiles {
     if (!profile.imports().isEmpty()) {
       ranks.expect(welcome, profile.ranks(), profile.imports());
     }
-    ranks.copies().ofLostNode(new ExpectedCopies.Share(profile.shards(), profile.shardBytes()));
+    var shards = new ExpectedCopies.Share(profile.shards(), profile.shardBytes());
+    if (!shards.equals(expected)) { // pages that were given up for lack of memory stay free
+      expected = shards;
+      ranks.copies().ofLostNode(shards);
+    }
     try {
       if (profile.modelBytes() > 0 && modelBytes() == 0) { // a spare then faults its heap in
         RunFiles.writeText(shared.resolve(MODEL_BYTES_FILE), Long.toString(profile.modelBytes()));

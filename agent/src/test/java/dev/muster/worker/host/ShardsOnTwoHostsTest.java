@@ -6,6 +6,7 @@ import dev.muster.protocol.Generation;
 import dev.muster.protocol.Group;
 import dev.muster.protocol.Member;
 import dev.muster.protocol.NodeId;
+import dev.muster.protocol.RunId;
 import dev.muster.protocol.WorkerId;
 import dev.muster.protocol.job.BulkCarrier;
 import dev.muster.protocol.job.JobSpec;
@@ -13,6 +14,7 @@ import dev.muster.protocol.job.SpecFixtures;
 import dev.muster.protocol.local.FromWorker;
 import dev.muster.protocol.local.LocalMessage;
 import dev.muster.protocol.local.ToWorker;
+import dev.muster.protocol.message.NodeProfile;
 import dev.muster.protocol.message.ToAgent;
 import dev.muster.protocol.message.ToMaster;
 import dev.muster.protocol.run.RunFolder;
@@ -31,6 +33,7 @@ import java.io.IOException;
 import java.lang.foreign.Arena;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.BlockingQueue;
@@ -135,11 +138,14 @@ class ShardsOnTwoHostsTest {
     /** Returns copies that are prepared on the caller's thread. */
     ExpectedCopies copiesInGroup() {
       var copies = new ExpectedCopies(checkpoints, memory, Runnable::run);
-      var members = hosts.stream().map(host -> new Member(host.worker, host.shard)).toList();
-      var group = new Group(new Generation(generation), members);
-      copies.observe(new ToAgent.Form(group, 0, 0, List.of()));
+      copies.observe(form());
       copies.saves(new ExpectedCopies.Share(1, SHARD_BYTES + 4096));
       return copies;
+    }
+
+    NodeProfiles profiles(ExpectedCopies copies, List<ToMaster> reports) {
+      var ranks = new OneRank(copies, 1, "");
+      return new NodeProfiles(worker.node(), checkpoints.places().shared(), ranks, reports::add);
     }
 
     List<Integer> shardsOf(long step) {
@@ -154,6 +160,19 @@ class ShardsOnTwoHostsTest {
       return (places.takenBytes(places.shared()) + places.takenBytes(places.folder()))
           / SHARD_BYTES;
     }
+  }
+
+  private record OneRank(ExpectedCopies copies, int count, String imports)
+      implements NodeProfiles.Ranks {
+    @Override
+    public void expect(ToAgent.Welcome job, int count, String imports) {
+      throw new AssertionError("no profile has imports");
+    }
+  }
+
+  private ToAgent.Form form() {
+    var members = hosts.stream().map(host -> new Member(host.worker, host.shard)).toList();
+    return new ToAgent.Form(new Group(new Generation(generation), members), 0, 0, List.of());
   }
 
   private static JobSpec job() {
@@ -227,6 +246,34 @@ class ShardsOnTwoHostsTest {
     copies.observe(new ToAgent.HoldSnapshots(group, copied, 8));
     assertThat(first.buffers()).isEqualTo(3);
     copies.observe(new ToAgent.HoldSnapshots(group, new ToMaster.Stored(group, 8), 0));
+    assertThat(first.buffers()).isZero();
+  }
+
+  @Test
+  void givenAShardThatGrowsByAFewBytes_whenTheLeaseIsRenewed_thenOneProfileIsReported() {
+    var copies = first.copiesInGroup();
+    var reports = new ArrayList<ToMaster>();
+    var profiles = first.profiles(copies, reports);
+    profiles.observe(form());
+    for (int more = 1; more < 4; more++) {
+      copies.saves(new ExpectedCopies.Share(1, SHARD_BYTES + more));
+      profiles.observe(new ToAgent.Lease(more, new Generation(generation), false));
+    }
+    assertThat(reports).hasSize(1);
+    assertThat(((ToMaster.Profiled) reports.getFirst()).profile().shardBytes())
+        .isBetween(SHARD_BYTES + 3, SHARD_BYTES * 102 / 100);
+  }
+
+  @Test
+  void givenPagesThatASpareNodeHasGivenUp_whenTheSameShardsAreOffered_thenThePagesStayFree() {
+    var copies = first.copiesInGroup();
+    var profiles = first.profiles(copies, new ArrayList<>());
+    var offer = new ToAgent.ExpectRanks(new NodeProfile(1, 2, SHARD_BYTES, 0, ""));
+    profiles.observe(new ToAgent.Welcome(new RunId("run"), 1, 1, 1, job()));
+    profiles.observe(offer);
+    assertThat(first.buffers()).isEqualTo(2);
+    copies.giveUp();
+    profiles.observe(offer);
     assertThat(first.buffers()).isZero();
   }
 
