@@ -628,6 +628,7 @@ class Run:
             if self._replicas.committed():
                 self._saver.after(self, self._replicas)
             self._reporter.milestone("stepped")
+            self._reporter.rehearses(self._saver.settled_step)
             for line in self._unregistered.committed() if self._unregistered else ():
                 self.say(line)
             if tail:

@@ -46,8 +46,8 @@ class EngineLoops(nesting.Loops):
     objection: what is wrong with the script's call"""
 
     def __init__(self, engine: Any, caller: FrameType, items: Iterable[Any], objection: str | None) -> None:
-        super().__init__(type(engine.module).__name__, engine.device, engine.global_steps)
-        self._engine, self._items, self._objection = engine, items, objection
+        super().__init__(type(engine.module).__name__, engine.device, engine.global_steps, objection)
+        self._engine, self._items = engine, items
         self._first_numbers = _numbers_of(caller)
         self._own_data: _Counted | None = None
         self._given_data: Any = None

@@ -44,9 +44,16 @@ def save(model: torch.nn.Module, optimizers: Sequence[Any], folder: Path, of_eac
     """Called by all ranks, between two steps. It runs no collective, and copies no tensor.
 
     of_each_rank: optimizers whose state may differ between the ranks that have the same parameter"""
+    torch.save(state_of(model, optimizers, of_each_rank), folder / _file_of(_rank()))
+
+
+def state_of(model: torch.nn.Module, optimizers: Sequence[Any], of_each_rank: Sequence[Any] = (), is_alone: bool = False) -> dict[str, Any]:
+    """Returns what `save` writes.
+
+    is_alone: all that this rank needs, for `load_alone`"""
     _reshard(model)
     own, parameters = _rank(), _saved_parameters(model)
-    writers = _writers(model, parameters)
+    writers = dict.fromkeys(parameters, own) if is_alone else _writers(model, parameters)
     entries = {name: {"weights": stored(each).detach(), "states": {}} for name, each in parameters.items() if writers[name] == own}
     names, rest = {id(each): name for name, each in parameters.items()}, []
     for number, optimizer in enumerate(optimizers):
@@ -58,22 +65,31 @@ def save(model: torch.nn.Module, optimizers: Sequence[Any], folder: Path, of_eac
                     entries[names[id(parameter)]]["states"][number, key] = of_parameter
         rest.append(state)
     extra = {name: layer.get_extra_state() for name, layer in model.named_modules() if _has_extra_state(layer)}
-    saved = {"writers": writers, "parameters": entries, "optimizers": rest, "buffers": _buffers(model), "extra": extra}
-    torch.save(saved, folder / _file_of(own))
+    return {"writers": writers, "parameters": entries, "optimizers": rest, "buffers": _buffers(model), "extra": extra}
 
 
 def load(model: torch.nn.Module, optimizers: Sequence[Any], folder: Folder) -> None:
     """Called by all ranks."""
-    for handle in _handles(model):
-        handle.reshard(False)  # Accelerate has converted the flat parameter, and FSDP would write the former views back into it
-    _reshard(model)
-    own, parameters = _read(folder, _rank()), _saved_parameters(model)
+    own = _read(folder, _rank())
     was_in_memory = folder.is_in_memory(_file_of(_rank()))
     others = set(own["writers"].values()) - {_rank()}
     folder.fetch([_file_of(each) for each in others])
     if was_in_memory and not folder.is_in_memory(_file_of(_rank())):
         own = _read(folder, _rank())
-    files = {_rank(): own, **{each: _read(folder, each) for each in others}}
+    _put(model, optimizers, {_rank(): own, **{each: _read(folder, each) for each in others}})
+
+
+def load_alone(model: torch.nn.Module, optimizers: Sequence[Any], saved: dict[str, Any]) -> None:
+    """The inverse of `state_of` with `is_alone`."""
+    _put(model, optimizers, {_rank(): saved})
+
+
+def _put(model: torch.nn.Module, optimizers: Sequence[Any], files: dict[int, Any]) -> None:
+    """files: what the ranks have saved, by rank"""
+    for handle in _handles(model):
+        handle.reshard(False)  # Accelerate has converted the flat parameter, and FSDP would write the former views back into it
+    _reshard(model)
+    own, parameters = files[_rank()], _saved_parameters(model)
     entries = {name: files[writer]["parameters"][name] for name, writer in own["writers"].items()}
     _check({name: each["weights"].shape for name, each in entries.items()}, {name: stored(each).shape for name, each in parameters.items()})
     with torch.no_grad():

@@ -11,6 +11,7 @@ from .._data.nonfinite_loss import LossWatch
 from .._data.run_view import RunView
 from .._overhead.budget import DEFAULT, budget
 from .._position.redone_steps import RedoneSteps
+from .._rehearsal import recorder
 from .reported_loss import ReportedLoss
 
 
@@ -29,6 +30,16 @@ class Reporter:
         self.loss = ReportedLoss()
         place = run.generation, run.rank, run.world_size
         self._redone: Any = agent and RedoneSteps(run.findings, agent.folder, place, "in place", compares=not run.form.get("skipped"))
+        recorder.begin()
+
+    def rehearses(self, saved: Callable[[], int]) -> None:
+        """After a commit.
+
+        saved: as for `recorder.stepped`"""
+        if recorder.is_on():
+            run: Any = self._run
+            recorder.follow(run.script_state and run.script_state.graph)
+            recorder.stepped((run.generation, run.rank, run.world_size), run.step, saved, run.state.objects)
 
     def leaves(self) -> None:
         self.loss.leaves()

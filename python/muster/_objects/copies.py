@@ -6,6 +6,7 @@ the record has only its fingerprint.
 
 from __future__ import annotations
 
+import functools
 import importlib
 import importlib.util
 import io
@@ -15,7 +16,7 @@ import pickle
 import sys
 import types
 import zlib
-from collections.abc import Collection, Mapping
+from collections.abc import Callable, Collection, Mapping
 from typing import Any, Dict, List, NamedTuple, Tuple
 
 import torch
@@ -25,7 +26,7 @@ from .._state import records
 from .._tensors import readback
 from . import arrays, iterator_copies
 from .nodes import UNCOPYABLE, Content, Gone
-from .ownership import PLAIN, Owner, is_scripts, owner_of
+from .ownership import PLAIN, Owner, declared_stateless, is_scripts, owner_of
 from .sweep import Slot
 from .tensor_batch import TensorBatch, layouts_of
 
@@ -67,10 +68,12 @@ class Copier:
     """Copies the slots that differ from one baseline, through all steps.
 
     reads_gpus: False if the caller saves the large copies itself. Tensors on a GPU then count as large, and no fingerprint is made
+    kinds: the classes of the objects that it has copied
     """
 
     def __init__(self, paths: Mapping[int, str], reads_gpus: bool = True) -> None:
         self.paths, self._reads_gpus = paths, reads_gpus
+        self.kinds: set[type] = set()
         self.unread_left = 0 if reads_gpus else UNREAD_MAX
         self.chunks: dict[tuple[int, int], _Chunk] = {}  # by the list's address and the position; of the last copy
         self.used: dict[tuple[int, int], _Chunk] = {}
@@ -124,10 +127,13 @@ class Copier:
         uncopied, room = [], RECORD_BYTES_MAX
         others = tuple(_searched(value) for slot, value in changes.items() if slot not in self._hopeless)
         on_host = _Writer.on_host
+        stateless = {id(each) for each in declared_stateless if id(each) not in self.paths}  # made during training
         for slot in sorted(changes, key=str):
             value = changes[slot]
             if type(value) in PLAIN:
                 pickled[slot,] = pickle.dumps(value, 4), None
+                continue
+            if id(value) in stateless:
                 continue
             writer = _Writer(self, min(VALUE_BYTES_MAX, room))
             try:
@@ -294,6 +300,7 @@ class _Writer(Writer):
             raise _HandleError()
         if owner is Owner.FRAMEWORK or (issubclass(kind, torch.Tensor) and not arrays.is_array(value)):
             raise pickle.PicklingError(kind)
+        self._copier.kinds.add(kind)
         return super().reducer_override(value)
 
 
@@ -307,9 +314,9 @@ def _function(code: bytes, module: str, defaults: Any, named_defaults: Any, cell
 
 
 class _Reader(pickle.Unpickler):
-    def __init__(self, raw: bytes, objects: Mapping[str, Any], large: list[Any]) -> None:
+    def __init__(self, raw: bytes, objects: Mapping[str, Any], large: list[Any], clone: Callable[[Any], Any] = arrays.clone) -> None:
         super().__init__(io.BytesIO(raw))
-        self._objects, self._large = objects, large
+        self._objects, self._large, self._clone = objects, large, clone
         self._lists: dict[int, list[Any]] = {}
         self._arrays: dict[int, Any] = {}
 
@@ -320,11 +327,11 @@ class _Reader(pickle.Unpickler):
         if kind in ("gone", "function"):
             return Gone if kind == "gone" else _function(*content)
         if kind == "array":
-            array = self._arrays[content] = self._arrays[content] if content in self._arrays else arrays.clone(self._large[content])
+            array = self._arrays[content] = self._arrays[content] if content in self._arrays else self._clone(self._large[content])
             return torch.nn.Parameter(array, self._large[content].requires_grad) if more else array
         entries = [] if more is None else self._lists.setdefault(more, [])
         for part in content:
-            entries += part if type(part) is list else _Reader(part[0], self._objects, self._large[part[1] :]).load()
+            entries += part if type(part) is list else _Reader(part[0], self._objects, self._large[part[1] :], self._clone).load()
         return entries
 
 
@@ -334,3 +341,10 @@ def values_of(slots: Slots, raw: bytes, objects: Mapping[str, Any], large: list[
     large: the arrays that it refers to"""
     value = _Reader(raw, objects, large).load()
     return list(value) if len(slots) > 1 else [value]
+
+
+def trial_loads(copy: Copy, objects: Mapping[str, Any]) -> dict[Slots, Callable[[], object]]:
+    """Returns what unpickles each entry without a copy of its arrays."""
+    parts = {slots: copy.large.get(slots, [entry]) for slots, entry in copy.entries.items()}
+    whole = {slots: each for slots, each in parts.items() if not each[0].startswith(LARGE)}
+    return {slots: functools.partial(_Reader.load, _Reader(raw, objects, large, lambda each: each)) for slots, (raw, *large) in whole.items()}

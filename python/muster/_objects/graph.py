@@ -17,6 +17,7 @@ from torch.utils.data import Dataset, Sampler
 from .._data.batch_norms import is_norm
 from .._state import rng, scalers
 from . import arrays, iterator_copies, nodes
+from .entries import Entries
 from .nodes import Attributes, Gone, Node, attributes_of
 from .ownership import (
     CONTAINERS,
@@ -28,11 +29,13 @@ from .ownership import (
     is_iterator,
     is_scripts,
     is_wiring,
+    own_attributes,
     owner_of,
 )
 from .walker import FROZEN_DICTS, Walker, unused
 
 ENTRIES_MAX = 1024  # of a container whose entries are walked
+EDITED_MAX = 100_000  # entries of all longer containers together, whose fields are followed
 REFERENCES_MAX = 10_000  # in the containers that each sweep compares; those that are farther from the roots are quiet
 ARRAYS_MAX = 512  # that each sweep looks into; likewise, and so are those in a list of samples
 COPIED_BYTES_MAX, ALL_COPIED_BYTES_MAX = 1 << 20, 32 << 20
@@ -53,6 +56,7 @@ class Roots(NamedTuple):
     settings: objects of the framework, whose numbers count if the script's code assigns an attribute of that name
     loop: the module whose variables the adapter has, with those of the running functions
     held: by path, what these variables lead to and the adapter does not record, such as a closure
+    loaders: by path, the script's subclasses of `DataLoader` whose own attributes are state
     """
 
     objects: Mapping[str, Any]
@@ -64,6 +68,7 @@ class Roots(NamedTuple):
     settings: Collection[str] = ()
     loop: str | None = None
     held: Mapping[str, Any] = types.MappingProxyType({})
+    loaders: Mapping[str, Any] = types.MappingProxyType({})
 
 
 class Graph(Walker):
@@ -72,6 +77,7 @@ class Graph(Walker):
     The context of an object is its slot: the node and the key that hold it, if it can be replaced there.
 
     nodes: by path
+    models: those of the roots
     """
 
     tuple_entries_max = ENTRIES_MAX
@@ -79,9 +85,10 @@ class Graph(Walker):
     def __init__(self, roots: Roots) -> None:
         super().__init__()
         self.nodes: dict[str, Node] = {}
+        self.models = roots.models
         numpy = sys.modules.get("numpy.random")
         defaults = [random.getstate.__self__, torch.default_generator, numpy and numpy.get_state.__self__]  # type: ignore[attr-defined]
-        self._closed = set(map(id, (*roots.restored, *declared_stateless, *defaults)))
+        self._closed = set(map(id, (*roots.restored, *roots.loaders.values(), *declared_stateless, *defaults)))
         self._layers = {id(layer) for model in roots.models for layer in model.modules()}
         trained = [parameter for each in roots.optimizers for group in each.param_groups for parameter in group["params"]]
         held = [*trained, *(tensor for model in roots.models for tensor in (*model.parameters(), *model.buffers()))]
@@ -90,7 +97,7 @@ class Graph(Walker):
         self._lent = scalers.LENT if any(map(scalers.is_scaling, roots.restored)) else ()
         self._ignored = {f"<{name}>": keys for name, keys in roots.ignored.items()}
         self._assigned: set[str] = set()
-        self._copied = self._summed = self._references = self._arrays = 0
+        self._copied = self._summed = self._references = self._arrays = self._edited = 0
         self._samples: tuple[str, ...] = ()  # the beginnings of their paths
         self._walk(roots)
 
@@ -110,6 +117,9 @@ class Graph(Walker):
         if not roots.loop:
             self._add_frames()
             self._drain()
+        for path, loader in roots.loaders.items():
+            self._add_attributes(f"<{path}>", vars(loader), own_attributes(loader))
+        self._drain()
         for name in roots.settings:
             values = vars(roots.objects[name])
             keys = {key for key in self._assigned & values.keys() if type(values[key]) in PLAIN} - set(roots.ignored.get(name, ()))
@@ -196,7 +206,10 @@ class Graph(Walker):
     def _add_container(self, path: str, container: Any, slot: Any) -> None:
         kind = nodes.builtin_of(container)
         if kind.__len__(container) > ENTRIES_MAX:
-            self.nodes[path] = nodes.LongContainer(container)
+            long = self.nodes[path] = nodes.LongContainer(container)
+            entries = Entries(long.base[1::2] if issubclass(kind, dict) else long.base, EDITED_MAX - self._edited)
+            self._edited += entries.count
+            self.nodes.update({f"{path}[…]": entries} if entries.count else {})
         else:
             self._references += kind.__len__(container)
             node = self.nodes[path] = nodes.Container(container, is_quiet=self._references > REFERENCES_MAX)

@@ -165,7 +165,7 @@ class Content:
 
 
 class LongContainer(Container):
-    """Usually data. A sweep looks at its length and at samples, and a deep one at all entries; none looks into an entry."""
+    """Usually data. A sweep looks at its length and at samples, and a deep one at all entries. `Entries` looks into them."""
 
     def __init__(self, container: Any) -> None:
         super().__init__(container, is_quiet=True)

@@ -48,7 +48,7 @@ STATELESS = (
 )
 # These configure, and rarely change.
 SETTINGS = ("functools.", "omegaconf.", "transformers.configuration", "transformers.data.")
-FRAMEWORKS = (
+FRAMEWORKS: tuple[str, ...] = (
     *("transformers.trainer", "transformers.training_args", "transformers.integrations.", "transformers.tokenization"),
     *("accelerate.", "lightning.", "pytorch_lightning.", "lightning_fabric.", "datasets.", "tokenizers."),
     *("torch.nn.parallel.", "torch.utils.data.dataloader.", "torch.distributed.fsdp.fully_sharded_data_parallel.", "deepspeed.runtime."),
@@ -72,6 +72,10 @@ class Owner(enum.Enum):
     SCRIPT = enum.auto()  # also those of a library that is not listed
 
 
+class Copied:
+    """The base of Muster's objects that take the place of the script's, and are copied like those."""
+
+
 def _by_class(function: Callable[[type], T]) -> Callable[[type], T]:
     return cast("Callable[[type], T]", functools.lru_cache(maxsize=None)(function))
 
@@ -88,8 +92,12 @@ def owner_of(kind: type) -> Owner:
     is_positioned = issubclass(kind, (DataLoader, IterableDataset))
     if is_positioned or (f"{kind.__module__}.".startswith(FRAMEWORKS) and not issubclass(kind, (*CONTAINERS, tuple))):
         return Owner.FRAMEWORK
-    is_handle = comes_from(kind, HANDLES) and not issubclass(kind, (torch.nn.Module, torch.Tensor))
+    is_handle = comes_from(kind, HANDLES) and not issubclass(kind, (torch.nn.Module, torch.Tensor, Copied))
     return Owner.PROCESS if is_handle else Owner.SCRIPT
+
+
+def can_change(value: Any) -> bool:
+    return owner_of(type(value)) is not Owner.NONE
 
 
 def is_library(path: str) -> bool:
@@ -118,6 +126,26 @@ def is_scripts(module: Any) -> bool:
 def declare_scripts(module: str) -> None:
     """The package of this module is the user's, although it may be installed."""
     _script_packages.add(module.partition(".")[0])
+
+
+def declare_framework(package: str) -> None:
+    """An adapter restores the objects of this package, although the package may run from a checkout like the user's own."""
+    global FRAMEWORKS
+    FRAMEWORKS = (*FRAMEWORKS, f"{package}.")
+    for cached in (owner_of, framework_attributes):
+        cast(Any, cached).cache_clear()
+
+
+def is_fetched_from(loader: Any) -> bool:
+    """Whether it is the script's own kind of `DataLoader`, which may keep a pass over itself between the steps."""
+    kind = type(loader)
+    return issubclass(kind, DataLoader) and is_scripts(kind.__module__) and (is_iterator(kind) or kind.__iter__ is DataLoader.__iter__)
+
+
+def own_attributes(loader: Any) -> Callable[[str], bool]:
+    """Returns the test for the attributes that the script has added to a `DataLoader`. Only persistent workers use `_iterator`."""
+    foreign = framework_attributes(type(loader)) - (set() if loader.persistent_workers else {"_iterator"})
+    return lambda key: key not in foreign
 
 
 def is_iterator(kind: type) -> bool:

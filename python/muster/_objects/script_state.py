@@ -24,8 +24,10 @@ from . import copies, late_changes
 from .arrays import Buffer, OptimizerState
 from .copies import Copier, Copy, Large, Slots
 from .graph import Graph, Roots
+from .late_folders import LateFolders, Made
 from .nodes import Attributes, RandomState
 from .sweep import Slot, Sweep
+from .trial import Trial
 
 DEEP_SHARE = 0.15  # of the budget for checks
 FILES_MAX = 64
@@ -43,6 +45,7 @@ class Record(NamedTuple):
     ahead: slots that change while data is read, and so run ahead of the step; each with whether that is worth a line
     files: the slots that named a file or folder when training began
     is_resumed: the run has begun from a stored state, which a restart as a whole would give up
+    folders: that the script has made during training
     """
 
     place: tuple[int, int]
@@ -55,6 +58,7 @@ class Record(NamedTuple):
     ahead: dict[Slot, bool]
     files: dict[Slot, Any]
     is_resumed: bool = False
+    folders: Made = ()
 
 
 EMPTY = Record((0, 0), {}, [], False, {}, {}, {}, {}, {})
@@ -84,6 +88,7 @@ class ScriptState:
     def __init__(self) -> None:
         self.has_failed = False
         self._graph: Graph | None = None
+        self._folders, self._trial = LateFolders({}, {}), Trial(self._tell)
         self._sweep, self._copier = Sweep({}), Copier({})
         self._optimizers: list[torch.optim.Optimizer] = []
         self._record = EMPTY
@@ -104,6 +109,14 @@ class ScriptState:
         self.has_failed, self._graph, self._large = True, None, {}
         self._record = EMPTY._replace(uncopied=[STOPPED], is_resumed=self._record.is_resumed)
         self._run.tuned(f"{self._consequence()}, because Muster no longer records the script's own objects: {error!r:.200}")
+
+    def _tell(self, line: str) -> None:
+        self._run.tuned(line)
+
+    @property
+    def graph(self) -> Graph | None:
+        """None before `watch`, and after a failure."""
+        return self._graph
 
     def can_step_down(self) -> bool:
         """Whether a restart as a whole gives up only steps of this start."""
@@ -151,7 +164,9 @@ class ScriptState:
     def watch(self, roots: Callable[[], Roots]) -> None:
         """Takes the baseline, unless this process has one."""
         if self._graph is None:
-            self._graph = graph = Graph(roots())
+            found = roots()
+            self._graph = graph = Graph(found)
+            self._folders = LateFolders(graph.nodes, found.held)
             for index in range(len(self._optimizers)):
                 graph.nodes[_of_optimizer(index)] = OptimizerState(functools.partial(self._optimizer, index))
             self._sweep, self._copier = Sweep(graph.nodes), Copier(graph.paths)
@@ -214,6 +229,7 @@ class ScriptState:
             return
         record, run = self._record, self._run
         self._adopt_files(self._graph)
+        self._folders.make(record.folders)
         now = self._copier.copy(self._changes(), reused={}, deep=True).entries
         stale = {slots: entry for slots, entry in record.entries.items() if entry != now.get(slots) or entry.startswith(copies.LARGE)}
         missing = {slots for slots, entry in stale.items() if entry.startswith(copies.LARGE) and not self._has_large(slots, entry)}
@@ -322,12 +338,15 @@ class ScriptState:
         if self._graph:
             before, began = self._record, time.monotonic_ns()
             deep = self._commits <= 2 or budget.trained_ns >= self._deep_due
-            copy = self._copier.copy(self._changes(deep), deep=deep)
+            changes = self._changes(deep)
+            copy = self._copier.copy(changes, deep=deep)
+            load_on_trial(self._trial, self._copier, copy, self._graph)
             self._deep_due = budget.due_ns(time.monotonic_ns() - began, DEEP_SHARE) if deep else self._deep_due
             changed = late_changes.between(before.entries, copy.entries, self._sums) if before.is_open else {}
             self._sums = {slots: (copy.entries.get(slots), last) for slots, (_, last) in changed.items()}
             self._large = copy.large
-            self._note(copy, is_open=False, history={**before.history, **changed}, earlier=before.history, changed=changed)
+            history, folders = {**before.history, **changed}, self._folders.made(changes)
+            self._note(copy, is_open=False, history=history, earlier=before.history, changed=changed, folders=folders)
 
     @_guarded
     def tail_ends(self) -> None:
@@ -364,6 +383,14 @@ class ScriptState:
             ahead = {slot: type(values.get(slot)) in (int, float) or isinstance(graph.nodes[slot[0]], RandomState) for slot in moved}
             ahead.update({(graph.paths[id(each)], ""): False for each in generators if id(each) in graph.paths})
             self._record = self._record._replace(ahead={**self._record.ahead, **ahead})
+
+
+def load_on_trial(trial: Trial, copier: Copier, copy: Copy, graph: Graph) -> None:
+    """After the copier has made this copy."""
+    if copier.kinds:
+        classes = [(str(kind.__module__), kind.__qualname__) for kind in copier.kinds]
+        copier.kinds.clear()
+        trial.begin(classes, lambda: {named(slots): load for slots, load in copies.trial_loads(copy, graph.objects).items()})
 
 
 def _of_optimizer(index: int) -> str:

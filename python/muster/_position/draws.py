@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import collections
 import contextlib
 import pickle
 import random
@@ -10,11 +11,17 @@ from collections.abc import Iterator
 from typing import Any
 
 import torch
+from torch.utils.data import Dataset, get_worker_info
 
-from .._state.rng import bytes_of, is_generator, slow_defaults
+from .._objects.nodes import attributes_of
+from .._objects.outer_generators import has_state
+from .._objects.ownership import PLAIN, Owner, owner_of
+from .._objects.walker import CODE
+from .._state.rng import bytes_of, slow_defaults
 
 LINKS = ("batch_sampler", "sampler", "dataset", "collate_fn")  # attributes that lead to the other parts of a loader
 DEPTH_MAX = 4
+TRANSFORMS_MAX, LISTED_MAX = 1024, 64  # objects that are searched for generators, and entries of a container among them
 
 
 def parts_of(loader: Any, path: str = "", depth: int = 0) -> Iterator[tuple[str, dict[str, Any]]]:
@@ -26,6 +33,32 @@ def parts_of(loader: Any, path: str = "", depth: int = 0) -> Iterator[tuple[str,
             yield from parts_of(attributes[link], f"{path}{link}.", depth + 1)
 
 
+def _generators_of(loader: Any) -> Iterator[tuple[str, Any]]:
+    """The generators that the parts of a loader hold, and then those of its transforms, however deeply these are composed."""
+    waiting = collections.deque((f"{path}{name}", each) for path, attributes in parts_of(loader) for name, each in attributes.items())
+    seen: set[int] = set()
+    while waiting and len(seen) < TRANSFORMS_MAX:
+        path, value = waiting.popleft()
+        if type(value) in PLAIN or id(value) in seen:
+            continue
+        seen.add(id(value))
+        if has_state(value):
+            yield path, value
+        elif type(value) in (list, tuple, dict, collections.OrderedDict) and len(value) <= LISTED_MAX:
+            waiting += [(f"{path}[{at}]", each) for at, each in enumerate(value.values() if isinstance(value, dict) else value)]
+        elif _is_transform(value):
+            waiting += [(f"{path}.{name}", each) for name, each in (attributes_of(value) or {}).items()]
+
+
+def _is_transform(value: Any) -> bool:
+    """Outside a worker, another object may lead to generators from which the steps draw."""
+    kind = type(value)
+    if issubclass(kind, torch.nn.Module):
+        return next(value.parameters(), None) is None
+    is_object = owner_of(kind) is Owner.SCRIPT and not issubclass(kind, CODE)
+    return issubclass(kind, Dataset) or (is_object and (callable(value) or get_worker_info() is not None))
+
+
 class Draws:
     """The default generators on the CPU, and a loader's own. States are values that compare quickly, by name."""
 
@@ -33,10 +66,9 @@ class Draws:
         numpy = sys.modules.get("numpy.random")
         defaults = {"python": random, "torch": torch.default_generator, **({"numpy": numpy.get_state.__self__} if numpy else {})}
         self._own: dict[str, Any] = {}
-        for path, attributes in parts_of(loader):
-            for name, value in attributes.items():
-                if is_generator(value) and not any(value is known for known in (*defaults.values(), *self._own.values())):
-                    self._own[f".{path}{name}"] = value
+        for path, value in _generators_of(loader):
+            if not any(value is known for known in defaults.values()):
+                self._own[f".{path}"] = value
         self._all = {**defaults, **self._own}
 
     def generators(self) -> list[Any]:

@@ -6,6 +6,7 @@ from pathlib import Path
 
 from .._agent.connection import Connection
 from .._state.notes import Notes
+from .._state.rankplan import STATE_LOST
 from .marks import Verdict
 
 DATA_DIFFERS, LOSS_DIFFERS, WRONG_SIZE = "data-differs", "loss-differs", "wrong-size"  # as in the Java class Anomaly
@@ -39,12 +40,13 @@ class Findings:
         """The master ends this group, and forms later ones only of that size."""
         self._report(WRONG_SIZE, step, OWN_PARTS, {"worldSize": str(world_size)})
 
-    def loss(self, step: int, first: float, again: float) -> None:
+    def loss(self, step: int, first: float, again: float, is_exact: bool = False) -> None:
+        """is_exact: Muster has restored all state that it knows of, so the result is in doubt"""
         text = (
             f"step {step} was redone, and its loss is not that of the first time, so the result can differ from an undisturbed run's."
             " The script may have random numbers or other state that the recovery has not restored"
         )
-        self._report(LOSS_DIFFERS, step, text, {"firstLoss": f"{first:.6g}", "loss": f"{again:.6g}"})
+        self._report(STATE_LOST if is_exact else LOSS_DIFFERS, step, text, {"firstLoss": f"{first:.6g}", "loss": f"{again:.6g}"})
 
     def say(self, line: str) -> None:
         """Once on each host."""

@@ -113,6 +113,14 @@ class DataPosition:
             return current.resume(saved, self.batches(loader), self._former, self._say)
         return current.begin(saved, skip, self._say)
 
+    def reader(self) -> Reader | None:
+        """What reads the open pass; None without one."""
+        return self._epoch._reader if self._epoch else None
+
+    def release(self) -> None:
+        """The pass is given up. Its workers end at once, and not at the next garbage collection."""
+        self._epoch = self._former = None
+
     def _opened(self, current: _Epoch) -> None:
         self.epoch, self._epoch, self._restored, self._former = current.number, current, None, None
 

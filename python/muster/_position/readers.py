@@ -81,6 +81,11 @@ class Reader:
         self.anchor, self._read = Anchor(), 0
         self._batches = iter(self.loader)
 
+    @property
+    def iterator(self) -> Iterator[Any]:
+        """The loader's own."""
+        return self._batches
+
     def skip(self) -> None:
         """Completes `open` where that leaves the sampler's draws to the first batch."""
 

@@ -85,6 +85,7 @@ class RedoneSteps:
 
     folder: that the processes of this host share
     compares: False where steps are meant to get other batches than the first time
+    is_exact: as for `Findings.loss`
     """
 
     def __init__(self, findings: Findings, folder: str, place: tuple[int, int, int], training: str, compares: bool = True) -> None:
@@ -94,7 +95,7 @@ class RedoneSteps:
         self._file = StepFile(os.path.join(folder, f"steps-{rank}"), owner)
         self._is_first = compares and self._generation > 1
         self._before: Entry | None = None  # the first time of the step before, while steps are compared
-        self._resumed = Entry()
+        self._resumed, self.is_exact = Entry(), False
         self._first_loss: tuple[int, float] | None = None
         fetches.watch()
 
@@ -143,7 +144,7 @@ class RedoneSteps:
         if self._first_loss and self._first_loss[0] == step:
             (_, first), self._first_loss = self._first_loss, None
             if math.isfinite(first) and not math.isclose(loss, first, rel_tol=LOSS_SHARE, abs_tol=LOSS_MIN):
-                self._findings.loss(step, first, loss)
+                self._findings.loss(step, first, loss, self.is_exact)
 
     def close(self) -> None:
         self._file.close()

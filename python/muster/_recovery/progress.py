@@ -16,7 +16,9 @@ from .._checks.collective_watch import CollectiveWatch, Membership
 from .._checks.spike_report import SpikeReport
 from .._data.nonfinite_loss import LossWatch
 from .._private_names.torch import COLLECTIVE_CHECK
-from .rank import say
+from .._rehearsal import recorder
+from .._snapshots import store
+from .rank import say, this
 from .standstill import OwnLoopPage, StandstillWatch
 
 CANNOT_SKIP = "; only a script that recovers in place (muster run --elastic) can skip it"
@@ -81,6 +83,8 @@ class Progress:
         if self._ends_recovery and number > 0:
             self._ends_recovery = False
             self._agent.link.send("stepped", generation=self._agent.generation, step=number)
+        if recorder.is_on():
+            recorder.stepped((self._agent.generation, this().number, this().world_size), number, store.settled_step, {})
 
     def enter(self, phase: Phase) -> None:
         if phase != self.phase:

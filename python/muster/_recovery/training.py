@@ -14,6 +14,7 @@ from .._before_script import muster_attempts
 from .._position.fetches import fetches
 from .._position.findings import Findings
 from .._position.redone_steps import RedoneSteps
+from .._rehearsal import recorder
 from . import progress, rank
 from .losses import LossReader
 from .rank import tolerated
@@ -41,11 +42,12 @@ class TrainingNotes:
         _identities.extend([self._identity] if is_counted else [])
         self._folder = rank.this().run_folder / "restart"
         self._stored, self._has_taken = RunNote(self._folder / "checkpoints"), False
-        self._losses = LossReader()
+        self._losses, self._is_exact = LossReader(), False
         self._step_file: int | None = None
         self._redone: RedoneSteps | None = None
         rank.this().trains()
         fetches.watch()
+        recorder.begin()
 
     @tolerated("count the steps that a restart has lost")
     def begins(self, step: int | None, advice: str) -> int:
@@ -91,10 +93,20 @@ class TrainingNotes:
         rank.this().heap.stepped()
         reporter = progress.reporter(is_inferred)
         if not reporter.by_script:
-            value = self._read(loss)
+            value = self._read(step, loss)
             reporter.step(step, value, units, of, self._losses.newest)
-            self._compare(step, value if self._losses.is_current else None)
+            self._compare(step, value)
         self.reaches(step)
+
+    def checks_losses(self, is_exact: bool) -> None:
+        """Losses on a GPU are compared too.
+
+        is_exact: as for `Findings.loss`"""
+        self._losses.reads_each, self._is_exact = True, is_exact
+
+    def compares(self, step: int, loss: list[Any]) -> None:
+        """Instead of `stepped`, for a step that the script reports."""
+        self._compare(step, self._read(step, loss))
 
     @tolerated("compare redone steps with their first time")
     def _compare(self, step: int, loss: float | None) -> None:
@@ -103,15 +115,18 @@ class TrainingNotes:
             place = agent.generation, rank.this().number, int(os.environ["WORLD_SIZE"])
             folder = os.path.dirname(agent.welcome["controlPage"])
             self._redone = RedoneSteps(Findings(agent, agent.generation), folder, place, f"{self._step_name} {self._identity}")
-        self._redone.committed(step, loss)
+            self._redone.is_exact = self._is_exact
+        self._redone.committed(step, loss if self._losses.is_current else None)
+        for earlier, late in self._losses.arrived.items() if self._losses.reads_each else ():
+            self._redone.amend(earlier, late)
 
     def reaches(self, step: int) -> None:
         if self._step_file is not None:
             os.pwrite(self._step_file, b"%20d" % step, 0)
 
     @tolerated("show the loss")
-    def _read(self, loss: list[Any]) -> float | None:
-        return self._losses.read(loss)
+    def _read(self, step: int, loss: list[Any]) -> float | None:
+        return self._losses.read(step, loss)
 
     def ends(self) -> None:
         progress.finish()

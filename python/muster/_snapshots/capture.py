@@ -7,6 +7,7 @@ import io
 import os
 import re
 import shutil
+import sys
 import threading
 from collections.abc import Callable
 from pathlib import Path
@@ -20,6 +21,7 @@ Content = List[torch.Tensor]  # bytes on any device; a file is their concatenati
 
 CAN_SKIP_DATA = hasattr(torch.serialization, "skip_data")  # from PyTorch 2.5 on
 RECORD = re.compile(rb"/data/(\d+)")  # in the zip header before a storage
+CLASS = re.compile(rb"c([A-Za-z_][\w.]{0,200})\n([\w.]{1,200})\n")  # in a pickle of protocol 2
 HEADER_BYTES_MAX = 16 << 10
 FIRST = -51  # PyTorch's own taggers have priorities from 10 on, and no two may be equal
 
@@ -67,6 +69,11 @@ class Capture:
         finally:
             self._archives = {}
             shutil.rmtree(self._folder, ignore_errors=True)
+
+    def archives(self) -> dict[str, _Archive]:
+        """Before `files`. Returns what `torch.save` has written, by relative path."""
+        inodes = {str(path.relative_to(self._folder)): path.stat().st_ino for path in self._folder.rglob("*")}
+        return {name: self._archives[inode] for name, inode in inodes.items() if inode in self._archives}
 
     def _content(self, path: Path) -> Content:
         status = path.stat()
@@ -150,6 +157,19 @@ class _Archive:
         """Whether each storage has a hole of its size."""
         sizes = (storage.nbytes() for storage in self.storages.values())
         return sorted(self._holes) == [(number, size) for number, size in enumerate(sizes) if size]
+
+    def classes(self) -> set[tuple[str, str]]:
+        """Returns the module and the name of each class or function in the pickle."""
+        found = {(module.decode(), name.decode()) for module, name in CLASS.findall(self._written[0])}
+        return {each for each in found if each[0] in sys.modules}
+
+    def load_without_tensors(self) -> None:
+        """The file's holes take no memory, and read as zeros."""
+        file = os.memfd_create("muster-trial")
+        for written, (_, size) in zip(self._written, [*self._holes, (0, 0)]):
+            os.write(file, written)
+            os.lseek(file, size, os.SEEK_CUR)
+        torch.load(f"/proc/self/fd/{file}", map_location="cpu", weights_only=False, mmap=True)
 
     def content(self) -> Content:
         if not self.is_understood():

@@ -143,6 +143,11 @@ class Saver:
         """As `Client.settle`, whatever the group of that snapshot."""
         return self._client.settle(self._agent.is_stopped)
 
+    def settled_step(self) -> int:
+        """Waits until the agent has the newest snapshot of this process, and returns its step; 0 without one."""
+        self._writer.copied.wait()
+        return self._saved[1] if not self._settle() and self._saved else 0
+
     def finish(self) -> None:
         """The group has ended: hands over a snapshot that is under way, since the next group may start from it."""
         self._writer.finish()

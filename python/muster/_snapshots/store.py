@@ -111,6 +111,11 @@ def before_update() -> None:
         _store.before_update()
 
 
+def settled_step() -> int:
+    """Waits until the agent has the newest snapshot of this process, and returns its step; 0 without one."""
+    return _store.settled_step() if _store else 0
+
+
 def unclaimed() -> Choice | None:
     """For a training without snapshots. None if the job makes none, or they have another owner."""
     member = None if _store else _this_member()
@@ -277,6 +282,9 @@ class Store:
             self._has_estimated = True
             self._figures = self._figures._replace(cost_ns=self._figures.cost_ns or estimate.first_ns(self._size))
             member.client.estimate(member.generation, self._figures.cost_ns, self._figures.step_ns)
+
+    def settled_step(self) -> int:
+        return self._newest - self._offset if self._is_complete() else 0
 
     def _is_complete(self) -> bool:
         """Waits for the agent's word on this rank's last save."""

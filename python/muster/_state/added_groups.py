@@ -18,13 +18,16 @@ _constructed: weakref.WeakKeyDictionary[Any, int] = weakref.WeakKeyDictionary() 
 
 
 class AddedGroups:
-    """The parameter groups added to the optimizers among the objects of one `run.restore`."""
+    """The parameter groups added to the optimizers among the objects of one `run.restore`, or of one wrapped loop.
 
-    def __init__(self, objects: Mapping[str, Any]) -> None:
+    is_new: the groups that the optimizers have now count as constructed, whatever an earlier training has added"""
+
+    def __init__(self, objects: Mapping[str, Any], is_new: bool = False) -> None:
         self._optimizers = {name: each for name, each in objects.items() if isinstance(each, torch.optim.Optimizer)}
         self._models = {name: each for name, each in objects.items() if isinstance(each, torch.nn.Module)}
         for optimizer in self._optimizers.values():
-            _constructed.setdefault(optimizer, len(optimizer.param_groups))
+            if is_new or optimizer not in _constructed:
+                _constructed[optimizer] = len(optimizer.param_groups)
 
     def _parameters(self) -> dict[str, torch.Tensor]:
         return {f"{name}/{key}": each for name, model in self._models.items() for key, each in model.named_parameters()}

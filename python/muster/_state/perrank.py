@@ -10,7 +10,7 @@ import torch
 from torch.utils.data import DataLoader
 
 from .._private_names import missing, torchmetrics
-from .._tensors.parts import DTensor, Part
+from .._tensors.parts import DTensor, Part, stored
 from .._tensors.skeleton import leaves
 from . import rng, validation, zero
 from .collective_state_dict import Cached, collectives
@@ -105,6 +105,8 @@ def sort(objects: dict[str, Any], sharded: bool, follow: Callable[[Any], Any] = 
         position = follow(given)
         adapted, state = (position, None) if position else _adapted(name, value, sharded, found)
         own = Own(adapted, Kind.BOUND, given.resize, given.early) if isinstance(given, PerRank) else _recognized(value, adapted, sharded)
+        if own is None and _has_local_shards(value, state, models):
+            own = Own(adapted, Kind.BOUND)
         if own is None:
             found.shared[name] = adapted
             if _is_shared(value, state, models):
@@ -185,6 +187,17 @@ def _is_shared(value: Any, state: Any, models: list[torch.nn.Module]) -> bool:
     shapes = {tensor.shape for tensor in tensors}
     weights = [{p.shape for p in model.parameters() if p.requires_grad} for model in models] if shapes else []
     return any(each and each <= shapes for each in weights)
+
+
+def _has_local_shards(value: Any, state: Any, models: list[torch.nn.Module]) -> bool:
+    """Whether it holds a plain tensor for this rank's shard of each weight, as an average of `to_local()` does."""
+    tensors = [] if isinstance(value, (torch.nn.Module, torch.optim.Optimizer)) else [tensor for _, tensor in leaves(state)]
+    shapes = {tensor.shape for tensor in tensors if not isinstance(tensor, (Part, DTensor))}
+    for model in models if shapes else ():
+        weights = [each for each in model.parameters() if each.requires_grad]
+        if any(stored(each).shape != each.shape for each in weights) and {stored(each).shape for each in weights} <= shapes:
+            return True
+    return False
 
 
 def is_large(state: Any) -> bool:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import copyreg
 import functools
 import math
 import pickle
@@ -78,7 +79,7 @@ class _Pickler(pickle.Pickler):
         if type(value) not in (torch.Tensor, torch.nn.Parameter) or not is_dense(value):
             if self.viewed is not None and type(value).__module__ == "numpy" and 0 <= getattr(value, "nbytes", -1) < VIEWED_BYTES_MIN:
                 return value.__reduce_ex__(4)  # from protocol 5, an array comes back without memory of its own and cannot be resized
-            return NotImplemented
+            return self._with_setter(value) if _has_fallback(type(value)) else NotImplemented  # type: ignore[arg-type]
         if self.root is not None and value.is_cuda and id(value) not in self.on_host and not readback.is_queued(value):
             self.on_host, self.root = readback.read_together(self.root, self.entries_max), None
         if id(value) in self.on_host:
@@ -93,6 +94,34 @@ class _Pickler(pickle.Pickler):
             return _tensor, (bytearray(content), *description)
         self.viewed.append(raw)
         return _tensor, (pickle.PickleBuffer(content), *description)  # is unpickled as a bytearray too
+
+    def _with_setter(self, value: Any) -> Any:
+        """An unpickler would ask the empty object for `__setstate__`, and a `__getattr__` that reads an attribute then never returns."""
+        reduced = value.__reduce_ex__(4)
+        if type(reduced) is not tuple or len(reduced) not in (3, 4, 5) or reduced[2] is None:
+            return NotImplemented
+        if self.fast:
+            raise ValueError("a state setter finds its object in the memo")
+        return (*reduced, None, None)[:5] + (_set_state,)
+
+
+@functools.lru_cache(maxsize=None)
+def _has_fallback(kind: type) -> bool:
+    """Whether an unpickler would call the class's `__getattr__`."""
+    names = {name for base in kind.__mro__ for name in vars(base)}
+    is_special = issubclass(kind, type) or kind in copyreg.dispatch_table
+    return "__getattr__" in names and "__setstate__" not in names and not is_special
+
+
+def _set_state(value: Any, state: Any) -> None:
+    attributes, slots = state if type(state) is tuple else (state, None)
+    if attributes:
+        object.__getattribute__(value, "__dict__").update(attributes)
+    for name, each in (slots or {}).items():
+        object.__setattr__(value, name, each)
+
+
+_set_state.__module__ = "muster.records"  # part of the checkpoint format; see _aliases.py
 
 
 def described(tensor: torch.Tensor) -> tuple[Any, ...]:

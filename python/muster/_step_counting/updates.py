@@ -49,11 +49,19 @@ class StepCounter:
         is_step = not self._updated or key in self._updated
         if is_step:
             self._updated.clear()
-            self._made += 1
-            if self._made > self._silent_steps and not self._has_failed:
-                self._has_failed = not self._report(loss, units)
+            self._count(loss, units)
         self._updated.add(key)
         return is_step
+
+    def follows(self, steps: wrapped.Steps) -> None:
+        """A wrapped loop has made a step, which has the same number here as in the loop's snapshots."""
+        self.first = steps.count - self._made - 1
+        self._count(steps.loss, 0)
+
+    def _count(self, loss: Sequence[Any], units: float) -> None:
+        self._made += 1
+        if self._made > self._silent_steps and not self._has_failed:
+            self._has_failed = not self._report(loss, units)
 
     def skip_to(self, step: int) -> None:
         self._made += max(0, step - self.step)
@@ -127,12 +135,21 @@ class Updates:
                 self._has_begun = True
                 self._begin(optimizer)
             return
-        if was_open and wrapped.current and not _is_capturing():
-            wrapped.current.updated(optimizer)
-        if was_open and self._counter and not is_counted_elsewhere() and self._counter is StepCounter.current:
+        if was_open and wrapped.current:
+            if not _is_capturing() and wrapped.current.updated(optimizer):
+                self._report_wrapped(wrapped.current)
+        elif was_open and self._counter and not is_counted_elsewhere() and self._counter is StepCounter.current:
             parameters = optimizer.param_groups[0]["params"]  # a new optimizer for the same model takes the place of the old one
             if self._counter.updated(id(parameters[0] if parameters else optimizer)):
                 self._optimizer = self._outer
+
+    def _report_wrapped(self, steps: wrapped.Steps) -> None:
+        if self._counter:
+            self._counter.training.checks_losses(steps.is_exact)
+            if not is_counted_elsewhere() and self._counter is StepCounter.current:
+                self._counter.follows(steps)
+            elif not loops.is_followed():
+                self._counter.training.compares(steps.count, steps.loss)
 
     def _begin(self, optimizer: Any) -> None:
         if wrapped.current:

@@ -13,6 +13,7 @@ from .._position.positions import DataPosition
 from .._recovery import ending, levels, progress, stop
 from .._recovery.training import TrainingNotes
 from .._recovery.unused_state import refuse_if_saved
+from .._snapshots.folder import Folder
 from ._events import Events, models_in
 from ._snapshots import Snapshots
 
@@ -92,22 +93,38 @@ class Restarted(Events):
         return step
 
     def _resume(self, snapshots: Snapshots, own_step: int) -> int:
-        snapshots.run.register(data=self._position.state(snapshots.run))
         snapshots.prefer_newer(own_step, self._training.reshards)
-        snapshots.note_settings(self._training._tuned_objects())
-        if self._training.tracks_script:
-            snapshots.watch(self._training._script_objects)
+        self._watch(snapshots)
         if not snapshots.step:
             return own_step
         before = snapshots.step
+        self._load(snapshots, snapshots.unpack)
+        return snapshots.step or max(own_step, before)  # `resume` may find the script further, by a count that is not the step
+
+    def _watch(self, snapshots: Snapshots) -> None:
+        snapshots.run.register(data=self._position.state(snapshots.run))
+        snapshots.note_settings(self._training._tuned_objects())
+        if self._training.tracks_script:
+            snapshots.watch(self._training._script_objects)
+
+    def _load(self, snapshots: Snapshots, unpack: Callable[[], Folder]) -> None:
         try:
-            self._training.resume(snapshots.unpack().path)
+            self._training.resume(unpack().path)
             if "data" in snapshots.record.get("positions", ()):
                 snapshots.resume_position("data")
         except Exception as error:
             snapshots.fails(error)
             raise
-        return snapshots.step or max(own_step, before)  # `resume` may find the script further, by a count that is not the step
+
+    def begin_stage(self, snapshots: Snapshots, step: int) -> None:
+        """Instead of `begin`, for a training that continues the snapshots of the one before, which has ended after this step."""
+        self.snapshots, self._is_opened, self._ends_here = snapshots, True, True
+        snapshots.begins_stage(self._training.name, step)
+        self._watch(snapshots)
+        if snapshots.record:
+            self._load(snapshots, lambda: snapshots.folder)
+        snapshots.hooks_are_set()
+        stop.enter()
 
     def begin_step(self) -> None:
         snapshots, is_new, self._is_new_step = self.snapshots, self._is_new_step, False

@@ -6,6 +6,8 @@ leaves out: random number generators, the position in the data, and the script's
 
 from __future__ import annotations
 
+import atexit
+import functools
 import json
 import math
 import os
@@ -23,11 +25,15 @@ from .._groups.spread import gather
 from .._identity.check import check as check_job
 from .._launch import restarted_output
 from .._launch.first_training import SKIPS_FIRST
+from .._objects.script_state import named
+from .._objects.trial import Trial
+from .._patching import Patches
 from .._position.findings import OWN_PARTS
 from .._position.positions import binds_size
 from .._recovery import levels, own_errors, own_saves, progress, rank, stop
 from .._recovery.output_folder import OutputFolder
 from .._recovery.unused_state import SEVERAL, UNFINISHED, note
+from .._rehearsal import recorder
 from .._snapshots import store
 from .._snapshots.capture import Capture
 from .._snapshots.choice import ANOTHER, HAS_OWN, MISMATCH, OUTAGE, RAISED, REFUSED, SIZE, STATE, Facts, signs
@@ -47,6 +53,7 @@ from ._which_training import Call
 VERSION = 1
 HEADER = "muster/training.json"
 ADAM_BYTES = 12  # of a trained element, with its two moments
+TRIED_AFTER = 3  # steps, if no snapshot has come before
 FAILED_SAVES, FIXED_SIZE = "failed snapshots", "fixed size"  # subjects of the host's notes
 FAILED_SAVES_MAX = 2  # in a row. A rank that fails alone may leave the others in a collective, which costs a restart each time
 SAME_SIZE = "the snapshot fits no other number of ranks, and the script has no checkpoint of its own"
@@ -63,6 +70,7 @@ class Snapshots:
     step, world_size: of the snapshot from which this process can resume; `step` is 0 without one
     record: this rank's part of it, from `unpack` until `resumed`
     output: after `unpack`, that of the snapshot if the script has named a new one after the time
+    stages: the name and the call of each of the script's consecutive loops, up to the current one
     """
 
     first: Snapshots | None = None  # of this process. Steps do not tell a later training from it
@@ -101,6 +109,9 @@ class Snapshots:
         self._is_on = self._has_ended = self._is_wanted = self._has_tried = self._has_saved = self.is_saving = False
         self._files: dict[str, torch.Tensor] = {}
         self._call, self._name = Call.here(), identity  # the name of the snapshot's training
+        self.stages: list[Any] = [[identity, self._call]]
+        self._trial, self._unjudged_steps = Trial(self._tell), 0
+        self._first_step = Patches()  # after a resume
         self._signs: list[str] = []  # how this training differs from it
         self._saves = _resuming.follow_own_saves()
         self._has_own = False  # checkpoint of the script that may take the place of the snapshot
@@ -128,12 +139,16 @@ class Snapshots:
         self.step, self.world_size, self._files = saved.step, saved.world_size, saved.files
         own = saved.files.get(HEADER)
         header = gather(None if self.run.rank or own is None else json.loads(bytes(view_of(own))))[0] or {}
-        self._name = str(header.get("identity"))
         if header.get("version", VERSION) > VERSION:
             self._store.choice.leave(f"{REFUSED} a later release of Muster has saved step {saved.step}; resume the run with that release")
         self._former = [OutputFolder(*each) for each in header.get("folders", ())]
         ended, call = _has_ended(header, self.run.rank == 0), self._call
-        before = Call(*header.get("call", call._replace(offsets="") if ended else call)[: len(call)])  # an earlier release has none
+        first = header.get("call", call._replace(offsets="") if ended else call)  # an earlier release has none
+        stages = [[str(header.get("identity")), first], *header.get("stages", ())]
+        stage = next((at for at, (name, place) in enumerate(stages) if [name, *place[:3]] == [self._identity, *call[:3]]), 0)
+        stage = gather(stage)[0] if len(stages) > 1 else 0  # the script may leave out the stages that it has finished
+        self._name, before = stages[stage][0], Call(*stages[stage][1][: len(call)])
+        self.stages[:0] = stages[:stage]
         found = signs(
             other_script=self._name.partition(" ")[0] != self._identity.partition(" ")[0],
             other_name=self._name != self._identity,
@@ -153,6 +168,7 @@ class Snapshots:
             rank.say_for_all(f"the snapshot of step {self.step} is not used, because {reason}")
         self.step, self._unread_step, self.world_size, self._misfit = 0, 0, self.run.world_size, ""
         self._files.clear()
+        del self.stages[:-1]
         self._remove_folder()
 
     def _remove_folder(self) -> None:
@@ -223,7 +239,7 @@ class Snapshots:
         size = max(gather(sum(map(len, self._files.values())))) * len(rank.this().neighbors)
         self._folder = Folder(self._store.room(size) / "resume", self._files)
         path = self._folder.path / _record_of(self.run.rank % self.world_size)
-        self.record = torch.load(path, weights_only=False, map_location=self._placed)
+        self.record = torch.load(path, weights_only=False, map_location=self.placed)
         self.run.step = self.step
         self._return_to_folders()
         return self._folder
@@ -237,7 +253,8 @@ class Snapshots:
         if output.can_replace(self.output):
             self.output = output
 
-    def _placed(self, storage: Any, location: str) -> Any:
+    def placed(self, storage: Any, location: str) -> Any:
+        """As `map_location`."""
         return storage.cuda() if location.startswith("cuda") and self._device.type == "cuda" else storage
 
     def resume_position(self, name: str) -> None:
@@ -263,6 +280,10 @@ class Snapshots:
         self._override_settings()
         if self.run.rank < self.world_size:
             Defaults(self._device).load_state_dict(self.record["random"])
+        restored = [slot for slots in (self.record["objects"] or {}).get("entries", ()) for slot in slots]
+        if restored:
+            self._first_step = Patches()
+            self._first_step.wrap(sys, "excepthook", functools.partial(_explain_error, self.step, named(restored)))
         self._remove_folder()
         self._begin_store()
         rank.say_for_all(f"resumed from the snapshot of step {self.step}")
@@ -280,12 +301,14 @@ class Snapshots:
         """The script may delete its model, which a position reaches through the loader's collator."""
         self._objects, self._settings, self.record, self._files = None, None, {}, {}
         self.run.positions.clear()
+        recorder.follow(None)
 
     # ---- training
 
     def watch(self, find: Callable[[], ScriptObjects]) -> None:
         try:
             self._objects = find()
+            recorder.follow(self._objects.graph)
         except Exception as error:  # noqa: BLE001 - the script's objects may be anything
             self.give_up(f"Muster cannot follow the script's objects: {error!r:.200}")
 
@@ -307,6 +330,34 @@ class Snapshots:
         self._beginning = lambda: self._store.begins(step, sizes, reason, size)
         if not self._is_loading:
             self._begin_store()
+
+    def begins_stage(self, name: str, step: int) -> None:
+        """Instead of `begins`, for a further loop of the script, whose snapshots continue those of the loop before."""
+        self.stages.append([f"{os.path.basename(sys.argv[0])} {name}", Call.here()])
+        note(SEVERAL).write(b"noted", stores=self.run.rank == 0)
+        note(UNFINISHED).write(b"noted", stores=self.run.rank == 0)
+        self._is_on, self._has_ended, own_saves.current = True, False, self._saves
+        self._is_wanted, self.run.step = not self.record, self.step if self.record else step
+        self.run.positions.clear()
+
+    def skips_stage(self) -> None:
+        """The snapshot is of a later stage, to which the script now goes on."""
+        stop.leave()
+        atexit.register(self._require_stage)
+        self._objects = self._settings = None
+        recorder.follow(None)
+
+    def _require_stage(self) -> None:
+        if self.record and not hasattr(sys, "last_value"):  # which an uncaught exception leaves
+            self._store.choice.leave(f"{MISMATCH} the script has ended before the loop in which step {self.step} was saved")
+
+    @property
+    def is_on(self) -> bool:
+        """Whether this rank expects further snapshots."""
+        return self._is_on and not self._problem
+
+    def _tell(self, line: str) -> None:
+        self.run.findings.say(line)
 
     def _begin_store(self) -> None:
         """The master then gives up all later states, so this waits until the load has succeeded."""
@@ -334,7 +385,21 @@ class Snapshots:
         if step <= self.run.step:
             return False
         is_wanted, self._is_wanted, self.run.step = self._is_wanted, False, step
-        return self._is_on and (self._store.is_due(step, is_wanted) or is_wanted)
+        self._first_step.close()
+        is_due = self._is_on and (self._store.is_due(step, is_wanted) or is_wanted)
+        self._unjudged_steps += 1
+        if self._unjudged_steps == TRIED_AFTER and not (is_due or self._has_tried):
+            self._try_objects(step)
+        return is_due
+
+    @rank.tolerated("load the script's objects on trial")
+    def _try_objects(self, step: int) -> None:
+        """The first snapshot of a large state may be many minutes away."""
+        try:
+            if self._objects:
+                self._objects.entries(self._trial)
+        except InexactError as error:
+            self._tell(f"a snapshot of step {step} would have failed, because {error}")
 
     def after_step(self, step: int, write: Callable[[Path], Any], stops: bool) -> None:
         """Takes a snapshot if one is due.
@@ -387,6 +452,8 @@ class Snapshots:
                 notes.note(FAILED_SAVES, b"[]")
             if last and self.run.rank == 0:
                 self._saves.flush()
+            if last:
+                self._trial.wait()
             self._store.bind_size(OWN_PARTS if is_bound else "")
             self._store.save(step, files, began_ns, last, doubt=self._objects and self._objects.doubt)
         progress.resume()
@@ -401,16 +468,20 @@ class Snapshots:
                 self._write_record(folder, {**(entries if isinstance(entries, dict) else {}), "random": random}, may_doubt)
         finally:
             self.is_saving = False
+        archives = {} if self._has_saved else capture.archives()
+        loads = {f"the snapshot's file {name}": each.load_without_tensors for name, each in archives.items()}
+        self._trial.begin([found for each in archives.values() for found in each.classes()], lambda: loads)
         return capture.files()
 
     def _write_record(self, folder: Path, record: dict[str, Any], may_doubt: bool) -> None:
         positions = {name: each.value.state_dict() for name, each in self.run.positions.items()}
-        objects = self._objects and self._objects.state(may_doubt)
+        objects = self._objects and self._objects.state(may_doubt, self._trial)
         settings = {"settings": self._settings and self._settings.saved, "revision": revision()}
         torch.save({**record, **settings, "positions": positions, "objects": objects}, folder / _record_of(self.run.rank))
         if self.run.rank == 0:
-            header = {"version": VERSION, "identity": self._identity, "folders": [self.output, self._working]}
-            (folder / HEADER).write_text(json.dumps({**header, "call": self._call, "generation": script.connected().generation}))
+            (identity, call), *later = self.stages
+            header = {"version": VERSION, "identity": identity, "folders": [self.output, self._working], "call": call, "stages": later}
+            (folder / HEADER).write_text(json.dumps({**header, "generation": script.connected().generation}))
 
     def _stop(self) -> None:
         self._objects = None
@@ -435,6 +506,14 @@ def warn_of_ignored(model: torch.nn.Module) -> None:
     if found:
         cause = ddp_ignored.described(found)
         rank.say_for_all(f"a resume from the script's own checkpoint would give all ranks the values of rank 0, although {cause}")
+
+
+def _explain_error(step: int, restored: str, plain: Callable[..., None], kind: type, error: BaseException, trace: Any) -> None:
+    """Around `sys.excepthook`."""
+    if isinstance(error, Exception) and not (_is_lost_peer(error) or _is_outage(error)):
+        cause = f"so its cause may be a value that Muster has restored, and not the script. Restored: {restored}"
+        rank.say(f"the following error has come in the first step after the resume from step {step}, {cause}")
+    plain(kind, error, trace)
 
 
 def _record_of(number: int) -> str:

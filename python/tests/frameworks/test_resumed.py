@@ -24,7 +24,7 @@ import transformers.models.llama.modeling_llama
 import transformers.trainer
 from muster._agent import script
 from muster._agent.fencing import FENCED
-from muster._before_script.muster_hooks import ADAPTERS
+from muster._before_script.muster_hooks import ADAPTERS, _OptimizerHooks
 from muster._frameworks import hooks
 from muster._frameworks.lightning import snapshots as lightning_snapshots
 from muster._frameworks.trainer import snapshot_files
@@ -154,6 +154,9 @@ class Job:
         script.connected = lambda: agent
         for module in (transformers.trainer, lightning.pytorch):
             hooks.imported(ADAPTERS[module.__name__], sys.modules[module.__name__], 25, os.getcwd())
+        if self._argv[0].endswith("kinds.py"):
+            globals()["__file__"] = "<tests>"  # or the loops of this module would tell one start's training from the next
+            _OptimizerHooks(sys.modules["torch.optim.optimizer"], 25, os.getcwd())
 
     def output(self):
         return (self.folder / "output").read_text()
@@ -193,6 +196,21 @@ def test_a_resume_is_exact_at_each_kind_of_step(tmp_path, line):
 @pytest.mark.parametrize("words", ["zero1 workers", "zero2 offload", "stream", "qlora", "compiled", "grpo"])
 def test_each_set_up_of_trainer_resumes(tmp_path, words):
     assert_resumes(tmp_path, f"trainer {words}", [9 if words == "grpo" else 7])
+
+
+@pytest.mark.parametrize(
+    "kind",
+    [
+        *("logging_generator", "loader_from_counter", "group_added_later", "loader_keeps_iterator", "iterator_made_again", "late_folder"),
+        *("edited_samples", "transform_with_generator", "result_in_a_variable"),
+    ],
+)
+def test_each_kind_of_wrapped_loop_resumes(tmp_path, kind):
+    assert_resumes(tmp_path, f"kinds {kind}", [3, 5, 7, 11])
+
+
+def test_a_wrapped_loop_resumes_in_each_of_its_stages(tmp_path):
+    assert_resumes(tmp_path, "kinds stages", [3, 7, 11])
 
 
 @pytest.mark.parametrize("words", ["pipeline", "zero3", "zero2 bf16"])

@@ -13,10 +13,13 @@ import torch
 import torch.distributed as dist
 
 from ..._agent import utilization
+from ..._objects import ownership
+from ..._objects.graph import Roots
 from ..._patching import Patches
 from ..._private_names import megatron, missing
 from ..._recovery import levels, own_saves, rank
 from ...adapters import Obstacle, Training, restart_as_whole
+from ...adapters._script_objects import ScriptObjects
 from .settings import Settings, call
 
 Function = Callable[..., Any]
@@ -49,7 +52,6 @@ class MegatronTraining(Training):
     """module: `megatron.training.training`
     named: the keyword arguments of `pretrain`"""
 
-    tracks_script = False  # Megatron often runs from a checkout, where its timers and caches would pass for the script's state
     resume_advice = "no snapshot was left, and Megatron has found no checkpoint under --load"
 
     def __init__(self, module: ModuleType, named: Mapping[str, Any]) -> None:
@@ -74,6 +76,11 @@ class MegatronTraining(Training):
 
     def objects(self) -> dict[str, Any]:
         return {f"model {number}": each for number, each in enumerate(self._built[0])}
+
+    def _script_objects(self) -> ScriptObjects:
+        ownership.declare_framework("megatron")
+        chunks, *restored = self._built
+        return ScriptObjects(Roots({}, list(chunks), restored=[*restored, self]), is_sharded=True)
 
     @functools.cached_property
     def _state(self) -> Any:

@@ -25,17 +25,12 @@ def resumable(items: Iterable[Any] | None = None) -> Any:
 
     Note:
         Call it on all ranks. If the script has a loop over epochs, wrap that too, or only that.
-        Without Muster, it returns `items`.
+        The result offers what `items` does, such as `len`. Without Muster, it is `items`.
     """
     if script.session:
         script.session.reports_steps()
     if script.started_by_muster():
-        from . import nesting
-        from .plain import PlainLoops
+        from . import entry
 
-        caller = sys._getframe(1)
-        if items is None:
-            nesting.turn(lambda objection: PlainLoops(caller, None, objection), caller)
-        else:
-            return nesting.iterate(lambda objection: PlainLoops(caller, items, objection), "resumable", items, 1, caller) or items
+        return entry.called(items, sys._getframe(1))
     return True if items is None else items

@@ -12,9 +12,20 @@ from torch.utils.data import Dataset, Sampler
 
 from ..._objects.graph import ENTRIES_MAX, is_copyable_iterator
 from ..._objects.nodes import attributes_of
-from ..._objects.ownership import STATELESS, Owner, comes_from, declared_stateless, is_iterator, is_scripts, owner_of
+from ..._objects.ownership import (
+    STATELESS,
+    Owner,
+    comes_from,
+    declared_stateless,
+    is_fetched_from,
+    is_iterator,
+    is_scripts,
+    own_attributes,
+    owner_of,
+)
 from ..._objects.walker import Walker, unused
 from ..rewritten.passes import is_loader
+from .items import Kept, unwrapped
 
 WRAPPERS = ("accelerate.optimizer.", "lightning.fabric.wrappers.", "lightning_fabric.wrappers.")  # they only pass an optimizer's calls on
 SHARDING = "torch.distributed.optim.zero_redundancy_optimizer."
@@ -28,6 +39,7 @@ class Found(Walker):
     sharding: those that leave this rank's part to their `optim`
     stateful: by path, the gradient scalers
     iterators: by path, those that cannot be copied, such as generators
+    kept: by path, what the script has wrapped in `resumable` before its loop
     slots: by an iterator's address, where it is held
     """
 
@@ -40,6 +52,7 @@ class Found(Walker):
         self.stateful: dict[str, Any] = {}
         self.loaders: dict[str, Any] = {}
         self.iterators: dict[str, Any] = {}
+        self.kept: dict[str, Any] = {}
         self.slots: dict[int, list[tuple[dict[Any, Any], Any]]] = {}
         self._skipped = set(map(id, (*skipped, *declared_stateless)))
         self._waiting += [(name, variables[name], None) for name in sorted(variables)]
@@ -67,7 +80,10 @@ class Found(Walker):
 
     def _add_object(self, path: str, value: Any, context: Any) -> None:
         kind = type(value)
-        if issubclass(kind, torch.nn.Module):
+        if kind is Kept:
+            self.kept[f"{path}<items>"] = unwrapped(value)
+            self._waiting.append((f"{path}<items>", unwrapped(value), None))
+        elif issubclass(kind, torch.nn.Module):
             if next(value.parameters(), None) is not None or next(value.buffers(), None) is not None:
                 self.models.append(value)
         elif issubclass(kind, torch.optim.Optimizer):
@@ -76,6 +92,10 @@ class Found(Walker):
             self._enter_attributes(path, value)
         elif is_loader(value):
             self.loaders[path] = value
+            if is_fetched_from(value):
+                self._note_slots(vars(value))
+                own = [name for name in filter(own_attributes(value), sorted(vars(value))) if is_iterator(type(vars(value)[name]))]
+                self._waiting += [(f"{path}.{name}", vars(value)[name], None) for name in own]
         elif owner_of(kind) is Owner.PROCESS or comes_from(kind, STATELESS) or issubclass(kind, (Dataset, Sampler)):
             return
         elif is_iterator(kind):

@@ -3,14 +3,10 @@
 from __future__ import annotations
 
 import contextlib
-import dis
-import functools
-import gc
 import itertools
-import sys
 from collections.abc import Generator, Iterable, Iterator
 from pathlib import Path
-from types import CodeType, FrameType
+from types import FrameType
 from typing import Any, Callable, Optional
 
 import torch
@@ -24,6 +20,9 @@ from ...adapters import Training
 from ...adapters._restarted import Restarted
 from ...adapters._script_objects import InexactError
 from ...adapters._snapshots import Snapshots
+from . import calls
+from .items import Items
+from .stages import Ended
 
 NOT_OUTERMOST = "%s must come directly after `in`, or within enumerate; put tqdm, zip or islice inside it"
 UNWRAPPED_EPOCHS = "%s is called again after its loop has ended; wrap the loop over epochs in it too"
@@ -33,19 +32,25 @@ Make = Callable[[Optional[str]], "Loops"]  # gets what is wrong with the call
 _training: Loops | None = None
 _is_refused = _has_trained = False
 _whiles: list[tuple[Level, int, Generator[Any, None, None]]] = []  # with their lines, the outermost first
-_placed: dict[tuple[CodeType, int], bool] = {}  # whether the call at this place is allowed
+_ended: Ended | None = None  # after a loop that a further one may follow as its next stage
 
 
-def iterate(make: Make, name: str, items: Iterable[Any], epochs: int, caller: FrameType) -> Iterator[Any] | None:
+def iterate(
+    make: Make, name: str, items: Iterable[Any], epochs: int, caller: FrameType, is_direct: bool | None = None
+) -> Iterator[Any] | None:
     """None if the loop gets no snapshots.
 
-    name: of the function that the script has called"""
-    is_kept = _next_operation(caller.f_code, caller.f_lasti).startswith(("STORE_", "RETURN_"))
+    name: of the function that the script has called
+    is_direct: as for `Items`; by default, whether the call stands directly after `in`"""
+    is_kept = calls.is_kept(caller)
     training = _current(make, name, NOT_OUTERMOST % name if is_kept else None)
-    if training and is_kept:  # the script may ask for its length, or loop over it again
+    if training is None:
+        return None
+    if is_kept:  # the script may loop over it again
         training.refuse(NOT_OUTERMOST % name)
         return None
-    return _Items(training, NOT_OUTERMOST % name, Level(caller), items, epochs) if training else None
+    level, is_direct = Level(caller), calls.is_looped_over(caller) if is_direct is None else is_direct
+    return Items(items, training.loop(level, items, epochs), caller, is_direct, lambda: level.done, lambda: training.refuse(NOT_OUTERMOST % name))
 
 
 def turn(make: Make, caller: FrameType) -> None:
@@ -70,78 +75,23 @@ def _is_running(level: Level, frame: FrameType | None) -> bool:
 
 
 def _current(make: Make, name: str, objection: str | None = None) -> Loops | None:
-    global _training, _is_refused, _has_trained
+    global _training, _ended, _is_refused, _has_trained
     if _is_refused or not rank.hooked():
         return None
     if _training is None or not _training.levels:
-        training = make(UNWRAPPED_EPOCHS % name if _has_trained else objection)
+        training = make(objection)
+        if _has_trained:
+            ended, _ended = _ended, None
+            training.follows(ended, UNWRAPPED_EPOCHS % name)
         _is_refused = not training.open()
         _training, _has_trained = None if _is_refused else training, True
     return _training
 
 
-def _forget_training() -> None:
+def _forget_training(ended: Ended | None) -> None:
     """The script may delete its model."""
-    global _training
-    _training = None
-
-
-class _Items:
-    """What the script iterates over. An `enumerate` around it is moved on to the position, and any other wrapper is refused."""
-
-    def __init__(self, training: Loops, objection: str, level: Level, items: Iterable[Any], epochs: int) -> None:
-        self._training, self._objection, self._level, self._items = training, objection, level, items
-        self._turns = training.loop(level, items, epochs)
-        self._place = level.caller.f_code, level.caller.f_lasti
-        self._is_first, self._is_counting = True, False
-
-    def __iter__(self) -> Iterator[Any]:
-        """A wrapper such as tqdm may be looped over again in the next epoch."""
-        return self if self._is_first else iter(self._items)
-
-    def __next__(self) -> Any:
-        if self._is_counting:
-            return None
-        if not self._is_first:
-            return next(self._turns)
-        self._is_first, training = False, self._training
-        del self._training
-        if self._place not in _placed:
-            _placed[self._place] = _is_iterated_at_once(*self._place) or self._is_enumerated(sys._getframe(1))
-        if not _placed[self._place]:
-            training.refuse(self._objection)
-        item = next(self._turns)
-        if self._level.done and not _is_iterated_at_once(*self._place):
-            self._count_on()
-        return item
-
-    def _is_enumerated(self, asking: FrameType) -> bool:
-        counters = _iterators_over(self)
-        is_direct = asking is self._level.caller and [type(each) for each in counters] == [enumerate]
-        return is_direct and not _iterators_over(counters[0])
-
-    def _count_on(self) -> None:
-        """`enumerate` reads its count only once it has an item, so it can be run while it waits for this one."""
-        self._is_counting = True
-        for counter in _iterators_over(self):
-            for _ in range(self._level.done):
-                next(counter)
-        self._is_counting = False
-
-
-def _iterators_over(inner: Any) -> list[Any]:
-    holders = gc.get_referrers(inner)
-    holders += [outer for each in holders if type(each) is tuple for outer in gc.get_referrers(each)]  # as in `zip`
-    return [each for each in holders if hasattr(type(each), "__next__") and not hasattr(each, "gi_frame")]
-
-
-def _is_iterated_at_once(code: CodeType, offset: int) -> bool:
-    return _next_operation(code, offset) == "GET_ITER"
-
-
-@functools.lru_cache(maxsize=None)
-def _next_operation(code: CodeType, offset: int) -> str:
-    return next(each for each in dis.get_instructions(code) if each.offset > offset).opname
+    global _training, _ended
+    _training, _ended = None, ended
 
 
 def _from_beginning(items: Iterable[Any] | None, record: dict[str, Any], depth: int) -> Iterable[Any] | None:
@@ -157,13 +107,16 @@ class Level:
     done: the items of this pass whose turn has ended
     inner: the loops that have begun in this turn
     random: the generators and loaders at the beginning of this turn, if it may have an inner loop
+    objects: likewise, the script's objects
     """
 
     def __init__(self, caller: FrameType) -> None:
         self.caller = caller
         self.epoch = self.done = self.inner = 0
         self.beginning: int | None = None
+        self.items: Iterable[Any] | None = None
         self.random: Any = None
+        self.objects: Any = None
 
 
 class Loops(Training):
@@ -174,14 +127,16 @@ class Loops(Training):
 
     _reports_steps = False
 
-    def __init__(self, name: str, device: torch.device | str, start: int) -> None:
-        """start: the step that the script has resumed by itself"""
+    def __init__(self, name: str, device: torch.device | str, start: int, objection: str | None) -> None:
+        """start: the step that the script has resumed by itself
+        objection: what is wrong with the script's call"""
         super().__init__(name, device)
         self._events = self._level = Restarted(self)
         self.levels: list[Level] = []
         self._positions: dict[int, DataPosition] = {}  # by depth
         self._passes: dict[int, int] = {}  # likewise
-        self._started_at = start
+        self._started_at, self._objection = start, objection
+        self._ended: Ended | None = None  # the stages before this one, and at its end this one too
 
     # ---- what a subclass gives
 
@@ -195,6 +150,27 @@ class Loops(Training):
 
     def _read(self, record: dict[str, Any], is_innermost: bool) -> None:
         """Called as each of the nested loops begins, since the script's code between them runs again."""
+        raise NotImplementedError
+
+    def _arrive(self) -> None:
+        """The innermost loop of the snapshot has read its data up to the position."""
+
+    def _objects_at_turn(self) -> Any:
+        """Returns what `_read` needs for the code between this loop and an inner one."""
+        return None
+
+    def follows(self, ended: Ended | None, otherwise: str) -> None:
+        """Before `open`, in a script that has had another loop.
+
+        otherwise: the objection if this loop is no further stage"""
+        self._objection = otherwise
+
+    def _end_stage(self) -> Ended | None:
+        """The outermost loop has come to its end, or to a `break`."""
+        return None
+
+    def _skip_stage(self) -> Ended:
+        """Instead of the loop, if the snapshot is of a later stage."""
         raise NotImplementedError
 
     def _numbers(self, level: Level) -> Any:
@@ -232,6 +208,9 @@ class Loops(Training):
 
     def open(self) -> bool:
         """Returns whether the loop gets snapshots."""
+        if self._ended:
+            self._level.begin_stage(self._ended.snapshots, self._ended.step)
+            return True
         self.begin(self._started_at)
         if not (self._level.snapshots or self._has_loaded()):
             refuse_if_saved(self._level.obstacle)
@@ -246,8 +225,20 @@ class Loops(Training):
         self.snapshots.fails(error)
         raise error
 
+    @contextlib.contextmanager
+    def _loading(self) -> Iterator[None]:
+        try:
+            yield
+        except Exception as error:  # noqa: BLE001 - it is raised again
+            self._fail(error)
+
+    def _is_skipped(self) -> bool:
+        return len(self.snapshots.record.get("ended", ())) >= len(self.snapshots.stages)
+
     def resume(self, folder: Path) -> None:
         snapshots = self.snapshots
+        if self._is_skipped():
+            return
         if any(gather(self._has_resumed_itself(snapshots.record))):
             snapshots.script_has_resumed(self._is_further(snapshots.record))
         for depth, passes in snapshots.record.get("passes", {}).items():
@@ -258,7 +249,8 @@ class Loops(Training):
     def save(self, folder: Path) -> dict[str, Any]:
         levels = [(level.epoch, level.done, self._numbers(level)) for level in self.levels]
         turns = [level.random for level in self.levels[:-1]]
-        places = {"levels": levels, "beginnings": [level.beginning for level in self.levels], "turns": turns, "passes": self._passes}
+        places: dict[str, Any] = {"levels": levels, "beginnings": [level.beginning for level in self.levels], "turns": turns}
+        places.update(passes=self._passes, begun=[level.objects for level in self.levels[:-1]])
         return {**self._write(folder), **places, "started_at": self._started_at}
 
     # ---- the loops
@@ -269,33 +261,46 @@ class Loops(Training):
         if depth:
             self.levels[-1].inner += 1
         self.levels.append(level)
+        level.items, ended = items, None
         try:
-            with contextlib.nullcontext() if depth else self._level.following():
-                yield from self._passes_over(items, epochs, level, depth)
+            if depth:
+                yield from self._passes_over(epochs, level, depth)
+            elif self._is_skipped():
+                with self._loading():
+                    ended = self._skip_stage()
+            else:
+                with self._level.following():
+                    try:
+                        yield from self._passes_over(epochs, level, depth)
+                    except GeneratorExit:
+                        ended = self._end_stage() if items is not None and calls.leaves_loop(level.caller) else None
+                        raise
+                    ended = self._end_stage()
         finally:
             if level in self.levels:
                 del self.levels[depth:]
             if not depth:
                 self._ends()
-                _forget_training()
+                _forget_training(ended)
 
     def _add_position(self, depth: int) -> None:
         if depth not in self._positions:
             self._positions[depth], self._passes[depth] = DataPosition(), 0
             self.snapshots.run.register(**{f"loop {depth}": self._positions[depth].state(self.snapshots.run)})
 
-    def _passes_over(self, items: Iterable[Any] | None, epochs: int, level: Level, depth: int) -> Iterator[Any]:
+    def _passes_over(self, epochs: int, level: Level, depth: int) -> Iterator[Any]:
         self._add_position(depth)
-        if self.snapshots.record:
-            items = _from_beginning(items, self.snapshots.record, depth)
-            self._resume(self.snapshots.record, level, depth)
-        level.beginning = items.start if isinstance(items, range) else None
-        is_outer, position = True, self._positions[depth]
+        is_innermost = bool(self.snapshots.record) and self._resume(self.snapshots.record, level, depth)
+        level.beginning = level.items.start if isinstance(level.items, range) else None
+        is_outer = True
         while level.epoch < epochs:
             try:
-                for item in itertools.repeat(None) if items is None else position.iterate(items, self._passes[depth], lambda: level.done):
-                    if is_outer:
-                        self._note_generators(level, depth)
+                with self._loading() if self.snapshots.record else contextlib.nullcontext():
+                    turns = self._turns(level, depth)
+                    if is_innermost and self.snapshots.record:
+                        self._arrive()
+                for item in turns:
+                    level.random, level.objects = self._turn_begins(depth) if is_outer else (None, None)
                     yield item
                     del self.levels[depth + 1 :]  # `while` loops
                     is_outer, level.done, level.inner = level.inner > 0, level.done + 1, 0
@@ -304,20 +309,31 @@ class Loops(Training):
                 self._passes[depth] += 1
             level.epoch, level.done = level.epoch + 1, 0
 
-    def _note_generators(self, level: Level, depth: int) -> None:
-        """The code before an inner loop may shuffle its data."""
-        generators, former = Defaults(self.device), self.snapshots.record.get("turns", ())[depth : depth + 1]
-        for defaults, carried in filter(None, former):
+    def _turns(self, level: Level, depth: int) -> Iterator[Any]:
+        if level.items is None:
+            return itertools.repeat(None)
+        return self._positions[depth].iterate(level.items, self._passes[depth], lambda: level.done)
+
+    def _turn_begins(self, depth: int) -> tuple[Any, Any]:
+        """Returns `Level.random` and `Level.objects`. The code before an inner loop may shuffle its data, or size it by a counter."""
+        generators, record = Defaults(self.device), self.snapshots.record
+        for defaults, carried in filter(None, record.get("turns", ())[depth : depth + 1]):
             generators.load_state_dict(defaults)
             self._carry_on(carried)
-        level.random = generators.state_dict(), self._carried()
+        if record:
+            objects = next(iter(record.get("begun", ())[depth:]), None)
+        else:
+            objects = self._objects_at_turn() if depth + 1 in self._positions or not self._passes[depth] else None
+        return (generators.state_dict(), self._carried()), objects
 
-    def _resume(self, record: dict[str, Any], level: Level, depth: int) -> None:
+    def _resume(self, record: dict[str, Any], level: Level, depth: int) -> bool:
+        """Returns whether the snapshot was taken in this loop, and not in an inner one."""
         level.epoch, level.done, _ = record["levels"][depth]
-        try:
-            self._read(record, depth == len(record["levels"]) - 1)
-        except Exception as error:  # noqa: BLE001 - it is raised again
-            self._fail(error)
+        level.items = _from_beginning(level.items, record, depth)
+        is_innermost = depth == len(record["levels"]) - 1
+        with self._loading():
+            self._read(record, is_innermost)
+        return is_innermost
 
     def _after_turn(self) -> None:
         if self.snapshots.record:

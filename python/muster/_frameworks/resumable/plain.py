@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-import types
+import contextlib
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 from types import FrameType
@@ -11,20 +11,26 @@ from typing import Any, cast
 import torch
 from torch.utils.data import DataLoader
 
+from ..._groups.spread import gather
 from ..._objects import ownership
 from ..._objects.graph import Roots
 from ..._patching import Patches
 from ..._position import positions
 from ..._private_names import missing
 from ..._private_names.torch import OWN_LOOPS
-from ..._recovery import own_saves
+from ..._recovery import own_saves, stop
+from ..._state import added_groups
+from ..._state.rng import Defaults, is_generator
 from ..._step_counting import origin, wrapped
-from ...adapters import Obstacle
+from ...adapters import Obstacle, _resuming
 from ...adapters._script_objects import InexactError, ScriptObjects
 from .. import shards
-from . import streams, variables
+from . import rebinding, stages, streams, variables
 from .found import Found
+from .frames import Frames
 from .nesting import Loops
+from .own_passes import OwnPasses
+from .stages import Ended
 from .tensors import Tensors
 
 SAME_RANKS = "Muster cannot tell how the script divides its batch and its state among another number of ranks"
@@ -36,27 +42,22 @@ class PlainLoops(Loops):
 
     def __init__(self, caller: FrameType, items: Iterable[Any] | None, objection: str | None) -> None:
         ownership.declare_scripts(caller.f_globals.get("__name__", ""))
-        self._caller, self._items, self._objection = caller, items, objection
-        self._entry = variables.read(caller)
+        self._caller, self._items, self._frames = caller, items, Frames(caller)
+        self._entry = self._frames.entry
         self._clocks = {name for name, each in self._entry.items() if variables.is_reading_of_clock(each)}
-        self._found = Found(self._reachable(), [items] if ownership.is_iterator(type(items)) else [])
+        self._found = Found(self._frames.reachable(), [items] if ownership.is_iterator(type(items)) else [])
         self._tensors = Tensors(self._found)
-        self._variables = types.SimpleNamespace()  # those of the loops' functions, while a snapshot is saved or loaded
+        self._objects: ScriptObjects | None = None
         self._streams = self._fetched_from()
         is_read_again = self._streams or ownership.is_iterator(type(items))  # a resume then makes all passes over their loaders
-        self._persistent = streams.PersistentLoaders({} if is_read_again else self._found.loaders)
+        self._own_passes = OwnPasses(self._found.loaders, follows_workers=not is_read_again)
         self._steps, self._patches = wrapped.Steps(), Patches()
+        self._resuming = contextlib.ExitStack()  # until the innermost loop of the snapshot has begun
+        self._replaced: list[tuple[Any, Any]] = []  # until then, the objects of variables, each with its successor
+        self._left_out: list[torch.Tensor] = []  # the ends of the stages that the script has skipped by itself
         start = max(map(origin.count_in, self._found.optimizers), default=0)
-        super().__init__(" ".join(sorted({type(each).__name__ for each in self._found.models})), self._tensors.device(), start)
-
-    def _reachable(self) -> dict[str, Any]:
-        """The loop's own variables come first, so that they name the objects."""
-        found = dict(self._entry)
-        for frame in _frames(self._caller.f_back, None):
-            found.update({f"~{_name(frame, name)}": each for name, each in variables.read(frame).items()})
-        if not variables.is_module(self._caller):
-            found.update({f"~~{name}": each for name, each in self._caller.f_globals.items() if not name.startswith("__")})
-        return found
+        name = " ".join(sorted({type(each).__name__ for each in self._found.models}))
+        super().__init__(name, self._tensors.device(), start, objection)
 
     def _fetched_from(self) -> dict[str, Iterator[Any]]:
         live = set(map(id, variables.live(self._caller).values()))
@@ -86,24 +87,33 @@ class PlainLoops(Loops):
     def _script_objects(self) -> ScriptObjects:
         found = self._found
         restored = [self._items, *self._streams.values(), *found.stateful.values(), *found.sharding, *found.wrappers, self]
-        held = {**self._reachable(), **{path: each for path, each in found.objects.items() if hasattr(type(each), "get_last_lr")}}
+        schedulers = {path: each for path, each in found.objects.items() if hasattr(type(each), "get_last_lr")}
+        held = {**self._frames.reachable(), **schedulers, **found.kept, "<passes>": self._own_passes}
         loop = self._caller.f_globals["__name__"] if variables.is_module(self._caller) else None
         held = {path: held[path] for path in sorted(held) if not path.startswith("~~")}
-        roots = Roots({"": self._variables}, found.models, found.optimizers, restored, loop=loop, held=held)
-        return ScriptObjects(roots, is_sharded=True, keeps_results=not shards.has_flat_parameters(self._tensors.model))
+        loaders = {path: each for path, each in found.loaders.items() if ownership.is_fetched_from(each) and each is not self._items}
+        roots = Roots({"": self._frames.holder}, found.models, found.optimizers, restored, loop=loop, held=held, loaders=loaders)
+        self._objects = ScriptObjects(roots, is_sharded=True, keeps_results=not shards.has_flat_parameters(self._tensors.model))
+        self._objects.collect = self._collect
+        return self._objects
 
     def open(self) -> bool:
+        has_trained = _resuming.host_notes().has(_resuming.HAS_TRAINED)
         if not super().open():
             return False
         self._steps.begin(self.snapshots.run.step)
+        self._steps.is_exact = has_trained and bool(self.snapshots.step)
+        self._left_out = self.snapshots.record.get("ended", [])[: len(self.snapshots.stages) - 1]
         own_saves.watch_torch_save(self._patches, self._count_of_own_save)
         for path, iterator in self._streams.items():
             self._follow(iterator, self._register(f"stream {path}", positions.DataPosition()))
-        for path, position in self._persistent.positions.items():
+        own = self._own_passes
+        own.run = self.snapshots.run
+        for path, position in own.positions.items():
             self._register(f"workers {path}", position)
-        if self._persistent.passes:
-            self._persistent.passes.update(self.snapshots.record.get("persistent", ()))
-            self._patches.wrap(DataLoader, "__iter__", self._persistent.iterate)
+        if own.loaders:
+            own.passes.update({path: count for path, count in self.snapshots.record.get("persistent", {}).items() if path in own.passes})
+            self._patches.wrap(DataLoader, "__iter__", own.iterate)
         return True
 
     def _register(self, name: str, position: positions.DataPosition) -> positions.DataPosition:
@@ -125,11 +135,13 @@ class PlainLoops(Loops):
     def _ends(self) -> None:
         self._steps.end()
         self._patches.close()
+        self._resuming.close()
+        self._objects = None
 
     # ---- snapshots
 
     def _whole_steps(self) -> int | None:
-        vars(self._variables).clear()
+        self._frames.clear()
         return None if self._steps.accumulates else self._steps.count
 
     def _carried(self) -> dict[str, Any]:
@@ -169,62 +181,114 @@ class PlainLoops(Loops):
     def _count_of_own_save(self) -> int | None:
         return None if self.snapshots.is_saving else max(map(origin.count_in, self._found.optimizers))
 
+    def _collect(self) -> dict[str, Any]:
+        return self._frames.collect(self.levels[-1].caller)
+
     def _write(self, folder: Path) -> dict[str, Any]:
+        self._require_known_optimizers()
+        changed = {name: each for name, each in self._collect().items() if type(self._entry.get(name)) is int}
+        counts, reached = {name: self._entry[name] for name in changed}, {name: each for name, each in changed.items() if type(each) is int}
+        data = {"beginning": self._beginning(), "reached": reached, "loaders": self._carried(), "persistent": self._own_passes.passes}
+        data.update(has_optimizer_state=self._has_optimizer_state(), ended=self._ended_states())
+        return {"tensors": self._tensors.save(folder, self._steps.has_used_gradients), "counts": counts, **data}
+
+    def _require_known_optimizers(self) -> None:
         unknown = next((each for each in self._steps.optimizers if not self._tensors.knows(each)), None)
         if unknown is not None:
             raise InexactError(f"the loop uses a {type(unknown).__name__} that its variables did not lead to when it began")
-        counts: dict[str, int] = {}
-        changed = vars(self._variables)
-        for frame in _frames(self.levels[-1].caller, self._caller):
-            for name, value in variables.live(frame).items():
-                is_outermost = frame is self._caller
-                is_made_again = not is_outermost and type(value) is types.FunctionType
-                if not (is_made_again or (is_outermost and name in self._entry and value is self._entry[name])):
-                    changed[_name(frame, name)] = _detached(value)
-                    counts.update({name: self._entry[name]} if is_outermost and type(self._entry.get(name)) is int else {})
-        reached = {name: changed[key] for name in counts for key in [_name(self._caller, name)] if type(changed[key]) is int}
-        data = {"beginning": self._beginning(), "reached": reached, "loaders": self._carried(), "persistent": self._persistent.passes}
-        data["has_optimizer_state"] = self._has_optimizer_state()
-        return {"tensors": self._tensors.save(folder, self._steps.has_used_gradients), "counts": counts, **data}
+
+    def _objects_at_turn(self) -> Any:
+        try:
+            return self._objects.entries() if self._objects and self.snapshots.is_on else None
+        except Exception:  # noqa: BLE001 - the script's objects may be anything, and a snapshot names what it cannot copy
+            return None
+        finally:
+            self._frames.clear()
 
     def _read(self, record: dict[str, Any], is_innermost: bool) -> None:
-        snapshots = self.snapshots
-        self._tensors.load(snapshots.folder, record["tensors"])
+        """The code between two loops gets the objects as they were when it first ran. Data is read again with its own first state,
+        and with the snapshot's state of all else, which a generator may want to log."""
+        items, depth = self.levels[-1].items, len(self.levels) - 1
+        self._tensors.load(self.snapshots.folder, record["tensors"])
         if len(record["levels"]) == 1 and not ownership.is_iterator(type(self._items)):  # which reads its loader again
             self._carry_on(record["loaders"])
-        if is_innermost:
-            self.begin_step()
+        last = (record["objects"] or {}).get("entries", {})
+        if not is_innermost:
+            begun = next(iter(record.get("begun", ())[depth:]), None)
+            self._restore(last if begun is None else begun, items)
+            self._resuming.enter_context(added_groups.repeated())
+        elif not (items is None or type(items) in (range, list, tuple, DataLoader)):
+            self._restore(last, items, is_read_again=True)
+
+    def _restore(self, entries: Any, items: Any, is_read_again: bool = False) -> None:
+        self._frames.clear()
+        if self._objects:
+            self._objects.load_entries(entries, items if is_read_again else None)
+        replaced = self._frames.assign(self.levels[-1].caller)
+        rebinding.rebind(items, {id(old): new for old, new in replaced if not (is_read_again and is_generator(old))})
+        self._replaced += replaced
+
+    def _arrive(self) -> None:
+        self._resuming.close()
+        self._frames.clear()
+        objects = self.snapshots.record["objects"]
+        if self._objects and objects:
+            self._objects.revert_others(objects["entries"])
+        self.begin_step()
+        newest: dict[int, Any] = {}
+        for old, new in reversed([*self._replaced, *self._frames.assign(self.levels[-1].caller)]):
+            newest[id(old)] = newest.get(id(new), new)
+        for level in self.levels:
+            rebinding.rebind(level.items, newest)
+        self._replaced = []
+
+    # ---- stages
+
+    def _ended_states(self) -> list[torch.Tensor]:
+        return self._ended.states if self._ended else self._left_out
+
+    def follows(self, ended: Ended | None, otherwise: str) -> None:
+        if ended is None or ended.is_next_epoch(self._found.optimizers):
+            problem = otherwise
         else:
-            snapshots.load_objects()
-        saved = vars(self._variables)
-        for frame in _frames(self.levels[-1].caller, self._caller):
-            prefix = _name(frame, "")
-            variables.assign(frame, {key[len(prefix) :]: each for key, each in saved.items() if _is_of(key, prefix)})
+            problem = ended.problem or ("" if ended.has_same_group() else "the script has made a new process group since its last loop")
+            problem = problem or next((each.reason for each in self.obstacles()), "")
+        self._objection = next(filter(None, gather(problem)), None)
+        self._ended = None if self._objection else ended
 
+    def _end_stage(self) -> Ended | None:
+        if stop.is_over() or not (self.snapshots.is_on and self._objects):
+            return None
+        del self.levels[1:]
+        states, problem = list(self._ended_states()), ""
+        try:
+            states.append(self._state_at_end(self._objects, sum(map(len, states))))
+        except InexactError as error:
+            problem = str(error)
+        except Exception as error:  # noqa: BLE001 - the training is over, and must not fail for this
+            problem = f"the end of the loop before it could not be copied: {error!r:.200}"
+        return Ended(self.snapshots, self._steps.count, [] if problem else states, self._found.optimizers, problem)
 
-def _frames(frame: FrameType | None, last: FrameType | None) -> Iterator[FrameType]:
-    """The script's frames, from `frame` up to `last`."""
-    while frame:
-        if ownership.is_scripts(frame.f_globals.get("__name__")):
-            yield frame
-        frame = None if frame is last else frame.f_back
+    def _state_at_end(self, objects: ScriptObjects, taken_bytes: int) -> torch.Tensor:
+        if self._streams or self._own_passes.passes:
+            raise InexactError("the loop before it has read from an iterator or from persistent workers, which a resume would not advance")
+        if taken_bytes + self._tensors.size() > stages.BYTES_MAX:
+            raise InexactError(stages.TOO_LARGE)
+        self._require_known_optimizers()
+        self._collect()
+        state = {"tensors": self._tensors.state_alone(self._steps.has_used_gradients), "objects": objects.state()}
+        return stages.packed({**state, "random": Defaults(self.device).state_dict(), "loaders": self._carried()})
 
-
-def _name(frame: FrameType, variable: str) -> str:
-    return variable if variables.is_module(frame) else f"{frame.f_code.co_name}().{variable}"
-
-
-def _is_of(key: str, prefix: str) -> bool:
-    return key.startswith(prefix) and key[len(prefix) :].isidentifier()
-
-
-def _detached(value: Any) -> Any:
-    """A recurrent state or a running loss may still belong to the graph of its step."""
-    if torch.is_tensor(value):
-        return value if value.grad_fn is None else value.detach()
-    if type(value) in (tuple, list, dict) and len(value) <= ownership.HANDLES_MAX:
-        entries = list(value.values() if type(value) is dict else value)
-        mapped = list(map(_detached, entries))
-        if any(one is not other for one, other in zip(entries, mapped)):
-            return dict(zip(value, mapped)) if type(value) is dict else type(value)(mapped)
-    return value
+    def _skip_stage(self) -> Ended:
+        snapshots = self.snapshots
+        states = snapshots.record["ended"][: len(snapshots.stages)]
+        if self._objects is None:
+            raise InexactError("Muster cannot follow the script's objects")
+        state = stages.unpacked(states[-1], snapshots)
+        self._tensors.load_alone(state["tensors"])
+        self._objects.load(state["objects"])
+        self._frames.assign(self._caller)
+        self._carry_on(state["loaders"])
+        Defaults(self.device).load_state_dict(state["random"])
+        snapshots.skips_stage()
+        return Ended(snapshots, snapshots.step, states, self._found.optimizers)

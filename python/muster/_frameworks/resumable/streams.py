@@ -1,13 +1,11 @@
-"""Keeps the position of an iterator from which a loop fetches with `next`, such as a generator, and of persistent workers."""
+"""Keeps the position of an iterator from which a loop fetches with `next`, such as a generator."""
 
 from __future__ import annotations
 
 import inspect
 import types
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Iterator
 from typing import Any
-
-from torch.utils.data import DataLoader
 
 from ..._position.positions import DataPosition
 from ..rewritten.passes import is_loader
@@ -23,28 +21,6 @@ def followed(iterator: Iterator[Any], position: DataPosition) -> Iterator[Any]:
             variables.assign(iterator.gi_frame, {name: _Passes(each, position) for name, each in loaders.items()})
             return iterator
     return _Stream(iterator, position.iterate(_Rest(iterator), 0))
-
-
-class PersistentLoaders:
-    """Reads the loaders with persistent workers that the script has not wrapped, since these carry their random number generators
-    from one pass to the next.
-
-    passes: by path, how many have begun
-    """
-
-    def __init__(self, loaders: Mapping[str, Any]) -> None:
-        is_stock = {path: type(each).__iter__ is DataLoader.__iter__ for path, each in loaders.items()}
-        self._paths = {id(each): path for path, each in loaders.items() if is_stock[path] and each.persistent_workers}
-        self.passes = dict.fromkeys(self._paths.values(), 0)
-        self.positions = {path: DataPosition() for path in self.passes}
-
-    def iterate(self, plain: Callable[[Any], Iterator[Any]], loader: Any) -> Iterator[Any]:
-        """Around `DataLoader.__iter__`."""
-        path = self._paths.get(id(loader))
-        if path is None:
-            return plain(loader)
-        self.passes[path] += 1
-        return self.positions[path].iterate(loader, self.passes[path])
 
 
 class _Passes:

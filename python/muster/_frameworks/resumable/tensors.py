@@ -11,7 +11,11 @@ import torch.distributed as dist
 from torch.nn.parallel import DistributedDataParallel
 
 from ..._snapshots.folder import Folder
+from ..._state.added_groups import AddedGroups
+from ..._tensors.memory import size_of
 from ..._tensors.parts import stored
+from ..._tensors.skeleton import leaves
+from ...adapters._script_objects import InexactError
 from .. import shards
 from .found import Found
 
@@ -28,6 +32,9 @@ class Tensors:
         inner = [each.optim for each in found.sharding]
         # Another class may keep each rank's part of the state, although DDP keeps the parameters equal.
         self._of_each_rank = [each for each in found.optimizers if not type(each).__module__.startswith("torch.optim.") or each in inner]
+        optimizers = {f"optimizer {at}": each for at, each in enumerate(found.optimizers) if each not in inner}
+        self._groups = AddedGroups({"model": self.model, **optimizers}, is_new=True)
+        self._sharded_groups = [len(each.param_groups) for each in found.sharding]
 
     def device(self) -> torch.device:
         devices = [stored(each).device for each in (*self.model.parameters(), *self._loose)]
@@ -47,13 +54,35 @@ class Tensors:
     def _trained(self, optimizers: Iterable[Any]) -> list[torch.Tensor]:
         return [each for optimizer in optimizers for group in optimizer.param_groups for each in group["params"]]
 
+    def size(self) -> int:
+        """Returns the bytes of this rank's weights and optimizer state."""
+        states = [each for optimizer in self._found.optimizers for _, each in leaves(list(optimizer.state.values()))]
+        return sum(size_of(stored(each)) for each in (*self.model.parameters(), *self._loose, *states) if torch.is_tensor(each))
+
     def save(self, folder: Path, has_used_gradients: Callable[[Any], bool]) -> dict[str, Any]:
         """Returns what is not in the folder."""
+        rest = self._rest(has_used_gradients)
+        shards.save(self.model, self._found.optimizers, folder, self._of_each_rank)
+        return rest
+
+    def state_alone(self, has_used_gradients: Callable[[Any], bool]) -> dict[str, Any]:
+        """Returns all that this rank needs, for `load_alone`."""
+        return {**self._rest(has_used_gradients), "shards": shards.state_of(self.model, self._found.optimizers, is_alone=True)}
+
+    def _added_groups(self) -> dict[str, dict[int, list[str]]]:
+        added = self._groups.layout()
+        if any("" in names for groups in added.values() for names in groups.values()):
+            raise InexactError("the loop has added a parameter group whose parameters were in no model when it began")
+        if self._sharded_groups != [len(each.param_groups) for each in self._found.sharding]:
+            raise InexactError("the loop has added a parameter group to a ZeroRedundancyOptimizer")
+        return added
+
+    def _rest(self, has_used_gradients: Callable[[Any], bool]) -> dict[str, Any]:
         used = set(map(id, self._trained(filter(has_used_gradients, self._found.optimizers))))
         unused = {at: each.grad for at, each in enumerate(self._trained(self._found.optimizers)) if id(each) not in used}
-        shards.save(self.model, self._found.optimizers, folder, self._of_each_rank)
         groups = [group for each in self._found.sharding for group in each.param_groups]
         return {
+            "added": self._added_groups(),
             "loose": [stored(each).detach() for each in self._loose],
             "gradients": {at: stored(each).detach() for at, each in unused.items() if each is not None},
             "groups": [{key: value for key, value in group.items() if key != "params"} for group in groups],
@@ -62,9 +91,18 @@ class Tensors:
             "stateful": {path: each.state_dict() for path, each in self._found.stateful.items()},
         }
 
-    @torch.no_grad()
     def load(self, folder: Folder, rest: dict[str, Any]) -> None:
+        self._groups.follow(rest.get("added", {}))
         shards.load(self.model, self._found.optimizers, folder)
+        self._load_rest(rest)
+
+    def load_alone(self, state: dict[str, Any]) -> None:
+        self._groups.follow(state["added"])
+        shards.load_alone(self.model, self._found.optimizers, state["shards"])
+        self._load_rest(state)
+
+    @torch.no_grad()
+    def _load_rest(self, rest: dict[str, Any]) -> None:
         for parameter, saved in zip(self._loose, rest["loose"]):
             stored(parameter).copy_(saved)
         trained = self._trained(self._found.optimizers)

@@ -37,6 +37,10 @@ class TitanState:
         place = tuple(axes[name].get_local_rank() if axes[name] is not None else 0 for name in ("pp", "tp", "cp"))
         self._pieces = pieces.Pieces([] if axes["dp_replicate"] is None else [axes["dp_replicate"].get_group()], place)
 
+    def restored(self) -> list[Any]:
+        """Returns the objects whose `state_dict` has all their state. A recipe may add attributes to the engine."""
+        return [each for each in self._others.values() if each is not self._trainer.engine]
+
     def save(self, folder: Path) -> None:
         states = self._state_dicts()
         self._pieces.save(dict(_boxes(states)), {"states": _without_shards(states), "first": (self.streams, self.accumulation)}, folder)

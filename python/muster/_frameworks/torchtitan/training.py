@@ -11,9 +11,12 @@ import torch
 import torch.distributed as dist
 
 from ..._agent import utilization
+from ..._objects import ownership
+from ..._objects.graph import Roots
 from ..._patching import Patches
 from ..._recovery import own_saves
 from ...adapters import Obstacle, Training
+from ...adapters._script_objects import ScriptObjects
 from . import data
 from .state import TitanState
 
@@ -21,8 +24,6 @@ MESH_AXES = ("dp_replicate", "cp", "tp", "pp", "ep")
 
 
 class TitanTraining(Training):
-    tracks_script = False  # torchtitan often runs from a checkout, where its graphs and caches would pass for the script's state
-
     def __init__(self, trainer: Any) -> None:
         super().__init__(_name(trainer), trainer.engine.device, trainer.config.dump_folder)
         self._trainer, self._engine = trainer, trainer.engine
@@ -43,6 +44,11 @@ class TitanTraining(Training):
 
     def objects(self) -> dict[str, Any]:
         return {"model": self._state.model}
+
+    def _script_objects(self) -> ScriptObjects:
+        ownership.declare_framework("torchtitan")
+        held = {"trainer": self._trainer, "engine": self._engine}
+        return ScriptObjects(Roots({}, [self._state.model], restored=[*self._state.restored(), self], held=held), is_sharded=True)
 
     def save(self, folder: Path) -> None:
         if hasattr(self._trainer.metrics_processor, "flush"):  # 0.5 logs a step during the next, which a resume from here would omit

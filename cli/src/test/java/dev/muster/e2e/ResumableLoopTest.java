@@ -63,7 +63,8 @@ class ResumableLoopTest {
     var run = runs.elastic("1@step=7");
 
     runs.assertSameAsTorchrun(run);
-    assertThat(run.output()).contains("resumable must come directly after `in`");
+    assertThat(run.output())
+        .contains("resumed from the snapshot of step 4", "wrap the loop over epochs in it too");
   }
 
   @Test

@@ -1,0 +1,97 @@
+"""The variables of the functions in which the wrapped loops run, as the attributes of one object among the script's."""
+
+from __future__ import annotations
+
+import types
+from collections.abc import Iterator
+from types import FrameType
+from typing import Any
+
+import torch
+
+from ..._objects import ownership
+from . import variables
+
+
+class Frames:
+    """outermost: the frame of the outermost loop
+
+    entry: its variables when the loop began
+    holder: has the changed variables while a snapshot is saved or loaded
+    """
+
+    def __init__(self, outermost: FrameType) -> None:
+        self.outermost, self.entry = outermost, variables.read(outermost)
+        self.holder = types.SimpleNamespace()
+        self._assigned: set[str] = set()
+
+    def reachable(self) -> dict[str, Any]:
+        """The loop's own variables come first, so that they name the objects."""
+        found = dict(self.entry)
+        for frame in _frames(self.outermost.f_back, None):
+            found.update({f"~{_name(frame, name)}": each for name, each in variables.read(frame).items()})
+        if not variables.is_module(self.outermost):
+            found.update({f"~~{name}": each for name, each in self.outermost.f_globals.items() if not name.startswith("__")})
+        return found
+
+    def clear(self) -> None:
+        vars(self.holder).clear()
+
+    def collect(self, innermost: FrameType) -> dict[str, Any]:
+        """Fills the holder, and returns the changed variables of the outermost frame."""
+        self.clear()
+        changed = {}
+        for frame in _frames(innermost, self.outermost):
+            for name, value in variables.live(frame).items():
+                is_outermost = frame is self.outermost
+                is_made_again = not is_outermost and type(value) is types.FunctionType
+                if not (is_made_again or (is_outermost and name in self.entry and value is self.entry[name])):
+                    vars(self.holder)[_name(frame, name)] = _detached(value)
+                    changed.update({name: value} if is_outermost else {})
+        return changed
+
+    def assign(self, innermost: FrameType) -> list[tuple[Any, Any]]:
+        """Gives the variables the values in the holder, and returns each former object with the one that replaces it."""
+        replaced = []
+        for frame in _frames(innermost, self.outermost):
+            prefix, now = _name(frame, ""), variables.read(frame)
+            saved = {key[len(prefix) :]: each for key, each in vars(self.holder).items() if _is_of(key, prefix)}
+            if frame is self.outermost:
+                saved = {**self._unchanged(now), **saved}
+                self._assigned.update(saved)
+            replaced += [(now[name], each) for name, each in saved.items() if ownership.can_change(now.get(name))]
+            variables.assign(frame, saved)
+        return replaced
+
+    def _unchanged(self, now: dict[str, Any]) -> dict[str, Any]:
+        """The holder lacks a variable that had its first value, but the code before an inner loop may have assigned that since."""
+        moved = [name for name in variables.live(self.outermost).keys() & self.entry.keys() if now[name] is not self.entry[name]]
+        return {name: self.entry[name] for name in moved if name in self._assigned or type(now[name]) in ownership.PLAIN}
+
+
+def _frames(frame: FrameType | None, last: FrameType | None) -> Iterator[FrameType]:
+    """The script's frames, from `frame` up to `last`."""
+    while frame:
+        if ownership.is_scripts(frame.f_globals.get("__name__")):
+            yield frame
+        frame = None if frame is last else frame.f_back
+
+
+def _name(frame: FrameType, variable: str) -> str:
+    return variable if variables.is_module(frame) else f"{frame.f_code.co_name}().{variable}"
+
+
+def _is_of(key: str, prefix: str) -> bool:
+    return key.startswith(prefix) and key[len(prefix) :].isidentifier()
+
+
+def _detached(value: Any) -> Any:
+    """A recurrent state or a running loss may still belong to the graph of its step."""
+    if torch.is_tensor(value):
+        return value if value.grad_fn is None else value.detach()
+    if type(value) in (tuple, list, dict) and len(value) <= ownership.HANDLES_MAX:
+        entries = list(value.values() if type(value) is dict else value)
+        mapped = list(map(_detached, entries))
+        if any(one is not other for one, other in zip(entries, mapped)):
+            return dict(zip(value, mapped)) if type(value) is dict else type(value)(mapped)
+    return value

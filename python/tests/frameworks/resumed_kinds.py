@@ -1,0 +1,199 @@
+"""Loops in `muster.resumable` as people write them. The argument names one, and each makes 12 steps."""
+
+import copy
+import os
+import random
+import sys
+
+import numpy as np
+import torch
+import torch.distributed as dist
+from muster import resumable
+from resumed_probe import done, step
+from torch import nn
+from torch.utils.data import DataLoader, TensorDataset
+
+torch.multiprocessing.set_start_method("fork")  # or a loader's workers would run this script
+dist.init_process_group("gloo")
+torch.manual_seed(0)
+encoder, head = nn.Linear(8, 8), nn.Linear(8, 8)
+model = nn.parallel.DistributedDataParallel(nn.Sequential(encoder, nn.Dropout(0.1), head))
+torch.manual_seed(dist.get_rank())
+data, losses = torch.randn(16, 8), []
+
+
+def update(optimizer, rows):
+    model.zero_grad()
+    loss = (model(rows) - rows).square().mean()
+    loss.backward()
+    optimizer.step()
+    losses.append(loss.item())
+    step(len(losses))
+    return losses[-1]
+
+
+def adam(*parts):
+    return torch.optim.AdamW([each for part in parts or [model] for each in part.parameters()], 0.01)
+
+
+class Meters:
+    def __init__(self):
+        self.series = {"loss": [], "mean": []}
+
+    def __getattr__(self, name):
+        if name not in self.series:
+            raise AttributeError(name)
+        return self.series[name]
+
+    def log_every(self, batches):
+        for rows in batches:
+            yield rows
+            self.mean.append(sum(self.loss) / len(self.loss))
+
+
+def logging_generator():
+    def one_epoch():
+        meters = Meters()
+        for rows in resumable(meters.log_every(loader)):
+            meters.loss.append(update(optimizer, rows))
+        return meters.mean
+
+    optimizer, loader = adam(), DataLoader(data, 4, shuffle=True)
+    means = []
+    for _ in resumable(range(3)):
+        means += one_epoch()
+    return means
+
+
+class Progress:
+    seen = 0
+
+
+def loader_from_counter():
+    optimizer, progress, count, is_first = adam(), Progress(), 0, False
+    for _ in resumable(range(3)):
+        size, is_first = (2 if count < 3 else 3) + (progress.seen > 3), True
+        for rows in resumable(DataLoader(data[: 4 * size], size, shuffle=True)):
+            update(optimizer, 2 * rows if is_first else rows)
+            count, progress.seen, is_first = count + 1, progress.seen + len(rows), False
+    return count, progress.seen
+
+
+def group_added_later():
+    optimizer, loader = adam(head), DataLoader(data, 4)
+    for epoch in resumable(range(3)):
+        if epoch == 1:
+            optimizer.add_param_group({"params": encoder.parameters(), "lr": 0.1})
+        for rows in resumable(loader):
+            update(optimizer, rows)
+
+
+def stages():
+    """The second stage depends on the weights and on a variable that the first has left, and ends with a `break`."""
+
+    def train(optimizer, scale, count):
+        for number, rows in enumerate(resumable(DataLoader(data, 4, shuffle=True))):
+            last = update(optimizer, rows * scale)
+            if number + 1 == count:
+                break
+        return last
+
+    loss = train(adam(head), 1, 9)
+    teacher = copy.deepcopy(head).weight.detach().mean(0) + loss
+    loss = train(adam(encoder), teacher, 4)
+    return train(adam(), loss, 9), teacher.tolist()
+
+
+class Endless(DataLoader):
+    epochs = 0
+
+    def __iter__(self):
+        return self
+
+    def __next__(self):
+        rows = next(self._iterator, None) if self._iterator else None
+        if rows is None:
+            self._iterator, self.epochs = super().__iter__(), self.epochs + 1
+            rows = next(self._iterator)
+        return rows
+
+
+def loader_keeps_iterator():
+    optimizer, loader = adam(), Endless(data, 4, shuffle=True)
+    while resumable() and len(losses) < 12:
+        update(optimizer, next(loader))
+    return loader.epochs
+
+
+def iterator_made_again():
+    optimizer, loader = adam(), DataLoader(data, 4, shuffle=True, num_workers=1, collate_fn=lambda rows: torch.stack(rows) + torch.rand(1))
+    batches = iter(loader)
+    for _ in resumable(range(12)):
+        try:
+            rows = next(batches)
+        except StopIteration:
+            batches = iter(loader)
+            rows = next(batches)
+        update(optimizer, rows)
+
+
+class Journal:
+    def __init__(self):
+        self.folder, self.is_ready = f"logs/{os.getpid():08}", False
+
+    def write(self, value):
+        if not self.is_ready:
+            os.makedirs(self.folder)
+            self.is_ready = True
+        with open(f"{self.folder}/values", "a") as file:
+            print(value, file=file)
+
+
+def late_folder():
+    optimizer, journal = adam(), Journal()
+    for at in resumable(range(12)):
+        journal.write(update(optimizer, data[at:]))
+
+
+def edited_samples():
+    """Another list shares the samples, of which few are edited."""
+    optimizer, samples = adam(), [{"scale": 1.0} for _ in range(3000)]
+    shared = samples[1:]
+    for at in resumable(range(12)):
+        samples[2 + at % 3]["scale"] += 0.5
+        update(optimizer, data * sum(each["scale"] for each in shared[:5]))
+
+
+class Jitter:
+    def __init__(self):
+        self.numbers, self.choices = np.random.default_rng(7), [random.Random(1)]
+
+    def __call__(self, row):
+        return row + self.numbers.normal() + self.choices[0].random()
+
+
+class Augmented(TensorDataset):
+    def __getitem__(self, index):
+        return self.transforms[0](super().__getitem__(index)[0])
+
+
+def transform_with_generator():
+    optimizer, dataset = adam(), Augmented(data)
+    dataset.transforms = [Jitter()]
+    loader = DataLoader(dataset, 4, num_workers=2, persistent_workers=True)
+    for _ in resumable(range(3)):
+        for rows in resumable(loader):
+            update(optimizer, rows)
+
+
+def result_in_a_variable():
+    optimizer, loader, numbers = adam(), resumable(DataLoader(data, 4, shuffle=True, generator=torch.Generator().manual_seed(1))), []
+    assert isinstance(loader, DataLoader) and next(iter(loader)).shape == (loader.batch_size, 8)
+    for epoch in resumable(range(12 // len(loader))):
+        for number, rows in enumerate(loader):
+            update(optimizer, rows)
+            numbers.append(epoch * len(loader) + number)
+    return numbers
+
+
+done(model, losses, globals()[sys.argv[1]]())
