@@ -42,6 +42,7 @@ nav:
       - docs/performance.md
       - docs/guides/starting.md
       - docs/guides/preflight.md
+      - docs/guides/rehearsal.md
       - docs/troubleshooting.md
       - CHANGELOG.md
   - Frameworks:

@@ -24,17 +24,48 @@ import picocli.CommandLine.Spec;
     description = {
       "Check that a job can run on this node, without starting it.",
       "Takes the flags and the command of muster run. With GPUs, it ends with a trial: a small run"
-          + " in which a rank is killed."
+          + " in which a rank is killed. With --rehearse, it runs your script instead."
     },
     footer = {
       "",
-      "Exit code: 0 if a run can start, 1 otherwise.",
+      "Exit code: 0 if a run can start, or the rehearsal has found no fault; 1 otherwise.",
       "",
       "Examples:",
       "  muster check",
-      "  muster check --name llama --checkpoints /shared/llama --nnodes 4 --elastic train.py"
+      "  muster check --name llama --checkpoints /shared/llama --nnodes 4 --elastic train.py",
+      "  muster check --rehearse --nproc-per-node 2 train.py --lr 0.1"
     })
 final class CheckCommand implements Callable<Integer> {
+  /** The other flags of a run concern its name, its storage, its other nodes or its console. */
+  private static final List<String> REHEARSED =
+      List.of(
+          "--nproc-per-node",
+          "-m",
+          "--module",
+          "--no-python",
+          "--managed",
+          "--preload",
+          "--no-preload",
+          "--seed",
+          "--elastic",
+          "--spares",
+          "--resume-args",
+          "--resume-glob",
+          "--background-saves",
+          "--on-loss-spike",
+          "--max-bad-batches",
+          "--mesh",
+          "--tp",
+          "--pp",
+          "--cp",
+          "--ep",
+          "--elastic-batch",
+          "--role",
+          "--virtual-local-rank",
+          "--store",
+          "--config",
+          "-D");
+
   @Mixin private HelpOption help;
   @Spec private CommandSpec spec;
 
@@ -43,6 +74,13 @@ final class CheckCommand implements Callable<Integer> {
       negatable = true,
       description = "Run the trial also on CPUs, or not at all.")
   private Boolean trial;
+
+  @Option(
+      names = "--rehearse",
+      description =
+          "Train some steps of COMMAND on this node, kill all ranks, resume, and compare the redone"
+              + " steps with their first time. Replaces the other checks.")
+  private boolean rehearse;
 
   @Option(
       names = "--report",
@@ -59,7 +97,11 @@ final class CheckCommand implements Callable<Integer> {
   @Override
   public Integer call() throws IOException, InterruptedException {
     var check = new NodeCheck(job(), finding -> print(CheckTable.line(finding)));
-    check.inspect();
+    if (rehearse) {
+      check.rehearse(rehearsedLine());
+    } else {
+      check.inspect();
+    }
     boolean tries = trial == null ? check.hasGpus() && check.isReady() : trial;
     if (tries) {
       check.trial();
@@ -72,13 +114,24 @@ final class CheckCommand implements Callable<Integer> {
   }
 
   /** A pasted line may still begin with {@code muster run}. */
-  private Optional<PlannedJob> job() throws IOException {
+  private List<String> runWords() {
     int run = words.indexOf("run");
     boolean pasted = run == 0 || run == 1 && words.getFirst().matches("(.*/)?muster");
+    return words.subList(pasted ? run + 1 : 0, words.size());
+  }
+
+  private Optional<PlannedJob> job() throws IOException {
     return words.isEmpty()
         ? Optional.empty()
-        : Optional.of(
-            MusterCommand.parseRun(words.subList(pasted ? run + 1 : 0, words.size())).plan());
+        : Optional.of(MusterCommand.parseRun(rehearse ? rehearsedLine() : runWords()).plan());
+  }
+
+  private List<String> rehearsedLine() {
+    var line = RunLine.of(MusterCommand.withoutLauncher(runWords()));
+    if (line.command().isEmpty() || line.value("--class").isPresent()) {
+      throw UserError.usage("--rehearse needs the line of a run with a PyTorch script");
+    }
+    return line.only(REHEARSED).words();
   }
 
   private void write(NodeCheck check, Path file) {

@@ -113,6 +113,12 @@ public final class MusterCommand implements Runnable {
     return line.getSubcommands().get("run").getCommand();
   }
 
+  /** Returns these words that follow {@code muster run}, with another launcher's line as flags. */
+  static List<String> withoutLauncher(List<String> words) {
+    var run = CommandLine.Model.CommandSpec.forAnnotatedObject(RunCommand.class);
+    return new LaunchLine(run, System.getenv(), _ -> {}).translate(words);
+  }
+
   /** Turns another launcher's line into flags of {@code muster run}. */
   private static String[] withoutLauncher(CommandLine line, String[] arguments) {
     if (arguments.length == 0 || !arguments[0].equals("run")) {

@@ -146,6 +146,20 @@ record RunLine(List<String> flags, List<String> command) {
             Stream.concat(Stream.of("-D" + key + "=" + value), flags.stream()).toList(), command);
   }
 
+  /** Returns the line with only these flags, and with no key that concerns checkpoints. */
+  RunLine only(List<String> names) {
+    var kept = new ArrayList<String>();
+    for (int next = 0; next < flags.size(); ) {
+      var flag = flagAt(flags, next, find(RUN, flags.get(next)));
+      boolean isStorage = String.join("", flag).startsWith("-Dmuster.checkpoint.");
+      if (names.contains(name(flag.getFirst())) && !isStorage) {
+        kept.addAll(flag);
+      }
+      next += flag.size();
+    }
+    return new RunLine(List.copyOf(kept), command);
+  }
+
   /** Returns all words that follow {@code muster run}. */
   List<String> words() {
     var words = new ArrayList<>(flags);

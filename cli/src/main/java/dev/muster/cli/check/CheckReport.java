@@ -7,7 +7,10 @@ import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
 
-/** The file that a user sends with a problem. It has no argument of the script, and no secret. */
+/**
+ * The file that a user sends with a problem. Apart from a rehearsal's output, it has no argument of
+ * the script, and no secret.
+ */
 final class CheckReport {
   private static final String RELEVANT = "(NCCL|RCCL|CUDA|HIP|ROCR|TORCH|PYTORCH|GLOO|FI|UCX)_.*";
   private static final String SECRET = ".*(TOKEN|SECRET|PASS|CREDENTIAL|_KEY).*";

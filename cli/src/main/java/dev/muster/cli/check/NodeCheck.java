@@ -108,6 +108,19 @@ public final class NodeCheck {
     }
   }
 
+  /**
+   * Kills and resumes the job's own script, and compares the steps that it redoes.
+   *
+   * @param words the flags of {@code muster run} that concern one node, and the script
+   */
+  public void rehearse(List<String> words) throws InterruptedException {
+    try {
+      trialOutput = Rehearsal.run(words, python, this::add);
+    } catch (IOException e) {
+      add(Finding.fail(RehearsalPlan.SUBJECT, "cannot run: " + e + "; make /tmp writable"));
+    }
+  }
+
   /** Records and shows a finding. */
   public void add(Finding finding) {
     findings.add(finding);

@@ -1,16 +1,14 @@
 package dev.muster.cli.check;
 
 import dev.muster.cli.console.Figures;
-import dev.muster.cli.process.JavaCommand;
 import dev.muster.protocol.run.Recovery;
 import dev.muster.protocol.run.Result;
 import dev.muster.protocol.run.RunFiles;
-import dev.muster.protocol.run.RunFolder;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
-import java.util.Comparator;
+import java.util.List;
 import java.util.Optional;
 
 /**
@@ -27,16 +25,10 @@ record RecoveryTrial(Finding finding, String output) {
       "; please send us the report, and run without --elastic meanwhile";
 
   static RecoveryTrial run(JobPython python, int ranks) throws IOException, InterruptedException {
-    var scratch = Files.createTempDirectory("muster-check-");
-    try {
-      var folder = new RunFolder(scratch.resolve(scratch.getFileName()));
-      var ran = Invocation.of(command(python, ranks, scratch, folder), LIMIT);
-      var result = RunFiles.read(folder.result(), Result.class);
+    try (var scratch = ScratchRun.create()) {
+      var ran = Invocation.of(command(python, ranks, scratch), LIMIT);
+      var result = RunFiles.read(scratch.folder().result(), Result.class);
       return new RecoveryTrial(judge(ran, result, ranks), ran.output());
-    } finally {
-      try (var files = Files.walk(scratch)) {
-        files.sorted(Comparator.reverseOrder()).forEach(file -> file.toFile().delete());
-      }
     }
   }
 
@@ -54,31 +46,17 @@ record RecoveryTrial(Finding finding, String output) {
     return JobPython.client().resolve("muster/_preflight/trial.py");
   }
 
-  /** Nothing may tie the run to the job's rendezvous, its storage or the user's list of runs. */
-  private static ProcessBuilder command(JobPython python, int ranks, Path scratch, RunFolder folder)
+  private static ProcessBuilder command(JobPython python, int ranks, ScratchRun scratch)
       throws IOException {
-    var script = scratch.resolve("trial.py");
-    Files.copy(source(), script);
-    var builder =
-        new ProcessBuilder(
-            JavaCommand.service(
-                "run",
-                "--standalone",
-                "--elastic",
-                "--nproc-per-node=" + ranks,
-                "--run-dir=" + folder.root(),
-                "--max-restarts=0",
-                "--preemption-notices=none",
-                "--fail=rank=%d@step=%d".formatted(ranks - 1, KILLED_AT),
-                "-Dmuster.checkpoint.memory-every=2",
-                script.toString()));
-    var environment = builder.environment();
-    environment.putAll(python.environment());
-    environment.keySet().removeIf(name -> name.matches("PET_.*|MUSTER_(TOKEN|LAUNCH)"));
-    environment.put("PYTHON_EXEC", python.interpreter());
-    environment.put("XDG_CONFIG_HOME", scratch.toString());
-    environment.put("XDG_STATE_HOME", scratch.toString());
-    return builder;
+    var script = Files.copy(source(), scratch.root().resolve("trial.py"));
+    var words =
+        List.of(
+            "--elastic",
+            "--nproc-per-node=" + ranks,
+            "--fail=rank=%d@step=%d".formatted(ranks - 1, KILLED_AT),
+            "-Dmuster.checkpoint.memory-every=2",
+            script.toString());
+    return scratch.command(words, python);
   }
 
   private static Finding judge(Invocation ran, Optional<Result> ended, int ranks) {
