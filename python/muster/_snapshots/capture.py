@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import ctypes
 import functools
 import io
 import os
@@ -23,6 +24,7 @@ CAN_SKIP_DATA = hasattr(torch.serialization, "skip_data")  # from PyTorch 2.5 on
 RECORD = re.compile(rb"/data/(\d+)")  # in the zip header before a storage
 CLASS = re.compile(rb"c([A-Za-z_][\w.]{0,200})\n([\w.]{1,200})\n")  # in a pickle of protocol 2
 HEADER_BYTES_MAX = 16 << 10
+PICKLE_BYTES_MAX = 16 << 20  # that are searched for classes
 FIRST = -51  # PyTorch's own taggers have priorities from 10 on, and no two may be equal
 
 _saving = threading.local()
@@ -71,8 +73,8 @@ class Capture:
             shutil.rmtree(self._folder, ignore_errors=True)
 
     def archives(self) -> dict[str, _Archive]:
-        """Before `files`. Returns what `torch.save` has written, by relative path."""
-        inodes = {str(path.relative_to(self._folder)): path.stat().st_ino for path in self._folder.rglob("*")}
+        """Before `files`. Returns what `torch.save` has written, by relative path, if PyTorch can load that without its tensors."""
+        inodes = {str(path.relative_to(self._folder)): path.stat().st_ino for path in self._folder.rglob("*") if CAN_SKIP_DATA}
         return {name: self._archives[inode] for name, inode in inodes.items() if inode in self._archives}
 
     def _content(self, path: Path) -> Content:
@@ -160,12 +162,12 @@ class _Archive:
 
     def classes(self) -> set[tuple[str, str]]:
         """Returns the module and the name of each class or function in the pickle."""
-        found = {(module.decode(), name.decode()) for module, name in CLASS.findall(self._written[0])}
+        found = {(module.decode(), name.decode()) for module, name in CLASS.findall(self._written[0], 0, PICKLE_BYTES_MAX)}
         return {each for each in found if each[0] in sys.modules}
 
     def load_without_tensors(self) -> None:
         """The file's holes take no memory, and read as zeros."""
-        file = os.memfd_create("muster-trial")
+        file = ctypes.CDLL(None).memfd_create(b"muster-trial", 0)  # portable builds of Python lack `os.memfd_create`
         for written, (_, size) in zip(self._written, [*self._holes, (0, 0)]):
             os.write(file, written)
             os.lseek(file, size, os.SEEK_CUR)
