@@ -26,6 +26,11 @@ final class Rehearsal {
   /** The whole rehearsal should take at most so many times as long as the way to the first cut. */
   private static final int STARTS = 3;
 
+  /** A run that takes longer to its next cut than both of these stands still. */
+  private static final Duration PATIENCE = Duration.ofMinutes(5);
+
+  private static final int PATIENCE_STARTS = 10;
+
   private static final Duration LOOK = Duration.ofMillis(20);
   private static final Pattern OF_MUSTER =
       Pattern.compile("(?:muster: |^[0-9:.]{12}  )(.*(?:because|would fail|has restored).*)");
@@ -102,13 +107,21 @@ final class Rehearsal {
     long beganNs = System.nanoTime();
     long startNs = 0;
     long roundBeganNs = 0;
+    long cutNs = 0;
     while (!process.waitFor(LOOK)) {
       var waiting = takeCut();
+      long nowNs = System.nanoTime() - beganNs;
       if (waiting.isEmpty()) {
+        if (startNs > 0
+            && nowNs - cutNs > Math.max(PATIENCE.toNanos(), PATIENCE_STARTS * startNs)) {
+          return plan.failed(
+              "it has not made 15 steps in %s s"
+                  .formatted(Duration.ofNanos(nowNs - cutNs).toSeconds()));
+        }
         continue;
       }
       var cut = waiting.get();
-      long nowNs = System.nanoTime() - beganNs;
+      cutNs = nowNs;
       if (startNs == 0) {
         startNs = nowNs;
         roundBeganNs = nowNs;
