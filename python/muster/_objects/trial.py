@@ -30,8 +30,6 @@ EFFECTS = (
     *("os.posix_spawn", "os.kill", "shutil.", "subprocess.", "socket.connect", "socket.send", "sqlite3.connect"),
 )
 
-Loads = Mapping[str, Callable[[], object]]  # by the name under which the user knows the value
-
 
 class _Effect(BaseException):
     """The load would change something outside its process, so the trial cannot judge it."""
@@ -45,10 +43,11 @@ class Trial:
         self._tried: set[tuple[str, str]] = set()
         self._waiting: list[threading.Thread] = []
 
-    def begin(self, classes: Iterable[tuple[str, str]], loads: Callable[[], Loads]) -> None:
+    def begin(self, classes: Iterable[tuple[str, str]], loads: Callable[[], Mapping[str, Callable[[], object]]]) -> None:
         """Does nothing unless one of the classes is new.
 
-        classes: of the saved objects, each by its module and its name"""
+        classes: of the saved objects, each by its module and its name
+        loads: returns each load under the name by which the user knows the value"""
         new = {each for each in classes if each[0].partition(".")[0].strip("_") not in KNOWN} - self._tried
         self._tried |= new
         if not new:
@@ -79,7 +78,7 @@ class Trial:
             self._waiting.pop().join(SECONDS)
 
 
-def _try_each(loads: Callable[[], Loads], pipe: int) -> NoReturn:
+def _try_each(loads: Callable[[], Mapping[str, Callable[[], object]]], pipe: int) -> NoReturn:
     try:
         _isolate(pipe)
         for name, load in loads().items():

@@ -94,7 +94,7 @@ def _forget_training(ended: Ended | None) -> None:
     _training, _ended = None, ended
 
 
-def _from_beginning(items: Iterable[Any] | None, record: dict[str, Any], depth: int) -> Iterable[Any] | None:
+def _from_beginning(record: dict[str, Any], depth: int, items: Iterable[Any] | None) -> Iterable[Any] | None:
     """A script that has loaded its own checkpoint begins its range later, but the snapshot's position counts from the former start."""
     beginning = next(iter(record.get("beginnings", [record.get("beginning")])[depth:]), None)
     return range(beginning, items.stop, items.step) if isinstance(items, range) and beginning is not None else items
@@ -329,7 +329,7 @@ class Loops(Training):
     def _resume(self, record: dict[str, Any], level: Level, depth: int) -> bool:
         """Returns whether the snapshot was taken in this loop, and not in an inner one."""
         level.epoch, level.done, _ = record["levels"][depth]
-        level.items = _from_beginning(level.items, record, depth)
+        level.items = _from_beginning(record, depth, level.items)
         is_innermost = depth == len(record["levels"]) - 1
         with self._loading():
             self._read(record, is_innermost)
