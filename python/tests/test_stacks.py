@@ -34,7 +34,8 @@ def test_a_sample_shows_a_waiting_thread_and_keeps_none_of_its_variables_alive()
     try:
         while not (watched.status().sleeps and watched.sample().own.f_code.co_name == "wait"):
             pass
-        assert stacks.is_within(watched.sample().acting, (__file__,))
+        held = watched.sample()
+        assert stacks.is_within(held.acting, (__file__,))
         assert watched.switches() > 0
         assert not watched.waits_for_child()
         ends.set()
@@ -46,5 +47,5 @@ def test_a_sample_shows_a_waiting_thread_and_keeps_none_of_its_variables_alive()
 
 
 def test_only_one_module_reads_the_frames_of_other_threads() -> None:
-    readers = [file for file in PACKAGE.rglob("*.py") if "_current_frames(" in file.read_text(encoding="utf-8")]
+    readers = [file for file in PACKAGE.rglob("*.py") if "sys._current_frames" in file.read_text(encoding="utf-8")]
     assert readers == [Path(stacks.__file__)]

@@ -6,22 +6,34 @@ import os
 import sys
 import threading
 import weakref
-from types import FrameType
+from collections.abc import Iterator
+from itertools import accumulate, chain, repeat, starmap, takewhile
+from operator import attrgetter, methodcaller
+from types import CodeType, FrameType
 from typing import NamedTuple
 
 STAT_BYTES = 400
 BACKWARD = "/torch/autograd/"
 
 
+class Frame(NamedTuple):
+    """A copy of a frame without its variables."""
+
+    f_code: CodeType
+    f_lasti: int
+    f_lineno: int
+    f_back: Frame | None
+
+
 class Sample(NamedTuple):
-    """The innermost frames at one moment; None if the thread has ended. Keep no sample, since frames keep their tensors alive.
+    """The innermost frames; None if the thread has ended.
 
     own: of the watched thread
     acting: the same, or that of the thread that runs Python code of the backward pass for it
     """
 
-    own: FrameType | None
-    acting: FrameType | None
+    own: Frame | None
+    acting: Frame | None
 
 
 class Status(NamedTuple):
@@ -47,16 +59,20 @@ class WatchedThread:
         return cls(threading.get_ident(), threading.get_native_id())
 
     def sample(self) -> Sample:
-        frames = sys._current_frames()
-        try:
-            own = frames.get(self.thread_id)
-            return Sample(own, self._acting(frames) if own and BACKWARD in own.f_code.co_filename else own)
-        finally:
-            del frames  # it holds this frame, and that cycle would keep the tensors of the others alive
+        own = _copy_of_stack(self.thread_id)
+        helper = self._helper() if own and BACKWARD in own.f_code.co_filename else None
+        return Sample(own, (helper and _copy_of_stack(helper)) or own)
 
-    def _acting(self, frames: dict[int, FrameType]) -> FrameType:
-        known = self.thread_id, threading.main_thread().ident
-        return next((each for ident, each in frames.items() if ident not in known and _is_of_native_thread(each)), frames[self.thread_id])
+    def _helper(self) -> int | None:
+        """Returns the thread that runs Python code of the backward pass."""
+        others = set(chain.from_iterable(_all_frames())) - {self.thread_id, threading.main_thread().ident}
+        return next((each for each in others if _is_of_native_thread(_copy_of_stack(each))), None)
+
+    def frames(self) -> list[FrameType]:
+        """Returns the frames themselves, the innermost first, from those of the backward pass on. Only for a thread that stands still."""
+        own, acting = self.sample()
+        threads = [self.thread_id] if acting is own else [self._helper(), self.thread_id]
+        return [frame for each in threads for frame in _stack(each)]
 
     def status(self) -> Status:
         """The file stays open, since each system call hands the interpreter over."""
@@ -80,13 +96,31 @@ class WatchedThread:
             return False
 
 
-def _is_of_native_thread(frame: FrameType) -> bool:
-    while frame.f_back:
+def _all_frames() -> Iterator[dict[int, FrameType]]:
+    return starmap(sys._current_frames, [()])
+
+
+def _stack(thread_id: int | None) -> Iterator[FrameType]:
+    innermost = map(methodcaller("get", thread_id), _all_frames())
+    return takewhile(bool, accumulate(chain(innermost, repeat("f_back")), getattr))
+
+
+def _copy_of_stack(thread_id: int) -> Frame | None:
+    """A frame that is held while its function returns keeps its tensors alive. Autograd then copies a gradient that it would have
+    taken over, and Colossal-AI has freed that gradient's memory. These iterators run no byte code, so the thread cannot move."""
+    frame = None
+    for place in reversed(list(map(attrgetter("f_code", "f_lasti", "f_lineno"), _stack(thread_id)))):
+        frame = Frame(place[0], place[1], place[2], frame)
+    return frame
+
+
+def _is_of_native_thread(frame: Frame | None) -> bool:
+    while frame and frame.f_back:
         frame = frame.f_back
-    return not frame.f_code.co_filename.endswith("/threading.py")
+    return frame is not None and not frame.f_code.co_filename.endswith("/threading.py")
 
 
-def is_within(frame: FrameType | None, places: tuple[str, ...]) -> bool:
+def is_within(frame: Frame | None, places: tuple[str, ...]) -> bool:
     """Whether this frame or one of its callers is in a file with such a part in its path."""
     while frame and not any(part in frame.f_code.co_filename for part in places):
         frame = frame.f_back

@@ -6,14 +6,14 @@ import enum
 import functools
 import threading
 import time
-from types import CodeType, FrameType
+from types import CodeType
 from typing import Optional, Set
 
 from . import work
 from .page import Phase
 from .pending import collective_pending, gpu_is_busy, uses_gpu
 from .sampling import LOOK_SECONDS, Sampling
-from .stacks import BACKWARD, WatchedThread, is_within
+from .stacks import BACKWARD, Frame, WatchedThread, is_within
 
 LOOKS_PER_HANG = 60
 
@@ -192,7 +192,7 @@ class PhaseWatch:
         return self._thread.status().sleeps
 
 
-def _calls_wait(frame: Optional[FrameType]) -> bool:
+def _calls_wait(frame: Optional[Frame]) -> bool:
     """The `wait` of an asynchronous collective leaves no frame of PyTorch. That of an event or a process has frames of its own."""
     return frame is not None and "wait" in frame.f_code.co_names and frame.f_lineno in _lines_with_wait(frame.f_code)
 
@@ -213,7 +213,7 @@ def _in_child_call(frame):
     return frame is not None and frame.f_code.co_filename.endswith(CHILD_CALLS)
 
 
-def _joins(frame: FrameType) -> bool:
+def _joins(frame: Frame) -> bool:
     """Whether it waits for the end of a thread."""
     return any(each is not None and each.f_code is threading.Thread.join.__code__ for each in (frame, frame.f_back))
 

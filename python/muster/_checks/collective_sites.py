@@ -5,8 +5,9 @@ from __future__ import annotations
 import linecache
 import os
 import re
-from types import FrameType
 from typing import NamedTuple
+
+from .._agent import stacks
 
 C10D = "/torch/distributed/distributed_c10d.py"
 BACKWARD = "backward"
@@ -25,7 +26,7 @@ class Frame(NamedTuple):
     function: str
 
 
-def stack_of(frame: FrameType | None) -> list[Frame]:
+def stack_of(frame: stacks.Frame | None) -> list[Frame]:
     """Returns the stack of a running thread, from `frame` outwards."""
     stack = []
     while frame:

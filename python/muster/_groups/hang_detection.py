@@ -3,11 +3,10 @@
 from __future__ import annotations
 
 import time
-from types import FrameType
 
 import torch
 
-from .._agent.stacks import WatchedThread
+from .._agent.stacks import Frame, WatchedThread
 from .._agent.watch import WAITS
 
 LEAVES = "/muster/_groups/groups.py"  # and waits for the threads of the group
@@ -33,7 +32,7 @@ class StuckWatch:
 
         progress: changes while others work for the thread, as autograd's threads do"""
         frame, status = self._thread.sample().own, self._thread.status()
-        place = (id(frame), frame and frame.f_lasti, status.ticks, progress)
+        place = (frame, status.ticks, progress)
         waits = frame is not None and any(part in frame.f_code.co_filename for part in (*WAITS, LEAVES))
         if not (waits and status.sleeps) or place != self._place:
             self._place, self._since = place, time.monotonic()
@@ -55,7 +54,7 @@ class GpuStuckWatch:
 
         progress: changes while others work for the thread, as autograd's threads do"""
         frame = self._thread.sample().own
-        place = (id(frame), frame and frame.f_lasti, progress)
+        place = (frame, progress)
         if place != self._place:
             self._place, self._since = place, time.monotonic()
         return time.monotonic() - self._since > GPU_PATIENCE_SECONDS and (_in_group(frame) or self.gpu_is_busy())
@@ -68,7 +67,7 @@ class GpuStuckWatch:
             return True
 
 
-def _in_group(frame: FrameType | None) -> bool:
+def _in_group(frame: Frame | None) -> bool:
     while frame and frame.f_code.co_filename.endswith("/threading.py"):
         frame = frame.f_back
     return frame is not None and any(part in frame.f_code.co_filename for part in (*WAITS, LEAVES, ABORTS, "/torch/cuda/"))

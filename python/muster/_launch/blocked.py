@@ -46,7 +46,7 @@ class BlockedWatch:
 
 
 def _stack_of(thread: WatchedThread) -> list[traceback.FrameSummary]:
-    stack = traceback.StackSummary.extract(traceback.walk_stack(thread.sample().own), lookup_lines=False)
+    stack = traceback.StackSummary.extract(((each, each.f_lineno) for each in thread.frames()), lookup_lines=False)
     return [each for each in reversed(stack) if not each.filename.startswith(RELAYS)]
 
 

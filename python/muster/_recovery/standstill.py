@@ -9,7 +9,6 @@ from __future__ import annotations
 import collections
 import os
 import time
-import traceback
 from collections.abc import Callable
 from types import FrameType
 
@@ -81,8 +80,7 @@ class StandstillWatch:
             self._rounds.clear()
             self._page.reveal(False)
         elif self._round != former and now - self._since >= self._seconds:
-            threads = [frame] if acting in (frame, None) else [acting, frame]
-            self._page.reveal(self._is_stuck([each for top in threads for each, _ in traceback.walk_stack(top)]))
+            self._page.reveal(self._is_stuck(self._thread.frames()))
 
     def _works(self) -> bool:
         """Since the last call. A thread that waits for a GPU spins."""
