@@ -7,7 +7,7 @@ needs neither. Ranks that hold the same shards, as under HSDP, each save a part 
 from __future__ import annotations
 
 import collections
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from pathlib import Path
 from typing import Any, Sequence
 
@@ -40,19 +40,24 @@ def are_in(folder: Folder) -> bool:
     return (folder.path / _file_of(0)).exists()
 
 
-def save(model: torch.nn.Module, optimizers: Sequence[Any], folder: Path, of_each_rank: Sequence[Any] = ()) -> None:
+def save(
+    model: torch.nn.Module, optimizers: Sequence[Any], folder: Path, of_each_rank: Sequence[Any] = (), left_out: Collection[int] = ()
+) -> None:
     """Called by all ranks, between two steps. It runs no collective, and copies no tensor.
 
-    of_each_rank: optimizers whose state may differ between the ranks that have the same parameter"""
-    torch.save(state_of(model, optimizers, of_each_rank), folder / _file_of(_rank()))
+    of_each_rank: optimizers whose state may differ between the ranks that have the same parameter
+    left_out: the addresses of parameters that the caller saves"""
+    torch.save(state_of(model, optimizers, of_each_rank, left_out), folder / _file_of(_rank()))
 
 
-def state_of(model: torch.nn.Module, optimizers: Sequence[Any], of_each_rank: Sequence[Any] = (), is_alone: bool = False) -> dict[str, Any]:
+def state_of(
+    model: torch.nn.Module, optimizers: Sequence[Any], of_each_rank: Sequence[Any] = (), left_out: Collection[int] = (), is_alone: bool = False
+) -> dict[str, Any]:
     """Returns what `save` writes.
 
     is_alone: all that this rank needs, for `load_alone`"""
     _reshard(model)
-    own, parameters = _rank(), _saved_parameters(model)
+    own, parameters = _rank(), _saved_parameters(model, left_out)
     writers = dict.fromkeys(parameters, own) if is_alone else _writers(model, parameters)
     entries = {name: {"weights": stored(each).detach(), "states": {}} for name, each in parameters.items() if writers[name] == own}
     names, rest = {id(each): name for name, each in parameters.items()}, []
@@ -68,7 +73,7 @@ def state_of(model: torch.nn.Module, optimizers: Sequence[Any], of_each_rank: Se
     return {"writers": writers, "parameters": entries, "optimizers": rest, "buffers": _buffers(model), "extra": extra}
 
 
-def load(model: torch.nn.Module, optimizers: Sequence[Any], folder: Folder) -> None:
+def load(model: torch.nn.Module, optimizers: Sequence[Any], folder: Folder, left_out: Collection[int] = ()) -> None:
     """Called by all ranks."""
     own = _read(folder, _rank())
     was_in_memory = folder.is_in_memory(_file_of(_rank()))
@@ -76,20 +81,20 @@ def load(model: torch.nn.Module, optimizers: Sequence[Any], folder: Folder) -> N
     folder.fetch([_file_of(each) for each in others])
     if was_in_memory and not folder.is_in_memory(_file_of(_rank())):
         own = _read(folder, _rank())
-    _put(model, optimizers, {_rank(): own, **{each: _read(folder, each) for each in others}})
+    _put(model, optimizers, {_rank(): own, **{each: _read(folder, each) for each in others}}, left_out)
 
 
-def load_alone(model: torch.nn.Module, optimizers: Sequence[Any], saved: dict[str, Any]) -> None:
+def load_alone(model: torch.nn.Module, optimizers: Sequence[Any], saved: dict[str, Any], left_out: Collection[int]) -> None:
     """The inverse of `state_of` with `is_alone`."""
-    _put(model, optimizers, {_rank(): saved})
+    _put(model, optimizers, {_rank(): saved}, left_out)
 
 
-def _put(model: torch.nn.Module, optimizers: Sequence[Any], files: dict[int, Any]) -> None:
+def _put(model: torch.nn.Module, optimizers: Sequence[Any], files: dict[int, Any], left_out: Collection[int]) -> None:
     """files: what the ranks have saved, by rank"""
     for handle in _handles(model):
         handle.reshard(False)  # Accelerate has converted the flat parameter, and FSDP would write the former views back into it
     _reshard(model)
-    own, parameters = files[_rank()], _saved_parameters(model)
+    own, parameters = files[_rank()], _saved_parameters(model, left_out)
     entries = {name: files[writer]["parameters"][name] for name, writer in own["writers"].items()}
     _check({name: each["weights"].shape for name, each in entries.items()}, {name: stored(each).shape for name, each in parameters.items()})
     with torch.no_grad():
@@ -155,8 +160,8 @@ def _reshard(model: torch.nn.Module) -> None:
         layer.reshard()
 
 
-def _saved_parameters(model: torch.nn.Module) -> dict[str, torch.Tensor]:
-    return {name: each for name, each in model.named_parameters() if is_adapted(model, name, each)}
+def _saved_parameters(model: torch.nn.Module, left_out: Collection[int]) -> dict[str, torch.Tensor]:
+    return {name: each for name, each in model.named_parameters() if id(each) not in left_out and is_adapted(model, name, each)}
 
 
 def _writers(model: torch.nn.Module, parameters: dict[str, torch.Tensor]) -> dict[str, int]:

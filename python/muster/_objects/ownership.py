@@ -52,6 +52,7 @@ FRAMEWORKS: tuple[str, ...] = (
     *("transformers.trainer", "transformers.training_args", "transformers.integrations.", "transformers.tokenization"),
     *("accelerate.", "lightning.", "pytorch_lightning.", "lightning_fabric.", "datasets.", "tokenizers."),
     *("torch.nn.parallel.", "torch.utils.data.dataloader.", "torch.distributed.fsdp.fully_sharded_data_parallel.", "deepspeed.runtime."),
+    *(f"colossalai.{each}." for each in ("booster", "zero", "interface", "cluster", "pipeline", "accelerator", "checkpoint_io", "logging")),
 )
 REWIRING = ("transformers.modeling_utils.",)  # adds a hook each time that gradient checkpointing is turned on, as TRL does in each step
 HANDLES_MAX = 8  # in a container that counts as one

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import contextlib
 import gc
+import json
 import os
 import signal
 import sys
@@ -20,6 +21,7 @@ import torch
 from .._patching import LASTING
 
 SECONDS = 60
+ADVICE = "Make its class unpickle, or pass the object to muster.stateless if training does not depend on it"
 # The objects of these packages are known to load. Protocol 2 spells two of the names with underscores around them.
 KNOWN = (
     *("builtins", "builtin", "codecs", "argparse", "collections", "copyreg", "datetime", "itertools", "pathlib", "random", "types"),
@@ -36,10 +38,13 @@ class _Effect(BaseException):
 
 
 class Trial:
-    """say: shows a line, from any thread"""
+    """say: shows a line, from any thread
+
+    unloadable: names the first value that has failed to load; empty if none has
+    """
 
     def __init__(self, say: Callable[[str], None]) -> None:
-        self._say = say
+        self._say, self.unloadable = say, ""
         self._tried: set[tuple[str, str]] = set()
         self._waiting: list[threading.Thread] = []
 
@@ -67,8 +72,10 @@ class Trial:
             for line in iter(lines.readline, "\n"):  # a loader's worker may have inherited the other end
                 if not line:
                     break
+                name, problem = json.loads(line)
+                self.unloadable = self.unloadable or name
                 with contextlib.suppress(OSError):
-                    self._say(line.rstrip())
+                    self._say(f"a resume would fail, because {name} cannot be loaded: {problem}. Training and its snapshots go on. {ADVICE}")
         with contextlib.suppress(ChildProcessError):
             os.waitpid(child, 0)
 
@@ -84,9 +91,7 @@ def _try_each(loads: Callable[[], Mapping[str, Callable[[], object]]], pipe: int
         for name, load in loads().items():
             problem = _problem_of(load)
             if problem:
-                advice = "Make its class unpickle, or pass the object to muster.stateless if training does not depend on it"
-                line = f"a resume would fail, because {name} cannot be loaded: {problem}. Training and its snapshots go on. {advice}\n"
-                os.write(pipe, line.encode(errors="replace"))
+                os.write(pipe, json.dumps([name, problem]).encode() + b"\n")
         os.write(pipe, b"\n")
     finally:
         os._exit(0)

@@ -7,6 +7,8 @@ IF_PRESENT = (
     "wandb.sdk.wandb_config:Config._sanitize",  # lets a script set the configuration of a run that Muster has resumed
 )
 
+OF_COLOSSAL = ("colossalai.zero.low_level:LowLevelZeroOptimizer._force_wait_all_gather",)
+
 # Keys in a row of Weights & Biases.
 OF_WANDB = ("_step", "_timestamp")
 

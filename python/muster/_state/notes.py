@@ -39,6 +39,13 @@ class Notes:
     def noted(self, subject: str) -> bytes | None:
         return self._read(_name_of(subject))
 
+    def open(self, subject: str) -> int:
+        """Returns the descriptor of a note that changes in each step; -1 if the note cannot be written."""
+        try:
+            return os.open(self._folder / _name_of(subject), os.O_WRONLY | os.O_CREAT, 0o600)
+        except OSError:
+            return -1
+
     def has(self, subject: str) -> bool:
         return self.noted(subject) is not None
 

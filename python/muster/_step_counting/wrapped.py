@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import weakref
+from collections.abc import Iterable
 from typing import Any, Callable
 
 import torch
@@ -35,11 +36,13 @@ class Steps:
         self._since_backward: set[int] = set()  # the optimizers that have updated
         self._patches = Patches()
 
-    def begin(self, step: int) -> None:
+    def begin(self, step: int, scaling: Iterable[tuple[Any, str]] = ()) -> None:
+        """scaling: further methods that take a loss and return it scaled, each as a class and a name"""
         global current
         current, self.first, self.count = self, step, step
         self._patches.wrap(torch.autograd, "backward", self._backward)
-        self._patches.wrap(torch.amp.GradScaler, "scale", self._scale)
+        for owner, name in ((torch.amp.GradScaler, "scale"), *scaling):
+            self._patches.wrap(owner, name, self._scale)
 
     def end(self) -> None:
         global current

@@ -48,6 +48,13 @@ class ScriptObjects:
         self.collect: Callable[[], object] = lambda: None
         self.doubt: torch.Tensor | None = None
 
+    def refer_to_parameters(self) -> None:
+        """A variable that holds a parameter then gets that parameter back, and not a copy."""
+        for number, model in enumerate(self.graph.models if self._keeps_results else ()):
+            for name, parameter in model.named_parameters():
+                if id(parameter) not in self.graph.paths:
+                    self.graph.note(f"<model {number}>.{name}", parameter)
+
     def begun(self) -> None:
         """The callbacks have set their hooks, as they do in each process."""
         for node in self.graph.nodes.values():

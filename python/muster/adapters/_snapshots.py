@@ -7,7 +7,6 @@ leaves out: random number generators, the position in the data, and the script's
 from __future__ import annotations
 
 import atexit
-import functools
 import json
 import math
 import os
@@ -27,7 +26,7 @@ from .._launch import restarted_output
 from .._launch.first_training import SKIPS_FIRST
 from .._objects.script_state import named
 from .._objects.trial import Trial
-from .._patching import Patches
+from .._patching import LASTING
 from .._position.findings import OWN_PARTS
 from .._position.positions import binds_size
 from .._recovery import levels, own_errors, own_saves, progress, rank, stop
@@ -47,6 +46,7 @@ from .._tensors.parts import stored
 from ..elastic import PEER_LOST, TRANSPORT, _mentions
 from . import _resuming
 from ._loader_run import LoaderRun, StrictFindings
+from ._resumed_errors import ResumedErrors
 from ._script_objects import InexactError, ScriptObjects
 from ._which_training import Call
 
@@ -111,7 +111,7 @@ class Snapshots:
         self._call, self._name = Call.here(), identity  # the name of the snapshot's training
         self.stages: list[Any] = [[identity, self._call]]
         self._trial, self._unjudged_steps = Trial(self._tell), 0
-        self._first_step = Patches()  # after a resume
+        self._errors = ResumedErrors(self.run.rank, lambda error: _is_lost_peer(error) or _is_outage(error), self._does_not_fit)
         self._signs: list[str] = []  # how this training differs from it
         self._saves = _resuming.follow_own_saves()
         self._has_own = False  # checkpoint of the script that may take the place of the snapshot
@@ -218,7 +218,10 @@ class Snapshots:
             self.run.findings = StrictFindings(self.run.findings, self._data_has_moved)
 
     def _data_has_moved(self) -> None:
-        self._store.choice.leave(f"{MISMATCH} {HAS_OWN} the script has moved on in its data after loading its own checkpoint")
+        self._does_not_fit("the script has moved on in its data after loading its own checkpoint")
+
+    def _does_not_fit(self, reason: str) -> None:
+        self._store.choice.leave(" ".join([MISMATCH, *([HAS_OWN] if self._has_own else []), reason]))
 
     def note_settings(self, objects: Mapping[str, Any]) -> None:
         """Before a load. Where a reload constructs the optimizers and schedulers among these differently, its settings win."""
@@ -282,8 +285,7 @@ class Snapshots:
             Defaults(self._device).load_state_dict(self.record["random"])
         restored = [slot for slots in (self.record["objects"] or {}).get("entries", ()) for slot in slots]
         if restored:
-            self._first_step = Patches()
-            self._first_step.wrap(sys, "excepthook", functools.partial(_explain_error, self.step, named(restored)))
+            self._errors.resumed(self.step, named(restored))
         self._remove_folder()
         self._begin_store()
         rank.say_for_all(f"resumed from the snapshot of step {self.step}")
@@ -343,7 +345,15 @@ class Snapshots:
     def skips_stage(self) -> None:
         """The snapshot is of a later stage, to which the script now goes on."""
         stop.leave()
+        process = os.getpid()
+
+        def exit_now(plain: Callable[[int], None], status: int) -> None:
+            if not status and os.getpid() == process:  # and not a loader's worker
+                self._require_stage()
+            plain(status)
+
         atexit.register(self._require_stage)
+        LASTING.wrap(os, "_exit", exit_now)
         self._objects = self._settings = None
         recorder.follow(None)
 
@@ -385,7 +395,7 @@ class Snapshots:
         if step <= self.run.step:
             return False
         is_wanted, self._is_wanted, self.run.step = self._is_wanted, False, step
-        self._first_step.close()
+        self._errors.passed(step)
         is_due = self._is_on and (self._store.is_due(step, is_wanted) or is_wanted)
         self._unjudged_steps += 1
         if self._unjudged_steps == TRIED_AFTER and not (is_due or self._has_tried):
@@ -407,7 +417,9 @@ class Snapshots:
         stops: all ranks end here, at a last snapshot"""
         is_saved = (self.is_due(step) or stops) and self.save(step, write, last=stops)
         if stops:
-            stop.end(f"stopped after step {step}, " + ("which is saved in a snapshot" if is_saved else "without a snapshot"))
+            unloadable = next(filter(None, gather(self._trial.unloadable)), "")
+            saved = "which is saved in a snapshot" + (f"; a resume will fail until {unloadable} can be loaded" if unloadable else "")
+            stop.end(f"stopped after step {step}, {saved if is_saved else 'without a snapshot'}")
 
     def save(self, step: int, write: Callable[[Path], Any], last: bool = False) -> bool:
         """Returns whether it could. An error skips this snapshot only.
@@ -448,6 +460,7 @@ class Snapshots:
             self._store.skip(step, failure)
         else:
             self._has_saved = True
+            self._errors.end()
             if failed:
                 notes.note(FAILED_SAVES, b"[]")
             if last and self.run.rank == 0:
@@ -506,14 +519,6 @@ def warn_of_ignored(model: torch.nn.Module) -> None:
     if found:
         cause = ddp_ignored.described(found)
         rank.say_for_all(f"a resume from the script's own checkpoint would give all ranks the values of rank 0, although {cause}")
-
-
-def _explain_error(step: int, restored: str, plain: Callable[..., None], kind: type, error: BaseException, trace: Any) -> None:
-    """Around `sys.excepthook`."""
-    if isinstance(error, Exception) and not (_is_lost_peer(error) or _is_outage(error)):
-        cause = f"so its cause may be a value that Muster has restored, and not the script. Restored: {restored}"
-        rank.say(f"the following error has come in the first step after the resume from step {step}, {cause}")
-    plain(kind, error, trace)
 
 
 def _record_of(number: int) -> str:

@@ -11,6 +11,8 @@ import torch.distributed as dist
 from muster import resumable
 from resumed_probe import done, step
 from torch import nn
+from torch.distributed.device_mesh import init_device_mesh
+from torch.distributed.fsdp import fully_shard
 from torch.utils.data import DataLoader, TensorDataset
 
 torch.multiprocessing.set_start_method("fork")  # or a loader's workers would run this script
@@ -102,6 +104,59 @@ def stages():
     teacher = copy.deepcopy(head).weight.detach().mean(0) + loss
     loss = train(adam(encoder), teacher, 4)
     return train(adam(), loss, 9), teacher.tolist()
+
+
+def skipped_stage():
+    """The script keeps its own result of the first stage, and then leaves that stage out."""
+    file = f"stage{dist.get_rank()}.pt"
+    if not os.path.exists(file):
+        first = adam(head)
+        for at in resumable(range(4)):
+            update(first, data[at:])
+        torch.save((model.state_dict(), losses, torch.get_rng_state()), file)
+    weights, losses[:], generator = torch.load(file)
+    model.load_state_dict(weights)
+    torch.set_rng_state(generator)
+    second = adam()
+    for at in resumable(range(8)):
+        update(second, data[at:])
+
+
+def without_last_stage():
+    """After the kill, the script ends before the stage of the snapshot."""
+    for stage in range(1 if os.path.exists("steps0") else 2):
+        optimizer = adam()
+        for at in resumable(range(4)):
+            update(optimizer, stage + data[at:])
+    os._exit(0)
+
+
+def average_of_shards():
+    sharded = fully_shard(nn.Linear(8, 8), mesh=init_device_mesh("cpu", (dist.get_world_size(),)))
+    optimizer, average = adam(sharded), [each.to_local().detach().clone() for each in sharded.parameters()]
+    for at in resumable(range(12)):
+        optimizer.zero_grad()
+        sharded(data[at:]).square().mean().backward()
+        optimizer.step()
+        for mean, each in zip(average, sharded.parameters()):
+            mean.lerp_(each.to_local().detach(), 0.1)
+        step(at + 1)
+    return [each.tolist() for each in average]
+
+
+class Unloadable:
+    def __init__(self):
+        self.count = 0
+
+    def __setstate__(self, state):
+        raise ValueError("no state is accepted")
+
+
+def unloadable():
+    optimizer, notes = adam(), []
+    for at in resumable(range(12)):
+        notes.append(Unloadable())
+        update(optimizer, data[at:])
 
 
 class Endless(DataLoader):

@@ -202,7 +202,7 @@ def test_each_set_up_of_trainer_resumes(tmp_path, words):
     "kind",
     [
         *("logging_generator", "loader_from_counter", "group_added_later", "loader_keeps_iterator", "iterator_made_again", "late_folder"),
-        *("edited_samples", "transform_with_generator", "result_in_a_variable"),
+        *("edited_samples", "transform_with_generator", "result_in_a_variable", "average_of_shards"),
     ],
 )
 def test_each_kind_of_wrapped_loop_resumes(tmp_path, kind):
@@ -211,6 +211,21 @@ def test_each_kind_of_wrapped_loop_resumes(tmp_path, kind):
 
 def test_a_wrapped_loop_resumes_in_each_of_its_stages(tmp_path):
     assert_resumes(tmp_path, "kinds stages", [3, 7, 11])
+
+
+def test_a_wrapped_loop_resumes_after_a_stage_that_the_script_skips(tmp_path):
+    assert_resumes(tmp_path, "kinds skipped_stage", [7, 11])
+
+
+def test_a_wrapped_loop_that_never_comes_to_its_saved_stage_does_not_succeed(tmp_path):
+    job = Job(tmp_path / "killed", "kinds without_last_stage").start(7).start(code=FENCED)
+    assert "the script has ended before the loop in which step 6 was saved" in job.said()
+
+
+def test_the_stop_of_a_wrapped_loop_names_what_cannot_be_loaded(tmp_path, monkeypatch):
+    job = Job(tmp_path / "stopped", "kinds unloadable")
+    stop_after_three_steps(job, monkeypatch)
+    assert "which is saved in a snapshot; a resume will fail until `notes` can be loaded" in job.output()
 
 
 @pytest.mark.parametrize("words", ["pipeline", "zero3", "zero2 bf16"])
@@ -236,12 +251,16 @@ def test_the_frozen_base_is_not_among_the_shards_on_gpus(tmp_path, version):
     assert len(torch.load(job.folder / "snapshot1")[2]["muster/shards-1.pt"]) < 2 * len(job.result(1)["weights"])
 
 
-def assert_stops_at_a_snapshot(folder, monkeypatch, line):
-    calm, job = Job(folder / "calm", line, with_muster=False).start(), Job(folder / "stopped", line)
+def stop_after_three_steps(job, monkeypatch):
     with monkeypatch.context() as stopping:
         stopping.setattr(stop, "reached", lambda: "3" in Path(f"steps{os.environ['RANK']}").read_text().split())
         stopping.setattr(stop, "end", lambda text: print(text) or torch.distributed.barrier() or os._exit(0))
         job.start()
+
+
+def assert_stops_at_a_snapshot(folder, monkeypatch, line):
+    calm, job = Job(folder / "calm", line, with_muster=False).start(), Job(folder / "stopped", line)
+    stop_after_three_steps(job, monkeypatch)
     assert "stopped after step 3, which is saved in a snapshot" in job.output()
     assert job.checkpoints() == []
     assert job.start().steps() == calm.steps()

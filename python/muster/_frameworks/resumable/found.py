@@ -25,6 +25,7 @@ from ..._objects.ownership import (
 )
 from ..._objects.walker import Walker, unused
 from ..rewritten.passes import is_loader
+from . import colossal
 from .items import Kept, unwrapped
 
 WRAPPERS = ("accelerate.optimizer.", "lightning.fabric.wrappers.", "lightning_fabric.wrappers.")  # they only pass an optimizer's calls on
@@ -37,9 +38,10 @@ class Found(Walker):
 
     optimizers: whose `state_dict` has their state
     sharding: those that leave this rank's part to their `optim`
+    boosted: the wrappers of Colossal-AI around optimizers
     stateful: by path, the gradient scalers
     iterators: by path, those that cannot be copied, such as generators
-    kept: by path, what the script has wrapped in `resumable` before its loop
+    kept: by path, objects whose state counts as the script's, although only a wrapper leads to them
     slots: by an iterator's address, where it is held
     """
 
@@ -49,6 +51,7 @@ class Found(Walker):
         self.optimizers: list[torch.optim.Optimizer] = []
         self.sharding: list[Any] = []
         self.wrappers: list[Any] = []
+        self.boosted: list[Any] = []
         self.stateful: dict[str, Any] = {}
         self.loaders: dict[str, Any] = {}
         self.iterators: dict[str, Any] = {}
@@ -104,6 +107,10 @@ class Found(Walker):
         else:
             if issubclass(kind, torch.amp.GradScaler):
                 self.stateful[path] = value
+            elif comes_from(kind, colossal.SCALER):  # its `state_dict` lacks its counters
+                self.kept[path] = value
+            elif comes_from(kind, colossal.WRAPPER):
+                self.boosted.append(value)
             self._enter_attributes(path, value)
 
     def _enter_attributes(self, path: str, value: Any) -> None:

@@ -25,7 +25,7 @@ from ..._step_counting import origin, wrapped
 from ...adapters import Obstacle, _resuming
 from ...adapters._script_objects import InexactError, ScriptObjects
 from .. import shards
-from . import rebinding, stages, streams, variables
+from . import colossal, rebinding, stages, streams, variables
 from .found import Found
 from .frames import Frames
 from .nesting import Loops
@@ -45,7 +45,9 @@ class PlainLoops(Loops):
         self._caller, self._items, self._frames = caller, items, Frames(caller)
         self._entry = self._frames.entry
         self._clocks = {name for name, each in self._entry.items() if variables.is_reading_of_clock(each)}
-        self._found = Found(self._frames.reachable(), [items] if ownership.is_iterator(type(items)) else [])
+        outlived = stages.outlived(caller)
+        reachable = {name: each for name, each in self._frames.reachable().items() if name not in outlived}
+        self._found = Found(reachable, [items] if ownership.is_iterator(type(items)) else [])
         self._tensors = Tensors(self._found)
         self._objects: ScriptObjects | None = None
         self._streams = self._fetched_from()
@@ -95,13 +97,14 @@ class PlainLoops(Loops):
         roots = Roots({"": self._frames.holder}, found.models, found.optimizers, restored, loop=loop, held=held, loaders=loaders)
         self._objects = ScriptObjects(roots, is_sharded=True, keeps_results=not shards.has_flat_parameters(self._tensors.model))
         self._objects.collect = self._collect
+        self._objects.refer_to_parameters()
         return self._objects
 
     def open(self) -> bool:
         has_trained = _resuming.host_notes().has(_resuming.HAS_TRAINED)
         if not super().open():
             return False
-        self._steps.begin(self.snapshots.run.step)
+        self._steps.begin(self.snapshots.run.step, colossal.scaling())
         self._steps.is_exact = has_trained and bool(self.snapshots.step)
         self._left_out = self.snapshots.record.get("ended", [])[: len(self.snapshots.stages) - 1]
         own_saves.watch_torch_save(self._patches, self._count_of_own_save)

@@ -9,17 +9,30 @@ from __future__ import annotations
 import io
 import weakref
 from collections.abc import Callable, Collection, Sequence
+from types import FrameType
 from typing import Any
 
 import torch
 import torch.distributed as dist
 
+from ..._objects.nodes import attributes_of
 from ..._tensors.memory import view_of
 from ...adapters._snapshots import Snapshots
 from ...adapters._which_training import Call
+from . import variables
 
 BYTES_MAX = 512 << 20  # of all ended stages of a rank. Every loop's end is copied, also if no stage follows
 TOO_LARGE = f"it follows another loop, and Muster keeps only {BYTES_MAX >> 20} MiB of each rank's ended loops"
+
+_optimizers: weakref.WeakSet[Any] = weakref.WeakSet()  # of all ended loops
+
+
+def outlived(frame: FrameType) -> set[str]:
+    """Returns the variables with an optimizer or a schedule of an ended loop that are not read again. A script that skips a finished
+    stage by itself lacks them, so they are no part of a later stage."""
+    ended, found = set(map(id, _optimizers)), variables.read(frame)
+    names = {name for name, each in found.items() if ended & {id(each), id((attributes_of(each) or {}).get("optimizer"))}} if ended else set()
+    return names and names - variables.live(frame).keys()
 
 
 class Ended:
@@ -35,6 +48,7 @@ class Ended:
     ) -> None:
         self.snapshots, self.step, self.states, self.problem = snapshots, step, list(states), problem
         self._optimizers, self._call, self._group = weakref.WeakSet(optimizers), snapshots.stages[-1][1], _group()
+        _optimizers.update(optimizers)
 
     def is_next_epoch(self, optimizers: Collection[Any]) -> bool:
         """Whether the loop that begins now is the last one again, within a loop over epochs that is not wrapped."""

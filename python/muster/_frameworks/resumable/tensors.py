@@ -17,6 +17,7 @@ from ..._tensors.parts import stored
 from ..._tensors.skeleton import leaves
 from ...adapters._script_objects import InexactError
 from .. import shards
+from .colossal import Boosted
 from .found import Found
 
 
@@ -26,7 +27,9 @@ class Tensors:
     def __init__(self, found: Found) -> None:
         self._found = found
         self.model = torch.nn.ModuleList(found.models)
-        known = set(map(id, self.model.parameters()))
+        self._boosted = Boosted(found.boosted)
+        self._chunked = self._boosted.chunked()
+        known = {*map(id, self.model.parameters()), *self._chunked}
         trained = {id(each): each for each in self._trained(found.optimizers)}
         self._loose = [each for address, each in trained.items() if address not in known]
         inner = [each.optim for each in found.sharding]
@@ -46,7 +49,7 @@ class Tensors:
         hooks = [hook for each in self.model.modules() if isinstance(each, DistributedDataParallel) for hook in each._comm_hooks]
         if any(state is not None and not isinstance(state, dist.ProcessGroup) for _, state in hooks):
             return "DDP's communication hook has a state"
-        return None
+        return self._boosted.obstacle()
 
     def knows(self, optimizer: Any) -> bool:
         return any(optimizer is each for each in (*self._found.optimizers, *self._found.sharding, *self._found.wrappers))
@@ -57,17 +60,19 @@ class Tensors:
     def size(self) -> int:
         """Returns the bytes of this rank's weights and optimizer state."""
         states = [each for optimizer in self._found.optimizers for _, each in leaves(list(optimizer.state.values()))]
-        return sum(size_of(stored(each)) for each in (*self.model.parameters(), *self._loose, *states) if torch.is_tensor(each))
+        weights = [each for each in self.model.parameters() if id(each) not in self._chunked]
+        return sum(size_of(stored(each)) for each in (*weights, *self._boosted.shards(), *self._loose, *states) if torch.is_tensor(each))
 
     def save(self, folder: Path, has_used_gradients: Callable[[Any], bool]) -> dict[str, Any]:
         """Returns what is not in the folder."""
         rest = self._rest(has_used_gradients)
-        shards.save(self.model, self._found.optimizers, folder, self._of_each_rank)
+        shards.save(self.model, self._found.optimizers, folder, self._of_each_rank, self._chunked)
         return rest
 
     def state_alone(self, has_used_gradients: Callable[[Any], bool]) -> dict[str, Any]:
         """Returns all that this rank needs, for `load_alone`."""
-        return {**self._rest(has_used_gradients), "shards": shards.state_of(self.model, self._found.optimizers, is_alone=True)}
+        rest = self._rest(has_used_gradients)
+        return {**rest, "shards": shards.state_of(self.model, self._found.optimizers, left_out=self._chunked, is_alone=True)}
 
     def _added_groups(self) -> dict[str, dict[int, list[str]]]:
         added = self._groups.layout()
@@ -78,12 +83,14 @@ class Tensors:
         return added
 
     def _rest(self, has_used_gradients: Callable[[Any], bool]) -> dict[str, Any]:
+        self._boosted.wait()
         used = set(map(id, self._trained(filter(has_used_gradients, self._found.optimizers))))
         unused = {at: each.grad for at, each in enumerate(self._trained(self._found.optimizers)) if id(each) not in used}
         groups = [group for each in self._found.sharding for group in each.param_groups]
         return {
             "added": self._added_groups(),
             "loose": [stored(each).detach() for each in self._loose],
+            "chunks": self._boosted.shards(),
             "gradients": {at: stored(each).detach() for at, each in unused.items() if each is not None},
             "groups": [{key: value for key, value in group.items() if key != "params"} for group in groups],
             "modes": [layer.training for layer in self.model.modules()],
@@ -92,14 +99,19 @@ class Tensors:
         }
 
     def load(self, folder: Folder, rest: dict[str, Any]) -> None:
-        self._groups.follow(rest.get("added", {}))
-        shards.load(self.model, self._found.optimizers, folder)
+        self._prepare(rest)
+        shards.load(self.model, self._found.optimizers, folder, self._chunked)
         self._load_rest(rest)
 
     def load_alone(self, state: dict[str, Any]) -> None:
-        self._groups.follow(state["added"])
-        shards.load_alone(self.model, self._found.optimizers, state["shards"])
+        self._prepare(state)
+        shards.load_alone(self.model, self._found.optimizers, state["shards"], self._chunked)
         self._load_rest(state)
+
+    def _prepare(self, rest: dict[str, Any]) -> None:
+        """Before the optimizers load their state."""
+        self._groups.follow(rest.get("added", {}))
+        self._boosted.load(rest.get("chunks", ()))
 
     @torch.no_grad()
     def _load_rest(self, rest: dict[str, Any]) -> None:

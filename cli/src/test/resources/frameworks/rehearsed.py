@@ -1,6 +1,7 @@
 """A small training with dropout and random augmentation. The argument says how it resumes, or what keeps it from that."""
 
 import ctypes
+import os
 import pathlib
 import sys
 import time
@@ -23,6 +24,17 @@ class Meter:
 
         def __setstate__(self, state):
             raise ValueError("no state is accepted")
+
+
+class Connection:
+    """Only its flag can be restored."""
+
+    is_open = False
+
+    def send(self):
+        if not self.is_open:
+            self.is_open, os.environ["CONNECTED"] = True, "yes"
+        assert os.environ.get("CONNECTED"), "the connection is closed"
 
 
 def build():
@@ -48,12 +60,15 @@ def wrapped():
     model, optimizer = build()
     parallel, loader, native = DistributedDataParallel(model), DataLoader(DATA, 4, shuffle=True, collate_fn=noisy), ctypes.CDLL(None)
     native.srand48(1)
-    native.drand48.restype, meters = ctypes.c_double, []
-    for _ in resumable(range(2)):
+    native.drand48.restype, meters, connection = ctypes.c_double, [], Connection()
+    for epoch in resumable(range(2)):
         meters.append(Meter())
         for rows in resumable(loader):
             meters[-1].total += update(parallel, optimizer, rows * (1 + 9 * native.drand48() if KIND == "native" else 1))
             meters[-1].seconds = time.time()
+            if KIND == "connected":
+                connection.send()
+            assert not (KIND == "faulty" and epoch), "the script has a bug"
             time.sleep(0.02)  # `--fail` follows the reported steps
             pathlib.Path("written").write_text("by the script")
     torch.distributed.destroy_process_group()

@@ -74,17 +74,38 @@ class ResumeRehearsalTest {
         .containsPattern("a resume would fail, because .*meters` cannot be loaded");
   }
 
+  private MusterProcess killed(String kind) {
+    return muster.run(
+        "--nproc-per-node",
+        "2",
+        "-Dmuster.checkpoint.memory-every=10",
+        "--fail",
+        "rank=1@step=14",
+        SCRIPT,
+        kind);
+  }
+
+  @Test
+  void givenRestoredStateThatRaises_whenARankDies_thenTheRunNamesTheStateAndKeepsIt() {
+    var run = killed("connected");
+
+    assertThat(run.awaitResult().exitCode()).as(run.output()).isEqualTo(93);
+    assertThat(run.output())
+        .containsPattern(
+            "cannot resume from step 10, because .*the connection is closed.*connection.is_open.*is kept");
+  }
+
+  @Test
+  void givenBugAfterTheRedoneSteps_whenARankDies_thenTheErrorIsThatOfTheScript() {
+    var run = killed("faulty");
+
+    assertThat(run.awaitResult().exitCode()).as(run.output()).isNotZero();
+    assertThat(run.output()).contains("the script has a bug").doesNotContain("cannot resume from");
+  }
+
   @Test
   void givenStateInNativeCode_whenARankDies_thenTheResultIsInDoubt() {
-    var run =
-        muster.run(
-            "--nproc-per-node",
-            "2",
-            "-Dmuster.checkpoint.memory-every=10",
-            "--fail",
-            "rank=1@step=16",
-            SCRIPT,
-            "native");
+    var run = killed("native");
     var result = run.awaitResult();
     assertThat(result.exitCode()).as(run.output()).isEqualTo(94);
     assertThat(result.inDoubt().getFirst()).contains("its loss is not that of the first time");
