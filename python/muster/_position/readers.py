@@ -118,6 +118,7 @@ class _OwnStateReader(Reader):
     def __init__(self, loader: Any) -> None:
         super().__init__(loader)
         self._has_state, self._is_through = True, False
+        self._is_litdata = any(each.__module__.startswith("litdata.") for each in type(loader).__mro__)
 
     def open(self, anchor: Anchor | None) -> None:
         if anchor and anchor.state:
@@ -142,6 +143,8 @@ class _OwnStateReader(Reader):
             self._is_through = True
             raise
         self._read += 1
+        if self._is_litdata:  # which leaves this set until a pass is exhausted, and would resume the loaded state in the next epoch too
+            self.loader.restore = False
         state = self._state() if self._has_state else None
         self._has_state = state is not None
         if state:

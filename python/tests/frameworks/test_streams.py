@@ -1,6 +1,7 @@
 """The loaders of libraries for streams continue after each batch. They are in the set of libraries `streams`."""
 
 import io
+import itertools
 import sys
 import tarfile
 import types
@@ -25,6 +26,14 @@ def mosaic():
     return streaming
 
 
+def write_chunks(folder):
+    cache = litdata.streaming.Cache(str(folder / "lit"), chunk_size=3)
+    for number in range(SAMPLES):
+        cache[number] = number
+    cache.done()
+    cache.merge()
+
+
 @pytest.fixture(scope="module")
 def folder(tmp_path_factory):
     folder = tmp_path_factory.mktemp("streams")
@@ -34,11 +43,7 @@ def folder(tmp_path_factory):
                 entry = tarfile.TarInfo(f"{number}.cls")
                 entry.size = len(str(number))
                 archive.addfile(entry, io.BytesIO(str(number).encode()))
-    cache = litdata.streaming.Cache(str(folder / "lit"), chunk_size=3)
-    for number in range(SAMPLES):
-        cache[number] = number
-    cache.done()
-    cache.merge()
+    write_chunks(folder)
     with mosaic().MDSWriter(out=str(folder / "mds"), columns={"x": "int"}) as writer:
         for number in range(SAMPLES):
             writer.write({"x": number})
@@ -90,6 +95,21 @@ def test_a_new_process_continues_exactly(folder, name):
         run = entered()
         assert [each for each, _ in steps(built(make), DataPosition(), run, states[step - 1])] == expected[step:], step
         assert verdicts(run) <= {Verdict.SAME}, step
+
+
+@pytest.mark.parametrize("used", [4, 6])
+def test_litdata_begins_its_next_epoch_after_a_resumed_one_that_was_not_exhausted(tmp_path, used):
+    """Lightning stops at the loader's length, or at `limit_train_batches`."""
+    write_chunks(tmp_path)
+    loader = chunks(tmp_path, 0)
+    expected = [batch.tolist() for _ in range(3) for batch in itertools.islice(loader, used)]
+    before, after = DataPosition(), DataPosition()
+    state, loader = before.state(entered()).value, chunks(tmp_path, 0)
+    first = [batch.tolist() for epoch, count in enumerate((used, 2)) for batch in itertools.islice(before.iterate(loader, epoch), count)]
+    after.state(entered()).value.load_state_dict(state.state_dict())
+    loader = chunks(tmp_path, 0)
+    rest = [batch.tolist() for epoch, count in ((1, used - 2), (2, used)) for batch in itertools.islice(after.iterate(loader, epoch), count)]
+    assert first + rest == expected
 
 
 def resampled(folder):
