@@ -49,6 +49,7 @@ class Net(torch.nn.Module):
 
 
 colossalai.launch_from_torch(seed=1)
+print(f"device: {torch.cuda.get_device_name()}")
 plugin = SET_UPS[sys.argv[1]]()
 booster, net = Booster(plugin=plugin), Net()
 optimizer = (HybridAdam if "gemini" in sys.argv[1] else torch.optim.AdamW)([each for each in net.parameters() if each.requires_grad], lr=0.01)

@@ -24,6 +24,7 @@ from my_recipes import CausalAttention, provide_assets
 
 STEPS = int(os.environ["STEPS"])
 dropout = 0.1
+updates = {"count": 0}  # of the recipe itself, which fades the attention in
 
 
 class NoisyAttention(CausalAttention):
@@ -32,12 +33,14 @@ class NoisyAttention(CausalAttention):
         pass
 
     def forward(self, q_THK: torch.Tensor, k_THK: torch.Tensor, v_THV: torch.Tensor, **_: Any) -> torch.Tensor:
-        return torch.nn.functional.dropout(super().forward(q_THK, k_THK, v_THV), dropout, self.training)
+        faded = super().forward(q_THK, k_THK, v_THV) * min(1.0, (updates["count"] + 1) / 10)
+        return torch.nn.functional.dropout(faded, dropout, self.training)
 
 
 def print_state(optimizers: Any, *_: Any) -> None:
     if not isinstance(optimizers, OptimizersContainer) or isinstance(optimizers, EMA):
         return
+    updates["count"] += 1
     digest, step = hashlib.sha256(), 0
     for optimizer in optimizers:
         for parameter, state in optimizer.state.items():

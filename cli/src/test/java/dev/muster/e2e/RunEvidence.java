@@ -55,6 +55,8 @@ public record RunEvidence(
           Map.entry("ZeRO 2", "^\\$ .*zero2|\"stage\": 2"),
           Map.entry("ZeRO 3", "^\\$ .*zero3"),
           Map.entry("offload", "^\\$ .*offload"),
+          Map.entry("Colossal-AI", "from colossalai\\.booster import"),
+          Map.entry("Gemini", "^\\$ .*gemini"),
           Map.entry("QLoRA", "^\\$ .*qlora"),
           Map.entry("with LoRA", "LoraConfig"),
           Map.entry("torch_compile", "^\\$ .*compiled"),
