@@ -113,6 +113,10 @@ class DataPosition:
             return current.resume(saved, self.batches(loader), self._former, self._say)
         return current.begin(saved, skip, self._say)
 
+    def delivered(self) -> tuple[int, int] | None:
+        """Returns the epoch of the open pass, and how many batches it has delivered."""
+        return self._epoch and (self._epoch.number, self._epoch._delivered)
+
     def reader(self) -> Reader | None:
         """What reads the open pass; None without one."""
         return self._epoch._reader if self._epoch else None

@@ -1,7 +1,10 @@
 """Loops in `muster.resumable` as people write them. The argument names one, and each makes 12 steps."""
 
 import copy
+import io
+import itertools
 import os
+import queue
 import random
 import sys
 
@@ -13,7 +16,8 @@ from resumed_probe import done, step
 from torch import nn
 from torch.distributed.device_mesh import init_device_mesh
 from torch.distributed.fsdp import fully_shard
-from torch.utils.data import DataLoader, TensorDataset
+from torch.utils.data import DataLoader, DistributedSampler, TensorDataset
+from tqdm import tqdm
 
 torch.multiprocessing.set_start_method("fork")  # or a loader's workers would run this script
 dist.init_process_group("gloo")
@@ -190,6 +194,87 @@ def iterator_made_again():
             batches = iter(loader)
             rows = next(batches)
         update(optimizer, rows)
+
+
+class Repeating:
+    def __init__(self, sampler):
+        self.sampler = sampler
+
+    def __iter__(self):
+        while True:
+            yield from self.sampler
+
+
+class Infinite(DataLoader):
+    """Its worker reads into the next epoch before the script calls `set_epoch`."""
+
+    def __init__(self, *arguments, **named):
+        super().__init__(*arguments, **named)
+        object.__setattr__(self, "batch_sampler", Repeating(self.batch_sampler))
+        self.iterator = super().__iter__()
+
+    def __iter__(self):
+        for _ in range(4):
+            yield next(self.iterator)
+
+
+def loader_with_one_pass():
+    optimizer = adam()
+    loader = Infinite(data, 2, sampler=DistributedSampler(data), num_workers=1, collate_fn=lambda rows: torch.stack(rows) + torch.rand(1))
+    for epoch in resumable(range(3)):
+        loader.sampler.set_epoch(epoch)
+        bar = tqdm(enumerate(loader), disable=dist.get_rank() > 0, file=io.StringIO())
+        for at, rows in resumable(bar):
+            bar.set_description(str(update(optimizer, rows + at)))
+
+
+def iterators_made_ahead():
+    def valid(batches):
+        for rows in batches:
+            yield rows.clamp(-1, 1)
+
+    optimizer, loader, held_out, scores = adam(), DataLoader(data, 4, shuffle=True), DataLoader(data, 8), []
+    batches, others = iter(loader), iter(held_out)
+    for _ in resumable(range(3)):
+        for rows in resumable(valid(batches)):
+            update(optimizer, rows)
+            if len(losses) % 4 == 1:
+                with torch.no_grad():
+                    scores.append(sum(head(each).sum().item() for each in others))
+                    others = iter(held_out)
+        batches = iter(loader)
+    return scores
+
+
+def slices_of_a_stream():
+    def endless(loader):
+        while True:
+            yield from loader
+
+    optimizer, batches = adam(), endless(DataLoader(data[:12], 4, shuffle=True))
+    for _ in resumable(range(3)):
+        for rows in resumable(itertools.islice(batches, 4)):
+            update(optimizer, rows)
+
+
+def filled_queue():
+    batches = queue.Queue()
+    for at in range(12):
+        batches.put(data[at:])
+    return batches
+
+
+def queue_in_a_generator():
+    optimizer, waiting = adam(), filled_queue()
+    batches = (waiting.get() for _ in itertools.count())
+    for _ in resumable(range(12)):
+        update(optimizer, next(batches))
+
+
+def bare_queue():
+    optimizer, waiting = adam(), filled_queue()
+    for _ in resumable(range(12)):
+        update(optimizer, waiting.get())
 
 
 class Journal:

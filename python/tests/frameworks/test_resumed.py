@@ -203,6 +203,7 @@ def test_each_set_up_of_trainer_resumes(tmp_path, words):
     [
         *("logging_generator", "loader_from_counter", "group_added_later", "loader_keeps_iterator", "iterator_made_again", "late_folder"),
         *("edited_samples", "transform_with_generator", "result_in_a_variable", "average_of_shards"),
+        *("loader_with_one_pass", "iterators_made_ahead", "slices_of_a_stream", "queue_in_a_generator"),
     ],
 )
 def test_each_kind_of_wrapped_loop_resumes(tmp_path, kind):
@@ -220,6 +221,12 @@ def test_a_wrapped_loop_resumes_after_a_stage_that_the_script_skips(tmp_path):
 def test_a_wrapped_loop_that_never_comes_to_its_saved_stage_does_not_succeed(tmp_path):
     job = Job(tmp_path / "killed", "kinds without_last_stage").start(7).start(code=FENCED)
     assert "the script has ended before the loop in which step 6 was saved" in job.said()
+
+
+def test_a_wrapped_loop_that_reads_a_queue_is_told_at_once_and_resumes_in_doubt(tmp_path):
+    job = Job(tmp_path / "killed", "kinds bare_queue").start(3)
+    assert "a resume would put the result in doubt, because the loop reads from the queue `waiting`" in job.said()
+    assert "anomaly: after step 2 samples may be repeated" in job.start().said()
 
 
 def test_the_stop_of_a_wrapped_loop_names_what_cannot_be_loaded(tmp_path, monkeypatch):

@@ -8,7 +8,7 @@ from collections.abc import Collection, Mapping
 from typing import Any
 
 import torch
-from torch.utils.data import Dataset, Sampler
+from torch.utils.data import DataLoader, Dataset, Sampler
 
 from ..._objects.graph import ENTRIES_MAX, is_copyable_iterator
 from ..._objects.nodes import attributes_of
@@ -17,7 +17,6 @@ from ..._objects.ownership import (
     Owner,
     comes_from,
     declared_stateless,
-    is_fetched_from,
     is_iterator,
     is_scripts,
     own_attributes,
@@ -25,7 +24,7 @@ from ..._objects.ownership import (
 )
 from ..._objects.walker import Walker, unused
 from ..rewritten.passes import is_loader
-from . import colossal
+from . import colossal, queues
 from .items import Kept, unwrapped
 
 WRAPPERS = ("accelerate.optimizer.", "lightning.fabric.wrappers.", "lightning_fabric.wrappers.")  # they only pass an optimizer's calls on
@@ -42,6 +41,7 @@ class Found(Walker):
     stateful: by path, the gradient scalers
     iterators: by path, those that cannot be copied, such as generators
     kept: by path, objects whose state counts as the script's, although only a wrapper leads to them
+    queues: by path, those of threads and processes
     slots: by an iterator's address, where it is held
     """
 
@@ -55,6 +55,7 @@ class Found(Walker):
         self.stateful: dict[str, Any] = {}
         self.loaders: dict[str, Any] = {}
         self.iterators: dict[str, Any] = {}
+        self.queues: dict[str, Any] = {}
         self.kept: dict[str, Any] = {}
         self.slots: dict[int, list[tuple[dict[Any, Any], Any]]] = {}
         self._skipped = set(map(id, (*skipped, *declared_stateless)))
@@ -95,10 +96,12 @@ class Found(Walker):
             self._enter_attributes(path, value)
         elif is_loader(value):
             self.loaders[path] = value
-            if is_fetched_from(value):
+            if issubclass(kind, DataLoader) and is_scripts(kind.__module__):
                 self._note_slots(vars(value))
                 own = [name for name in filter(own_attributes(value), sorted(vars(value))) if is_iterator(type(vars(value)[name]))]
                 self._waiting += [(f"{path}.{name}", vars(value)[name], None) for name in own]
+        elif comes_from(kind, queues.CLASSES) and hasattr(kind, "get"):
+            self.queues[path] = value
         elif owner_of(kind) is Owner.PROCESS or comes_from(kind, STATELESS) or issubclass(kind, (Dataset, Sampler)):
             return
         elif is_iterator(kind):

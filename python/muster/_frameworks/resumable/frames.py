@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 import types
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from types import FrameType
 from typing import Any
 
 import torch
 
 from ..._objects import ownership
+from ..._objects.graph import is_copyable_iterator
+from ..._objects.nodes import attributes_of
 from . import variables
 
 
@@ -37,14 +39,16 @@ class Frames:
     def clear(self) -> None:
         vars(self.holder).clear()
 
-    def collect(self, innermost: FrameType) -> dict[str, Any]:
-        """Fills the holder, and returns the changed variables of the outermost frame."""
+    def collect(self, innermost: FrameType, looped_over: Iterable[Any]) -> dict[str, Any]:
+        """Fills the holder, and returns the changed variables of the outermost frame.
+
+        looped_over: by the running loops. The code before a loop makes its iterator again, or a progress bar around one"""
         self.clear()
-        changed = {}
+        changed, passes = {}, {id(each) for each in looped_over if _is_pass(each)}
         for frame in _frames(innermost, self.outermost):
             for name, value in variables.live(frame).items():
                 is_outermost = frame is self.outermost
-                is_made_again = not is_outermost and type(value) is types.FunctionType
+                is_made_again = id(value) in passes or (not is_outermost and type(value) is types.FunctionType)
                 if not (is_made_again or (is_outermost and name in self.entry and value is self.entry[name])):
                     vars(self.holder)[_name(frame, name)] = _detached(value)
                     changed.update({name: value} if is_outermost else {})
@@ -67,6 +71,12 @@ class Frames:
         """The holder lacks a variable that had its first value, but the code before an inner loop may have assigned that since."""
         moved = [name for name in variables.live(self.outermost).keys() & self.entry.keys() if now[name] is not self.entry[name]]
         return {name: self.entry[name] for name in moved if name in self._assigned or type(now[name]) in ownership.PLAIN}
+
+
+def _is_pass(items: Any) -> bool:
+    """Whether it is, or holds, an iterator that cannot be copied."""
+    parts = [each for each in (items, *(attributes_of(items) or {}).values()) if ownership.is_iterator(type(each))]
+    return any(not (is_copyable_iterator(each) or issubclass(type(each), ownership.Copied) or ownership.is_scripts(type(each).__module__)) for each in parts)
 
 
 def _frames(frame: FrameType | None, last: FrameType | None) -> Iterator[FrameType]:

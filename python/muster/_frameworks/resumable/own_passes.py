@@ -22,13 +22,15 @@ class OwnPasses:
     """Follows a pass that the script keeps, as in `batches = iter(loader)`, and each pass of persistent workers, since these carry
     their random number generators from one pass to the next.
 
+    has_loop: whether a wrapped loop is running in a frame
     follows_workers: False if a resume makes all passes over the loaders again
 
     loaders: by path
     positions, passes: by the path of a loader with persistent workers, its position and how many passes have begun
     """
 
-    def __init__(self, loaders: Mapping[str, Any], follows_workers: bool) -> None:
+    def __init__(self, loaders: Mapping[str, Any], has_loop: Callable[[FrameType], bool], follows_workers: bool) -> None:
+        self._has_loop = has_loop
         self.loaders = {path: each for path, each in loaders.items() if isinstance(each, DataLoader)}
         self._paths = {id(each): path for path, each in self.loaders.items()}
         persistent = [path for path, each in self.loaders.items() if each.persistent_workers and _is_stock(each)]
@@ -45,7 +47,7 @@ class OwnPasses:
             self.passes[path] += 1
             return self(path, self.passes[path], None).open()
         can_follow = not (loader.persistent_workers or hasattr(type(loader), "state_dict"))
-        return self(path, 0, None).open() if can_follow and _is_kept(sys._getframe()) else plain(loader)
+        return self(path, 0, None).open() if can_follow and _is_kept(sys._getframe(), self._has_loop) else plain(loader)
 
     def __call__(self, path: str, number: int, state: Any) -> KeptPass:
         """Also unpickles a pass. A stored state names this object by its path among the script's objects."""
@@ -101,13 +103,13 @@ class KeptPass(Copied):
             self._position.release()
 
 
-def _is_kept(frame: FrameType) -> bool:
-    """Whether the script's code has asked for the iterator, and may use it in a later step."""
+def _is_kept(frame: FrameType, has_loop: Callable[[FrameType], bool]) -> bool:
+    """Whether the script's code has asked for the iterator, and may use it in a later step. A function that evaluates does not."""
     while frame.f_back and frame.f_code.co_filename.startswith(PACKAGE) and frame.f_code.co_name in ("iterate", "call"):
         frame = frame.f_back
     while frame.f_back and frame.f_code.co_name == "__iter__" and calls.is_returned(frame):
         frame = frame.f_back
-    is_own = is_scripts(frame.f_globals.get("__name__")) and torch.is_grad_enabled()
+    is_own = is_scripts(frame.f_globals.get("__name__")) and (torch.is_grad_enabled() or has_loop(frame))
     return is_own and not (calls.is_in_loop_head(frame) or calls.is_argument(frame))
 
 

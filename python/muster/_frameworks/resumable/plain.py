@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import functools
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 from types import FrameType
@@ -25,12 +26,14 @@ from ..._step_counting import origin, wrapped
 from ...adapters import Obstacle, _resuming
 from ...adapters._script_objects import InexactError, ScriptObjects
 from .. import shards
-from . import colossal, rebinding, stages, streams, variables
+from . import colossal, rebinding, stages, variables
 from .found import Found
 from .frames import Frames
-from .nesting import Loops
+from .nesting import Level, Loops
 from .own_passes import OwnPasses
+from .queues import Queues
 from .stages import Ended
+from .streams import Streams
 from .tensors import Tensors
 
 SAME_RANKS = "Muster cannot tell how the script divides its batch and its state among another number of ranks"
@@ -50,9 +53,9 @@ class PlainLoops(Loops):
         self._found = Found(reachable, [items] if ownership.is_iterator(type(items)) else [])
         self._tensors = Tensors(self._found)
         self._objects: ScriptObjects | None = None
-        self._streams = self._fetched_from()
+        self._streams, self._followed = self._fetched_from(), Streams()
         is_read_again = self._streams or ownership.is_iterator(type(items))  # a resume then makes all passes over their loaders
-        self._own_passes = OwnPasses(self._found.loaders, follows_workers=not is_read_again)
+        self._own_passes = OwnPasses(self._found.loaders, self._has_loop, follows_workers=not is_read_again)
         self._steps, self._patches = wrapped.Steps(), Patches()
         self._resuming = contextlib.ExitStack()  # until the innermost loop of the snapshot has begun
         self._replaced: list[tuple[Any, Any]] = []  # until then, the objects of variables, each with its successor
@@ -60,6 +63,9 @@ class PlainLoops(Loops):
         start = max(map(origin.count_in, self._found.optimizers), default=0)
         name = " ".join(sorted({type(each).__name__ for each in self._found.models}))
         super().__init__(name, self._tensors.device(), start, objection)
+
+    def _has_loop(self, frame: FrameType) -> bool:
+        return any(level.caller is frame for level in self.levels)
 
     def _fetched_from(self) -> dict[str, Iterator[Any]]:
         live = set(map(id, variables.live(self._caller).values()))
@@ -109,7 +115,10 @@ class PlainLoops(Loops):
         self._left_out = self.snapshots.record.get("ended", [])[: len(self.snapshots.stages) - 1]
         own_saves.watch_torch_save(self._patches, self._count_of_own_save)
         for path, iterator in self._streams.items():
-            self._follow(iterator, self._register(f"stream {path}", positions.DataPosition()))
+            owner = self._found.loaders.get(path.rpartition(".")[0])
+            self._replace(iterator, self._followed.follow(f"stream {path}", iterator, owner, self.snapshots))
+        self._queues = Queues(self._found.queues, self.snapshots.run, self._patches)
+        self._queues.resumed(self.snapshots.record.get("queues", ()))
         own = self._own_passes
         own.run = self.snapshots.run
         for path, position in own.positions.items():
@@ -119,21 +128,22 @@ class PlainLoops(Loops):
             self._patches.wrap(DataLoader, "__iter__", own.iterate)
         return True
 
-    def _register(self, name: str, position: positions.DataPosition) -> positions.DataPosition:
+    def _register(self, name: str, position: positions.DataPosition) -> None:
         snapshots = self.snapshots
         snapshots.run.register(**{name: position.state(snapshots.run)})
         if name in snapshots.record.get("positions", ()):
             snapshots.resume_position(name)
-        return position
 
-    def _follow(self, iterator: Iterator[Any], position: positions.DataPosition) -> None:
-        stand_in = streams.followed(iterator, position)
+    def _replace(self, iterator: Iterator[Any], stand_in: Iterator[Any]) -> None:
         if stand_in is not iterator:
             for holder, key in self._found.slots.get(id(iterator), ()):
                 holder[key] = stand_in
             named = {name: stand_in for name, each in self._entry.items() if each is iterator}
             variables.assign(self._caller, named)
             self._entry.update(named)
+
+    def _turns(self, level: Level, depth: int) -> Iterator[Any]:
+        return self._followed.watching(depth, functools.partial(super()._turns, level, depth))
 
     def _ends(self) -> None:
         self._steps.end()
@@ -185,7 +195,7 @@ class PlainLoops(Loops):
         return None if self.snapshots.is_saving else max(map(origin.count_in, self._found.optimizers))
 
     def _collect(self) -> dict[str, Any]:
-        return self._frames.collect(self.levels[-1].caller)
+        return self._frames.collect(self.levels[-1].caller, [level.items for level in self.levels])
 
     def _write(self, folder: Path) -> dict[str, Any]:
         self._require_known_optimizers()
@@ -193,6 +203,7 @@ class PlainLoops(Loops):
         counts, reached = {name: self._entry[name] for name in changed}, {name: each for name, each in changed.items() if type(each) is int}
         data = {"beginning": self._beginning(), "reached": reached, "loaders": self._carried(), "persistent": self._own_passes.passes}
         data.update(has_optimizer_state=self._has_optimizer_state(), ended=self._ended_states())
+        data.update(streams=self._followed.state(len(self.levels)), queues=self._queues.read)
         return {"tensors": self._tensors.save(folder, self._steps.has_used_gradients), "counts": counts, **data}
 
     def _require_known_optimizers(self) -> None:

@@ -2,25 +2,72 @@
 
 from __future__ import annotations
 
+import copy
 import inspect
+import itertools
 import types
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import Any
 
-from ..._position.positions import DataPosition
+from ..._position.draws import parts_of
+from ..._position.positions import COUNTERS, DataPosition
+from ...adapters._snapshots import Snapshots
 from ..rewritten.passes import is_loader
 from ..rewritten.repeating_code import only_repeats
 from . import variables
 
 
-def followed(iterator: Iterator[Any], position: DataPosition) -> Iterator[Any]:
-    """Returns what the script fetches from now on, which begins at the restored position."""
-    if isinstance(iterator, types.GeneratorType) and inspect.getgeneratorstate(iterator) == inspect.GEN_CREATED:
-        loaders = {name: each for name, each in inspect.getgeneratorlocals(iterator).items() if is_loader(each)}
-        if len(loaders) == 1 and iterator.gi_frame and only_repeats(iterator.gi_code):
-            variables.assign(iterator.gi_frame, {name: _Passes(each, position) for name, each in loaders.items()})
-            return iterator
-    return _Stream(iterator, position.iterate(_Rest(iterator), 0))
+class Streams:
+    """The iterators of one training that exist when its loop begins.
+
+    A wrapped inner loop may read from one of them, and a resume reads that loop's pass again. The stream is then saved at the position
+    that it had when the pass began.
+    """
+
+    def __init__(self) -> None:
+        self._positions: dict[str, tuple[DataPosition, Any]] = {}  # by name, each with its state
+        self._at_pass: dict[int, dict[str, Any]] = {}  # by the loop's depth, the states of those that its pass has read from
+        self._epochs: dict[str, list[Any]] = {}  # by name, as in `_Rest`
+
+    def follow(self, name: str, iterator: Iterator[Any], owner: Any, snapshots: Snapshots) -> Iterator[Any]:
+        """Returns what the script fetches from now on, which begins at the restored position.
+
+        owner: the loader that holds the iterator, or None"""
+        position, saved = DataPosition(), snapshots.record.get("streams", {})
+        state = position.state(snapshots.run)
+        snapshots.run.register(**{name: state})
+        self._positions[name], self._epochs[name] = (position, state.value), list(saved.get("epochs", {}).get(name, ()))
+        if name in saved.get("at_pass", ()):
+            state.value.load_state_dict(saved["at_pass"][name])
+        elif name in snapshots.record.get("positions", ()):
+            snapshots.resume_position(name)
+        if isinstance(iterator, types.GeneratorType) and inspect.getgeneratorstate(iterator) == inspect.GEN_CREATED:
+            loaders = {name: each for name, each in inspect.getgeneratorlocals(iterator).items() if is_loader(each)}
+            if len(loaders) == 1 and iterator.gi_frame and only_repeats(iterator.gi_code):
+                variables.assign(iterator.gi_frame, {name: _Passes(each, position) for name, each in loaders.items()})
+                return iterator
+        return _Stream(iterator, position.iterate(_Rest(iterator, owner, self._epochs[name]), 0))
+
+    def watching(self, depth: int, begin: Callable[[], Iterator[Any]]) -> Iterator[Any]:
+        """Returns the items of a wrapped loop's pass, which `begin` opens."""
+        if not self._positions:
+            return begin()
+        states = {name: copy.deepcopy(state.state_dict()) for name, (_, state) in self._positions.items()}
+        read = self._at_pass[depth] = {}
+
+        def watched(fetch: Callable[[], Any]) -> Any:
+            before = {name: position.delivered() for name, (position, _) in self._positions.items()}
+            result = fetch()
+            read.update({name: states[name] for name, (position, _) in self._positions.items() if position.delivered() != before[name]})
+            return result
+
+        items, end = watched(begin), object()
+        return itertools.takewhile(lambda item: item is not end, map(watched, itertools.repeat(lambda: next(items, end))))
+
+    def state(self, depths: int) -> dict[str, Any]:
+        """depths: how many loops are running"""
+        at_pass = {name: each for depth in reversed(range(depths)) for name, each in self._at_pass.get(depth, {}).items()}
+        return {"at_pass": at_pass, "epochs": self._epochs}
 
 
 class _Passes:
@@ -60,13 +107,31 @@ class _Stream:
 
 
 class _Rest:
-    """An iterator's own `__iter__` may begin again."""
+    """An iterator's own `__iter__` may begin again.
 
-    def __init__(self, iterator: Iterator[Any]) -> None:
-        self._iterator = iterator
+    owner: a loader whose iterator runs through all epochs, and reads ahead while the script calls `set_epoch`
+    epochs: the counters of its samplers, from each fetch on at which they have changed. A resume sets them at the same fetches
+    """
+
+    def __init__(self, iterator: Iterator[Any], owner: Any, epochs: list[Any]) -> None:
+        self._iterator, self._epochs, self._former, self._count = iterator, epochs, dict(epochs), 0
+        self._values: list[int] = []
+        self._counters = [(each, name) for path, each in parts_of(owner) for name in COUNTERS if path and type(each.get(name)) is int]
 
     def __iter__(self) -> _Rest:
         return self
 
     def __next__(self) -> Any:
+        if self._counters:
+            self._follow_epoch()
+        self._count += 1
         return next(self._iterator)
+
+    def _follow_epoch(self) -> None:
+        if self._epochs and self._count <= self._epochs[-1][0]:
+            self._values = self._former.get(self._count) or self._values
+            for (attributes, name), value in zip(self._counters, self._values):
+                attributes[name] = value
+        else:
+            values = [attributes[name] for attributes, name in self._counters]
+            self._epochs += [] if self._epochs and self._epochs[-1][1] == values else [(self._count, values)]
