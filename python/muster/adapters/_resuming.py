@@ -35,13 +35,17 @@ def _run_folder() -> Path:
     return rank.this().run_folder if rank.hooked() else Path(os.environ.get(HOOKS_VARIABLE, "").partition(":")[2] or os.devnull)
 
 
+def accepts_changes() -> bool:
+    return (_run_folder() / ACCEPTS).exists()
+
+
 def decide(choice: Choice, saves: OwnSaves, facts: Facts, number: int) -> Decision:
     """Called by all ranks. Asks the master, with what the run has noted about the script's checkpoints. A refusal ends the run."""
     accepts = False
     if facts.step or choice.newest_step:
         has_trained = any(gather(host_notes().has(HAS_TRAINED)))
         if number == 0:
-            accepts = (_run_folder() / ACCEPTS).exists()
+            accepts = accepts_changes()
             noted = [*facts.signs, *signs(has_trained=has_trained, accepts_changes=accepts)]
             facts = facts._replace(first_own_step=saves.first_step or 0, saved_own_steps=saves.newest_steps, signs=noted)
     decision = choice.decide(facts, number)

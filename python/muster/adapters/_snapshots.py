@@ -217,6 +217,10 @@ class Snapshots:
         else:
             self.run.findings = StrictFindings(self.run.findings, self._data_has_moved)
 
+    def is_same_job(self) -> bool:
+        """After `unpack`: whether the user has changed nothing since the snapshot."""
+        return not ("other_arguments" in self._signs or self.record.get("revision", 0) != revision() or _resuming.accepts_changes())
+
     def _data_has_moved(self) -> None:
         self._does_not_fit("the script has moved on in its data after loading its own checkpoint")
 

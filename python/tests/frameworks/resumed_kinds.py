@@ -257,6 +257,21 @@ def slices_of_a_stream():
             update(optimizer, rows)
 
 
+def own_skip():
+    """The script saves within an epoch, and then leaves out the batches that its checkpoint has."""
+    optimizer, file, first_epoch, skipped = adam(), f"own{dist.get_rank()}.pt", 0, 0
+    if os.path.exists(file):
+        first_epoch, skipped, weights, moments = torch.load(file)
+        model.load_state_dict(weights)
+        optimizer.load_state_dict(moments)
+    for epoch in resumable(range(first_epoch, 3)):
+        start = skipped if epoch == first_epoch else 0
+        for at, rows in enumerate(resumable(DataLoader(data[4 * start :] + epoch, 4)), start + 1):
+            update(optimizer, rows * at)
+            if at == 1:
+                torch.save((epoch, at, model.state_dict(), optimizer.state_dict()), file)
+
+
 def filled_queue():
     batches = queue.Queue()
     for at in range(12):

@@ -76,7 +76,8 @@ class Frames:
 def _is_pass(items: Any) -> bool:
     """Whether it is, or holds, an iterator that cannot be copied."""
     parts = [each for each in (items, *(attributes_of(items) or {}).values()) if ownership.is_iterator(type(each))]
-    return any(not (is_copyable_iterator(each) or issubclass(type(each), ownership.Copied) or ownership.is_scripts(type(each).__module__)) for each in parts)
+    foreign = [each for each in parts if not (issubclass(type(each), ownership.Copied) or ownership.is_scripts(type(each).__module__))]
+    return not all(map(is_copyable_iterator, foreign))
 
 
 def _frames(frame: FrameType | None, last: FrameType | None) -> Iterator[FrameType]:

@@ -185,6 +185,9 @@ class Loops(Training):
         """Whether that checkpoint is newer than the snapshot, although its count of updates does not show it."""
         return False
 
+    def _begin_as_before(self, record: dict[str, Any]) -> None:
+        """The snapshot has won over the script's own checkpoint, so the script must not skip data by that checkpoint."""
+
     def _has_loaded(self) -> bool:
         """Whether the script may have loaded a checkpoint of its own."""
         return bool(self._started_at)
@@ -241,6 +244,8 @@ class Loops(Training):
             return
         if any(gather(self._has_resumed_itself(snapshots.record))):
             snapshots.script_has_resumed(self._is_further(snapshots.record))
+        if snapshots.record and self._has_loaded() and snapshots.is_same_job():
+            self._begin_as_before(snapshots.record)
         for depth, passes in snapshots.record.get("passes", {}).items():
             self._add_position(depth)
             self._passes[depth] = passes

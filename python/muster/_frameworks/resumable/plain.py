@@ -7,7 +7,7 @@ import functools
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 from types import FrameType
-from typing import Any, cast
+from typing import Any
 
 import torch
 from torch.utils.data import DataLoader
@@ -22,7 +22,7 @@ from ..._private_names.torch import OWN_LOOPS
 from ..._recovery import own_saves, stop
 from ..._state import added_groups
 from ..._state.rng import Defaults, is_generator
-from ..._step_counting import origin, wrapped
+from ..._step_counting import wrapped
 from ...adapters import Obstacle, _resuming
 from ...adapters._script_objects import InexactError, ScriptObjects
 from .. import shards
@@ -31,6 +31,7 @@ from .found import Found
 from .frames import Frames
 from .nesting import Level, Loops
 from .own_passes import OwnPasses
+from .own_start import OwnStart
 from .queues import Queues
 from .stages import Ended
 from .streams import Streams
@@ -47,7 +48,6 @@ class PlainLoops(Loops):
         ownership.declare_scripts(caller.f_globals.get("__name__", ""))
         self._caller, self._items, self._frames = caller, items, Frames(caller)
         self._entry = self._frames.entry
-        self._clocks = {name for name, each in self._entry.items() if variables.is_reading_of_clock(each)}
         outlived = stages.outlived(caller)
         reachable = {name: each for name, each in self._frames.reachable().items() if name not in outlived}
         self._found = Found(reachable, [items] if ownership.is_iterator(type(items)) else [])
@@ -60,9 +60,9 @@ class PlainLoops(Loops):
         self._resuming = contextlib.ExitStack()  # until the innermost loop of the snapshot has begun
         self._replaced: list[tuple[Any, Any]] = []  # until then, the objects of variables, each with its successor
         self._left_out: list[torch.Tensor] = []  # the ends of the stages that the script has skipped by itself
-        start = max(map(origin.count_in, self._found.optimizers), default=0)
+        self._start = OwnStart(self._frames, items, self._found.optimizers)
         name = " ".join(sorted({type(each).__name__ for each in self._found.models}))
-        super().__init__(name, self._tensors.device(), start, objection)
+        super().__init__(name, self._tensors.device(), self._start.step, objection)
 
     def _has_loop(self, frame: FrameType) -> bool:
         return any(level.caller is frame for level in self.levels)
@@ -143,6 +143,7 @@ class PlainLoops(Loops):
             self._entry.update(named)
 
     def _turns(self, level: Level, depth: int) -> Iterator[Any]:
+        self._start.loop_begins(depth)
         return self._followed.watching(depth, functools.partial(super()._turns, level, depth))
 
     def _ends(self) -> None:
@@ -164,47 +165,35 @@ class PlainLoops(Loops):
         for path in states.keys() & self._found.loaders.keys():
             positions.carry_on(self._found.loaders[path], states[path])
 
-    def _beginning(self) -> Any:
-        """Returns the start of the outermost loop's range. A script that resumes by itself may show that only here."""
-        return self._items.start if isinstance(self._items, range) else None
-
     def _has_resumed_itself(self, record: dict[str, Any]) -> bool:
-        has_other_counts = any(self._entry.get(name) != count for name, count in record["counts"].items() if name not in self._clocks)
-        return has_other_counts or record["beginning"] != self._beginning() or super()._has_resumed_itself(record)
+        return self._start.differs(record) or super()._has_resumed_itself(record)
 
     def _is_further(self, record: dict[str, Any]) -> bool:
-        """SGD keeps no count, so the start of the range or a counter of the script has to tell."""
-        if self._started_at:
-            return False
-        if self._beginning() != record["beginning"] and None not in (self._beginning(), record["beginning"]):
-            reached = record.get("beginnings", [record["beginning"]])[0] + record["levels"][0][1] * cast(range, self._items).step
-            if self._beginning() != reached:
-                return bool(self._beginning() > reached)
-        if record.get("has_optimizer_state") and not self._has_optimizer_state():
-            return False  # whatever has grown, it has not come from a checkpoint that is as whole as the snapshot
-        loaded = {name: each for name, each in self._entry.items() if type(each) is int and each != record["counts"].get(name, each)}
-        return any(each > record.get("reached", {}).get(name, -1) for name, each in loaded.items() if name not in self._clocks)
+        return self._start.is_further(record)
+
+    def _begin_as_before(self, record: dict[str, Any]) -> None:
+        self._start.begin_as_before(record)
 
     def _has_loaded(self) -> bool:
-        return bool(self._started_at or self._beginning() or self._has_optimizer_state())
-
-    def _has_optimizer_state(self) -> bool:
-        return any(any(origin.states_of(each)) for each in self._found.optimizers)
+        return self._start.has_loaded()
 
     def _count_of_own_save(self) -> int | None:
-        return None if self.snapshots.is_saving else max(map(origin.count_in, self._found.optimizers))
+        return None if self.snapshots.is_saving else self._start.updates()
 
     def _collect(self) -> dict[str, Any]:
         return self._frames.collect(self.levels[-1].caller, [level.items for level in self.levels])
 
     def _write(self, folder: Path) -> dict[str, Any]:
         self._require_known_optimizers()
-        changed = {name: each for name, each in self._collect().items() if type(self._entry.get(name)) is int}
-        counts, reached = {name: self._entry[name] for name in changed}, {name: each for name, each in changed.items() if type(each) is int}
-        data = {"beginning": self._beginning(), "reached": reached, "loaders": self._carried(), "persistent": self._own_passes.passes}
-        data.update(has_optimizer_state=self._has_optimizer_state(), ended=self._ended_states())
-        data.update(streams=self._followed.state(len(self.levels)), queues=self._queues.read)
-        return {"tensors": self._tensors.save(folder, self._steps.has_used_gradients), "counts": counts, **data}
+        return {
+            **self._start.state(self._collect(), len(self.levels) - 1),
+            "tensors": self._tensors.save(folder, self._steps.has_used_gradients),
+            "loaders": self._carried(),
+            "persistent": self._own_passes.passes,
+            "streams": self._followed.state(len(self.levels)),
+            "queues": self._queues.read,
+            "ended": self._ended_states(),
+        }
 
     def _require_known_optimizers(self) -> None:
         unknown = next((each for each in self._steps.optimizers if not self._tensors.knows(each)), None)

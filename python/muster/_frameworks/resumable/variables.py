@@ -68,6 +68,12 @@ def _live_at(code: CodeType, offset: int) -> frozenset[str]:
     return before[here].union(code.co_cellvars, code.co_freevars, _globals_of_functions(code) if code.co_name == "<module>" else ())
 
 
+@functools.lru_cache(maxsize=None)
+def used_between(code: CodeType, first: int, last: int) -> frozenset[str]:
+    """Returns the variables that the instructions between two offsets read or assign."""
+    return frozenset(name for each in dis.get_instructions(code) if first < each.offset <= last for _, name in _accesses(each))
+
+
 def _accesses(instruction: dis.Instruction) -> list[tuple[str, str]]:
     kinds = ACCESS.findall(instruction.opname)
     return list(zip(kinds, instruction.argval if len(kinds) > 1 else [instruction.argval]))
