@@ -94,6 +94,14 @@ def group_added_later():
             update(optimizer, rows)
 
 
+def groups_in_a_variable():
+    groups = [{"params": list(head.parameters())}, {"params": list(encoder.parameters())}]
+    optimizer = torch.optim.AdamW(groups, 0.01)
+    for at in resumable(range(12)):
+        groups[at % 2]["lr"] *= 0.5
+        update(optimizer, data[at:])
+
+
 def stages():
     """The second stage depends on the weights and on a variable that the first has left, and ends with a `break`."""
 

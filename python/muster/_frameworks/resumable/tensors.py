@@ -99,19 +99,22 @@ class Tensors:
         }
 
     def load(self, folder: Folder, rest: dict[str, Any]) -> None:
-        self._prepare(rest)
-        shards.load(self.model, self._found.optimizers, folder, self._chunked)
-        self._load_rest(rest)
+        self._load(rest, lambda: shards.load(self.model, self._found.optimizers, folder, self._chunked))
 
     def load_alone(self, state: dict[str, Any]) -> None:
-        self._prepare(state)
-        shards.load_alone(self.model, self._found.optimizers, state["shards"], self._chunked)
-        self._load_rest(state)
+        self._load(state, lambda: shards.load_alone(self.model, self._found.optimizers, state["shards"], self._chunked))
 
-    def _prepare(self, rest: dict[str, Any]) -> None:
-        """Before the optimizers load their state."""
+    def _load(self, rest: dict[str, Any], load_shards: Callable[[], None]) -> None:
+        """An optimizer's load makes new dicts for its parameter groups, but the script may set a rate through the former ones."""
         self._groups.follow(rest.get("added", {}))
         self._boosted.load(rest.get("chunks", ()))
+        former = [(each, each.param_groups) for each in self._found.optimizers if "param_groups" in vars(each)]
+        load_shards()
+        for optimizer, groups in former:
+            for group, loaded in zip(groups, optimizer.param_groups):
+                group.update(loaded)
+            optimizer.param_groups = groups
+        self._load_rest(rest)
 
     @torch.no_grad()
     def _load_rest(self, rest: dict[str, Any]) -> None:
