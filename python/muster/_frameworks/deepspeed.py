@@ -10,6 +10,7 @@ from typing import Any
 
 import torch
 
+from .._state import extra_states
 from ..adapters import Obstacle
 from . import zero
 from .resumable import nesting, variables
@@ -89,7 +90,8 @@ class EngineLoops(nesting.Loops):
 
     def _read(self, record: dict[str, Any], is_innermost: bool) -> None:
         if is_innermost:
-            self._engine.load_checkpoint(str(self.snapshots.folder.path))
+            with extra_states.trusted():
+                self._engine.load_checkpoint(str(self.snapshots.folder.path))
             self._engine.micro_steps = record["micro_steps"]
             for _ in itertools.islice(self._own_data or (), record["own_batches"]):
                 pass

@@ -18,7 +18,7 @@ from torch.nn.parallel import DistributedDataParallel
 from .._private_names import missing
 from .._private_names.torch import FLAT_PARAMETERS
 from .._snapshots.folder import Folder
-from .._state import ddp_ignored, loading
+from .._state import ddp_ignored, extra_states, loading
 from .._tensors.parts import DTensor, stored
 
 Ranks = Sequence[int]
@@ -89,6 +89,7 @@ def load_alone(model: torch.nn.Module, optimizers: Sequence[Any], saved: dict[st
     _put(model, optimizers, {_rank(): saved}, left_out)
 
 
+@extra_states.trusted()
 def _put(model: torch.nn.Module, optimizers: Sequence[Any], files: dict[int, Any], left_out: Collection[int]) -> None:
     """files: what the ranks have saved, by rank"""
     for handle in _handles(model):

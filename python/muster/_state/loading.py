@@ -13,6 +13,7 @@ from .._private_names.torch import LOADING_IN_PLACE
 from .._tensors.layouts import is_dense, overwrite, permuted_strides, with_strides
 from .._tensors.memory import adopt, is_same
 from .._tensors.parts import DTensor, stored
+from . import extra_states
 from .sharded_optimizer import BY_ELEMENT
 
 # What a module may do of its own while it is loaded or asked for its state.
@@ -36,6 +37,7 @@ def give(own: Any, state: Any) -> None:
     load(own, _Given(state) if isinstance(own, Optimizer) else state)
 
 
+@extra_states.trusted()
 def load(own: Any, state: Any) -> None:
     """As `own.load_state_dict(state)`. That of a module looks at each name once for each module within,
     3 s of 3,000 layers; where it would do nothing but copy, the copy is made here."""

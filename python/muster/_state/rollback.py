@@ -22,6 +22,7 @@ from .._overhead.budget import CHECKS, budget, charged
 from .._tensors.layouts import is_dense, overwrite, resolved
 from .._tensors.memory import has_size
 from .._tensors.parts import DTensor, stored
+from . import extra_states
 from .added_groups import truncate
 from .buffer_copies import BufferCopies, BufferGroups
 from .layers import LayerCache
@@ -62,8 +63,9 @@ class _Point:
                 overwrite(tensor, before)
             else:
                 tensor.data = before
-        for layer, state in self.extra_states:
-            layer.set_extra_state(state)
+        with extra_states.trusted():
+            for layer, state in self.extra_states:
+                layer.set_extra_state(state)
 
     @torch.no_grad()
     def put_back_settings(self) -> None:

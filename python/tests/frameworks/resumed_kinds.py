@@ -11,6 +11,7 @@ import sys
 import numpy as np
 import torch
 import torch.distributed as dist
+from fp8_layer import Scaling
 from muster import resumable
 from resumed_probe import done, step
 from torch import nn
@@ -23,7 +24,7 @@ torch.multiprocessing.set_start_method("fork")  # or a loader's workers would ru
 dist.init_process_group("gloo")
 torch.manual_seed(0)
 encoder, head = nn.Linear(8, 8), nn.Linear(8, 8)
-model = nn.parallel.DistributedDataParallel(nn.Sequential(encoder, nn.Dropout(0.1), head))
+model = nn.parallel.DistributedDataParallel(nn.Sequential(encoder, Scaling() if "fp8" in sys.argv else nn.Dropout(0.1), head))
 torch.manual_seed(dist.get_rank())
 data, losses = torch.randn(16, 8), []
 

@@ -1,9 +1,10 @@
-"""Lightning with the DeepSpeed or the FSDP strategy. Both need GPUs."""
+"""Lightning with the DeepSpeed, the FSDP or the DDP strategy. The first two need GPUs."""
 
 import sys
 
 import lightning
 import torch
+from fp8_layer import Scaling
 from lightning.pytorch.strategies import DeepSpeedStrategy, FSDPStrategy
 from resumed_probe import done, step, zero_config
 from torch import nn
@@ -15,7 +16,7 @@ WIDTH = 4096 if "wide" in WORDS else 8
 class Module(lightning.LightningModule):
     def __init__(self):
         super().__init__()
-        self.layers = nn.Sequential(nn.Linear(8, WIDTH), nn.Tanh(), nn.Linear(WIDTH, 8))
+        self.layers = nn.Sequential(nn.Linear(8, WIDTH), Scaling() if "fp8" in WORDS else nn.Tanh(), nn.Linear(WIDTH, 8))
         self.losses, self.validations = [], []
 
     def training_step(self, batch):
@@ -44,6 +45,7 @@ class Module(lightning.LightningModule):
 lightning.seed_everything(0)
 config, rows = zero_config(WORDS), torch.randn(32, 8)
 strategy = DeepSpeedStrategy(config=config) if config else FSDPStrategy(state_dict_type="sharded" if "sharded" in WORDS else "full")
+strategy = "ddp" if "ddp" in WORDS else strategy
 trainer = lightning.Trainer(
     max_epochs=3, devices=2, strategy=strategy, accumulate_grad_batches=2, val_check_interval=4, logger=False, enable_progress_bar=False
 )

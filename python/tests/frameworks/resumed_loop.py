@@ -7,6 +7,7 @@ import weakref
 import deepspeed
 import muster
 import torch
+from fp8_layer import Scaling
 from resumed_probe import done, step, zero_config
 from torch import nn
 from torch.utils.data import DataLoader, TensorDataset
@@ -44,7 +45,7 @@ config["scheduler"] = {"type": "WarmupLR", "params": {"warmup_num_steps": 9}}
 config["bf16"] = {"enabled": "bf16" in WORDS}
 deepspeed.init_distributed()
 torch.manual_seed(0)
-layers = [nn.Linear(8, 8), nn.Dropout(0.1), nn.Linear(8, 8)]
+layers = [nn.Linear(8, 8), Scaling() if "fp8" in WORDS else nn.Dropout(0.1), nn.Linear(8, 8)]
 rows = TensorDataset(*torch.randn(2, 16, 8, dtype=torch.bfloat16 if "bf16" in WORDS else None))
 model = deepspeed.PipelineModule(layers, num_stages=2, loss_fn=nn.MSELoss()) if "pipeline" in WORDS else nn.Sequential(*layers)
 engine, *_ = deepspeed.initialize(model=model, model_parameters=model.parameters(), training_data=rows, config=config)

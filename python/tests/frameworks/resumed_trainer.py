@@ -4,6 +4,7 @@ import os
 import sys
 
 import torch
+from fp8_layer import Scaling
 from resumed_probe import add_zero, done, step, zero_config
 from transformers import LlamaConfig, LlamaForCausalLM, Trainer, TrainerCallback, TrainingArguments
 
@@ -64,6 +65,8 @@ sizes = {"vocab_size": 32, "hidden_size": 16, "intermediate_size": 16, "num_hidd
 if "wide" in WORDS:
     sizes["intermediate_size"] = 1024
 model = LlamaForCausalLM(LlamaConfig(attention_dropout=NOISE, **sizes))
+if "fp8" in WORDS:
+    model.model.layers[0].mlp.act_fn = Scaling()
 rows, average = [{"input_ids": row} for row in torch.randint(32, (32, 8))], Average()
 options = {"max_steps": 11, "per_device_train_batch_size": 2, "gradient_accumulation_steps": 2, "learning_rate": 0.01}
 options |= {"logging_steps": 3, "save_steps": 5, "save_total_limit": 2, "disable_tqdm": True, "report_to": []}

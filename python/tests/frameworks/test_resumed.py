@@ -210,6 +210,11 @@ def test_each_kind_of_wrapped_loop_resumes(tmp_path, kind):
     assert_resumes(tmp_path, f"kinds {kind}", [3, 5, 7, 11])
 
 
+@pytest.mark.parametrize("line", ["trainer unsaved", "trainer zero2 unsaved", "loop zero2", "kinds late_folder", "lightning ddp"])
+def test_a_guarded_state_of_fp8_resumes(tmp_path, line):
+    assert_resumes(tmp_path, f"{line} fp8", [3])
+
+
 def test_a_wrapped_loop_resumes_in_each_of_its_stages(tmp_path):
     assert_resumes(tmp_path, "kinds stages", [3, 7, 11])
 

@@ -13,7 +13,7 @@ from ..._groups.spread import gather
 from ..._objects.packing import Packer
 from ..._patching import Patches
 from ..._recovery import rank
-from ..._state import ddp_ignored
+from ..._state import ddp_ignored, extra_states
 from ...adapters._restarted import Restarted
 from ...adapters._script_objects import ScriptObjects, other_models
 from ...adapters._snapshots import Snapshots
@@ -45,6 +45,8 @@ class LightningSnapshots:
         if snapshots.step:
             self._folder = snapshots.unpack()
             patches.wrap(trainer._checkpoint_connector, "resume_start", self._read)
+            while_resuming = patches.enter_context(Patches(when=lambda: bool(snapshots.record)))
+            while_resuming.wrap(trainer.strategy, "load_model_state_dict", extra_states.call_trusted)
         self.before_next_batch: Callable[[], None] | None = None  # called once, where a snapshot can be taken
         self._logs = RestartedLogs(package, trainer, patches)
         self.batches = Batches(package, trainer)
@@ -60,7 +62,7 @@ class LightningSnapshots:
         return patches
 
     def _read(self, plain: Method, *_: Any, **named: Any) -> None:
-        with self._own_files() as patches:
+        with self._own_files() as patches, extra_states.trusted():  # DeepSpeed loads the model here
             if shards.are_in(self._folder):
                 patches.set(self._trainer.strategy, "load_checkpoint", self._read_shards)
             plain(self._folder.path / CHECKPOINT, **dict.fromkeys(named.keys() & {"weights_only"}, False))

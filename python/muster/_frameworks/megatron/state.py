@@ -2,10 +2,7 @@
 
 from __future__ import annotations
 
-import contextlib
 import copy
-import os
-from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
@@ -14,27 +11,12 @@ from megatron.core import parallel_state, tensor_parallel
 from megatron.core.dist_checkpointing import dict_utils, mapping, state_dict_utils, utils
 from megatron.core.utils import unwrap_model
 
+from ..._state import extra_states
 from ..pieces import Box, Pieces
 
 # The distributed optimizer's format that needs no collective and no copy, and fits any number of replicas.
 METADATA = {"distrib_optim_sharding_type": "dp_reshardable", "singleton_local_shards": False, "chained_optim_avoid_prefix": True}
 NEWEST_KEYS = 1000.0  # as a checkpoint's version: this release has saved it
-PICKLED_EXTRA_STATES = "NVTE_ALLOW_UNSAFE_PICKLE_EXTRA_STATE"
-
-
-@contextlib.contextmanager
-def _trusting_extra_states() -> Iterator[None]:
-    """Transformer Engine refuses the pickled state of FP8's delayed scaling without this variable. This run has written and signed
-    the snapshot; the script's own checkpoints keep that protection."""
-    former = os.environ.get(PICKLED_EXTRA_STATES)
-    os.environ[PICKLED_EXTRA_STATES] = "1"
-    try:
-        yield
-    finally:
-        if former is None:
-            del os.environ[PICKLED_EXTRA_STATES]
-        else:
-            os.environ[PICKLED_EXTRA_STATES] = former
 
 
 class MegatronState:
@@ -63,7 +45,7 @@ class MegatronState:
         rest = {"common": common, "objects": objects, "scheduler": self._scheduler.state_dict(), "random": random, "counters": counters}
         self._pieces.save({_box(each): each.data for each in _tensors(sharded)}, rest, folder)
 
-    @_trusting_extra_states()
+    @extra_states.trusted()
     def load(self, folder: Path) -> dict[str, Any]:
         """Returns the counters."""
         sharded, local, factories = state_dict_utils.load_preprocess(self._sharded(True))

@@ -9,12 +9,13 @@ from pathlib import Path
 from typing import Any
 
 import torch
+import transformers.trainer
 from transformers import Trainer
 from transformers.trainer import SCHEDULER_NAME, TRAINER_STATE_NAME
 
 from ..._patching import Patches
 from ..._snapshots.folder import Folder
-from ..._state import ddp_ignored
+from ..._state import ddp_ignored, extra_states
 from .. import accelerate_state, shards, zero
 
 WEIGHTS = "pytorch_model.bin"
@@ -64,6 +65,8 @@ def read_at_resume(trainer: Any, folder: Folder, patches: Patches) -> None:
         patches.set(trainer, "_load_optimizer_and_scheduler", lambda _: _load_shards(trainer, folder))
     elif plugin and plugin.fsdp_version == 1 and "FULL" not in str(plugin.state_dict_type):
         patches.wrap(trainer, "_load_optimizer_and_scheduler", functools.partial(_load_distributed_checkpoint, trainer))
+    patches.wrap(trainer, "_load_from_checkpoint", extra_states.call_trusted)
+    patches.wrap(transformers.trainer, "deepspeed_load_checkpoint", extra_states.call_trusted)
 
 
 def _load_shards(trainer: Any, folder: Folder) -> None:
