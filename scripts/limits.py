@@ -38,6 +38,7 @@ SOURCES = {
     ),
     "deepspeed": ("zero.py", {NO_SNAPSHOTS: ["obstacle"]}),
     "megatron": ("megatron/training.py", {NO_SNAPSHOTS: ["obstacles"], "The flags in question are": ["UNSUPPORTED"]}),
+    "bridge": ("megatron/bridge.py", {NO_SNAPSHOTS: ["obstacles"], "The settings in question are": ["SETTINGS"]}),
     "torchtitan": ("torchtitan/training.py", {NO_SNAPSHOTS: ["obstacles"]}),
 }
 

@@ -25,6 +25,7 @@ ENTRY_POINTS = "muster.adapters"
 # Like the entry points: the module that activates an adapter, and the adapter's class.
 ADAPTERS = {
     "lightning.pytorch": "muster._frameworks.lightning:LightningAdapter",
+    "megatron.bridge.training.pretrain": "muster._frameworks.megatron:BridgeAdapter",
     "megatron.training.training": "muster._frameworks.megatron:MegatronAdapter",
     "pytorch_lightning": "muster._frameworks.lightning:LightningAdapter",
     "torchtitan.trainer": "muster._frameworks.torchtitan:TitanAdapter",

@@ -19,7 +19,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 @Tag("trainers")
 class MegatronLmTest {
   private static final String NEWEST = "megatron-0.21";
-  private static final Pattern LOSS =
+  static final Pattern LOSS =
       Pattern.compile("iteration +(\\d+)/.*?lm loss: (\\d\\.\\d+E[+-]\\d+)");
   private static final Map<String, String> SETUPS =
       Map.of(

@@ -38,7 +38,10 @@ public record RunEvidence(
           Map.entry("muster.deepspeed", "muster\\.deepspeed"),
           Map.entry("muster.resumable", "from muster import resumable"),
           Map.entry("Megatron-LM", "from megatron\\.training import"),
-          Map.entry("distributed optimizer", "^\\$ .*--use-distributed-optimizer"),
+          Map.entry("Megatron Bridge", "from megatron\\.bridge\\.training\\.pretrain import"),
+          Map.entry(
+              "distributed optimizer",
+              "^\\$ .*--use-distributed-optimizer|use_distributed_optimizer=True"),
           Map.entry("experts", "^\\$ .*--expert-model-parallel-size"),
           Map.entry("TP", "^\\$ .*([ _]tp\\b|--tensor-model-parallel-size)"),
           Map.entry("PP", "^\\$ .*(_pp\\b|--pipeline-model-parallel-size)"),
