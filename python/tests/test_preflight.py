@@ -61,5 +61,22 @@ def test_the_large_trainers_resume_from_memory_without_elastic(source):
     assert predicted(source, is_elastic=False).startswith(f"OK {recovery.FROM_MEMORY}")
 
 
+@pytest.mark.parametrize(
+    ("source", "framework"),
+    [
+        ("from megatron.bridge.training.pretrain import pretrain\npretrain(config, step)", usage.MEGATRON_BRIDGE),
+        ("from megatron.bridge.training.finetune import finetune as run\nrun(config, step)", usage.MEGATRON_BRIDGE),
+        ("from megatron import bridge\nbridge.training.pretrain.pretrain(config, step)", usage.MEGATRON_BRIDGE),
+        ("import megatron.training.config, megatron.bridge.training.pretrain as loop\nloop.pretrain(config, step)", usage.MEGATRON_BRIDGE),
+        ("from megatron.bridge import AutoBridge\nfrom megatron.training import pretrain\npretrain(config)", usage.MEGATRON),
+        ("from megatron.training import pretrain\npretrain(config)", usage.MEGATRON),
+        ("from megatron.bridge import AutoBridge\nAutoBridge.import_ckpt(source, target)", None),
+    ],
+)
+def test_megatron_bridge_is_told_from_megatron_lm(source, framework):
+    assert usage.read([source.encode()], [], {}).framework == framework
+    assert ("Megatron Bridge" in predicted(source)) == (framework == usage.MEGATRON_BRIDGE)
+
+
 def test_a_missing_private_name_is_said():
     assert predicted(TRAINER % "", obstacle="transformers 9 has no _x").startswith("WARN all ranks restart, because transformers 9 has no _x")

@@ -14,6 +14,7 @@ DEEPSPEED_STEPS = "muster.deepspeed"
 DEEPSPEED = "deepspeed"
 TORCHTITAN = "torchtitan.trainer"
 MEGATRON = "megatron.training"
+MEGATRON_BRIDGE = "megatron.bridge"
 RESUMABLE = "muster.resumable"
 
 # What keeps a framework from recovering in place, by the keyword, flag, class or variable that asks for it.
@@ -37,13 +38,13 @@ class Usage(NamedTuple):
 
 
 def read(sources: Iterable[bytes], arguments: Sequence[str], environment: Mapping[str, str]) -> Usage:
-    packages: set[str] = set()
+    modules: set[str] = set()  # with the names that are imported from them
     names: set[str] = set()
     for node in (node for source in sources for node in _nodes(source)):
         if isinstance(node, ast.Import):
-            packages.update(alias.name.partition(".")[0] for alias in node.names)
+            modules.update(alias.name for alias in node.names)
         elif isinstance(node, ast.ImportFrom) and node.module and not node.level:
-            packages.add(node.module.partition(".")[0])
+            modules.update(f"{node.module}.{alias.name}" for alias in node.names)
             names.update(alias.name for alias in node.names if alias.asname)
         elif isinstance(node, (ast.Name, ast.Attribute)):
             names.add(node.id if isinstance(node, ast.Name) else node.attr)
@@ -59,7 +60,8 @@ def read(sources: Iterable[bytes], arguments: Sequence[str], environment: Mappin
     feature = next((feature for feature, marks in FEATURES.items() if names.intersection(marks)), None)
     if "ACCELERATE_USE_FSDP" in names and environment.get("FSDP_VERSION") != "2":
         feature = "FSDP1"
-    return Usage(packages, _framework(packages, names), feature)
+    packages = {each.partition(".")[0] for each in modules}
+    return Usage(packages, _framework(packages, modules, names), feature)
 
 
 def _nodes(source: bytes) -> Iterable[ast.AST]:
@@ -76,13 +78,21 @@ def _option(name: str, value: str) -> Iterator[str]:
         yield name + "="
 
 
-def _framework(packages: set[str], names: set[str]) -> str | None:
+def _imports(modules: set[str], package: str) -> bool:
+    return any(f"{each}.".startswith(f"{package}.") for each in modules)
+
+
+def _framework(packages: set[str], modules: set[str], names: set[str]) -> str | None:
     """In this order, because a script for one framework often takes its model from transformers."""
     has_trainer = any(name.endswith("Trainer") for name in names)
     has_arguments = any(name.endswith("TrainingArguments") for name in names)
     fits = bool(names & {"Trainer", "LightningCLI"})
+    # A script for Megatron-LM may take its model from Bridge, and one for Bridge may take settings from Megatron-LM.
+    has_bridge = _imports(modules, MEGATRON_BRIDGE)
+    has_megatron_loop = any(_imports(modules, f"{MEGATRON}.{each}") for each in ("pretrain", "training.pretrain"))
     shown = {
         RESUMABLE: "muster" in packages and "resumable" in names,
+        MEGATRON_BRIDGE: has_bridge and not has_megatron_loop and bool(names & {"pretrain", "finetune"}),
         MEGATRON: "megatron" in packages and "pretrain" in names,
         TORCHTITAN: "torchtitan" in packages and "Trainer" in names,
         "lightning.fabric": "lightning" in packages and "Fabric" in names,

@@ -14,12 +14,17 @@ from .._private_names import accelerate, lightning, megatron, missing, torch, to
 
 REMEDY = "upgrade Muster, or install a release of that library that Muster's manual lists as tested"
 REPORTED = frozenset(("accelerate", "datasets", "deepspeed", "lightning", "peft", "pytorch_lightning", "torchtitan", "transformers", "trl"))
+OF_FRAMEWORKS: dict[str | None, tuple[str, ...]] = {
+    usage.TRAINER: ("transformers", "accelerate"),
+    usage.MEGATRON: ("megatron-core",),
+    usage.MEGATRON_BRIDGE: ("megatron-bridge", "megatron-core"),
+}
 
 
 def versions(framework: str | None, packages: Iterable[str]) -> list[str]:
     """Returns the versions of the libraries that are installed: a script may import a library only under a condition."""
     found = []
-    for name in sorted(REPORTED & {*packages, *(("transformers", "accelerate") if framework == usage.TRAINER else ())}):
+    for name in sorted({*REPORTED.intersection(packages), *OF_FRAMEWORKS.get(framework, ())}):
         with contextlib.suppress(importlib.metadata.PackageNotFoundError):
             found.append(f"{name} {importlib.metadata.version(name)}")
     return found
@@ -39,6 +44,8 @@ def obstacle(framework: str | None) -> str | None:
         return Package(module).missing_name()
     if framework == usage.MEGATRON:
         return missing("megatron.core", megatron.NAMES)
+    if framework == usage.MEGATRON_BRIDGE:
+        return missing("megatron.bridge", megatron.BRIDGE)
     if framework == usage.TORCHTITAN:
         return missing("torchtitan", torchtitan.NAMES)
     if framework == "accelerate":

@@ -33,6 +33,8 @@ def _judged(framework: str | None, feature: str | None, obstacle: str | None, is
         return "WARN", f"{FROM_CHECKPOINT}; wrap the loader in muster.deepspeed.steps to resume from memory"
     if obstacle:
         return "WARN", f"all ranks restart, because {obstacle}; {REMEDY}"
+    if framework == usage.MEGATRON_BRIDGE:
+        return "OK", f"{FROM_MEMORY}, unless Megatron Bridge has a setting such as peft or an external data loader ({CAVEAT})"
     if framework in (usage.DEEPSPEED_STEPS, usage.TORCHTITAN, usage.MEGATRON, usage.RESUMABLE):
         return "OK", f"{FROM_MEMORY} ({CAVEAT})"
     if feature and framework in usage.LOOPS:
