@@ -92,7 +92,9 @@ class Graph(Walker):
         self._layers = {id(layer) for model in roots.models for layer in model.modules()}
         trained = [parameter for each in roots.optimizers for group in each.param_groups for parameter in group["params"]]
         buffers = torch.nn.Module.buffers  # Megatron's DDP has a list of that name
-        held = [*trained, *(tensor for model in roots.models for tensor in (*model.parameters(), *buffers(model)))]
+        states = [state for each in roots.optimizers for state in getattr(each, "state", {}).values() if isinstance(state, dict)]
+        moments = [each for state in states for each in state.values() if torch.is_tensor(each)]  # a loaded checkpoint may share them
+        held = [*trained, *moments, *(tensor for model in roots.models for tensor in (*model.parameters(), *buffers(model)))]
         self._held = {tensor.data_ptr() for tensor in held if arrays.is_array(tensor)}
         self._optimizers = set(map(id, roots.optimizers))
         self._lent = scalers.LENT if any(map(scalers.is_scaling, roots.restored)) else ()

@@ -14,6 +14,7 @@ from .._recovery import ending, levels, progress, stop
 from .._recovery.training import TrainingNotes
 from .._recovery.unused_state import refuse_if_saved
 from .._snapshots.folder import Folder
+from .._state import extra_states
 from ._events import Events, models_in
 from ._snapshots import Snapshots
 
@@ -109,7 +110,8 @@ class Restarted(Events):
 
     def _load(self, snapshots: Snapshots, unpack: Callable[[], Folder]) -> None:
         try:
-            self._training.resume(unpack().path)
+            with extra_states.trusted():
+                self._training.resume(unpack().path)
             if "data" in snapshots.record.get("positions", ()):
                 snapshots.resume_position("data")
         except Exception as error:

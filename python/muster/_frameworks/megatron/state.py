@@ -11,7 +11,6 @@ from megatron.core import parallel_state, tensor_parallel
 from megatron.core.dist_checkpointing import dict_utils, mapping, state_dict_utils, utils
 from megatron.core.utils import unwrap_model
 
-from ..._state import extra_states
 from ..pieces import Box, Pieces
 
 # The distributed optimizer's format that needs no collective and no copy, and fits any number of replicas.
@@ -45,7 +44,6 @@ class MegatronState:
         rest = {"common": common, "objects": objects, "scheduler": self._scheduler.state_dict(), "random": random, "counters": counters}
         self._pieces.save({_box(each): each.data for each in _tensors(sharded)}, rest, folder)
 
-    @extra_states.trusted()
     def load(self, folder: Path) -> dict[str, Any]:
         """Returns the counters."""
         sharded, local, factories = state_dict_utils.load_preprocess(self._sharded(True))

@@ -8,7 +8,6 @@ from typing import Any, Tuple
 
 import torch
 
-from ..._state import extra_states
 from ..._tensors.parts import DTensor, Part, local
 from .. import pieces
 from .data import DealtStreams
@@ -47,7 +46,6 @@ class TitanState:
         self._pieces.save(dict(_boxes(states)), {"states": _without_shards(states), "first": (self.streams, self.accumulation)}, folder)
 
     @torch.no_grad()
-    @extra_states.trusted()
     def load(self, folder: Path) -> None:
         states = self._state_dicts()
         rest = self._pieces.load(dict(_boxes(states)), folder)

@@ -20,7 +20,8 @@ class ColossalAiTest {
   void givenBooster_whenRanksDie_thenItResumesFromMemoryAndEndsAsUnderTorchrun(String setUp) {
     var runs = new FrameworkRuns(muster, "boosted.py", setUp).realTorchrun().restartedAsWhole();
     EmulatedGpus.environment("colossalai").forEach(runs::environment);
-    runs.environment("PYTHONPATH", FrameworkRuns.SCRIPTS + ":" + Path.of("../python").toAbsolutePath())
+    runs.environment(
+            "PYTHONPATH", FrameworkRuns.SCRIPTS + ":" + Path.of("../python").toAbsolutePath())
         .withoutSpares()
         .flags("-Dmuster.checkpoint.memory-every=4");
 
