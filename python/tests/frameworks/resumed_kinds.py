@@ -281,6 +281,18 @@ def own_skip():
                 torch.save((epoch, at, model.state_dict(), optimizer.state_dict()), file)
 
 
+def own_start_in_tqdm():
+    optimizer, file, start = adam(), f"own{dist.get_rank()}.pt", 0
+    if os.path.exists(file):
+        start, weights, moments = torch.load(file)
+        model.load_state_dict(weights)
+        optimizer.load_state_dict(moments)
+    for at in resumable(tqdm(range(start, 12), file=io.StringIO())):
+        update(optimizer, data[at:])
+        if at % 4 == 0:
+            torch.save((at + 1, model.state_dict(), optimizer.state_dict()), file)
+
+
 def filled_queue():
     batches = queue.Queue()
     for at in range(12):

@@ -203,7 +203,8 @@ def test_each_set_up_of_trainer_resumes(tmp_path, words):
     [
         *("logging_generator", "loader_from_counter", "group_added_later", "loader_keeps_iterator", "iterator_made_again", "late_folder"),
         *("edited_samples", "transform_with_generator", "result_in_a_variable", "average_of_shards"),
-        *("loader_with_one_pass", "iterators_made_ahead", "slices_of_a_stream", "queue_in_a_generator", "own_skip", "groups_in_a_variable"),
+        *("loader_with_one_pass", "iterators_made_ahead", "slices_of_a_stream", "queue_in_a_generator"),
+        *("own_skip", "own_start_in_tqdm", "groups_in_a_variable"),
     ],
 )
 def test_each_kind_of_wrapped_loop_resumes(tmp_path, kind):

@@ -8,6 +8,8 @@ from collections.abc import Callable, Iterable, Iterator
 from types import CodeType, FrameType
 from typing import Any
 
+from ..._objects.ownership import comes_from
+
 _placed: dict[tuple[CodeType, int], bool] = {}  # whether the call at this place is allowed
 
 
@@ -58,6 +60,12 @@ class Kept(_Offers):
 
 def unwrapped(value: Any) -> Any:
     return value._items if type(value) is Kept else value
+
+
+def range_in(items: Any) -> range | None:
+    """Returns the range that a loop iterates over, also through tqdm."""
+    inner = getattr(items, "iterable", None) if comes_from(type(items), "tqdm.") else items
+    return inner if isinstance(inner, range) else None
 
 
 class Items(_Offers):

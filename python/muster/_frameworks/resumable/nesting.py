@@ -21,7 +21,7 @@ from ...adapters._restarted import Restarted
 from ...adapters._script_objects import InexactError
 from ...adapters._snapshots import Snapshots
 from . import calls
-from .items import Items
+from .items import Items, range_in
 from .stages import Ended
 
 NOT_OUTERMOST = "%s must come directly after `in`, or within enumerate; put tqdm, zip or islice inside it"
@@ -97,7 +97,14 @@ def _forget_training(ended: Ended | None) -> None:
 def _from_beginning(record: dict[str, Any], depth: int, items: Iterable[Any] | None) -> Iterable[Any] | None:
     """A script that has loaded its own checkpoint begins its range later, but the snapshot's position counts from the former start."""
     beginning = next(iter(record.get("beginnings", [record.get("beginning")])[depth:]), None)
-    return range(beginning, items.stop, items.step) if isinstance(items, range) and beginning is not None else items
+    numbers = range_in(items)
+    if numbers is None or beginning is None:
+        return items
+    whole = range(beginning, numbers.stop, numbers.step)
+    if numbers is items:
+        return whole
+    vars(items).update(iterable=whole, total=len(whole))
+    return items
 
 
 class Level:
@@ -296,7 +303,7 @@ class Loops(Training):
     def _passes_over(self, epochs: int, level: Level, depth: int) -> Iterator[Any]:
         self._add_position(depth)
         is_innermost = bool(self.snapshots.record) and self._resume(self.snapshots.record, level, depth)
-        level.beginning = level.items.start if isinstance(level.items, range) else None
+        level.beginning = getattr(range_in(level.items), "start", None)
         is_outer = True
         while level.epoch < epochs:
             try:

@@ -8,6 +8,7 @@ from typing import Any, cast
 from ..._step_counting import origin
 from . import variables
 from .frames import Frames
+from .items import range_in
 
 
 class OwnStart:
@@ -17,9 +18,9 @@ class OwnStart:
     """
 
     def __init__(self, frames: Frames, items: Any, optimizers: Sequence[Any]) -> None:
-        self._frame, self._entry, self._items, self._optimizers = frames.outermost, frames.entry, items, optimizers
+        self._frame, self._entry, self._range, self._optimizers = frames.outermost, frames.entry, range_in(items), optimizers
         self._clocks = {name for name, each in self._entry.items() if variables.is_reading_of_clock(each)}
-        self._beginning = items.start if isinstance(items, range) else None  # a script may show its checkpoint only here
+        self._beginning: Any = getattr(self._range, "start", None)  # a script may show its checkpoint only here
         self._offsets: dict[int, int] = {}  # by depth, where the outermost frame was when that loop began
         self.step = self.updates()
 
@@ -61,7 +62,7 @@ class OwnStart:
         if self.step:
             return False
         if self._beginning != record["beginning"] and None not in (self._beginning, record["beginning"]):
-            reached = record.get("beginnings", [record["beginning"]])[0] + record["levels"][0][1] * cast(range, self._items).step
+            reached = record.get("beginnings", [record["beginning"]])[0] + record["levels"][0][1] * cast(range, self._range).step
             if self._beginning != reached:
                 return bool(self._beginning > reached)
         if record.get("has_optimizer_state") and not self._has_optimizer_state():
