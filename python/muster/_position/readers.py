@@ -17,6 +17,7 @@ from torch.utils.data import DataLoader, IterableDataset, get_worker_info
 from .._patching import Patches
 from .._state import records
 from .._state.collective_state_dict import collectives
+from . import seed_flags
 from .draws import Draws, parts_of, set_state, state_of
 from .marks import chained, mark_of_indices
 
@@ -364,13 +365,16 @@ class _InWorker:
             self._begin(worker)
         info: Any = get_worker_info()
         self._worker, self._draws = worker, Draws(types.SimpleNamespace(dataset=info.dataset, collate_fn=self._collate))
-        self._seeded = self._draws.take()
+        self._seeded, self._flags = self._draws.take(), seed_flags.SeedFlags(info.dataset)
         if worker in self._drawn:
-            self._draws.load(pickle.loads(self._drawn[worker]))
+            drawn = pickle.loads(self._drawn[worker])
+            self._draws.load(drawn)
+            self._flags.load(drawn.get(seed_flags.KEY, {}))
 
     def collate(self, samples: Any) -> tuple[Any, int, bytes]:
         batch = self._collate(samples)
-        drawn = {name: state for name, state in self._draws.take().items() if state != self._seeded.get(name)}
+        states = {**self._draws.take(), seed_flags.KEY: self._flags.changed() or None}
+        drawn = {name: state for name, state in states.items() if state != self._seeded.get(name)}
         return batch, self._worker, pickle.dumps(drawn) if drawn else b""
 
 

@@ -39,6 +39,16 @@ class Augmented(Dataset):
         return torch.tensor([index, random.random(), torch.rand(()).item()])
 
 
+class SeedsItsWorker(Augmented):
+    is_seeded = False
+
+    def __getitem__(self, index: int) -> torch.Tensor:
+        if not self.is_seeded:
+            random.seed(torch.utils.data.get_worker_info().id)
+            self.is_seeded = True
+        return super().__getitem__(index)
+
+
 class Shuffled(IterableDataset):
     def __iter__(self) -> Iterator[int]:
         return iter(random.sample(range(SAMPLES), SAMPLES))
@@ -93,6 +103,7 @@ REREADING: dict[str, Callable[[], Any]] = {
 WITH_WORKERS: dict[str, Callable[[], Any]] = {
     "workers": lambda: DataLoader(Augmented(), 2, shuffle=True, num_workers=2),
     "persistent workers": lambda: DataLoader(Augmented(), 2, shuffle=True, num_workers=2, persistent_workers=True),
+    "workers that the dataset seeds": lambda: DataLoader(torch.utils.data.ConcatDataset([SeedsItsWorker()]), 2, shuffle=True, num_workers=2),
     "stateful workers": lambda: StatefulDataLoader(Augmented(), 2, shuffle=True, num_workers=2),
 }
 
