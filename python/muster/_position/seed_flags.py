@@ -16,8 +16,8 @@ class SeedFlags:
     """Made in a loader's worker, before its first sample."""
 
     def __init__(self, dataset: Any) -> None:
-        found = {id(each): attributes_of(each) or {} for each in _datasets(dataset, 0) if _seeds(type(each))}
-        self._datasets = [(attributes, dict(attributes)) for attributes in found.values()]
+        found = {id(each): attributes_of(each) for each in _datasets(dataset, 0) if _seeds(type(each))}
+        self._datasets = [(attributes, dict(attributes)) for attributes in found.values() if attributes is not None]
 
     def changed(self) -> dict[int, dict[str, bool]]:
         """By dataset. A flag does not count if other attributes have changed with it, since it may then stand for an open file."""
