@@ -10,21 +10,22 @@ from typing import Any
 
 from .._patching import Patches
 from .._recovery import own_errors, rank
+from .._snapshots.choice import MISMATCH, RAISED
 from . import _resuming
 
-PASSED, RAISED = "passed by rank %d", "raised by rank %d after step %d"  # subjects of the host's notes
+PASSED, ERRED = "passed by rank %d", "raised by rank %d after step %d"  # subjects of the host's notes
 
 
 class ResumedErrors:
-    """A step that an earlier process has passed raises no error of the script, unless by chance. So the second error in the redone
-    steps of one snapshot counts as a failed load.
+    """A step that an earlier process has passed raises no error of the script, unless by chance. So an error in a redone step counts
+    as a failed load, and a second one gives the snapshot up.
 
     is_outside: whether a peer, a network, a disk or memory has caused an error
-    give_up: reports why the snapshot is of no use, and ends the process
+    fail: reports a failed load with its tag, and ends the process
     """
 
-    def __init__(self, number: int, is_outside: Callable[[Exception], bool], give_up: Callable[[str], None]) -> None:
-        self._number, self._is_outside, self._give_up = number, is_outside, give_up
+    def __init__(self, number: int, is_outside: Callable[[Exception], bool], fail: Callable[[str, str], None]) -> None:
+        self._number, self._is_outside, self._fail = number, is_outside, fail
         self._notes, self._patches = _resuming.host_notes(), Patches()
         self._before = int(self._notes.noted(PASSED % number) or 0)  # the newest step that an earlier process has passed
         self._file = self._notes.open(PASSED % number)
@@ -51,12 +52,12 @@ class ResumedErrors:
         if not isinstance(error, Exception) or self._is_outside(error):
             plain(kind, error, trace)
             return
-        subject, restored = RAISED % (self._number, self._first), f"Muster has restored {self._restored}"
-        is_redone = self._step < self._before
-        if is_redone and self._notes.has(subject):
-            plain(kind, error, trace)
-            self._give_up(f"a step that had run without an error raises {own_errors.summary(error)} after each resume. {restored}")
-        if is_redone:
-            self._notes.note(subject)
-        rank.say(f"the following error has come soon after the resume from step {self._first}, so its cause may not be the script. {restored}")
+        restored = f"Muster has restored {self._restored}"
+        if self._step >= self._before:
+            rank.say(f"the following error has come in the first step after a resume, so its cause may not be the script. {restored}")
         plain(kind, error, trace)
+        if self._step < self._before:
+            subject = ERRED % (self._number, self._first)
+            tag = MISMATCH if self._notes.has(subject) else RAISED
+            self._notes.note(subject)
+            self._fail(tag, f"a step that had run without an error has raised {own_errors.summary(error)} after the resume. {restored}")

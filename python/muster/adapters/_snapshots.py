@@ -111,7 +111,7 @@ class Snapshots:
         self._call, self._name = Call.here(), identity  # the name of the snapshot's training
         self.stages: list[Any] = [[identity, self._call]]
         self._trial, self._unjudged_steps = Trial(self._tell), 0
-        self._errors = ResumedErrors(self.run.rank, lambda error: _is_lost_peer(error) or _is_outage(error), self._does_not_fit)
+        self._errors = ResumedErrors(self.run.rank, lambda error: _is_lost_peer(error) or _is_outage(error), self._fail_load)
         self._signs: list[str] = []  # how this training differs from it
         self._saves = _resuming.follow_own_saves()
         self._has_own = False  # checkpoint of the script that may take the place of the snapshot
@@ -222,10 +222,10 @@ class Snapshots:
         return not ("other_arguments" in self._signs or self.record.get("revision", 0) != revision() or _resuming.accepts_changes())
 
     def _data_has_moved(self) -> None:
-        self._does_not_fit("the script has moved on in its data after loading its own checkpoint")
+        self._fail_load(MISMATCH, "the script has moved on in its data after loading its own checkpoint")
 
-    def _does_not_fit(self, reason: str) -> None:
-        self._store.choice.leave(" ".join([MISMATCH, *([HAS_OWN] if self._has_own else []), reason]))
+    def _fail_load(self, tag: str, reason: str) -> None:
+        self._store.choice.leave(" ".join([tag, *([HAS_OWN] if self._has_own else []), reason]))
 
     def note_settings(self, objects: Mapping[str, Any]) -> None:
         """Before a load. Where a reload constructs the optimizers and schedulers among these differently, its settings win."""
@@ -298,8 +298,7 @@ class Snapshots:
         """Called by one rank. After an error in a load, the rule for resuming decides what the next start loads."""
         if self._is_loading and isinstance(error, Exception) and not _is_lost_peer(error):
             traceback.print_exception(type(error), error, error.__traceback__)
-            tags = [OUTAGE if _is_outage(error) else RAISED, *([HAS_OWN] if self._has_own else [])]
-            self._store.choice.leave(f"{' '.join(tags)} loading step {self.step} has raised {own_errors.summary(error)}")
+            self._fail_load(OUTAGE if _is_outage(error) else RAISED, f"loading step {self.step} has raised {own_errors.summary(error)}")
         self.give_up("its training has failed")
         self.release()
 
