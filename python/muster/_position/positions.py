@@ -115,7 +115,7 @@ class DataPosition:
 
     def delivered(self) -> tuple[int, int] | None:
         """Returns the epoch of the open pass, and how many batches it has delivered."""
-        return self._epoch and (self._epoch.number, self._epoch._delivered)
+        return (self._epoch.number, self._epoch._delivered) if self._epoch else None
 
     def reader(self) -> Reader | None:
         """What reads the open pass; None without one."""

@@ -43,5 +43,5 @@ def _datasets(dataset: Any, depth: int) -> Iterator[Any]:
 
 
 def _seeds(kind: type) -> bool:
-    methods = [vars(base).get("__getitem__") for base in kind.__mro__]
+    methods: list[Any] = [vars(base).get("__getitem__") for base in kind.__mro__]
     return any(SEEDING.intersection(each.__code__.co_names) for each in methods if hasattr(each, "__code__"))

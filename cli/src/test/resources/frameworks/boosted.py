@@ -11,7 +11,6 @@ from colossalai.booster.plugin import GeminiPlugin, LowLevelZeroPlugin
 from colossalai.kernel import kernel_loader
 from colossalai.nn.lr_scheduler import CosineAnnealingWarmupLR
 from colossalai.nn.optimizer import HybridAdam
-
 from muster import resumable
 
 SCALING = {"precision": "fp16", "initial_scale": 4, "growth_interval": 5, "max_norm": 1.0}  # the scale grows between two snapshots
