@@ -26,15 +26,15 @@ class Meter:
             raise ValueError("no state is accepted")
 
 
-class Connection:
+class Channel:
     """Only its flag can be restored."""
 
     is_open = False
 
     def send(self):
         if not self.is_open:
-            self.is_open, os.environ["CONNECTED"] = True, "yes"
-        assert os.environ.get("CONNECTED"), "the connection is closed"
+            self.is_open, os.environ["OPENED"] = True, "yes"
+        assert os.environ.get("OPENED"), "the channel is closed"
 
 
 def build():
@@ -60,14 +60,14 @@ def wrapped():
     model, optimizer = build()
     parallel, loader, native = DistributedDataParallel(model), DataLoader(DATA, 4, shuffle=True, collate_fn=noisy), ctypes.CDLL(None)
     native.srand48(1)
-    native.drand48.restype, meters, connection = ctypes.c_double, [], Connection()
+    native.drand48.restype, meters, channel = ctypes.c_double, [], Channel()
     for epoch in resumable(range(2)):
         meters.append(Meter())
         for rows in resumable(loader):
             meters[-1].total += update(parallel, optimizer, rows * (1 + 9 * native.drand48() if KIND == "native" else 1))
             meters[-1].seconds = time.time()
             if KIND == "connected":
-                connection.send()
+                channel.send()
             assert not (KIND == "faulty" and epoch), "the script has a bug"
             time.sleep(0.02)  # `--fail` follows the reported steps
             pathlib.Path("written").write_text("by the script")

@@ -92,7 +92,7 @@ class ResumeRehearsalTest {
     assertThat(run.awaitResult().exitCode()).as(run.output()).isEqualTo(93);
     assertThat(run.output())
         .containsPattern(
-            "cannot resume from step 10, because .*is closed.*connection.is_open.*is kept");
+            "cannot resume from step 10, because .*is closed.*channel.is_open.*is kept");
   }
 
   @Test
