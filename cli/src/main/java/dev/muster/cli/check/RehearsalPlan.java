@@ -112,7 +112,10 @@ final class RehearsalPlan {
       for (var step : rank.steps()) {
         var first = firstTimes.reversed().stream().flatMap(cut -> find(cut, rank, step).stream());
         var second = find(other, rank, step).orElse(step);
-        first.findFirst().ifPresent(it -> found.add(new Difference(rank.rank(), it, step, second)));
+        first
+            .findFirst()
+            .filter(step::isComparableTo)
+            .ifPresent(it -> found.add(new Difference(rank.rank(), it, step, second)));
       }
     }
     found.sort(Comparator.comparingLong(each -> each.first().step()));

@@ -19,4 +19,10 @@ record RehearsedStep(
     String random,
     Map<String, String> variables,
     Map<String, String> weights,
-    Map<String, String> objects) {}
+    Map<String, String> objects) {
+
+  /** A plain loop is noticed only at its first update, so a process misses its first loss. */
+  boolean isComparableTo(RehearsedStep other) {
+    return line.isEmpty() == other.line.isEmpty();
+  }
+}

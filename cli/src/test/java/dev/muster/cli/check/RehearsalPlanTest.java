@@ -56,6 +56,16 @@ class RehearsalPlanTest {
   }
 
   @Test
+  void givenFirstStepWhoseBackwardPassWasNotSeen_thenTheOtherStepsDecide() {
+    var unseen = new RehearsedStep(6, "", "0", "b", "r", Map.of(), Map.of(), Map.of());
+    LongFunction<RehearsedStep> resumed = n -> n == 6 ? unseen : calm(n);
+    at(1, 8, 5, RehearsalPlanTest::calm);
+
+    assertThat(at(6, 8, 0, resumed)).isInstanceOf(Next.TrainOn.class);
+    assertThat(plan.atEnd().detail()).contains("the 2 redone steps");
+  }
+
+  @Test
   void givenAnObjectThatBothResumesGetWrong_thenItIsNamed() {
     LongFunction<RehearsedStep> wrong = n -> step(n, "1.0", "b", "w", n < 7 ? "7" : "2");
     assertThat(afterTwoResumes(wrong, wrong).detail())
