@@ -25,7 +25,7 @@ warm_up() {
   "$1/bin/python" - <<'PYTHON'
 import importlib.util
 import pytest, torch, torch._dynamo, torch.distributed.checkpoint, torch.distributed.fsdp, torch.distributed.run
-if importlib.util.find_spec("transformers"):
+if importlib.util.find_spec("lightning"):
     import datasets, lightning, peft
     from transformers import LlamaForCausalLM, Trainer
 PYTHON
