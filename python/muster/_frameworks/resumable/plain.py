@@ -185,12 +185,13 @@ class PlainLoops(Loops):
 
     def _write(self, folder: Path) -> dict[str, Any]:
         self._require_known_optimizers()
+        readers = [self._positions[depth].reader() for depth in range(len(self.levels))]
         return {
             **self._start.state(self._collect(), len(self.levels) - 1),
             "tensors": self._tensors.save(folder, self._steps.has_used_gradients),
             "loaders": self._carried(),
             "persistent": self._own_passes.passes,
-            "streams": self._followed.state(len(self.levels)),
+            "streams": self._followed.state([depth for depth, reader in enumerate(readers) if not (reader and reader.skips_indices)]),
             "queues": self._queues.read,
             "ended": self._ended_states(),
         }

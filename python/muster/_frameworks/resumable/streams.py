@@ -6,7 +6,7 @@ import copy
 import inspect
 import itertools
 import types
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
 from ..._position.draws import parts_of
@@ -64,9 +64,9 @@ class Streams:
         items, end = watched(begin), object()
         return itertools.takewhile(lambda item: item is not end, map(watched, itertools.repeat(lambda: next(items, end))))
 
-    def state(self, depths: int) -> dict[str, Any]:
-        """depths: how many loops are running"""
-        at_pass = {name: each for depth in reversed(range(depths)) for name, each in self._at_pass.get(depth, {}).items()}
+    def state(self, depths: Sequence[int]) -> dict[str, Any]:
+        """depths: of the running loops whose pass a resume reads again"""
+        at_pass = {name: each for depth in reversed(depths) for name, each in self._at_pass.get(depth, {}).items()}
         return {"at_pass": at_pass, "epochs": self._epochs}
 
 
