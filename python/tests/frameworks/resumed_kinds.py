@@ -269,16 +269,18 @@ def slices_of_a_stream():
 def own_skip():
     """The script saves within an epoch, and then leaves out the batches that its checkpoint has."""
     optimizer, file, first_epoch, skipped = adam(), f"own{dist.get_rank()}.pt", 0, 0
+    scale = int(os.environ.get("SCALE", "1"))
     if os.path.exists(file):
         first_epoch, skipped, weights, moments = torch.load(file)
         model.load_state_dict(weights)
         optimizer.load_state_dict(moments)
     for epoch in resumable(range(first_epoch, 3)):
-        start = skipped if epoch == first_epoch else 0
+        start, factor = skipped if epoch == first_epoch else 0, scale
         for at, rows in enumerate(resumable(DataLoader(data[4 * start :] + epoch, 4)), start + 1):
-            update(optimizer, rows * at)
+            update(optimizer, rows * at * factor)
             if at == 1:
                 torch.save((epoch, at, model.state_dict(), optimizer.state_dict()), file)
+    return scale
 
 
 def own_start_in_tqdm():

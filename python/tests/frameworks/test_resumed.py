@@ -229,6 +229,13 @@ def test_a_wrapped_loop_that_never_comes_to_its_saved_stage_does_not_succeed(tmp
     assert "the script has ended before the loop in which step 6 was saved" in job.said()
 
 
+def test_a_wrapped_loop_with_its_own_checkpoint_gets_a_setting_that_the_user_has_changed(tmp_path, monkeypatch):
+    job = Job(tmp_path / "killed", "kinds own_skip").start(3)
+    monkeypatch.setenv("SCALE", "2")
+    assert job.start().result()["others"] == [2]
+    assert "resumed from the snapshot of step 2" in job.said()
+
+
 def test_a_wrapped_loop_that_reads_a_queue_is_told_at_once_and_resumes_in_doubt(tmp_path):
     job = Job(tmp_path / "killed", "kinds bare_queue").start(3)
     assert "a resume would put the result in doubt, because the loop reads from the queue `waiting`" in job.said()

@@ -44,6 +44,8 @@ class OwnStart:
         depth: of the innermost loop"""
         counts = {name: self._entry[name] for name in changed if type(self._entry.get(name)) is int}
         between = variables.used_between(self._frame.f_code, self._offsets[0], self._offsets[depth]) - {*changed, *self._clocks}
+        # A load overwrites a default. A variable that is assigned once is a setting, which the user may edit before a resume.
+        between &= variables.reassigned_before(self._frame.f_code, self._offsets[0])
         return {
             "beginning": self._beginning,
             "counts": counts,

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import collections
 import ctypes
 import dis
 import functools
@@ -72,6 +73,13 @@ def _live_at(code: CodeType, offset: int) -> frozenset[str]:
 def used_between(code: CodeType, first: int, last: int) -> frozenset[str]:
     """Returns the variables that the instructions between two offsets read or assign."""
     return frozenset(name for each in dis.get_instructions(code) if first < each.offset <= last for _, name in _accesses(each))
+
+
+@functools.lru_cache(maxsize=None)
+def reassigned_before(code: CodeType, offset: int) -> frozenset[str]:
+    """Returns the variables that several instructions before the offset assign."""
+    stored = [name for each in dis.get_instructions(code) if each.offset < offset for kind, name in _accesses(each) if kind == "STORE"]
+    return frozenset(name for name, count in collections.Counter(stored).items() if count > 1)
 
 
 def _accesses(instruction: dis.Instruction) -> list[tuple[str, str]]:
