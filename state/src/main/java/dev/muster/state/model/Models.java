@@ -5,14 +5,17 @@ import dev.muster.state.storage.CheckpointReader;
 import dev.muster.state.storage.ElementType;
 import dev.muster.state.storage.Export;
 import dev.muster.state.storage.Manifest;
+import dev.muster.state.storage.SavedFiles;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import java.util.SortedMap;
 import java.util.TreeMap;
+import java.util.stream.Collectors;
 
 /** The models of one checkpoint, from which an export selects. */
 public final class Models {
@@ -20,7 +23,8 @@ public final class Models {
   private final Map<String, Manifest.Tensor> stored = new HashMap<>();
 
   private Models(CheckpointReader checkpoint) throws IOException {
-    this.dicts = StateDicts.of(checkpoint);
+    this.dicts =
+        SavedFiles.areIn(checkpoint) ? FileModels.of(checkpoint) : StateDicts.of(checkpoint);
     checkpoint.tensors().forEach(tensor -> stored.put(tensor.name(), tensor));
   }
 
@@ -43,7 +47,7 @@ public final class Models {
   }
 
   /**
-   * The name of the object called "model", or else of the only model.
+   * The name of the object called "model", or else of the only trained model.
    *
    * @throws IOException there is none, or there are several
    */
@@ -54,10 +58,19 @@ public final class Models {
     if (dicts.isEmpty()) {
       throw new IOException("the checkpoint holds no model");
     }
-    if (names().size() > 1) {
+    var trained = names().stream().filter(name -> !dicts.get(name).isUntrained).toList();
+    var candidates = trained.isEmpty() ? names() : trained;
+    if (candidates.stream().map(this::storedTensors).distinct().count() > 1) {
       throw new IOException("the checkpoint holds several models" + choices());
     }
-    return names().getFirst();
+    return candidates.getFirst();
+  }
+
+  /** A loop may have a variable for its model, and another for the wrapper around that model. */
+  private Set<String> storedTensors(String name) {
+    return dicts.get(name).tensors.values().stream()
+        .map(StateDict.Entry::stored)
+        .collect(Collectors.toSet());
   }
 
   private String choices() {
@@ -100,6 +113,10 @@ public final class Models {
       return List.of();
     }
     var dict = dicts.get(owner.get());
+    if (dict.obstacle != null) {
+      throw new IOException(
+          "Muster cannot export %s, because %s".formatted(owner.get(), dict.obstacle));
+    }
     var prefix = (name + ".").substring(owner.get().length() + 1);
     var wrappers = new Wrappers(dict);
     notes.addAll(wrappers.notes());
@@ -132,10 +149,12 @@ public final class Models {
           entry.stored() + " is a flat parameter of FSDP; save a full or sharded state dict");
     }
     boolean asBytes = found.dtype() == ElementType.U8 && !entry.dtype().matches("|torch\\.uint8");
-    if (asBytes || Box.whole(found.shape()).elements() != Box.whole(entry.shape()).elements()) {
+    boolean hasOtherSize =
+        Box.whole(found.shape()).elements() != Box.whole(entry.shape()).elements();
+    if (asBytes || hasOtherSize && entry.strides().isEmpty()) {
       throw new IOException(
           "safetensors has no type for " + entry.dtype() + ", which " + entry.stored() + " has");
     }
-    return new Export.Tensor(key, entry.stored(), entry.shape());
+    return new Export.Tensor(key, entry.stored(), entry.shape(), entry.strides());
   }
 }

@@ -9,10 +9,11 @@ import java.util.List;
 import java.util.Map;
 import net.razorvine.pickle.IObjectConstructor;
 import net.razorvine.pickle.Opcodes;
+import net.razorvine.pickle.PickleUtils;
 import net.razorvine.pickle.Unpickler;
 
 /**
- * Reads a Python pickle of protocol 4 or 5 as inert data. Each class, instance, list and dict
+ * Reads a Python pickle of protocol 2 to 5 as inert data. Each class, instance, list and dict
  * becomes a {@link Node}, because the library's own types lose the order of a dict, and refuse the
  * script's classes.
  */
@@ -31,13 +32,18 @@ final class Pickle extends Unpickler {
     /** Its {@code __dict__}. */
     final Map<Object, Object> attributes = new LinkedHashMap<>();
 
+    /** Those of the call that makes it. */
+    List<Object> arguments = List.of();
+
     Node(String type) {
       this.type = type;
     }
 
     @Override
     public Node construct(Object[] arguments) {
-      return new Node(type);
+      var made = new Node(type);
+      made.arguments = Arrays.asList(arguments);
+      return made;
     }
   }
 
@@ -58,10 +64,36 @@ final class Pickle extends Unpickler {
         : value instanceof Node node ? node.elements : List.of();
   }
 
+  /** Returns the items of a dict, and none for any other value. */
+  static Map<Object, Object> items(Object value) {
+    return value instanceof Node node ? node.items : Map.of();
+  }
+
+  /** Returns the value below nested dicts; null if there is none. */
+  static Object at(Object value, String... keys) {
+    Object found = value;
+    for (var key : keys) {
+      found = found instanceof Node node ? node.items.get(key) : null;
+    }
+    return found;
+  }
+
+  /** Returns the whole numbers in a list, a tuple or a {@code torch.Size}. */
+  static List<Long> numbers(Object value) {
+    var plain =
+        value instanceof Node node && node.type.equals("torch.Size")
+            ? node.arguments.getFirst()
+            : value;
+    return elements(plain).stream().map(each -> ((Number) each).longValue()).toList();
+  }
+
   @Override
   protected Object dispatch(short opcode) throws IOException {
     switch (opcode) {
-      case Opcodes.GLOBAL, Opcodes.INST -> throw new IOException("pickle of a protocol below 4");
+      case Opcodes.INST -> throw new IOException("pickle of a protocol below 2");
+      case Opcodes.GLOBAL ->
+          stack.add(new Node(PickleUtils.readline(input) + "." + PickleUtils.readline(input)));
+      case Opcodes.BINPERSID -> {} // its tuple stands for the object
       case Opcodes.STACK_GLOBAL -> {
         var name = stack.pop();
         stack.add(new Node(stack.pop() + "." + name));

@@ -17,6 +17,12 @@ final class StateDict {
   /** Paths of its DistributedDataParallel and DataParallel modules; null if not recorded. */
   Set<String> dataParallel;
 
+  /** Why it cannot be exported; null if it can. */
+  String obstacle;
+
+  /** Whether no optimizer trains it, if the checkpoint tells. */
+  boolean isUntrained;
+
   /** Whether it is known to be that of a {@code torch.nn.Module}. */
   boolean module;
 
@@ -26,6 +32,11 @@ final class StateDict {
    * @param stored its name in the checkpoint
    * @param shape as the script had it; the checkpoint may hold a scalar as a vector
    * @param dtype PyTorch's name for it; empty for a Java trainer
+   * @param strides as in {@code Export.Tensor}
    */
-  record Entry(String stored, List<Long> shape, String dtype) {}
+  record Entry(String stored, List<Long> shape, String dtype, List<Long> strides) {
+    Entry(String stored, List<Long> shape, String dtype) {
+      this(stored, shape, dtype, List.of());
+    }
+  }
 }

@@ -17,7 +17,12 @@ public final class Catalog {
    * @param sizeBytes of all files
    * @param complete has a manifest; without one it is no checkpoint
    */
-  public record Entry(long step, long modifiedMs, long sizeBytes, boolean complete) {}
+  public record Entry(long step, long modifiedMs, long sizeBytes, boolean complete, Mark mark) {
+    /** One without a mark. */
+    public Entry(long step, long modifiedMs, long sizeBytes, boolean complete) {
+      this(step, modifiedMs, sizeBytes, complete, Mark.NONE);
+    }
+  }
 
   /**
    * @param step the newest valid checkpoint, none when all are damaged
@@ -113,7 +118,8 @@ public final class Catalog {
         step,
         files.stream().mapToLong(CheckpointStorage.Stored::modifiedMs).max().orElse(0),
         files.stream().mapToLong(CheckpointStorage.Stored::sizeBytes).sum(),
-        files.stream().anyMatch(f -> f.file().equals(CheckpointStorage.MANIFEST)));
+        files.stream().anyMatch(f -> f.file().equals(CheckpointStorage.MANIFEST)),
+        Mark.among(files.stream().map(CheckpointStorage.Stored::file)));
   }
 
   /**
@@ -225,6 +231,19 @@ public final class Catalog {
       storage.delete(each.step());
     }
     return deleted;
+  }
+
+  /** Marks the newest checkpoint up to a step, after which the run is changed. */
+  public void markBeforeChange(long step) throws IOException {
+    var newest = complete().stream().filter(each -> each <= step).max(Long::compare);
+    if (newest.isPresent()) {
+      storage.mark(newest.get(), Mark.BEFORE_CHANGE, true);
+    }
+  }
+
+  /** Returns the step of the newest checkpoint; 0 without one. */
+  public long newestStep() throws IOException {
+    return complete().stream().reduce(0L, Math::max);
   }
 
   /** Removes what a step has, unless it has become a checkpoint since it was listed. */

@@ -13,13 +13,13 @@ import java.util.Map;
 
 /**
  * Reads boxes of tensors from a checkpoint, whichever layout wrote it. The manifest is checked; the
- * bytes are not, see {@link Catalog#verify}. One thread.
+ * bytes are only with {@link #checking}, see also {@link Catalog#verify}. One thread.
  */
 public final class CheckpointReader implements Closeable {
   private static final long SLAB_BYTES = 8 << 20;
 
   /** A box of a tensor, and the shard that holds it. */
-  private record Piece(String file, Manifest.Tensor tensor) {}
+  public record Piece(String file, Manifest.Tensor tensor) {}
 
   private final CheckpointStorage storage;
   private final Manifest manifest;
@@ -29,17 +29,15 @@ public final class CheckpointReader implements Closeable {
 
   private final Map<String, StoredFile> open = new HashMap<>();
   private final Arena arena = Arena.ofConfined();
+  private final Map<String, StoredFile> checked = new HashMap<>();
   private MemorySegment staging = MemorySegment.NULL;
+  private boolean checks;
 
   private CheckpointReader(CheckpointStorage storage, Manifest manifest) {
     this.storage = storage;
     this.manifest = manifest;
     for (var shard : manifest.shards()) {
-      for (var tensor : shard.tensors()) {
-        pieces
-            .computeIfAbsent(tensor.name(), name -> new LinkedHashMap<>())
-            .putIfAbsent(tensor.box(), new Piece(shard.file(), tensor));
-      }
+      shard.tensors().forEach(tensor -> define(new Piece(shard.file(), tensor)));
     }
   }
 
@@ -68,6 +66,47 @@ public final class CheckpointReader implements Closeable {
       }
       return manifest;
     }
+  }
+
+  /**
+   * Has all later reads compare the checksums of the blocks that they touch.
+   *
+   * @return false for a checkpoint of an earlier release, which has only those of whole files
+   */
+  public boolean checking() {
+    checks = manifest.shards().stream().noneMatch(shard -> shard.blockCrc32c().isEmpty());
+    return checks;
+  }
+
+  /** Adds a piece, such as that of a tensor which lies within a framework's file. */
+  public void define(Piece piece) {
+    pieces
+        .computeIfAbsent(piece.tensor.name(), name -> new LinkedHashMap<>())
+        .putIfAbsent(piece.tensor.box(), piece);
+  }
+
+  /** Returns where a tensor lies that one shard has whole. */
+  public Piece locate(String name) throws DamagedCheckpointException {
+    var whole = pieces.get(name).get(Box.whole(tensor(name).shape()));
+    if (whole == null) {
+      throw new DamagedCheckpointException("no shard has all of a tensor: tensor=" + name);
+    }
+    return whole;
+  }
+
+  /**
+   * Returns bytes of a piece.
+   *
+   * @param mayCheck false spares reading a whole block, for a caller that checks the bytes itself
+   */
+  public byte[] bytes(Piece piece, long offset, int count, boolean mayCheck) throws IOException {
+    if (offset < 0 || count < 0 || offset + count > piece.tensor.sizeBytes()) {
+      throw new DamagedCheckpointException("a file ends too early: tensor=" + piece.tensor.name());
+    }
+    var bytes = new byte[count];
+    (mayCheck ? file(piece.file) : unchecked(piece.file))
+        .read(piece.tensor.offset() + offset, MemorySegment.ofArray(bytes));
+    return bytes;
   }
 
   public Manifest manifest() {
@@ -169,6 +208,14 @@ public final class CheckpointReader implements Closeable {
   }
 
   private StoredFile file(String name) throws IOException {
+    if (checks && !checked.containsKey(name)) {
+      var shard = manifest.shards().stream().filter(each -> each.file().equals(name)).findFirst();
+      checked.put(name, new CheckedFile(unchecked(name), shard.orElseThrow()));
+    }
+    return checks ? checked.get(name) : unchecked(name);
+  }
+
+  private StoredFile unchecked(String name) throws IOException {
     var file = open.get(name);
     if (file == null) {
       file = new ReadAhead(storage.open(manifest.step(), name));

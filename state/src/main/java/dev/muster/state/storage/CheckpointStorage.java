@@ -105,6 +105,12 @@ public interface CheckpointStorage {
     throw cannotSetAside();
   }
 
+  /** Gives the checkpoint of a step a mark, or takes that mark away. */
+  default void mark(long step, Mark mark, boolean isSet) throws IOException {
+    throw new IOException(
+        getClass().getName() + " cannot mark checkpoints; a subclass of StepStorage can");
+  }
+
   private IOException cannotSetAside() {
     return new IOException(
         getClass().getName() + " cannot set checkpoints aside; a subclass of StepStorage can");

@@ -2,6 +2,7 @@ package dev.muster.state.storage;
 
 import java.io.IOException;
 import java.lang.foreign.Arena;
+import java.lang.foreign.MemorySegment;
 import java.nio.channels.FileChannel;
 import java.nio.file.Path;
 import java.util.ArrayList;
@@ -22,6 +23,7 @@ public final class Export {
 
   private final CheckpointReader checkpoint;
   private final Map<String, Manifest.Tensor> sources = new HashMap<>();
+  private final Map<String, Tensor> permuted = new HashMap<>();
   private final List<TensorSpec> specs = new ArrayList<>();
 
   private Export(CheckpointReader checkpoint, List<Tensor> tensors) {
@@ -31,6 +33,9 @@ public final class Export {
     for (var tensor : tensors) {
       var source = stored.get(tensor.stored());
       sources.put(tensor.name(), source);
+      if (!tensor.strides().isEmpty()) {
+        permuted.put(tensor.name(), tensor);
+      }
       specs.add(new TensorSpec(tensor.name(), source.dtype(), tensor.shape()));
     }
   }
@@ -40,8 +45,14 @@ public final class Export {
    *
    * @param stored its name in the checkpoint
    * @param shape with as many elements as it has there
+   * @param strides in elements of the stored vector; empty if the elements are in row-major order
    */
-  public record Tensor(String name, String stored, List<Long> shape) {}
+  public record Tensor(String name, String stored, List<Long> shape, List<Long> strides) {
+    /** One whose elements are in row-major order. */
+    public Tensor(String name, String stored, List<Long> shape) {
+      this(name, stored, shape, List.of());
+    }
+  }
 
   /**
    * Exports all tensors under their own names, except the records of single ranks.
@@ -61,7 +72,7 @@ public final class Export {
     var temporary = file.resolveSibling("." + file.getFileName() + ".tmp");
     disk.delete(temporary); // of an export that was killed
     try (var out = new AtomicFile(disk, file, temporary)) {
-      new Export(checkpoint, tensors).write(out);
+      new Export(checkpoint, tensors).writeTo(out);
       out.finish();
     }
   }
@@ -85,7 +96,7 @@ public final class Export {
     }
   }
 
-  private void write(PendingFile out) throws IOException {
+  private void writeTo(PendingFile out) throws IOException {
     var header = SafetensorsHeader.layOut(specs, metadata());
     try (var ranges = new RangeCollector(out, header.sizeBytes());
         var arena = Arena.ofConfined()) {
@@ -96,6 +107,10 @@ public final class Export {
         var source = sources.get(spec.name());
         var whole = Box.whole(source.shape());
         int elementBytes = spec.type().sizeBytes();
+        if (permuted.containsKey(spec.name())) {
+          writePermuted(permuted.get(spec.name()), source, writer, staging);
+          continue;
+        }
         BoxSlabs.<IOException>forEach(
             whole,
             whole,
@@ -109,6 +124,39 @@ public final class Export {
       }
       writer.finish();
     }
+  }
+
+  /** Such a tensor, as of {@code channels_last}, takes memory of its own size. */
+  private void writePermuted(
+      Tensor tensor, Manifest.Tensor source, SafetensorsWriter writer, MemorySegment staging)
+      throws IOException {
+    var whole = Box.whole(source.shape());
+    int size = source.dtype().sizeBytes();
+    long[] shape = tensor.shape().stream().mapToLong(Long::longValue).toArray();
+    long[] strides = tensor.strides().stream().mapToLong(Long::longValue).toArray();
+    try (var arena = Arena.ofConfined()) {
+      var stored = arena.allocate(whole.elements() * size);
+      checkpoint.read(source.name(), whole, stored);
+      long count = Box.product(shape);
+      for (long first = 0; first < count; first += SLAB_BYTES / size) {
+        long taken = Math.min(SLAB_BYTES / size, count - first);
+        for (long at = 0; at < taken; at++) {
+          MemorySegment.copy(
+              stored, placeOf(first + at, shape, strides) * size, staging, at * size, size);
+        }
+        writer.write(tensor.name(), staging.asSlice(0, taken * size));
+      }
+    }
+  }
+
+  private static long placeOf(long element, long[] shape, long[] strides) {
+    long place = 0;
+    long rest = element;
+    for (int axis = shape.length - 1; axis >= 0; axis--) {
+      place += rest % shape[axis] * strides[axis];
+      rest /= shape[axis];
+    }
+    return place;
   }
 
   /** The usual loaders refuse a file that does not say the format of which library it has. */

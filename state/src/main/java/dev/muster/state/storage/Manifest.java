@@ -49,6 +49,11 @@ public record Manifest(
       tensors = List.copyOf(tensors);
     }
 
+    Shard in(String otherFile) {
+      return new Shard(
+          rank, otherFile, sizeBytes, crc32c, tensors, blockCrc32c, blockSha256, signature);
+    }
+
     Shard signed(String digests, String newSignature) {
       return new Shard(rank, file, sizeBytes, crc32c, tensors, blockCrc32c, digests, newSignature);
     }

@@ -6,12 +6,16 @@ import java.util.List;
 /**
  * Which checkpoints stay. Muster deletes a checkpoint by this rule and by no other.
  *
- * @param keepLast the newest so many; at least 1. Few: damage to them costs much work; many: space
+ * @param keepLast the newest so many, and as many of those before a change; at least 1. Few: damage
+ *     to them costs much work; many: space
  * @param keepEvery also those whose step is a multiple of it; 0 for none
  */
 public record Retention(int keepLast, long keepEvery) {
   /** In the place of the newest valid step: no checkpoint is valid. */
   public static final long NONE_VALID = -1;
+
+  /** The reason for a checkpoint that the user has marked. */
+  public static final String MARKED = "marked to keep";
 
   /** What happens to one checkpoint, and why. */
   public record Decision(long step, boolean keep, String reason) {}
@@ -36,28 +40,44 @@ public record Retention(int keepLast, long keepEvery) {
   public List<Decision> decide(List<Catalog.Entry> history, long newestValid, long missingBytes) {
     var checkpoints = history.stream().filter(Catalog.Entry::complete).toList();
     long left = checkpoints.stream().filter(entry -> entry.step() <= newestValid).count();
+    long changes = checkpoints.stream().filter(entry -> entry.mark() == Mark.BEFORE_CHANGE).count();
     long missing = missingBytes;
     var decisions = new ArrayList<Decision>();
     for (var entry : checkpoints) {
-      var decision = decide(entry.step(), newestValid, left-- <= keepLast, missing > 0);
+      boolean isOfLast = left-- <= keepLast;
+      boolean isOfLastChanges = entry.mark() == Mark.BEFORE_CHANGE && changes-- <= keepLast;
+      var decision = decide(entry, newestValid, isOfLast, isOfLastChanges, missing > 0);
       missing -= decision.keep() ? 0 : entry.sizeBytes();
       decisions.add(decision);
     }
     return decisions;
   }
 
-  private Decision decide(long step, long newestValid, boolean isOfLast, boolean lacksRoom) {
+  private Decision decide(
+      Catalog.Entry entry,
+      long newestValid,
+      boolean isOfLast,
+      boolean isOfLastChanges,
+      boolean lacksRoom) {
+    long step = entry.step();
+    if (entry.mark() == Mark.USER) {
+      return new Decision(step, true, MARKED);
+    }
     if (step >= newestValid) {
-      return new Decision(step, true, "no newer one is valid");
+      return new Decision(step, true, step == newestValid ? "the newest" : "no newer one is valid");
     }
     if (keepEvery > 0 && step % keepEvery == 0) {
       return new Decision(step, true, "multiple: keepEvery=" + keepEvery);
     }
-    if (!isOfLast) {
+    if (!isOfLast && !isOfLastChanges) {
       return new Decision(step, false, "older: keepLast=" + keepLast + " keepEvery=" + keepEvery);
     }
-    return lacksRoom
-        ? new Decision(step, false, "the storage is short of room")
-        : new Decision(step, true, "one of the last: keepLast=" + keepLast);
+    if (lacksRoom) {
+      return new Decision(step, false, "the storage is short of room");
+    }
+    return new Decision(
+        step,
+        true,
+        isOfLastChanges ? "the last before a change" : "one of the last: keepLast=" + keepLast);
   }
 }

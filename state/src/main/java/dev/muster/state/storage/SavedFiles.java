@@ -10,6 +10,7 @@ import java.util.Arrays;
 import java.util.Comparator;
 import java.util.Map;
 import java.util.Set;
+import java.util.SortedMap;
 import java.util.TreeMap;
 import java.util.regex.Pattern;
 
@@ -66,6 +67,13 @@ public final class SavedFiles {
   /** Returns whether the checkpoint consists of files. */
   public static boolean areIn(CheckpointReader checkpoint) {
     return checkpoint.tensors().stream().anyMatch(tensor -> isNote(tensor.name()));
+  }
+
+  /** Returns the name of the tensor that holds each file, by the file's path. */
+  public SortedMap<String, String> tensors() {
+    var names = new TreeMap<String, String>();
+    byPath.forEach((path, source) -> names.put(path, source.tensor().name()));
+    return names;
   }
 
   /** Returns the number of files. */

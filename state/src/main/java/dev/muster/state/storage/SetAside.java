@@ -17,15 +17,24 @@ import java.util.stream.IntStream;
  * @param modifiedMs when it was set aside, since 1970
  * @param sizeBytes of all its files
  */
-public record SetAside(long step, String series, long modifiedMs, long sizeBytes) {
+public record SetAside(long step, String series, long modifiedMs, long sizeBytes, Mark mark) {
   /** Returns those among the files of a step. */
   public static List<SetAside> among(long step, List<Stored> files) {
     return files.stream()
         .flatMap(file ->
             StorageNames.setAsideOf(file.file()).stream()
-                .map(
-                    series -> new SetAside(step, series, file.modifiedMs(), sizeOf(series, files))))
+                .map(series ->
+                    new SetAside(
+                        step,
+                        series,
+                        file.modifiedMs(),
+                        sizeOf(series, files),
+                        markOf(series, files))))
         .toList();
+  }
+
+  private static Mark markOf(String series, List<Stored> files) {
+    return Mark.among(files.stream().map(Stored::file).filter(file -> isOf(series, file)));
   }
 
   private static long sizeOf(String series, List<Stored> files) {

@@ -140,6 +140,17 @@ public abstract class StepStorage implements CheckpointStorage {
   }
 
   @Override
+  public void mark(long step, Mark mark, boolean isSet) throws IOException {
+    for (var series : seriesOf(CheckpointReader.manifest(this, step).files().stream())) {
+      if (isSet) {
+        write(step, mark.file(series), new byte[] {'\n'});
+      } else {
+        remove(step, mark.file(series)::equals);
+      }
+    }
+  }
+
+  @Override
   public void deleteSetAside(SetAside checkpoint) throws IOException {
     long step = checkpoint.step();
     // After a crash while it was set aside, its shards are still those of the step's checkpoint.

@@ -16,6 +16,8 @@ final class StorageNames {
       Pattern.compile(SHARD + "(?:" + REPEAT + "\\.safetensors|\\.json)");
   private static final Pattern SET_ASIDE =
       Pattern.compile("manifest\\.set-aside\\.(g" + NUMBER + REPEAT + ")\\.json");
+  private static final Pattern MARK =
+      Pattern.compile("(?:keep|before-change)\\.g" + NUMBER + REPEAT);
   private static final Pattern TEMPORARY = Pattern.compile("\\.(.+)\\.[0-9a-f]{1,16}\\.tmp");
 
   private StorageNames() {}
@@ -77,8 +79,11 @@ final class StorageNames {
     return match.matches() ? Optional.of(match.group(1)) : Optional.empty();
   }
 
-  /** The series of a shard, or of a manifest that was set aside. */
+  /** The series of a shard, of a {@link Mark}, or of a manifest that was set aside. */
   static Optional<String> seriesOf(String name) {
+    if (mark(name)) {
+      return Optional.of(name.substring(name.indexOf('.') + 1));
+    }
     return put(name) && !part(name)
         ? Optional.of(name.substring(name.indexOf('.') + 1, name.length() - TENSORS.length()))
         : setAsideOf(name);
@@ -93,11 +98,18 @@ final class StorageNames {
     return PART.matcher(name).matches();
   }
 
+  static boolean mark(String name) {
+    return MARK.matcher(name).matches();
+  }
+
   static boolean ours(String name) {
     return finished(temporaryOf(name).orElse(name));
   }
 
   static boolean finished(String name) {
-    return put(name) || name.equals(CheckpointStorage.MANIFEST) || setAsideOf(name).isPresent();
+    return put(name)
+        || mark(name)
+        || name.equals(CheckpointStorage.MANIFEST)
+        || setAsideOf(name).isPresent();
   }
 }

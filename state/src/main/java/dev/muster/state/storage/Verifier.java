@@ -177,6 +177,7 @@ final class Verifier {
         .filter(name -> !StorageNames.part(name)) // a crash at the end of the commit leaves some
         .filter(name -> !ofAnotherGroup(name, manifest.generation())) // likewise, or is at work
         .filter(name -> !StorageNames.temporaryOf(name, MANIFEST))
+        .filter(name -> !StorageNames.mark(StorageNames.temporaryOf(name).orElse(name)))
         .filter(setAside.negate())
         .filter(name -> StorageNames.temporaryOf(name).flatMap(StorageNames::setAsideOf).isEmpty())
         .forEach(name -> add(Kind.FOREIGN, name, "not in the manifest"));

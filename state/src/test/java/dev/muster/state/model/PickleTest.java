@@ -51,7 +51,7 @@ class PickleTest {
       var cut = Arrays.copyOf(whole, length);
       assertThatThrownBy(() -> Pickle.parse(cut)).isInstanceOf(IOException.class);
     }
-    assertThatThrownBy(() -> Pickle.parse("cdatetime\ndate\n.".getBytes(US_ASCII)))
+    assertThatThrownBy(() -> Pickle.parse("(idatetime\ndate\n.".getBytes(US_ASCII)))
         .hasMessageContaining("protocol");
   }
 }

@@ -116,6 +116,23 @@ public abstract class StorageContract {
   }
 
   @Test
+  void givenMarks_whenPruned_thenTheUsersStaysAndTheLastBeforeChange() throws IOException {
+    var catalog = new Catalog(storage);
+    for (long step : List.of(100L, 200L, 300L, 400L, 500L)) {
+      Checkpoints.write(storage, step, 1, 1);
+    }
+    storage.mark(100, Mark.USER, true);
+    catalog.markBeforeChange(250);
+    catalog.markBeforeChange(300);
+
+    catalog.prune(new Retention(1, 0), History.WHOLE, 0);
+    assertThat(storage.steps()).containsExactly(100L, 300L, 500L);
+    assertThat(catalog.verify(100, Depth.BYTES).reason()).isEqualTo("whole");
+    catalog.prune(new Retention(1, 0), History.WHOLE, Long.MAX_VALUE);
+    assertThat(storage.steps()).containsExactly(100L, 500L);
+  }
+
+  @Test
   void givenAGroupThatWentBack_whenItCommitsAndPrunes_thenTheOtherHistoryStaysWhole()
       throws IOException {
     var catalog = new Catalog(storage);
