@@ -59,6 +59,7 @@ import dev.muster.master.job.state.Evidence;
 import dev.muster.master.job.state.FailureRisk;
 import dev.muster.master.job.state.Heartbeats;
 import dev.muster.master.job.state.HeldShards;
+import dev.muster.master.job.state.JobAction;
 import dev.muster.master.job.state.JobConfig;
 import dev.muster.master.job.state.JobEvent;
 import dev.muster.master.job.state.JobState;
@@ -79,6 +80,7 @@ import dev.muster.protocol.WorkerId;
 import dev.muster.protocol.core.Effects;
 import dev.muster.protocol.core.Observation;
 import dev.muster.protocol.message.ToMaster;
+import dev.muster.protocol.run.Anomaly;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
@@ -511,6 +513,15 @@ final class JobEventRouter {
     }
   }
 
+  private void reported(ToMaster.Anomaly found, Effects<JobEvent> fx) {
+    if (found.kind().equals(Anomaly.CHANGED)) {
+      fx.note("job.changed", found.text());
+      fx.perform(new JobAction.KeepChange(found.step(), found.text()));
+    } else {
+      groupLife.anomaly(found, fx);
+    }
+  }
+
   private void savesFiles(ToMaster.SavesFiles report, Effects<JobEvent> fx) {
     // The masters of a new round may have started a command again before they hear of its files.
     boolean isNews = state.hasStandIns() && !state.files().used();
@@ -518,6 +529,7 @@ final class JobEventRouter {
       state.savesFiles(report);
       groupLife.reloads().trainingBegins();
       groupLife.savesFiles(report, fx);
+      ending.requireResumableSize(fx);
     }
   }
 
@@ -568,7 +580,7 @@ final class JobEventRouter {
       case ToMaster.LossNotFinite told -> groupLife.lossNotFinite(told, fx);
       case ToMaster.Anomaly found -> {
         if (!ending.announced(found, fx) && anomalies.isNew(found)) {
-          groupLife.anomaly(found, fx);
+          reported(found, fx);
         }
       }
       case ToMaster.GroupDiagnosed(var _, var generation, var text) -> {

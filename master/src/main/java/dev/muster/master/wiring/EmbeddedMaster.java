@@ -60,6 +60,7 @@ public final class EmbeddedMaster {
             answer -> {}, // nobody can ask
             Revision.NONE,
             revision -> {},
+            change -> {},
             SchedulerDesk.NONE,
             master::fail);
     var hosted = host.start((entry, durable) -> durable.run()); // nobody outlives it

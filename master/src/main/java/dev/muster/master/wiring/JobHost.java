@@ -43,6 +43,7 @@ import org.apache.pekko.actor.typed.Behavior;
  * @param answers to operators
  * @param revision the newest that is recorded outside the journal
  * @param keep records a revision there
+ * @param changes adds to the run's history
  * @param scheduler asks for nodes
  * @param fatal told when the core broke an invariant
  */
@@ -58,6 +59,7 @@ record JobHost(
     Consumer<JobAction.Answer> answers,
     Revision revision,
     Consumer<Revision> keep,
+    Consumer<JobAction.KeepChange> changes,
     SchedulerDesk scheduler,
     Consumer<Throwable> fatal) {
   /**
@@ -165,6 +167,7 @@ record JobHost(
       case JobAction.Disconnect(var node) -> disconnect.accept(node);
       case JobAction.Answer answer -> answers.accept(answer);
       case JobAction.KeepRevision(var trained) -> keep.accept(trained);
+      case JobAction.KeepChange change -> changes.accept(change);
       case JobAction.AskScheduler question -> scheduler.ask(question);
       case JobAction.Finish(var result) -> {
         scheduler.end(result); // before the result, after which this process may be ended

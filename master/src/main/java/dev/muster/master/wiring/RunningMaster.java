@@ -369,6 +369,7 @@ public final class RunningMaster {
             answers::told,
             seat == null || term.entries().isEmpty() ? revisions.read() : Revision.NONE,
             revisions::write,
+            new KeptChanges(folder, revisions.place(), config.job().checkpoint().folder())::add,
             scheduler,
             fatal);
     var ifEmpty =

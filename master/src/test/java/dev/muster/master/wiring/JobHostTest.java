@@ -40,6 +40,7 @@ class JobHostTest {
             _ -> {},
             Revision.NONE,
             _ -> {},
+            _ -> {},
             SchedulerDesk.NONE,
             _ -> {});
     var hosted = host.start((_, durable) -> durable.run());

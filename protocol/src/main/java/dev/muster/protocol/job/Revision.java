@@ -30,7 +30,7 @@ public record Revision(int number, @Nullable List<String> arguments, Map<String,
   public static final String VARIABLE = "MUSTER_REVISION";
 
   /** The master forms groups by these, or they decide which samples a step has. */
-  private static final Set<String> FIXED =
+  public static final Set<String> FIXED =
       Set.of(
           Mesh.SETTING, ElasticBatch.SETTING, SmallerMeshes.SETTING, "batch", "data", "data-mark");
 
@@ -124,7 +124,7 @@ public record Revision(int number, @Nullable List<String> arguments, Map<String,
   }
 
   /** Returns the number of words up to the script, module or class; -1 if it is not known. */
-  private static int firstArgument(List<String> command) {
+  public static int firstArgument(List<String> command) {
     var java = JavaClass.of(command);
     if (java.isPresent()) {
       return command.size() - java.get().call().size() + 1;

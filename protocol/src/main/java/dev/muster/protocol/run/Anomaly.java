@@ -78,6 +78,9 @@ public record Anomaly(
   /** The ranks refuse to resume until the user has decided something. It is never recorded. */
   public static final String REFUSED = "refused";
 
+  /** The ranks continue with something that the user has changed. It goes to the run's history. */
+  public static final String CHANGED = "changed";
+
   /** The script is about to exit with 0 before the end of its training. It is never recorded. */
   public static final String PLANNED_EXIT = "planned-exit";
 

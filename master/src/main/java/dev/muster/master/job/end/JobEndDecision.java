@@ -188,6 +188,21 @@ public final class JobEndDecision {
     end(Outcome.failed(ExitCode.USAGE, why), saveNs, fx);
   }
 
+  /** Ends a job whose saved state fits none of the world sizes that the job may have. */
+  public void requireResumableSize(Effects<JobEvent> fx) {
+    var spec = state.spec();
+    if (!state.ending() && !state.files().fits(spec)) {
+      blame.clearCause();
+      var allowed =
+          (spec.minWorkers() < spec.workers() ? spec.minWorkers() + " to " : "") + spec.workers();
+      misconfigured(
+          ("%s, and this start allows %s. The saved state is kept; repeat the command with"
+                  + " a number of ranks that fits")
+              .formatted(state.files().restriction(), allowed),
+          fx);
+    }
+  }
+
   /** Returns whether the report is about the end of the job, and so is no silent failure. */
   public boolean announced(ToMaster.Anomaly report, Effects<JobEvent> fx) {
     boolean counts = state.isNewest(report.generation()) && !state.ending();

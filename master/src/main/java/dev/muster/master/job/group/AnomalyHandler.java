@@ -107,6 +107,7 @@ public final class AnomalyHandler {
     }
     job.keepsWorldSize(Integer.parseInt(size), found.text());
     log.record(found, "training continues only at a world size of " + size, fx);
+    ending.requireResumableSize(fx);
     return Optional.of("its data needs a world size of " + size);
   }
 

@@ -132,8 +132,8 @@ public final class Reloads {
 
   /** Takes a revision that an earlier master has recorded. */
   public void recorded(Revision revision, Effects<JobEvent> fx) {
-    if (requests < revision.number()) {
-      requests = revision.number();
+    if (trained.number() < revision.number()) {
+      requests = Math.max(requests, revision.number());
       trained = revision;
       wanted = revision;
       state.revise(revision);
@@ -141,7 +141,7 @@ public final class Reloads {
     }
   }
 
-  /** A resumed run takes no new arguments, so it gets the last ones that have worked. */
+  /** A resumed run gets the last arguments that have worked. */
   public void reopened(Effects<JobEvent> fx) {
     if (stage != Stage.IDLE) {
       drop("the run had ended before its first step", fx);
@@ -152,8 +152,10 @@ public final class Reloads {
 
   /** The line that resumes a run does not show what its workers are started with. */
   private void remind(Effects<JobEvent> fx) {
-    var text = "since reload %d, workers start with %s";
-    fx.note("reload.kept", text.formatted(trained.number(), trained.describe()));
+    if (trained.arguments() != null || !trained.settings().isEmpty()) {
+      var text = "since reload %d, workers start with %s";
+      fx.note("reload.kept", text.formatted(trained.number(), trained.describe()));
+    }
   }
 
   private void drop(String why, Effects<JobEvent> fx) {
@@ -225,6 +227,8 @@ public final class Reloads {
     trained = wanted;
     enter(Stage.IDLE, fx);
     fx.perform(new JobAction.KeepRevision(trained));
+    var change = "reload %d with %s".formatted(trained.number(), trained.describe());
+    fx.perform(new JobAction.KeepChange(state.startStep(), change));
     var text =
         "reload %d took over after step %d, and has committed its first step"
             .formatted(wanted.number(), state.startStep());

@@ -12,8 +12,10 @@ enum Kinship {
   SAME,
   /** The state is that of another training, so this one begins by itself. */
   ANOTHER,
-  /** The script was edited. */
+  /** The rank runs another script than the one that has not finished the state's training. */
   CHANGED,
+  /** An edit may have changed the training's class or length, or the script may be at another. */
+  RENAMED,
   /** The run stops. */
   UNCLEAR,
   /** The training gets the state, and the user a warning. */
@@ -35,15 +37,20 @@ enum Kinship {
             || otherFolder && seen.contains(Sign.OTHER_ARGUMENTS);
     boolean differs =
         hasMoved
-            || Stream.of(Sign.OTHER_NAME, Sign.OTHER_FOLDER, Sign.OTHER_TURN, Sign.OTHER_ARGUMENTS)
-                .anyMatch(seen::contains);
+            || Stream.of(
+                    Sign.OTHER_SCRIPT, Sign.OTHER_FOLDER, Sign.OTHER_TURN, Sign.OTHER_ARGUMENTS)
+                .anyMatch(seen::contains)
+            || seen.contains(Sign.OTHER_NAME) && !seen.contains(Sign.EDITED);
     if (seen.contains(Sign.SKIPS_FIRST)
         || hasEnded && isNext
         || seen.contains(Sign.HAS_SEVERAL) && differs) {
       return ANOTHER;
     }
-    if (seen.contains(Sign.OTHER_NAME)) {
+    if (seen.contains(Sign.OTHER_SCRIPT)) {
       return CHANGED;
+    }
+    if (seen.contains(Sign.OTHER_NAME) && (hasEnded || seen.contains(Sign.HAS_SEVERAL))) {
+      return seen.contains(Sign.ACCEPTS_CHANGES) ? SAME : RENAMED;
     }
     return hasEnded && (otherFolder || hasMoved) ? UNCLEAR : SAME;
   }

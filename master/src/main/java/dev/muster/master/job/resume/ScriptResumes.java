@@ -26,6 +26,7 @@ public final class ScriptResumes {
   private static final String UNCLEAR =
       "its training has ended, and Muster cannot tell whether the script now begins the same one or"
           + " its next";
+  private static final String RENAMED = "; if that is the same training, add --accept-changes";
   private static final String DOUBT =
       "the saved state is restored, although %s; if the script now skips its first training, stop"
           + " it and start a new run";
@@ -70,10 +71,13 @@ public final class ScriptResumes {
         switch (kinship) {
           case CHANGED -> asked.change();
           case UNCLEAR -> UNCLEAR;
+          case RENAMED -> asked.change() + RENAMED;
           case SAME, LIKELY_SAME, ANOTHER -> asked.misfit();
         };
     int bound = asked.boundWorldSize();
-    if (misfit.isEmpty() && bound > 0 && bound != job.group().worldSize()) {
+    boolean isAskedFor = bound < job.spec().minWorkers() || bound > job.spec().workers();
+    boolean converts = isAskedFor && signs.contains(Sign.RESIZES_ON_REQUEST);
+    if (misfit.isEmpty() && bound > 0 && bound != job.group().worldSize() && !converts) {
       if (!hasOwn) {
         return new ResumeChosen(asked.ticket(), Resume.SIZE, "", false);
       }

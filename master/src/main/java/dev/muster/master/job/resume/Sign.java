@@ -37,6 +37,10 @@ enum Sign {
   IN_MEMORY,
   /** A host has trained since the user last started or reloaded the run. */
   HAS_TRAINED,
+  /** The user has changed the script, its arguments or its configuration since the last start. */
+  EDITED,
+  /** The training can convert its state for a number of ranks that the user asks for. */
+  RESIZES_ON_REQUEST,
   /** The user has given {@code --accept-changes}. */
   ACCEPTS_CHANGES;
 

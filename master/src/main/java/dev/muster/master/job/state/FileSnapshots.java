@@ -1,5 +1,6 @@
 package dev.muster.master.job.state;
 
+import dev.muster.protocol.job.JobSpec;
 import dev.muster.protocol.message.ToMaster;
 import java.util.List;
 import java.util.stream.Collectors;
@@ -31,6 +32,15 @@ public record FileSnapshots(
     return worldSizes.isEmpty()
         ? ranks
         : worldSizes.stream().filter(size -> size <= ranks).reduce(0, Math::max);
+  }
+
+  /** Returns whether a job may have one of the world sizes. */
+  public boolean fits(JobSpec job) {
+    return atMost(job.workers()) >= job.minWorkers();
+  }
+
+  FileSnapshots unrestricted() {
+    return new FileSnapshots(used, durable, List.of(), "");
   }
 
   /** Says which world sizes can resume, and why. */

@@ -38,6 +38,9 @@ public sealed interface JobAction extends Effects.Action {
   /** Record a revision that has trained, for masters that have no journal of it. */
   record KeepRevision(Revision revision) implements JobAction {}
 
+  /** Adds to the run's history what the user has changed after a step. */
+  record KeepChange(long step, String text) implements JobAction {}
+
   /** Carry out the orders, if any, and then list what the scheduler holds for the run. */
   record AskScheduler(long number, List<SchedulerOrder> orders) implements JobAction {}
 

@@ -87,6 +87,7 @@ public final class JobState implements JobSize, JobHistory {
   public void resized(JobEvent.Resized size) {
     config = config.with(size);
     sizeOfNodes = null;
+    files = files.fits(spec()) ? files : files.unrestricted(); // the next ranks may convert them
   }
 
   @Override

@@ -507,16 +507,15 @@ class AnomalyTest {
   }
 
   @Test
-  void givenDataThatNeedsMoreRanks_whenItsGroupHasEnded_thenNoSmallerOneIsFormed() {
+  void givenDataThatNeedsMoreRanksThanTheJobMayHave_thenItEndsInsteadOfWaiting() {
     trains(false, 50);
     var evidence = Map.of("worldSize", "4");
     job.says(
         A,
         new ToMaster.Anomaly(
             rank(0), generation(), 50, Anomaly.WRONG_SIZE, List.of(), 50, "of its data", evidence));
-    leavesWith(50);
     assertThat(job.groups()).isEqualTo(1);
-    assertThat(job.notes()).contains("only at a world size of 4");
+    assertThat(job.notes()).contains("failed: the script resumes only at a world size of 4");
   }
 
   @Test
