@@ -38,6 +38,7 @@ API = {
     **{f"adapters.{name}": [] for name in ("Obstacle", "Level", "train", "attempts", "active", "ahead", "restart_as_whole", "first_world_size")},
     "checkpoint.save": [],
     "checkpoint.load": [],
+    "checkpoint.read": [],
     "checkpoint.Saved": [],
     "optim.AGD": [],
     "optim.AdamL": [],

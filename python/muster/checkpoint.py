@@ -13,11 +13,13 @@ Functions that `muster.elastic` calls need none of it: what `run.restore` was gi
 
 from __future__ import annotations
 
+import os
 import sys
 import typing
 
 from ._agent import script
 from ._identity import check as identity
+from ._snapshots import reading
 from ._snapshots.files import Files
 from ._snapshots.hoststates import HostStates
 from ._state import validation
@@ -72,6 +74,21 @@ def load(into: typing.Optional[typing.Mapping[str, typing.Any]] = None) -> typin
         sys.exit(validation.NEVER_RESTART)
     identity.check(found[0] if found else 0)
     return found and Saved(*found)
+
+
+def read(run: str | os.PathLike[str], model: str | None = None, step: int | None = None) -> dict[str, typing.Any]:
+    """Return the weights of one model in a run's checkpoint, for `load_state_dict` in an evaluation script.
+
+    Args:
+        run: The run's name, its folder, or its checkpoint location.
+        model: As `--model` of `muster checkpoints export`, such as `"ema"`. Default: the trained model.
+        step: Default: that of the newest checkpoint.
+
+    Note:
+        It works for every kind of script, also while the run trains, and needs no GPU and no process group. It needs the
+        package `safetensors`, and room for the model in `$TMPDIR`. It raises `RuntimeError` with the reason if it fails.
+    """
+    return reading.weights(run, model, step)
 
 
 def _where():

@@ -27,6 +27,7 @@ from ._private_names.torch import RECOVERY
 from ._in_place.reporter import Reporter
 from ._in_place.restorer import Restorer, Unreadable
 from ._in_place.update_gate import UpdateGate
+from ._recovery import changes
 from ._snapshots.client import scratch_on_disk
 from ._state import ddp_sync, initial_values, perrank, running_statistics, validation
 from ._state.hyperparameters import Hyperparameters
@@ -98,6 +99,7 @@ class Run:
         self._unregistered: Optional[UnregisteredState] = None
         self.step_down: Any = None  # restarts the script as a whole, given the reason; under an adapter
         self.is_new_start = False  # the state is from before the user has started the run again
+        self.is_edited = False  # the state is from before the user has changed the job
         self.left = False  # the training function
         self._cached = []
         self.form = form
@@ -298,6 +300,11 @@ class Run:
         """To the user, once for all ranks."""
         if self.rank == 0:
             self._tell(line)
+
+    def changed(self, line):
+        """As `say`, and for the run's history."""
+        if self.rank == 0:
+            changes.tell(line, self.step)
 
     def _fresh(self, line):
         if self.rank == max(0, self.form.get("sourceRank", 0)) or not self.form.get("restoreFrom"):

@@ -10,7 +10,7 @@ from typing import Any
 from unittest import mock
 
 import torch
-from muster._state import hyperparameters
+from muster._state import edition, hyperparameters
 from muster._state.hyperparameters import Hyperparameters
 from torch.optim import lr_scheduler
 
@@ -23,7 +23,7 @@ class Process:
     def __init__(self, revision: int, schedule: Callable[[Any], Any] | None = None, world_size: int = 1, **settings: Any) -> None:
         self.optimizer = torch.optim.AdamW([torch.nn.Parameter(torch.ones(2))], **settings)
         self.objects: dict[str, Any] = {"optimizer": self.optimizer, **({"scheduler": schedule(self.optimizer)} if schedule else {})}
-        self.environment = mock.patch.dict(os.environ, {hyperparameters.VARIABLE: str(revision)})
+        self.environment = mock.patch.dict(os.environ, {edition.VARIABLE: str(revision)})
         with self.environment, mock.patch.multiple(hyperparameters, _first={}, _origins={}):
             self.constructed = Hyperparameters(self.objects, world_size)
 
@@ -106,12 +106,15 @@ class HyperparametersTest(unittest.TestCase):
         self.assertEqual(new.group["lr"], 0.1)
 
     def test_a_new_start_takes_the_rate_of_the_script_unless_that_may_be_derived(self) -> None:
-        for new, rate in ((Process(0, lr=0.2), 0.2), (Process(0, world_size=2, lr=0.2), 0.007), (Process(0, lr=0.1), 0.007)):
+        changes = "the script changes optimizer.param_groups[0]: lr from 0.007 to 0.2"
+        keeps = "only the number of ranks has changed, so the run keeps optimizer.param_groups[0] lr 0.1 and not 0.2; edit the job to change that"
+        starts = (Process(0, lr=0.2), 0.2, changes), (Process(0, world_size=2, lr=0.2), 0.007, keeps), (Process(0, lr=0.1), 0.007, "")
+        for new, rate, line in starts:
             old = Process(0, lr=0.1)
             old.group["lr"] = 0.007
             lines = new.load(old, is_new_start=True)
             self.assertEqual(new.group["lr"], rate)
-            self.assertEqual(lines, ["the script changes optimizer.param_groups[0]: lr from 0.007 to 0.2"] * (rate == 0.2))
+            self.assertEqual(lines, [line] if line else [])
 
     def test_a_scheduler_can_be_added_or_removed(self) -> None:
         old, plain, scheduled = Process(0, SCHEDULES["steps"], lr=0.1), Process(1, lr=0.1), Process(2, SCHEDULES["steps"], lr=0.2)

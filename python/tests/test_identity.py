@@ -13,7 +13,7 @@ from typing import Any
 import pytest
 from muster._before_script import muster_inputs
 from muster._before_script.muster_inputs import digest_of_path, seal, unseal
-from muster._identity.rule import Record, Start, agreed, judge
+from muster._identity.rule import Record, Start, agreed, is_setting, judge
 
 BEFORE_SCRIPT = Path(muster_inputs.__file__).parent
 RECORD = Record({"a.yaml": "1"}, {"weights": ["seeded", ["w"]], "files": ["2", ["x", "y"]]}, "code")
@@ -44,6 +44,19 @@ OTHER_WEIGHTS = {"weights": ["seeded", ["v"]]}
 def test_what_is_a_change(start: Start, changes: list[str]) -> None:
     verdict = judge(RECORD, start)
     assert (list(verdict.changes), verdict.is_accepted) == (changes, False)
+
+
+def test_only_the_users_own_start_accepts_settings_and_never_data() -> None:
+    start = EDITED._replace(settings={"a.yaml"}, is_users=True)
+    assert judge(RECORD, start).is_accepted
+    assert not judge(RECORD, start._replace(is_users=False)).is_accepted
+    assert not judge(RECORD, start._replace(settings=())).is_accepted
+    assert not judge(RECORD, start._replace(built=OTHER_WEIGHTS)).is_accepted
+
+
+@pytest.mark.parametrize(("name", "size", "expected"), [("a.yaml", 9999, True), ("lr.txt", 5, True), ("train.txt", 5, False), ("a.json", 9999, False)])
+def test_what_is_a_setting(name: str, size: int, expected: bool) -> None:
+    assert is_setting(name, size) == expected
 
 
 def test_a_reload_accepts_a_change() -> None:

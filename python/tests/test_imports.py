@@ -28,7 +28,7 @@ LAYERS = [
     *("_private_names", "_patching", "_overhead", "_data", "_agent", "_tensors", "_groups", "_state", "_objects", "_snapshots"),
     *("_checks", "_position", "_rehearsal", "_in_place", "_recovery", "_identity", "_own_checkpoints", "_step_counting", "_background_saves"),
     *("_loggers", "optim", "checkpoint", "steps", "run", "elastic", "measure", "_launch", "adapters", "_frameworks", "deepspeed"),
-    *("_aliases", "__init__", "_preflight"),
+    *("_aliases", "__init__", "_preflight", "_leaving"),
 ]
 
 

@@ -19,6 +19,7 @@ class RunView(Protocol):
     form: dict[str, Any]
     sharded: bool
     is_new_start: bool
+    is_edited: bool
 
     step: int
     step_ns: int
@@ -61,6 +62,8 @@ class RunView(Protocol):
     def arrived(self) -> None: ...
 
     def say(self, line: str) -> None: ...
+
+    def changed(self, line: str) -> None: ...
 
     def tuned(self, text: str) -> None: ...
 

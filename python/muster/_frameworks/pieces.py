@@ -8,7 +8,7 @@ from __future__ import annotations
 import collections
 import itertools
 import math
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any, Tuple
 
@@ -62,13 +62,17 @@ class Pieces:
         return writers
 
     @torch.no_grad()
-    def load(self, tensors: Mapping[Box, torch.Tensor], folder: Path) -> Any:
+    def load(self, tensors: Mapping[Box, torch.Tensor], folder: Path, optional: Collection[Box] = ()) -> Any:
         """Fills the tensors, so the device needs no room for a second copy. Returns the `rest` of this rank or of one in its place,
-        whose tensors are mapped from its file."""
+        whose tensors are mapped from its file.
+
+        optional: frozen tensors, which the script may have added"""
         files = _files(folder)
         if len(files) != dist.get_world_size():
             return self._reshard(tensors, map(_read, files))
         saved = _read(files[dist.get_rank()])
+        known = {box[0] for box in saved["types"]}
+        tensors = {box: each for box, each in tensors.items() if box[0] in known or box not in optional}
         for box in {**saved["types"], **tensors}:
             if box not in tensors or saved["types"].get(box) != tensors[box].dtype:
                 state = "is new or of another type" if box in tensors else "is gone"
@@ -98,6 +102,10 @@ class Pieces:
         if name is not None:
             raise RuntimeError(f"the model has changed: the snapshot does not have all of {name}")
         return found[0]
+
+
+def frozen_boxes(tensors: Mapping[Box, torch.Tensor]) -> set[Box]:
+    return {box for box, each in tensors.items() if isinstance(each, torch.nn.Parameter) and not each.requires_grad}
 
 
 def is_resized(folder: Path) -> bool:

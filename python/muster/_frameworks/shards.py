@@ -1,7 +1,7 @@
 """The weights and optimizer state of a model under FSDP1, FSDP2 or DDP, as each rank stores them.
 
-FSDP's own state dicts gather the model, or at least copy each shard. A snapshot resumes only on the same number of ranks, so it
-needs neither. Ranks that hold the same shards, as under HSDP, each save a part of them.
+FSDP's own state dicts gather the model, or at least copy each shard. A snapshot usually resumes on the same number of ranks, so it
+does neither. Ranks that hold the same shards, as under HSDP, each save a part of them.
 """
 
 from __future__ import annotations
@@ -18,8 +18,9 @@ from torch.nn.parallel import DistributedDataParallel
 from .._private_names import missing
 from .._private_names.torch import FLAT_PARAMETERS
 from .._snapshots.folder import Folder
-from .._state import ddp_ignored, extra_states, loading
+from .._state import additions, ddp_ignored, extra_states, loading
 from .._tensors.parts import DTensor, stored
+from . import shard_names
 
 Ranks = Sequence[int]
 
@@ -37,7 +38,7 @@ def has_flat_parameters(model: torch.nn.Module) -> bool:
 
 def are_in(folder: Folder) -> bool:
     """Snapshots of earlier releases have the framework's own files instead."""
-    return (folder.path / _file_of(0)).exists()
+    return (folder.path / file_of(0)).exists()
 
 
 def save(
@@ -47,7 +48,8 @@ def save(
 
     of_each_rank: optimizers whose state may differ between the ranks that have the same parameter
     left_out: the addresses of parameters that the caller saves"""
-    torch.save(state_of(model, optimizers, of_each_rank, left_out), folder / _file_of(_rank()))
+    state = state_of(model, optimizers, of_each_rank, left_out)
+    torch.save({**state, **shard_names.describe(model, _units(model))}, folder / file_of(_rank()))
 
 
 def state_of(
@@ -57,12 +59,12 @@ def state_of(
 
     is_alone: all that this rank needs, for `load_alone`"""
     _reshard(model)
-    own, parameters = _rank(), _saved_parameters(model, left_out)
+    own, parameters = _rank(), saved_parameters(model, left_out)
     writers = dict.fromkeys(parameters, own) if is_alone else _writers(model, parameters)
     entries = {name: {"weights": stored(each).detach(), "states": {}} for name, each in parameters.items() if writers[name] == own}
     names, rest = {id(each): name for name, each in parameters.items()}, []
     for number, optimizer in enumerate(optimizers):
-        state = _mapped(optimizer.state_dict(), torch.is_tensor, _as_stored)
+        state = mapped(optimizer.state_dict(), torch.is_tensor, _as_stored)
         for key, parameter in () if optimizer in of_each_rank else _keyed_parameters(optimizer, state):
             if id(parameter) in names and key in state["state"]:
                 of_parameter = state["state"].pop(key)
@@ -73,31 +75,35 @@ def state_of(
     return {"writers": writers, "parameters": entries, "optimizers": rest, "buffers": _buffers(model), "extra": extra}
 
 
-def load(model: torch.nn.Module, optimizers: Sequence[Any], folder: Folder, left_out: Collection[int] = ()) -> None:
-    """Called by all ranks."""
-    own = _read(folder, _rank())
-    was_in_memory = folder.is_in_memory(_file_of(_rank()))
+def load(model: torch.nn.Module, optimizers: Sequence[Any], folder: Folder, left_out: Collection[int] = ()) -> list[str]:
+    """Called by all ranks. Returns the names of the frozen parameters that the script has added since."""
+    own = read(folder, _rank())
+    was_in_memory = folder.is_in_memory(file_of(_rank()))
     others = set(own["writers"].values()) - {_rank()}
-    folder.fetch([_file_of(each) for each in others])
-    if was_in_memory and not folder.is_in_memory(_file_of(_rank())):
-        own = _read(folder, _rank())
-    _put(model, optimizers, {_rank(): own, **{each: _read(folder, each) for each in others}}, left_out)
+    folder.fetch([file_of(each) for each in others])
+    if was_in_memory and not folder.is_in_memory(file_of(_rank())):
+        own = read(folder, _rank())
+    return put(model, optimizers, {_rank(): own, **{each: read(folder, each) for each in others}}, left_out)
 
 
 def load_alone(model: torch.nn.Module, optimizers: Sequence[Any], saved: dict[str, Any], left_out: Collection[int]) -> None:
     """The inverse of `state_of` with `is_alone`."""
-    _put(model, optimizers, {_rank(): saved}, left_out)
+    put(model, optimizers, {_rank(): saved}, left_out)
 
 
 @extra_states.trusted()
-def _put(model: torch.nn.Module, optimizers: Sequence[Any], files: dict[int, Any], left_out: Collection[int]) -> None:
-    """files: what the ranks have saved, by rank"""
+def put(model: torch.nn.Module, optimizers: Sequence[Any], files: dict[int, Any], left_out: Collection[int]) -> list[str]:
+    """As `load`.
+
+    files: what the ranks have saved, by rank"""
     for handle in _handles(model):
         handle.reshard(False)  # Accelerate has converted the flat parameter, and FSDP would write the former views back into it
     _reshard(model)
-    own, parameters = files[_rank()], _saved_parameters(model, left_out)
+    own, parameters = files[_rank()], saved_parameters(model, left_out)
     entries = {name: files[writer]["parameters"][name] for name, writer in own["writers"].items()}
-    _check({name: each["weights"].shape for name, each in entries.items()}, {name: stored(each).shape for name, each in parameters.items()})
+    added = _admit(model, optimizers, [name for name in parameters if name not in entries])
+    wanted = {name: stored(each).shape for name, each in parameters.items() if name not in added}
+    _check({name: each["weights"].shape for name, each in entries.items()}, wanted)
     with torch.no_grad():
         for name, entry in entries.items():
             stored(parameters[name]).copy_(entry["weights"])
@@ -106,9 +112,18 @@ def _put(model: torch.nn.Module, optimizers: Sequence[Any], files: dict[int, Any
         _load_buffers(model, own["buffers"])
     for name, state in own["extra"].items():
         model.get_submodule(name).set_extra_state(state)
-    meshes = {_ranks_of(each): each.device_mesh for each in model.parameters() if isinstance(each, DTensor)}
+    meshes = {ranks_of(each): each.device_mesh for each in model.parameters() if isinstance(each, DTensor)}
     for optimizer, state in zip(optimizers, own["optimizers"]):
-        loading.give(optimizer, _mapped(state, _is_stored, lambda each: _as_tensor(each, meshes)))
+        loading.give(optimizer, additions.widened(optimizer, mapped(state, is_stored, lambda each: _as_tensor(each, meshes))))
+    return added
+
+
+def _admit(model: torch.nn.Module, optimizers: Sequence[Any], names: list[str]) -> list[str]:
+    """Returns these parameters if training does not change any of them, and none otherwise."""
+    held = {id(each) for optimizer in optimizers for group in optimizer.param_groups for each in group["params"]} if names else set()
+    layers = {name.rpartition(".")[0] for name in names}
+    buffers = [name for name, _ in model.named_buffers() if any(name.startswith(f"{each}.") for each in layers)]
+    return names if additions.admit(model, [*names, *buffers], lambda each: each.requires_grad and id(each) in held) else []
 
 
 def is_adapted(model: Any, name: str, parameter: torch.Tensor) -> bool:
@@ -121,19 +136,22 @@ def _rank() -> int:
     return dist.get_rank() if dist.is_initialized() else 0
 
 
-def _file_of(rank: int) -> str:
+def file_of(rank: int) -> str:
     return f"muster/shards-{rank}.pt"
 
 
-def _read(folder: Folder, rank: int) -> Any:
-    return torch.load(folder.path / _file_of(rank), map_location="cpu", weights_only=False, mmap=True)
+def read(folder: Folder, rank: int) -> Any:
+    return torch.load(folder.path / file_of(rank), map_location="cpu", weights_only=False, mmap=True)
 
 
 def _check(saved: dict[str, Any], wanted: dict[str, Any]) -> None:
-    name = next((each for each in {**saved, **wanted} if saved.get(each) != wanted.get(each)), None)
-    if name:
-        shapes = [list(each[name]) if name in each else "none" for each in (saved, wanted)]
-        raise RuntimeError(f"the model or its sharding has changed: the shard of {name} was {shapes[0]}, and is {shapes[1]} now")
+    def shape(shapes: dict[str, Any], name: str) -> str:
+        return str(list(shapes[name])) if name in shapes else "absent"
+
+    differing = [name for name in {**saved, **wanted} if saved.get(name) != wanted.get(name)]
+    if differing:
+        shards = [f"{name} (was {shape(saved, name)}, is {shape(wanted, name)})" for name in differing]
+        raise RuntimeError(f"the model or its sharding has changed: {additions.in_words(shards)}")
 
 
 # ---- the model
@@ -161,7 +179,7 @@ def _reshard(model: torch.nn.Module) -> None:
         layer.reshard()
 
 
-def _saved_parameters(model: torch.nn.Module, left_out: Collection[int]) -> dict[str, torch.Tensor]:
+def saved_parameters(model: torch.nn.Module, left_out: Collection[int]) -> dict[str, torch.Tensor]:
     return {name: each for name, each in model.named_parameters() if id(each) not in left_out and is_adapted(model, name, each)}
 
 
@@ -237,32 +255,32 @@ def _keyed_parameters(optimizer: Any, state: dict[str, Any]) -> list[tuple[Any, 
     return [pair for saved, group in groups for pair in zip(saved.get("params", ()), group["params"])]
 
 
-def _mapped(value: Any, is_leaf: Callable[[Any], bool], change: Callable[[Any], Any]) -> Any:
+def mapped(value: Any, is_leaf: Callable[[Any], bool], change: Callable[[Any], Any]) -> Any:
     if is_leaf(value):
         return change(value)
     if isinstance(value, dict):
-        return {key: _mapped(each, is_leaf, change) for key, each in value.items()}
-    return type(value)(_mapped(each, is_leaf, change) for each in value) if type(value) in (list, tuple) else value
+        return {key: mapped(each, is_leaf, change) for key, each in value.items()}
+    return type(value)(mapped(each, is_leaf, change) for each in value) if type(value) in (list, tuple) else value
 
 
 def _as_stored(tensor: Any) -> tuple[Any, ...]:
     """A DTensor itself would be pickled with the names of its process groups."""
-    layout = (_ranks_of(tensor), tensor.placements, tensor.shape, tensor.stride()) if isinstance(tensor, DTensor) else None
+    layout = (ranks_of(tensor), tensor.placements, tensor.shape, tensor.stride()) if isinstance(tensor, DTensor) else None
     return TENSOR, stored(tensor).detach(), stored(tensor).device.type, layout
 
 
-def _is_stored(value: Any) -> bool:
+def is_stored(value: Any) -> bool:
     return type(value) is tuple and bool(value) and isinstance(value[0], str) and value[0] == TENSOR
 
 
 def _as_tensor(saved: tuple[Any, ...], meshes: dict[str, Any]) -> Any:
-    _, mapped, device, layout = saved
-    tensor = mapped.to(device, copy=True)
+    _, in_file, device, layout = saved
+    tensor = in_file.to(device, copy=True)
     if layout is None:
         return tensor
     ranks, placements, shape, stride = layout
     return DTensor.from_local(tensor, meshes[ranks], placements, shape=shape, stride=stride).to(tensor.device)
 
 
-def _ranks_of(tensor: Any) -> str:
+def ranks_of(tensor: Any) -> str:
     return repr(tensor.device_mesh.mesh.tolist())

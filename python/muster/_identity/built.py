@@ -14,9 +14,10 @@ import torch
 
 from .._before_script.muster_inputs import Inputs, digest_of
 from .._before_script.muster_reads import Reads
+from .._recovery.dated import undated
 from .._state.digest import LIBRARIES, digest
 from .._tensors.parts import stored
-from .rule import Record
+from .rule import Record, is_setting
 
 WEIGHTS, DATA, CHOICE = "the initial weights", "the training data", "the files that the script reads"
 DEFAULT_SEED = 42  # Trainer's
@@ -33,17 +34,21 @@ NO_CHECKPOINT = re.compile(r"(?i)\.(jsonl|csv|tsv|parquet|arrow|yaml|yml)$|/snap
 class Built:
     """Made before any state is loaded.
 
-    program, parts: as `Record.program` and `Record.built`"""
+    program, arguments, code, parts: as in `Record`, which calls the last `built`"""
 
     def __init__(self, reads: Reads, inputs: Inputs, models: Iterable[torch.nn.Module], data: Sequence[Any], world_size: int) -> None:
         self._reads, self._inputs = reads, inputs
-        code = b"\0".join(reads.contents.get(path) or _content(path) for path in inputs.code())
+        sources = {path: reads.contents.get(path) or _content(path) for path in inputs.code()}
+        code = b"\0".join(sources.values())
         words = {word.decode() for word in set(re.findall(rb"""["']([A-Za-z_]\w*)["']""", code))}
         words = set() if is_started_by_shell() else words  # which may set other values for each of its commands
         variables = repr(sorted((name, os.environ[name]) for name in words & os.environ.keys() if not OF_THE_LAUNCH.search(name)))
         self.program = digest_of(code, os.fsencode(variables))
         self._paths = [path for path in inputs.read() if "/snapshots/" in path or not inputs.is_incidental(path)]  # also from the Hub's cache
-        self.parts: dict[str, list[Any]] = {CHOICE: [str(world_size), sorted(inputs.digests(self._paths).values())]}
+        self.arguments = digest_of(*(os.fsencode(undated(each)) for each in (variables, *sys.argv[1:])))
+        self.code = {inputs.name(path): digest_of(content) for path, content in sources.items()}
+        data_files = [path for path in self._paths if not is_setting(inputs.name(path), reads.files[path][1])]
+        self.parts: dict[str, list[Any]] = {CHOICE: [str(world_size), sorted(inputs.digests(data_files).values())]}
         text = b" ".join([code, os.fsencode(variables), *map(os.fsencode, sys.argv), *reads.contents.values()])
         if reads.seeds and all(seed == DEFAULT_SEED or re.search(rb"(?<![\w.])%d(?!\w)" % seed, text) for seed in reads.seeds):
             versions = [getattr(sys.modules.get(name), "__version__", "") for name in LIBRARIES]

@@ -17,14 +17,16 @@ from .._agent.agent import Agent
 from .._before_script import muster_inputs, muster_reads
 from .._groups import signing
 from .._groups.spread import gather
-from .._recovery import ending, rank, run_note
+from .._recovery import changes, ending, rank, run_note
 from .._recovery.run_note import RunNote
-from .._state.hyperparameters import revision
+from .._state import edition
+from .._state.edition import revision
+from .._state.notes import Notes
 from . import rule
 from .built import Built, is_started_by_shell
 from .rule import Record
 
-FLAG = "restart/accept-changes"  # as in the Java class JobInputs
+COMPARED = "job compared"  # the subject of a note that ends with the `muster run` of this host
 WITNESSES = 8  # at each end of the ranks, so on several nodes. The others read no file, however many they are
 OWN_NOTES_MAX = 16  # that are looked up for one comparison
 PURPOSE = "compare the job with the one that the run began"
@@ -48,6 +50,10 @@ class Sight(NamedTuple):
     program: str
     restored: list[str]
     has_flag: bool
+    arguments: str
+    code: dict[str, str]
+    settings: list[str]
+    is_users: bool
 
 
 _described = Training()
@@ -84,7 +90,10 @@ def check(step: int, is_loaded: bool = True, is_next: bool = False) -> None:
         return
     _job = _job or _Job(reads)
     reads.end_seeds()
-    if is_loaded and not any(gather(_job.has_passed)):
+    passed = [each for each in gather(edition.number if _job.has_passed else None) if each is not None]
+    if passed:
+        edition.number = max(passed)
+    elif is_loaded:
         _job.check(step, training, is_next)
     _job.has_passed = True
 
@@ -124,9 +133,11 @@ class _Job:
         self._recorded = {self._inputs.path(name): name for name in record.files} if record else {}
         is_witness = min(number, size - 1 - number) < WITNESSES
         sights = [each for each in gather(self._look(record, training, size) if is_witness else None) if each]
-        refusal = gather(self._decide(step, record, sights, is_next) if number == 0 and sights else None)[0]
+        decided = self._decide(step, record, sights, is_next) if number == 0 and sights else None
+        refusal, edition.number = gather((decided, self._record.time_ns))[0]
         if refusal:
             ending.refuse(_refusal(refusal, step), step)
+        _host_notes().note(COMPARED)
 
     @rank.tolerated(PURPOSE)
     def _look(self, record: Record | None, training: Training, world_size: int) -> Sight:
@@ -135,13 +146,15 @@ class _Job:
         found = {name: inputs.digest(path) for path, name in self._recorded.items()}
         own = [name for path, name in self._recorded.items() if record and found[name] != record.files[name] and inputs.is_own(path)]
         restored = built.restored_by_script(record) if record else []
-        return Sight(found, own, built.parts, built.program, restored, os.path.exists(os.path.join(self._reads.run_folder, FLAG)))
+        settings = [name for path, name in self._recorded.items() if os.path.isfile(path) and rule.is_setting(name, os.path.getsize(path))]
+        is_users = not _host_notes().has(COMPARED) and os.environ.get("SLURM_RESTART_COUNT", "0") == "0"
+        return Sight(found, own, built.parts, built.program, restored, changes.are_accepted(), built.arguments, built.code, settings, is_users)
 
     @rank.tolerated(PURPOSE)
     def _decide(self, step: int, record: Record | None, sights: list[Sight], is_next: bool) -> str:
         """On rank 0. Returns the changes for which the run is refused."""
         global _unfinished
-        found, has_flag = [each.found for each in sights], any(each.has_flag for each in sights)
+        first, found, has_flag = sights[0], [each.found for each in sights], any(each.has_flag for each in sights)
         built, own = rule.agreed([each.built for each in sights]), {name for each in sights for name in each.own}
         if record:
             suspects = [name for name in muster_inputs.changed(dict(record.files), found) if name not in own]
@@ -149,18 +162,23 @@ class _Job:
             restored = {name for each in sights for name in each.restored}
             self._record = record
             if is_next:
-                record = record._replace(built=built, program=sights[0].program)
-            verdict = rule.judge(record, rule.Start(found, own, built, sights[0].program, restored, revision(), has_flag))
-            if not verdict.changes:
+                record = record._replace(built=built, program=first.program)
+            settings, is_users = {name for each in sights for name in each.settings}, all(each.is_users for each in sights)
+            start = rule.Start(found, own, built, first.program, restored, revision(), has_flag, first.arguments, first.code, settings, is_users)
+            verdict = rule.judge(record, start)
+            if not (verdict.changes or verdict.is_edited):
                 files = {name: digest for name, digest in record.files.items() if name not in own}
                 self._keep(record._replace(files=files, revision=revision(), had_flag=has_flag, refused=""))
                 return ""
-            if not verdict.is_accepted:
+            if verdict.changes and not verdict.is_accepted:
                 self._keep(record._replace(refused=verdict.mark))
                 hint = " (--accept-changes was left in the line, and accepts this change at the next start)" if has_flag else ""
                 return rule.in_words(verdict.changes) + hint
-            rank.say(f"the run continues from step {step} with these changes: {rule.in_words(verdict.changes)}")
-        self._keep(Record(self._inputs.given(self._output), built, sights[0].program, time.time_ns(), revision(), has_flag))
+            named = sorted({*verdict.changes, *verdict.edits})
+            if named:
+                changes.tell(f"the run continues from step {step} with these changes: {rule.in_words(named)}", step)
+        files = self._inputs.given(self._output)
+        self._keep(Record(files, built, first.program, time.time_ns(), revision(), has_flag, "", first.arguments, first.code))
         _unfinished = self
         return ""
 
@@ -202,10 +220,14 @@ class _Job:
             self._note("own", self._recorded.get(path) or self._inputs.name(path)).write(b"1", stores=os.getpid() == reads.process)
 
 
-def _refusal(changes: str, step: int) -> str:
+def _host_notes() -> Notes:
+    return Notes(Path(os.environ.get("MUSTER_SOCKET", os.devnull)).parent)
+
+
+def _refusal(changed: str, step: int) -> str:
     name = os.environ.get("MUSTER_RUN_ID", "NAME")
     anew = f"use muster checkpoints rewind {name} --to 0" if run_note.outlives_hosts() else "begin a new run"
     return (
-        f"the job has changed since the run saved step {step}, so Muster has kept that state and has not resumed it. Changed: {changes}."
+        f"the job has changed since the run saved step {step}, so Muster has kept that state and has not resumed it. Changed: {changed}."
         f" To continue from that step with the change, add --accept-changes to muster run; to start over, {anew}"
     )

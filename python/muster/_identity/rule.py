@@ -2,12 +2,18 @@
 
 from __future__ import annotations
 
+import os
+import re
 from collections.abc import Collection, Mapping, Sequence
 from typing import Any, NamedTuple
 
 from .._before_script import muster_inputs
 
 NAMES_SHOWN = 5
+SETTINGS_BYTES_MAX, PLAIN_BYTES_MAX = 1 << 20, 1 << 10
+TEXT = re.compile(r"(?i)\.(json|ya?ml|toml|ini|cfg|conf|gin|py|txt|args)$")
+SETTINGS = re.compile(r"(?i)conf|cfg|param|setting|\.(ya?ml|toml|ini|gin|args)$")
+DATA = re.compile(r"(?i)data|train|val|test|corpus|sample|label|row|text|vocab|token|split|shard|list")
 
 
 class Record(NamedTuple):
@@ -21,6 +27,8 @@ class Record(NamedTuple):
     revision: the number of the newest reload
     had_flag: the newest start that has continued had `--accept-changes`
     refused: the `mark` of the newest refusal
+    arguments: digest of the script's, and of those environment variables
+    code: digests of its files, by name
     """
 
     files: Mapping[str, str]
@@ -30,6 +38,8 @@ class Record(NamedTuple):
     revision: int = 0
     had_flag: bool = False
     refused: str = ""
+    arguments: str = ""
+    code: Mapping[str, str] | None = None
 
 
 class Start(NamedTuple):
@@ -38,6 +48,8 @@ class Start(NamedTuple):
     found: by each rank that has looked, the digests of the record's files
     own: the names of those that the run has written
     restored: the names in `built` of what the script may have loaded from its own checkpoint
+    settings: the names of the configuration files among the record's files
+    is_users: a user has started the run, and neither a failure nor a scheduler's requeue
     """
 
     found: list[dict[str, str | None]]
@@ -47,34 +59,53 @@ class Start(NamedTuple):
     restored: Collection[str] = ()
     revision: int = 0
     has_flag: bool = False
+    arguments: str = ""
+    code: Mapping[str, str] | None = None
+    settings: Collection[str] = ()
+    is_users: bool = False
 
 
 class Verdict(NamedTuple):
-    """changes: in plain words; the job is the same if there are none
-    mark: tells these changes from later ones"""
+    """changes: the files and objects that differ, in plain words
+    mark: tells these changes from later ones
+    edits: the code that differs, which needs no consent
+    is_edited: the code, its variables or its arguments differ"""
 
     changes: Sequence[str] = ()
     is_accepted: bool = False
     mark: str = ""
+    edits: Sequence[str] = ()
+    is_edited: bool = False
 
 
 def judge(record: Record, start: Start) -> Verdict:
-    """A reload is the user's consent. So is the flag, unless it was left in the line: then it covers only what has been refused."""
+    """The user's own start is the consent to other settings, and a reload to any change. So is the flag, unless it was left in the
+    line: then it covers only what has been refused."""
     files = [name for name in muster_inputs.changed(dict(record.files), start.found) if name not in start.own]
-    changes = files or _rebuilt(record, start)
+    edits = sorted(name for name, digest in (start.code or {}).items() if (record.code or {}).get(name, digest) != digest)
+    is_edited = bool(edits) or record.arguments not in ("", start.arguments)
+    data = [name for name in files if name not in start.settings]
+    rebuilt = _rebuilt(record, start) if (is_edited or files or start.program != record.program) and not data else []
+    changes = [*files, *rebuilt]
     if not changes:
-        return Verdict()
+        return Verdict(edits=edits, is_edited=is_edited)
     digests = sorted({f"{name} {each.get(name)}" for name in files for each in start.found if each.get(name)})
-    mark = muster_inputs.digest_of(repr(digests or [start.built[name] for name in changes]).encode(errors="replace"))
-    is_accepted = start.revision != record.revision or (start.has_flag and (not record.had_flag or record.refused == mark))
-    return Verdict(changes, is_accepted, mark)
+    mark = muster_inputs.digest_of(repr(digests or [start.built[name] for name in rebuilt]).encode(errors="replace"))
+    has_consent = start.revision != record.revision or (start.has_flag and (not record.had_flag or record.refused == mark))
+    return Verdict(changes, has_consent or (start.is_users and not (data or rebuilt)), mark, edits, is_edited)
+
+
+def is_setting(name: str, size: int) -> bool:
+    """Returns whether a file configures the job, and is no data. A file with one number needs no telling name."""
+    base = os.path.basename(name)
+    if size > SETTINGS_BYTES_MAX or not TEXT.search(base):
+        return False
+    return bool(SETTINGS.search(name)) or (size <= PLAIN_BYTES_MAX and not DATA.search(name))
 
 
 def _rebuilt(record: Record, start: Start) -> list[str]:
     """Digests of objects also differ by the clock, by the order of a set, or by a processor's rounding. They are evidence only if an
     edit explains them, and if a part was replaced rather than added or removed."""
-    if start.program == record.program:
-        return []
     pairs = {name: (record.built[name], now) for name, now in start.built.items() if name in record.built and name not in start.restored}
     return [name for name, (then, now) in pairs.items() if then[0] == now[0] and set(then[1]) - set(now[1]) and set(now[1]) - set(then[1])]
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import os
 from collections.abc import Collection
+from pathlib import Path
 from typing import Any
 
 import torch
@@ -16,9 +17,11 @@ from .._groups import replicas
 from .._groups.reductions import differ
 from .._groups.spread import fingerprint, gather
 from .._state import initial_values, records, validation
-from .._state.hyperparameters import Hyperparameters, revision
+from .._state.edition import revision
+from .._state.hyperparameters import Hyperparameters
 from .._state.large_values import LargeValues
 from .._state.loading import loads_in_place, write
+from .._state.notes import Notes
 from .._state.rankstate import RankState
 from .._tensors.memory import has_size, size_of
 
@@ -152,11 +155,17 @@ class Restorer:
         if not self._agent:
             return
         note = os.path.join(self._agent.folder, f"restored-{revision()}")
+        notes = Notes(Path(self._agent.folder))
         if run.form.get("restoreFrom"):
             offers = gather((run.state.loaded_as_constructed, os.path.exists(note)))
             run.is_new_start = not any(has_trained for _, has_trained in offers)
-            for line in constructed.override(next((saved for saved, _ in offers if saved), None), run.is_new_start):
-                run.say(line)
+            saved = next((saved for saved, _ in offers if saved), None)
+            for line in constructed.override(saved, notes.is_first_state(gather, saved)):
+                run.changed(line)
+        else:
+            constructed.override(None)
+            notes.begins_without_state()
+        run.is_edited = constructed.is_edited
         with contextlib.suppress(OSError):
             os.mkdir(note)
 

@@ -20,7 +20,7 @@ from .._state.perrank import PerRank
 from .._state.plain import PlainState, ReplacedTuple
 from .._state.rankplan import STATE_LOST, LostError
 from .._state.validation import SCRIPT, SCRIPT_LARGE
-from . import copies, late_changes
+from . import copies, edited, late_changes
 from .arrays import Buffer, OptimizerState
 from .copies import Copier, Copy, Large, Slots
 from .graph import Graph, Roots
@@ -46,6 +46,7 @@ class Record(NamedTuple):
     files: the slots that named a file or folder when training began
     is_resumed: the run has begun from a stored state, which a restart as a whole would give up
     folders: that the script has made during training
+    firsts: as from `edited.first_values`
     """
 
     place: tuple[int, int]
@@ -59,6 +60,7 @@ class Record(NamedTuple):
     files: dict[Slot, Any]
     is_resumed: bool = False
     folders: Made = ()
+    firsts: dict[Slot, float] | None = None
 
 
 EMPTY = Record((0, 0), {}, [], False, {}, {}, {}, {}, {})
@@ -277,6 +279,9 @@ class ScriptState:
             self._pin_own_buffers()
             return
         self._record = record._replace(is_resumed=record.is_resumed or run.is_new_start)
+        firsts = record.firsts if run.is_edited and record.firsts else {}
+        for line in edited.overruled(firsts, edited.first_values(self._graph.nodes if self._graph else {}, firsts)):
+            run.changed(line)
         if self.has_failed or lost:
             names = named(lost or [STOPPED])
             if self.can_step_down():
@@ -346,7 +351,8 @@ class ScriptState:
             self._sums = {slots: (copy.entries.get(slots), last) for slots, (_, last) in changed.items()}
             self._large = copy.large
             history, folders = {**before.history, **changed}, self._folders.made(changes)
-            self._note(copy, is_open=False, history=history, earlier=before.history, changed=changed, folders=folders)
+            firsts = edited.first_values(self._graph.nodes, changes) or None
+            self._note(copy, is_open=False, history=history, earlier=before.history, changed=changed, folders=folders, firsts=firsts)
 
     @_guarded
     def tail_ends(self) -> None:

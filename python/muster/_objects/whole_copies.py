@@ -180,6 +180,8 @@ class _Reader(pickle.Unpickler):
         path, _, kind = key.rpartition(":")
         if key not in objects and kind in NEW:
             return self._created.setdefault(key, NEW[kind]())
+        if key not in objects:  # a model's class may have been renamed; its tensors are compared when they are loaded
+            key = next((each for each in objects if each.rpartition(":")[0] == path != "" and isinstance(objects[each], torch.nn.Module)), key)
         if key not in objects:
             raise UnkeepableError(f"the saved loop has `{path or key}`, and this process has not")
         version = self._whole.versions.get(id(objects[key]))

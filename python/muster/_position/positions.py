@@ -77,6 +77,21 @@ class DataPosition:
         """The `source` of the process that has saved the restored position."""
         return self._restored and self._restored.get("source")
 
+    def restored_unit(self) -> int:
+        """The samples of all ranks in one batch of the restored position."""
+        return int(self._restored["unit"]) if self._restored else 0
+
+    def convert(self, loader: Any, batches: int) -> None:
+        """The caller has found that the restored position is so many batches into this loader, of other ranks or another batch size."""
+        saved, length = self._restored, length_of(loader)
+        if saved:
+            layout, unit = (self._run.rank, self._run.world_size), _Shape(loader, self._run.world_size).unit
+            self._restored = {**saved, "batches": batches, "unit": unit, "length": length, "layout": layout, "borrowed": True}
+
+    def borrow(self, state: dict[str, Any] | None) -> None:
+        """Restores the position of another rank, for a caller that calls `convert` if the position is within an epoch."""
+        self._set(state and {**state, "borrowed": True})
+
     def begin_before(self, batches: int) -> None:
         """The script has skipped data by itself, so that its stream now begins so many batches before the restored position."""
         saved = self._restored

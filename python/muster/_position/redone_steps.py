@@ -14,7 +14,7 @@ import zlib
 from operator import ne
 from typing import NamedTuple
 
-from .._state.hyperparameters import revision
+from .._state import edition
 from .fetches import Fetch, fetches
 from .findings import RESTORE, Findings
 from .marks import FIELDS_MAX, Verdict, compare
@@ -91,7 +91,7 @@ class RedoneSteps:
     def __init__(self, findings: Findings, folder: str, place: tuple[int, int, int], training: str, compares: bool = True) -> None:
         """place: the generation, the rank and the world size"""
         self._findings, (self._generation, rank, self._world_size) = findings, place
-        owner = f"{os.environ.get('MUSTER_RUN_ID')} {revision()} {self._world_size} {training}"
+        owner = f"{os.environ.get('MUSTER_RUN_ID')} {edition.revision()} {edition.number} {self._world_size} {training}"
         self._file = StepFile(os.path.join(folder, f"steps-{rank}"), owner)
         self._is_first = compares and self._generation > 1
         self._before: Entry | None = None  # the first time of the step before, while steps are compared

@@ -15,7 +15,7 @@ from .._data.run_view import RunView
 from .._groups import completion
 from .._overhead.budget import SNAPSHOTS, budget, charged
 from .._state import records
-from .._state.hyperparameters import revision
+from .._state.edition import revision
 from .._tensors.memory import size_of
 from .._tensors.tensors import tensors_of
 from .buffers import LARGE_BYTES_MIN, Buffer

@@ -184,9 +184,11 @@ class Store:
         folder.mkdir(mode=0o700, exist_ok=True)
         return folder
 
-    def load(self) -> Saved | None:
-        """The newest whole snapshot or checkpoint of an earlier start of this run. None once this process has saved."""
-        loader = Loader(self._member, self.owner, gather)
+    def load(self, of_any_size: bool = False) -> Saved | None:
+        """The newest whole snapshot or checkpoint of an earlier start of this run. None once this process has saved.
+
+        of_any_size: also one that has named other numbers of ranks as the only ones"""
+        loader = Loader(self._member, self.owner, gather, of_any_size)
         loaded = None if self._has_saved else loader.newest()
         self.foreign_step = loader.foreign_step
         if loaded:

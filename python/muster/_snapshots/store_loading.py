@@ -34,8 +34,8 @@ class Loader:
     foreign_step: after `newest`, that of a state which was saved at another level or by another owner; else 0
     """
 
-    def __init__(self, member: Member, owner: str, gather: Callable[[Any], list[Any]]) -> None:
-        self._member, self._owner, self._gather = member, owner, gather
+    def __init__(self, member: Member, owner: str, gather: Callable[[Any], list[Any]], of_any_size: bool = False) -> None:
+        self._member, self._owner, self._gather, self._of_any_size = member, owner, gather, of_any_size
         self.foreign_step = 0
 
     def newest(self) -> Loaded | None:
@@ -65,7 +65,7 @@ class Loader:
         if note["owner"] != self._owner:
             raise NoFilesError()
         if note["world_size"] != member.world_size:
-            if note["world_sizes"] and member.world_size not in note["world_sizes"]:
+            if note["world_sizes"] and member.world_size not in note["world_sizes"] and not self._of_any_size:
                 member.leave_for_size(point.number, note["world_sizes"], note["reason"])
             former = list(range(note["world_size"])) if member.is_first_of_node else []
             _, files = self._together(point, former, former)

@@ -5,9 +5,13 @@ from __future__ import annotations
 import contextlib
 import hashlib
 import os
+from collections.abc import Callable
 from pathlib import Path
+from typing import Any
 
-from .hyperparameters import revision
+from .edition import revision
+
+FIRST_STATE = "first state"
 
 
 class Notes:
@@ -48,6 +52,20 @@ class Notes:
 
     def has(self, subject: str) -> bool:
         return self.noted(subject) is not None
+
+    def is_first_state(self, gather: Callable[[Any], list[Any]], mark: str | None) -> bool:
+        """Called by all ranks. Returns whether they load a state like the one with which this start began, also after a failure.
+
+        mark: of the state, on at least one rank"""
+        offers = gather((mark and hashlib.sha256(mark.encode()).digest(), self.noted(FIRST_STATE)))
+        own = next((each for each, _ in offers if each), b"")
+        first = next((each for _, each in offers if each is not None), own)
+        self.note(FIRST_STATE, first)
+        return bool(first == own)
+
+    def begins_without_state(self) -> None:
+        if not self.has(FIRST_STATE):
+            self.note(FIRST_STATE, b"none")
 
     def is_news(self, line: str) -> bool:
         """True for the first process of this host that asks about this line."""

@@ -14,6 +14,7 @@ from .._groups import handover
 from .._groups.replicas import fits, lonely
 from .._groups.spread import gather
 from .._overhead.budget import BOOKKEEPING, charged
+from .._patching import Patches
 from .._private_names.torch import RECOVERY
 from .._tensors.garbage_collection import without_collector
 from .._tensors.layouts import is_writable
@@ -21,7 +22,7 @@ from .._tensors.memory import size_of, view_of
 from .._tensors.parts import Part, like, local
 from .._tensors.skeleton import REST, join, leaves, pack, places, split, unpack
 from .._tensors.tensors import as_bytes
-from . import added_groups, hyperparameters, scalers, unseen_updates, validation, zero
+from . import added_groups, additions, hyperparameters, scalers, unseen_updates, validation, zero
 from .collective_state_dict import Cached
 from .fused_update import Condition
 from .loading import adopt_from, loads_in_place, write
@@ -325,13 +326,14 @@ class State:
 
         found: has what `whole` names"""
         rest = self._rest(found)
+        added = self._admit(rest)
         self._check(rest)
         absent = set()
         for name, own in self.objects.items():
             saved = dict(leaves(rest.get(name), name))
             for key, mine in leaves(own.state_dict(), name) if not isinstance(own, zero.ZeroShard) else ():
                 if key not in saved:
-                    if name in rest and validation.class_of(own) is None:
+                    if name in rest and validation.class_of(own) is None and key not in added:
                         raise validation.mismatch(name, f"{key} was not saved")
                     absent.add(key)
                 elif (saved[key].shape, saved[key].dtype) != (tuple(mine.shape), mine.dtype):
@@ -350,6 +352,7 @@ class State:
         is_given: nothing else refers to the tensors, so none is cloned"""
         rest = self._rest(found)
         self._groups.follow(rest.get(added_groups.KEY, {}))
+        added = self._admit(rest)
         self._check(rest)
         self.loaded_as_constructed = rest.get(hyperparameters.KEY)
         targets = self.targets()
@@ -362,10 +365,24 @@ class State:
                 own[name] = leaves_now.get(name, target)
             else:
                 own[name] = like(leaves_now.get(name), tensor if is_given else tensor.clone())
-        self._join(rest, own)
+        with Patches() as patches:
+            if added:
+                additions.tolerate(patches, self._say)
+            self._join(rest, own)
         for name in rest.keys() & set(self._apart or ()):
             if all(place.name in own for place in places(rest[name])):
                 self.unclaimed[name] = join(rest[name], own)
+
+    def _admit(self, rest: dict[str, Any]) -> set[str]:
+        """Returns the names of the frozen tensors that the script has added to its models, and makes room for them in `rest`."""
+        added: set[str] = set()
+        for name, model in self.models().items():
+            keys = model.state_dict().keys() - rest[name].keys() if isinstance(rest.get(name), dict) else set()
+            added |= {f"{name}/{key}" for key in keys} if additions.admit(model, keys) else set()
+        for name, own in self.objects.items() if added else ():
+            if name in rest and isinstance(own, torch.optim.Optimizer):
+                rest[name] = additions.widened(own, rest[name])
+        return added
 
     def _check(self, rest: dict[str, Any]) -> None:
         known = {*self.objects, *(self._apart or ()), validation.CLASSES, hyperparameters.KEY, added_groups.KEY}
@@ -374,7 +391,7 @@ class State:
             raise validation.removed(next(iter(unused)))
         for name, own in self.objects.items():
             if name in rest:
-                validation.check(name, own, rest[name], rest.get(validation.CLASSES, {}).get(name))
+                validation.check(name, own, rest[name], rest.get(validation.CLASSES, {}).get(name), self._modules)
             elif name != validation.SCRIPT_LARGE:
                 validation.check_new(name, own.state_dict(), unused)
 

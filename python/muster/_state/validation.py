@@ -4,6 +4,7 @@ checkpoint would not fit either."""
 from __future__ import annotations
 
 import sys
+from collections.abc import Iterable
 from typing import Any
 
 import torch
@@ -73,10 +74,11 @@ def class_of(own: Any) -> str | None:
     return (classes if abstract else stock)[0].__name__
 
 
-def check(name: str, own: Any, saved: Any, saved_class: str | None) -> None:
+def check(name: str, own: Any, saved: Any, saved_class: str | None, models: Iterable[torch.nn.Module] = ()) -> None:
     """Raises for what `load_state_dict` would accept and get wrong.
 
-    saved: with tensors, or with their places"""
+    saved: with tensors, or with their places
+    models: which name the parameters of an optimizer"""
     own_class = class_of(own)
     if saved_class and own_class and saved_class != own_class:
         raise mismatch(name, f"it was saved by {saved_class}, and the script has {own_class}")
@@ -87,7 +89,7 @@ def check(name: str, own: Any, saved: Any, saved_class: str | None) -> None:
             if key in mine and mine[key].dtype != tensor.dtype:
                 raise mismatch(name, f"{key[1:]} was saved as {tensor.dtype}, and the script has {mine[key].dtype}")
     elif isinstance(own, torch.optim.Optimizer) and isinstance(saved, dict) and "param_groups" in saved:
-        _check_optimizer(name, own, saved)
+        _check_optimizer(name, own, saved, {id(each): key for model in models for key, each in model.named_parameters()})
 
 
 def check_new(name: str, state: Any, unused: dict[str, Any]) -> None:
@@ -97,7 +99,7 @@ def check_new(name: str, state: Any, unused: dict[str, Any]) -> None:
             raise mismatch(name, f"it is not saved, but `{other}` is, which the script does not load")
 
 
-def _check_optimizer(name: str, own: torch.optim.Optimizer, saved: dict[str, Any]) -> None:
+def _check_optimizer(name: str, own: torch.optim.Optimizer, saved: dict[str, Any], names: dict[int, str]) -> None:
     sizes = [[len(group["params"]) for group in groups] for groups in (saved["param_groups"], own.param_groups)]
     if sizes[0] != sizes[1]:
         raise mismatch(name, f"its parameter groups had {sizes[0]} parameters, and the script's have {sizes[1]}")
@@ -111,7 +113,7 @@ def _check_optimizer(name: str, own: torch.optim.Optimizer, saved: dict[str, Any
             for key, tensor in leaves(saved["state"].get(index, {})):
                 if key != "/step" and tensor.shape and tuple(tensor.shape) != tuple(parameter.shape):
                     shapes = f"{tuple(tensor.shape)}, and the parameter has {tuple(parameter.shape)}"
-                    raise mismatch(name, f"{key[1:]} of parameter {index} has the shape {shapes}")
+                    raise mismatch(name, f"{key[1:]} of parameter {names.get(id(parameter), index)} has the shape {shapes}")
 
 
 def load(name: str, own: Any, saved: Any, loader: Any = give) -> None:

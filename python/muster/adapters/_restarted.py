@@ -72,7 +72,7 @@ class Restarted(Events):
                 reason = "of the same obstacle"  # which the run has named when it gave up recovery in place
             self.obstacle = reason
             with identity.about(models_in(training.objects()).values(), training._data(), training.output_folder):
-                self.snapshots = Snapshots.claim(training.name, training.device, reason, training.output_folder)
+                self.snapshots = Snapshots.claim(training.name, training.device, reason, training.output_folder, training._terms)
         return self.snapshots
 
     def begin(self, step: int, total: int | None) -> int:

@@ -8,7 +8,7 @@ from pathlib import Path
 
 from .._groups.spread import gather
 from .._launch.footprint import HOOKS_VARIABLE
-from .._recovery import own_saves, rank
+from .._recovery import changes, ending, own_saves, rank
 from .._recovery.fallback import retire
 from .._recovery.own_saves import OwnSaves
 from .._snapshots.choice import OWN, SUPERSEDED, Choice, Decision, Facts, signs
@@ -16,7 +16,6 @@ from .._snapshots.client import STORAGE, Point
 from .._state.notes import Notes
 from ..run import Run
 
-ACCEPTS = "restart/accept-changes"  # as in the Java class JobInputs
 HAS_TRAINED = "has trained"  # the subject of a note that ends with the `muster run` of this host
 
 
@@ -35,23 +34,34 @@ def _run_folder() -> Path:
     return rank.this().run_folder if rank.hooked() else Path(os.environ.get(HOOKS_VARIABLE, "").partition(":")[2] or os.devnull)
 
 
-def accepts_changes() -> bool:
-    return (_run_folder() / ACCEPTS).exists()
-
-
 def decide(choice: Choice, saves: OwnSaves, facts: Facts, number: int) -> Decision:
     """Called by all ranks. Asks the master, with what the run has noted about the script's checkpoints. A refusal ends the run."""
     accepts = False
     if facts.step or choice.newest_step:
         has_trained = any(gather(host_notes().has(HAS_TRAINED)))
         if number == 0:
-            accepts = accepts_changes()
+            accepts = changes.are_accepted()
             noted = [*facts.signs, *signs(has_trained=has_trained, accepts_changes=accepts)]
             facts = facts._replace(first_own_step=saves.first_step or 0, saved_own_steps=saves.newest_steps, signs=noted)
+    if facts.step:
+        _require_own_folder(facts, number)
     decision = choice.decide(facts, number)
     if accepts:
         saves.accept()
     return decision
+
+
+def _require_own_folder(facts: Facts, number: int) -> None:
+    """A run that `--from` has begun must not follow the other run's own checkpoints, which the script would also overwrite."""
+    is_branch, note = number == 0 and changes.is_of_another_run(facts.step), changes.branch_has_trained()
+    if gather(is_branch and facts.own_step > facts.step and not note.read())[0]:
+        text = (
+            f"the run is to begin after step {facts.step}, but the script has found a later checkpoint of its own, which may be that of"
+            " the run in --from. Nothing was changed; give the script another output folder, and repeat the command"
+        )
+        ending.refuse(text, facts.step)
+    if is_branch:
+        note.write(b"noted")
 
 
 def prefer_newer_in_place(run: Run, find_own_step: Callable[[], int], counts_from_own: bool = False) -> None:

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Callable, Mapping, Sequence
-from typing import Any
+from collections.abc import Callable, Sequence
+from typing import Any, Dict, Mapping
 
 import torch
 
-from .._objects import copies
+from .._objects import averages, copies, edited
 from .._objects.constants import Constants
 from .._objects.graph import Graph, Roots
 from .._objects.late_folders import LateFolders
@@ -17,35 +17,50 @@ from .._objects.ownership import PLAIN, is_scripts
 from .._objects.script_state import load_on_trial, named
 from .._objects.sweep import Slot
 from .._objects.trial import Trial
+from .._objects.walker import unused
+from .._state import additions
+from .._tensors.skeleton import leaves
 
 # What ZeRO-3 notes on a layer during a step.
 OF_ZERO = ("ds_grads_remaining", "applied_pre_backward_ref_cnt", "pre_bwd_fn", "post_bwd_fn")
+
+
+Models = Mapping[str, torch.nn.Module]
 
 
 class InexactError(Exception):
     """A resume would not continue as this process does. The message follows "because"."""
 
 
+class MisfitError(InexactError):
+    """The script was edited in a way that touches its saved state, so an older state would not fit either."""
+
+
 class ScriptObjects:
     """Each process makes it at the same point, before the script's callbacks begin.
 
     is_sharded: the framework rewires the layers of `roots.models` in each step, so only those of the script's classes are walked
-    further: models that the framework does not save, such as an average
+    further: by name, models that the framework does not save, such as an average
     keeps_results: also a tensor that still belongs to the graph of its step, such as a recurrent state
 
     collect: moves what the adapter keeps elsewhere into the roots, as its save does
+    lacks: whether the script no longer has a slot of what the adapter collects
+    spares_generators: a load leaves random number generators alone, since it has the state of another rank
     doubt: after `state`, a boolean on the GPU that is true if the state lacks a tensor which has changed for the first time
     """
 
-    def __init__(self, roots: Roots, is_sharded: bool, further: Sequence[torch.nn.Module] = (), keeps_results: bool = False) -> None:
+    def __init__(self, roots: Roots, is_sharded: bool, further: Models | None = None, keeps_results: bool = False) -> None:
         self._keeps_results = keeps_results
         self._parameters = [] if is_sharded else [each for model in roots.models for each in model.parameters()]
-        self._further, self._is_sharded = further, is_sharded
-        roots = roots._replace(models=[*roots.models, *further])
+        self._further, self._is_sharded = further or {}, is_sharded
+        roots = roots._replace(models=[*roots.models, *self._further.values()])
         self.graph = Graph(_without_wiring(roots) if is_sharded else roots)
         self._constants, self._folders = Constants(), LateFolders(self.graph.nodes, roots.held)
         self._written: set[Slot] = set()
         self.collect: Callable[[], object] = lambda: None
+        self.lacks: Callable[[Slot], bool] = lambda slot: False
+        self._names: dict[str, str] = {}  # of the classes and variables that the user has renamed
+        self.spares_generators = False
         self.doubt: torch.Tensor | None = None
 
     def refer_to_parameters(self) -> None:
@@ -61,7 +76,7 @@ class ScriptObjects:
             node.rebase()
 
     def _tensors(self) -> list[torch.Tensor]:
-        return [getattr(each, "ds_tensor", each).detach() for model in self._further for each in model.parameters()]
+        return [getattr(each, "ds_tensor", each).detach() for model in self._further.values() for each in model.parameters()]
 
     def _changes(self, may_doubt: bool) -> dict[Any, Any]:
         nodes = self.graph.nodes
@@ -91,7 +106,9 @@ class ScriptObjects:
     def state(self, may_doubt: bool = False, trial: Trial | None = None) -> dict[str, Any]:
         """may_doubt: the caller drops the state if `doubt` turns out true"""
         changes = self._changes(may_doubt)
-        tensors = {"further": self._tensors(), "trainable": [each.requires_grad for each in self._parameters]}
+        tensors: dict[str, Any] = {"further": self._tensors(), "trainable": [each.requires_grad for each in self._parameters]}
+        models = {**averages.in_containers(self.graph, changes), **averages.of_modules(self._further)}
+        tensors.update(models=models, modules=list(self._further), firsts=edited.first_values(self.graph.nodes, changes))
         return {"entries": self._entries(changes, trial), "folders": self._folders.made(changes), **tensors}
 
     def entries(self, trial: Trial | None = None) -> dict[Any, Any]:
@@ -100,12 +117,40 @@ class ScriptObjects:
         return self._entries(self._plain_changes(), trial)
 
     def load(self, state: Mapping[str, Any]) -> None:
-        for parameter, flag in zip(self._parameters, state["trainable"]):
-            parameter.requires_grad_(flag)
-        for tensor, saved in zip(self._tensors(), state["further"]):
+        additions.load_trainable(self._parameters, state["trainable"])
+        for tensor, saved in self._paired(state):
             tensor.copy_(saved)
         self.load_entries(state["entries"])
         self._folders.make(state.get("folders", ()))
+
+    def _paired(self, state: Mapping[str, Any]) -> list[tuple[torch.Tensor, torch.Tensor]]:
+        """Returns the parameters of the further models with their saved values. The script may have added models or layers."""
+        own, saved, models = self._tensors(), state["further"], state.get("models", {})
+        if [each.shape for each in own] == [each.shape for each in saved]:
+            return list(zip(own, saved))
+        pairs, lacking = [], [] if state.get("modules") or not saved else ["the models beside the trained one"]
+        for name, tensors in ((name, each) for name, each in models.items() if name in state.get("modules", ())):
+            now = self._further[name].state_dict() if name in self._further else {}
+            lacking += [f"{name}.{key}" for key, each in tensors.items() if key not in now or now[key].shape != each.shape]
+            pairs += [(now[key], each) for key, each in tensors.items() if key in now]
+        if lacking:
+            raise MisfitError(f"the script lacks {additions.in_words(lacking)}, or has another shape")
+        return pairs
+
+    def has_tensors(self, state: Mapping[str, Any] | None) -> bool:
+        """Returns whether a saved state has an array with several elements, which training has changed or made."""
+        entries = state["entries"] if state else {}
+        values = [each for slots, (raw, *large) in entries.items() for each in copies.values_of(slots, raw, self.graph.objects, large)]
+        return any(torch.is_tensor(each) and each.numel() > 1 for _, each in leaves(values))
+
+    def follow_edit(self, state: Mapping[str, Any]) -> tuple[list[str], list[Slot]]:
+        """Before a load into an edited script. Returns lines for the user, and the saved slots that the script no longer has."""
+        nodes, slots = self.graph.nodes, [slot for each in state["entries"] for slot in each]
+        self._names = edited.new_names({path for path, _ in slots}, nodes)
+        firsts = state.get("firsts", {})
+        lines = [f"`{now}` gets the saved state of `{former}`" for former, now in self._names.items()]
+        lines += edited.overruled(firsts, edited.first_values(nodes, firsts))
+        return lines, [(path, key) for path, key in slots if edited.renamed(path, self._names) not in nodes or self.lacks((path, key))]
 
     def load_entries(self, entries: Mapping[Any, Any], data: Any = None) -> None:
         """data: is about to be read again, so its own attributes and all random number generators keep their values"""
@@ -113,23 +158,35 @@ class ScriptObjects:
         for slots in sorted(entries, key=lambda slots: bool(slots[0][1])):  # containers before their iterators
             raw, *large = entries[slots]
             try:
-                values = copies.values_of(slots, raw, self.graph.objects, large)
+                values = copies.values_of(slots, raw, _Renamed(self.graph.objects, self._names), large)
             except Exception as error:  # the script's `__setstate__` may raise anything
                 raise InexactError(f"{named(slots)} cannot be loaded: {error!r:.200}") from error
-            for (path, key), value in zip(slots, values):
-                is_spared = data is not None and (path.startswith(spared) or isinstance(nodes.get(path), RandomState))
+            for (former, key), value in zip(slots, values):
+                path = edited.renamed(former, self._names)
+                is_random = isinstance(nodes.get(path), RandomState)
+                is_spared = (is_random and self.spares_generators) or (data is not None and (path.startswith(spared) or is_random))
                 if path in nodes and not is_spared:  # else the script has changed, or only another rank has it
                     nodes[path].write(key, value)
                     self._written.add((path, key))
 
     def revert_others(self, entries: Mapping[Any, Any]) -> None:
         """Undoes what an earlier load, or the script's code since then, has done to slots that had their first values in `entries`."""
-        saved = {slot for slots in entries for slot in slots}
+        saved = {(edited.renamed(path, self._names), key) for slots in entries for path, key in slots}
         for (path, key), value in self._plain_changes().items():
             node = self.graph.nodes[path]
             if (path, key) not in saved and ((path, key) in self._written or (isinstance(node, Attributes) and type(value) in PLAIN)):
                 with contextlib.suppress(LookupError):
                     node.revert(key)
+
+
+class _Renamed(Dict[str, Any]):
+    """The script's objects, by the paths that they had before the user renamed some."""
+
+    def __init__(self, objects: Mapping[str, Any], names: Mapping[str, str]) -> None:
+        self._objects, self._names = objects, names
+
+    def __missing__(self, path: str) -> Any:
+        return self._objects[edited.renamed(path, self._names)]
 
 
 def _without_wiring(roots: Roots) -> Roots:
@@ -145,12 +202,13 @@ def _is_wiring(key: Any, value: Any) -> bool:
     return key in OF_ZERO or (torch.is_tensor(value) and value.grad_fn is not None and value.dim() > 0)
 
 
-def other_models(model: torch.nn.Module, owners: Sequence[Any], constant: Sequence[Any]) -> list[torch.nn.Module]:
-    """The models that the owners hold in addition to the trained one."""
-    known, found = {id(each) for each in model.parameters()}, []
-    for value in (value for owner in owners for value in getattr(owner, "__dict__", {}).values()):
+def other_models(model: torch.nn.Module, owners: Sequence[Any], constant: Sequence[Any]) -> Models:
+    """The models that the owners hold in addition to the trained one, by the names of their attributes."""
+    known = {id(each) for each in model.parameters()}
+    found: dict[str, torch.nn.Module] = {}
+    for name, value in (item for owner in owners for item in getattr(owner, "__dict__", {}).items()):
         own = {id(each) for each in value.parameters()} if isinstance(value, torch.nn.Module) else set()
         if own and not own & known and not any(value is each for each in constant):
-            found.append(value)
+            found[unused(name, found)] = value
             known |= own
     return found

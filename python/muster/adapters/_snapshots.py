@@ -15,21 +15,22 @@ import time
 import traceback
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple, NoReturn
 
 import torch
 
 from .._agent import script
 from .._groups.spread import gather
+from .._identity.built import is_started_by_shell
 from .._identity.check import check as check_job
 from .._launch import restarted_output
 from .._launch.first_training import SKIPS_FIRST
 from .._objects.script_state import named
 from .._objects.trial import Trial
-from .._patching import LASTING
+from .._patching import LASTING, Patches
 from .._position.findings import OWN_PARTS
 from .._position.positions import binds_size
-from .._recovery import levels, own_errors, own_saves, progress, rank, stop
+from .._recovery import changes, ending, levels, own_errors, own_saves, progress, rank, stop
 from .._recovery.output_folder import OutputFolder
 from .._recovery.unused_state import SEVERAL, UNFINISHED, note
 from .._rehearsal import recorder
@@ -37,8 +38,9 @@ from .._snapshots import store
 from .._snapshots.capture import Capture
 from .._snapshots.choice import ANOTHER, HAS_OWN, MISMATCH, OUTAGE, RAISED, REFUSED, SIZE, STATE, Facts, signs
 from .._snapshots.folder import Folder
-from .._state import ddp_ignored
-from .._state.hyperparameters import Hyperparameters, revision
+from .._state import additions, ddp_ignored, edition
+from .._state.edition import revision
+from .._state.hyperparameters import Hyperparameters
 from .._state.rng import Defaults
 from .._step_counting.updates import StepCounter
 from .._tensors.memory import view_of
@@ -47,7 +49,7 @@ from ..elastic import PEER_LOST, TRANSPORT, _mentions
 from . import _resuming
 from ._loader_run import LoaderRun, StrictFindings
 from ._resumed_errors import ResumedErrors
-from ._script_objects import InexactError, ScriptObjects
+from ._script_objects import InexactError, MisfitError, ScriptObjects
 from ._which_training import Call
 
 VERSION = 1
@@ -60,8 +62,24 @@ SAME_SIZE = "the snapshot fits no other number of ranks, and the script has no c
 ENDED = "its training has ended"
 SMALL_FILES_BYTES = 1 << 20  # that a framework writes past `torch.save`
 OF_AN_OUTAGE = ("timed out", "timeout", "connection", "out of memory", "no space left")
-SAVED_SETTINGS = "the optimizer and its schedule keep their saved settings, so a learning rate that the reload has changed has no effect"
+SAVED_SETTINGS = "the job has changed, but the framework loads its own optimizer, so an edited learning rate or schedule may have no effect"
+MISFIT = "the saved state does not fit the script"
+OF_A_MISFIT = ("in loading state_dict", "has changed: ", "parameter group")  # in the errors of PyTorch and of Muster's loaders
 OTHER_KIND = "it was saved at another recovery level, or by another part of the script"
+
+
+class Terms(NamedTuple):
+    """Which snapshots a training can load.
+
+    is_bound_to_name: only those of a training of the same name
+    resizes_on_request: also those of another number of ranks, if the user has asked for this number
+    """
+
+    is_bound_to_name: bool = False
+    resizes_on_request: bool = False
+
+
+USUAL_TERMS = Terms()
 
 
 class Snapshots:
@@ -71,13 +89,16 @@ class Snapshots:
     record: this rank's part of it, from `unpack` until `resumed`
     output: after `unpack`, that of the snapshot if the script has named a new one after the time
     stages: the name and the call of each of the script's consecutive loops, up to the current one
+    models: by stage, how the adapter lists its models; at first those of the snapshot
+    is_edited: the user has changed the job since the snapshot
+    is_foreign: another run has saved the snapshot, so its folders are not this run's
     """
 
     first: Snapshots | None = None  # of this process. Steps do not tell a later training from it
     trainings = 0  # that this process has begun
 
     @staticmethod
-    def claim(identity: str, device: torch.device, obstacle: str | None = None, output: Any = None) -> Snapshots | None:
+    def claim(identity: str, device: torch.device, obstacle: str | None = None, output: Any = None, terms: Terms = USUAL_TERMS) -> Snapshots | None:
         """obstacle: why this set-up cannot resume from memory
         output: the training's folder, if it is not the working folder"""
         Snapshots.trainings += 1
@@ -91,13 +112,17 @@ class Snapshots:
             rank.say_level(levels.without_snapshots(obstacle))
             return None
         found = store.claim("the framework's trainer")
-        Snapshots.first = Snapshots(found, f"{os.path.basename(sys.argv[0])} {identity}", device, output) if found else None
+        Snapshots.first = Snapshots(found, f"{os.path.basename(sys.argv[0])} {identity}", device, output, terms) if found else None
         if found:
             restarted_output.will_resume()
         return Snapshots.first
 
-    def __init__(self, claimed: store.Store, identity: str, device: torch.device, output: Any = None) -> None:
-        self._store, self._identity, self._device = claimed, identity, device
+    def __init__(self, claimed: store.Store, identity: str, device: torch.device, output: Any = None, terms: Terms = USUAL_TERMS) -> None:
+        self._store, self._identity, self._device, self._terms = claimed, identity, device, terms
+        self.models: list[Any] = []
+        self.is_edited = self.is_foreign = False
+        self._saved_edition = revision(), 0
+        self._tolerance = Patches()  # of added modules, from `unpack` until `resumed`
         self.output, self._working = OutputFolder.of(output), OutputFolder.of(None)
         self._former: list[OutputFolder] = []  # these two, in the snapshot
         self.run = LoaderRun()
@@ -119,17 +144,21 @@ class Snapshots:
         self._is_loading = False  # from `unpack` until `resumed`
         self._beginning: Callable[[], None] | None = None  # which waits for the end of the load
         self._settings: Hyperparameters | None = None
+        self._follows_misfit = False  # the script's own checkpoint is being loaded, since the snapshot has not fitted
         self._misfit = ""  # why this training cannot load the state that the master has named
-        saved = claimed.load()
+        self._unread_step = 0
+        saved = claimed.load(terms.resizes_on_request)
         self._look(saved)
         self._unread_step = claimed.foreign_step
         if self._unread_step:
             obstacle = script.connected().worker.obstacle if script.session else ""
             self._misfit = OTHER_KIND + (f" (the script cannot recover in place: {obstacle})" if obstacle else "")
             self._signs = signs(skips_first=any(gather(obstacle == SKIPS_FIRST)))
-        # Changed data looks like another training, so the files are still compared.
+        # Changed data looks like another training, so the files are still compared. So does an edit, which only the comparison shows.
         is_next = bool(self._facts().step) and claimed.choice.ask_together(self._facts(own_step=1), self.run.rank).kind == ANOTHER
         check_job(saved.step if saved else claimed.choice.newest_step, is_next=is_next)
+        self.is_edited = self.is_foreign or edition.is_edited(*self._saved_edition)
+        self._signs += signs(edited=self.is_edited, resizes_on_request=terms.resizes_on_request)
 
     # ---- resuming
 
@@ -141,7 +170,9 @@ class Snapshots:
         header = gather(None if self.run.rank or own is None else json.loads(bytes(view_of(own))))[0] or {}
         if header.get("version", VERSION) > VERSION:
             self._store.choice.leave(f"{REFUSED} a later release of Muster has saved step {saved.step}; resume the run with that release")
-        self._former = [OutputFolder(*each) for each in header.get("folders", ())]
+        self.is_foreign = any(gather(changes.is_of_another_run(saved.step)))
+        self._former = [] if self.is_foreign else [OutputFolder(*each) for each in header.get("folders", ())]
+        self.models, self._saved_edition = header.get("models", []), tuple(header.get("edition", self._saved_edition))
         ended, call = _has_ended(header, self.run.rank == 0), self._call
         first = header.get("call", call._replace(offsets="") if ended else call)  # an earlier release has none
         stages = [[str(header.get("identity")), first], *header.get("stages", ())]
@@ -149,13 +180,17 @@ class Snapshots:
         stage = gather(stage)[0] if len(stages) > 1 else 0  # the script may leave out the stages that it has finished
         self._name, before = stages[stage][0], Call(*stages[stage][1][: len(call)])
         self.stages[:0] = stages[:stage]
+        (former_script, former_name), (own_script, own_name) = (each.partition(" ")[::2] for each in (self._name, self._identity))
+        is_one_of_several = is_started_by_shell()  # otherwise only the user can have changed the script's name or arguments
+        if self._terms.is_bound_to_name and former_name != own_name:
+            self._misfit = self._facts().change
         found = signs(
-            other_script=self._name.partition(" ")[0] != self._identity.partition(" ")[0],
-            other_name=self._name != self._identity,
+            other_script=is_one_of_several and former_script != own_script,
+            other_name=former_name != own_name,
             other_folder=any(not each.is_same(self.output) for each in self._former[:1]),
             other_turn=before.turn != call.turn,
             other_call=before.code == call.code and before.offsets != call.offsets,
-            other_arguments=before.arguments != call.arguments,
+            other_arguments=is_one_of_several and before.arguments != call.arguments,
             same_generation=header.get("generation") == script.connected().generation,
             has_ended=ended,
             has_several=any(gather(note(SEVERAL).read(fetches=self.run.rank == 0))),
@@ -168,10 +203,11 @@ class Snapshots:
             rank.say_for_all(f"the snapshot of step {self.step} is not used, because {reason}")
         self.step, self._unread_step, self.world_size, self._misfit = 0, 0, self.run.world_size, ""
         self._files.clear()
-        del self.stages[:-1]
+        del self.stages[:-1], self.models[:]
         self._remove_folder()
 
     def _remove_folder(self) -> None:
+        self._tolerance.close()
         if self._folder:
             self._folder.remove()
         self.record, self._folder, self._is_loading = {}, None, False
@@ -194,10 +230,9 @@ class Snapshots:
     def _follow(self, own_step: float, bound_world_size: int = 0) -> None:
         facts = self._facts(own_step=own_step, bound_world_size=bound_world_size)
         decision = _resuming.decide(self._store.choice, self._saves, facts, self.run.rank)
-        self._has_own = decision.has_own
+        self._has_own, self._follows_misfit = decision.has_own, MISFIT in decision.reason
         if decision.kind == SIZE:
-            _resuming.host_notes().note(FIXED_SIZE)
-            self._store.leave_for_size([self.world_size], SAME_SIZE)
+            self.leave_for_size(SAME_SIZE)
         elif decision.kind == ANOTHER:
             if self.step:
                 note(SEVERAL).write(b"noted", stores=self.run.rank == 0)
@@ -206,6 +241,11 @@ class Snapshots:
             if decision.reason and not self.step:
                 rank.say_for_all(f"the script resumes from its own checkpoint instead of Muster's state, because {decision.reason}")
             self._drop(decision.reason)
+
+    def leave_for_size(self, reason: str) -> NoReturn:
+        """The run waits for the snapshot's number of ranks, or ends with exit code 2 if it cannot have that number."""
+        _resuming.host_notes().note(FIXED_SIZE)
+        self._store.leave_for_size([self.world_size], reason)
 
     def script_has_resumed(self, is_newer: bool) -> None:
         """After `unpack`, for a loop that has loaded a checkpoint of its own, which only the snapshot's record shows.
@@ -217,9 +257,10 @@ class Snapshots:
         else:
             self.run.findings = StrictFindings(self.run.findings, self._data_has_moved)
 
-    def is_same_job(self) -> bool:
-        """After `unpack`: whether the user has changed nothing since the snapshot."""
-        return not ("other_arguments" in self._signs or self.record.get("revision", 0) != revision() or _resuming.accepts_changes())
+    def changed(self, line: str) -> None:
+        """Shows what differs from the time before the snapshot, and adds it to the run's history."""
+        if self.run.rank == 0:
+            changes.tell(line, self.step)
 
     def _data_has_moved(self) -> None:
         self._fail_load(MISMATCH, "the script has moved on in its data after loading its own checkpoint")
@@ -228,17 +269,29 @@ class Snapshots:
         self._store.choice.leave(" ".join([tag, *([HAS_OWN] if self._has_own else []), reason]))
 
     def note_settings(self, objects: Mapping[str, Any]) -> None:
-        """Before a load. Where a reload constructs the optimizers and schedulers among these differently, its settings win."""
-        if any(isinstance(each, torch.optim.Optimizer) for each in objects.values()):
-            self._settings = Hyperparameters(dict(objects), self.run.world_size)
+        """Before a load. Where the script now constructs the optimizers and schedulers among these differently, its settings win."""
+        self._settings = Hyperparameters(objects, self.run.world_size, is_first=True) if objects else None
 
-    def _override_settings(self) -> None:
-        if self._settings and self.record.get("settings"):
-            lines = self._settings.override(self.record["settings"])
-        else:
-            lines = [] if self.record.get("revision", 0) == revision() else [SAVED_SETTINGS]
-        for line in lines:
-            self._store.say(line)
+    def constructed(self) -> str | None:
+        """Returns what `override_settings` takes in a later process."""
+        return self._settings.saved if self._settings else None
+
+    def override_settings(self, constructed: str | None) -> None:
+        """After a load."""
+        is_new_start = _resuming.host_notes().is_first_state(gather, self.record.get("settings"))
+        lines = self._settings.override(constructed, is_new_start, self.is_edited) if self._settings else []
+        for line in [SAVED_SETTINGS] if self.is_edited and not (self._settings and self._settings.has_optimizer) else lines:
+            self.changed(line)
+
+    def _follow_edit(self, objects: ScriptObjects) -> None:
+        """A saved value that has no place any more may have been renamed, and would begin anew in silence."""
+        lines, lost = objects.follow_edit(self.record["objects"]) if self.is_edited and self.record.get("objects") else ([], [])
+        lost, is_accepted = gather((lost, changes.are_accepted()))[0] if self.is_edited else (lost, True)
+        if lost and not is_accepted:
+            text = f"the script no longer has {named(lost)}, which training had changed by step {self.step}. The saved state is kept"
+            ending.refuse(f"{text}; undo the edit, or add --accept-changes to continue without these values", self.step)
+        for line in [*lines, *([f"the saved values of {named(lost)} are dropped"] if lost else [])]:
+            self.changed(line)
 
     def unpack(self) -> Folder:
         """Returns the checkpoint for the framework."""
@@ -248,8 +301,18 @@ class Snapshots:
         path = self._folder.path / _record_of(self.run.rank % self.world_size)
         self.record = torch.load(path, weights_only=False, map_location=self.placed)
         self.run.step = self.step
+        self._tolerance = Patches()
+        additions.tolerate(self._tolerance, self.changed)
         self._return_to_folders()
+        if self._objects:
+            self._meet_objects(self._objects)
         return self._folder
+
+    def _meet_objects(self, objects: ScriptObjects) -> None:
+        """Once the record is unpacked and the script's objects are found, which adapters do in either order."""
+        if len(self.record.get("ended", ())) < len(self.stages):  # else the record is of a later stage
+            objects.spares_generators = self.run.rank >= self.world_size
+            self._follow_edit(objects)
 
     def _return_to_folders(self) -> None:
         """The framework's state names files in them, such as its best checkpoint."""
@@ -284,7 +347,7 @@ class Snapshots:
     def resumed(self) -> None:
         """The framework has loaded its part, and is about to fetch the next batch."""
         self.load_objects()
-        self._override_settings()
+        self.override_settings(self.record.get("settings"))
         if self.run.rank < self.world_size:
             Defaults(self._device).load_state_dict(self.record["random"])
         restored = [slot for slots in (self.record["objects"] or {}).get("entries", ()) for slot in slots]
@@ -298,13 +361,19 @@ class Snapshots:
         """Called by one rank. After an error in a load, the rule for resuming decides what the next start loads."""
         if self._is_loading and isinstance(error, Exception) and not _is_lost_peer(error):
             traceback.print_exception(type(error), error, error.__traceback__)
+            if isinstance(error, MisfitError) or any(sign in str(error) for sign in OF_A_MISFIT):
+                self._fail_load(MISMATCH, f"{MISFIT}: {' '.join(str(error).split())[:1000].rstrip('.')}")
             self._fail_load(OUTAGE if _is_outage(error) else RAISED, f"loading step {self.step} has raised {own_errors.summary(error)}")
+        if self._follows_misfit and isinstance(error, Exception) and not _is_lost_peer(error):
+            traceback.print_exception(type(error), error, error.__traceback__)
+            raise SystemExit(ending.NEVER_RESTART) from error
         self.give_up("its training has failed")
         self.release()
 
     def release(self) -> None:
         """The script may delete its model, which a position reaches through the loader's collator."""
         self._objects, self._settings, self.record, self._files = None, None, {}, {}
+        self._tolerance.close()
         self.run.positions.clear()
         recorder.follow(None)
 
@@ -316,19 +385,22 @@ class Snapshots:
             recorder.follow(self._objects.graph)
         except Exception as error:  # noqa: BLE001 - the script's objects may be anything
             self.give_up(f"Muster cannot follow the script's objects: {error!r:.200}")
+        if self._objects and self.record:
+            self._meet_objects(self._objects)
 
     def begins(self, step: int, parameters: Iterable[Any], sizes: Sequence[int] = (), reason: str = "") -> None:
         """sizes, reason: the world sizes that can resume, and why no other can"""
         trained = [stored(getattr(each, "ds_tensor", each)) for each in parameters if each.requires_grad]
         rank.this().heap.note(trained)
         size = ADAM_BYTES * sum(each.numel() for each in trained)
-        self._is_on, self.run.step = True, step
+        self._is_on, self._follows_misfit, self.run.step = True, False, step
         self.hooks_are_set()
         notes = _resuming.host_notes()
         if any(gather(notes.has(FIXED_SIZE))) and not sizes:
             sizes, reason = [self.run.world_size], SAME_SIZE
         notes.note(_resuming.HAS_TRAINED)
         if not self.step:
+            notes.begins_without_state()
             note(UNFINISHED).write(b"noted", stores=self.run.rank == 0)
             if self.run.rank == 0:
                 self._saves.begins(step, self._own_path)
@@ -492,11 +564,12 @@ class Snapshots:
     def _write_record(self, folder: Path, record: dict[str, Any], may_doubt: bool) -> None:
         positions = {name: each.value.state_dict() for name, each in self.run.positions.items()}
         objects = self._objects and self._objects.state(may_doubt, self._trial)
-        settings = {"settings": self._settings and self._settings.saved, "revision": revision()}
+        settings = {"settings": self.constructed()}
         torch.save({**record, **settings, "positions": positions, "objects": objects}, folder / _record_of(self.run.rank))
         if self.run.rank == 0:
             (identity, call), *later = self.stages
             header = {"version": VERSION, "identity": identity, "folders": [self.output, self._working], "call": call, "stages": later}
+            header.update(models=self.models, edition=[revision(), edition.number])
             (folder / HEADER).write_text(json.dumps({**header, "generation": script.connected().generation}))
 
     def _stop(self) -> None:

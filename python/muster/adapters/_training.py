@@ -19,6 +19,7 @@ from ._events import Events, models_in
 from ._in_place import InPlace
 from ._restarted import Restarted
 from ._script_objects import ScriptObjects
+from ._snapshots import USUAL_TERMS
 
 _T = TypeVar("_T")
 
@@ -44,6 +45,7 @@ class Training:
     reshards = False
     resume_advice = "no snapshot was left, and the framework has loaded no checkpoint"
     _reports_steps = True  # else it is a script's own loop, whose steps the hooks on its optimizers report
+    _terms = USUAL_TERMS
     _stops_itself = False  # the adapter ends a stopped run, at a checkpoint of the framework
 
     def __init__(self, name: str, device: torch.device | str, output_folder: str | os.PathLike[str] | None = None) -> None:
@@ -76,7 +78,7 @@ class Training:
         """Return the numbers of ranks that the run may have from now on, and a phrase that follows "because". It waits for one of them.
 
         By default the list is empty, which allows any. A snapshot that `resume` cannot load then yields to the
-        framework's own checkpoint; without one, the run waits for the snapshot's number of ranks.
+        framework's own checkpoint; without one, the run needs the snapshot's number of ranks.
         """
         return [], ""
 
@@ -127,7 +129,7 @@ class Training:
         return []
 
     def _tuned_objects(self) -> Mapping[str, Any]:
-        """Among these are the optimizers and schedulers whose settings a reload may change."""
+        """Among these are the optimizers and schedulers whose settings the user may change."""
         return self.objects()
 
     def _stop_early(self, step: int, reason: str) -> None:

@@ -8,6 +8,7 @@ their own `state_dict`. `fit(ckpt_path=...)` itself would begin the epoch's data
 from __future__ import annotations
 
 import copy
+import weakref
 from collections.abc import Callable
 from fractions import Fraction
 from typing import Any
@@ -29,6 +30,8 @@ from .package import Package
 from .progress import Flags, Plugins
 from .steps import Steps
 
+_constructed: weakref.WeakKeyDictionary[Any, int] = weakref.WeakKeyDictionary()  # each trainer's first `accumulate_grad_batches`
+
 
 class Entry:
     """Made by all ranks, just before the loop of `fit` begins."""
@@ -42,6 +45,7 @@ class Entry:
         self._files = CheckpointFiles(package, trainer, run, patches)
         self._steps = Steps(package, trainer, run, batches, own)
         self._restored: dict[str, Any] = {}
+        self._first_accumulation = _constructed.setdefault(trainer, trainer.accumulate_grad_batches)
         reason = not run.step and (support.why_unsupported_optimizers(trainer) or self._plugins.why_unsupported())
         if reason:
             adapters.restart_as_whole(reason)
@@ -82,6 +86,7 @@ class Entry:
             "plugins": self._plugins.state(),
             "passes": self._batches.passes,
             "accumulation": self._trainer.accumulate_grad_batches,
+            "first_accumulation": self._first_accumulation,
             "batch_size": self._batches.samples(),
             "finished": self._steps.finished,
             "repeats_epoch_start": self._steps.repeats_epoch_start,
@@ -137,7 +142,8 @@ class Entry:
         self._counters.load(shared["counters"])
         self._flags.load(shared["flags"])
         ddp.set_syncs_buffers(self._trainer.strategy.model, shared.get("syncs_buffers", True))
-        if shared["world_size"] == self._run.world_size == adapters.first_world_size():
+        is_edited = self._run.is_edited and shared.get("first_accumulation", self._first_accumulation) != self._first_accumulation
+        if shared["world_size"] == self._run.world_size == adapters.first_world_size() and not is_edited:
             self._trainer.accumulate_grad_batches = shared["accumulation"]  # the script may change it between epochs
         lost = self._own.reset(own["own"])
         self._plugins.load(shared["plugins"], self._logs.is_own(own["logs"]))

@@ -8,7 +8,7 @@ from typing import Any
 
 import torch
 
-from ..._state import scalers
+from ..._state import additions, scalers
 from ..._state.collective_state_dict import collectives
 from ..._state.layers import LayerCache, trainable
 from .package import Package
@@ -31,10 +31,8 @@ class Flags:
         return self._cache.modes(), trainable(self._parameters)
 
     def load(self, state: tuple[bytes, bytes]) -> None:
-        for layer, training in zip(self._layers, state[0]):
-            layer.training = bool(training)
-        for parameter, trained in zip(self._parameters, state[1]):
-            parameter.requires_grad = bool(trained)
+        additions.load_modes(self._layers, state[0])
+        additions.load_trainable(self._parameters, state[1])
         self._module._param_requires_grad_state = {}
 
 

@@ -51,8 +51,17 @@ class LightningSnapshots:
         self._logs = RestartedLogs(package, trainer, patches)
         self.batches = Batches(package, trainer)
         self.batches.install(snapshots.run, patches)  # type: ignore[arg-type]
+        patches.wrap(trainer.strategy, "setup", self._set_up)
         patches.wrap(trainer.fit_loop, "on_run_start", self._begin)
         patches.wrap(trainer.fit_loop.epoch_loop, "advance", self._advance)
+
+    def _set_up(self, plain: Method, *arguments: Any, **named: Any) -> None:
+        """The strategy makes the optimizers, which Lightning loads next."""
+        plain(*arguments, **named)
+        trainer = self._trainer
+        optimizers = {f"optimizer{at}": each for at, each in enumerate(trainer.optimizers)}
+        schedulers = {f"scheduler{at}": each.scheduler for at, each in enumerate(trainer.lr_scheduler_configs)}
+        self.snapshots.note_settings({"model": trainer.lightning_module, **optimizers, **schedulers})
 
     def _own_files(self) -> Patches:
         """Each host has its own folder, and the script's `CheckpointIO` is for its own checkpoints."""
@@ -69,7 +78,7 @@ class LightningSnapshots:
         loaded = self._trainer._checkpoint_connector._loaded_checkpoint
         loaded["loops"]["fit_loop"]["state_dict"].pop("combined_loader", None)  # the record has the position
         hyperparameters.reveal(self._trainer, loaded)
-        self._return_to_folders(loaded.get("callbacks", {}))
+        self._return_to_folders({} if self.snapshots.is_foreign else loaded.get("callbacks", {}))
         if self._is_ddp:
             ddp_ignored.keep_own(self._trainer.lightning_module, loaded["state_dict"])
         warnings.filterwarnings("ignore", ".*resuming from a checkpoint that ended before the epoch ended")

@@ -17,6 +17,7 @@ from ..._patching import Patches
 from ..._recovery import levels, own_saves, rank
 from ...adapters import Training, restart_as_whole
 from ...adapters._script_objects import ScriptObjects
+from ...adapters._snapshots import Terms
 
 Function = Callable[..., Any]
 
@@ -33,6 +34,7 @@ class CoreTraining(Training):
     get: returns the setting that has this name in Megatron-LM, or a default
     has_own_groups: the process groups are not those of `parallel_state`"""
 
+    _terms = Terms(is_bound_to_name=True)
     _load_setting: str  # names the folder of the script's checkpoints
 
     def __init__(self, get: Function, has_own_groups: bool) -> None:
@@ -59,6 +61,12 @@ class CoreTraining(Training):
 
     def objects(self) -> dict[str, Any]:
         return {f"model {number}": each for number, each in enumerate(self._built[0])}
+
+    def _tuned_objects(self) -> dict[str, Any]:
+        _, optimizer, scheduler = self._built
+        optimizers = getattr(optimizer, "chained_optimizers", [optimizer])
+        tuned = {**{f"optimizer{at or ''}": each for at, each in enumerate(optimizers)}, "scheduler": scheduler}
+        return {} if getattr(scheduler, "use_checkpoint_opt_param_scheduler", False) else tuned
 
     def _script_objects(self) -> ScriptObjects:
         ownership.declare_framework("megatron")

@@ -67,6 +67,12 @@ class Frames:
             variables.assign(frame, saved)
         return replaced
 
+    def unknown(self, names: Iterable[str]) -> list[str]:
+        """Returns those of the holder's names that were variables of the outermost frame, whose code no longer has them."""
+        code, prefix = self.outermost.f_code, _name(self.outermost, "")
+        known = {*code.co_varnames, *code.co_cellvars, *code.co_freevars, *code.co_names, *self.entry}
+        return [name for name in names if _is_of(name, prefix) and name[len(prefix) :] not in known]
+
     def _unchanged(self, now: dict[str, Any]) -> dict[str, Any]:
         """The holder lacks a variable that had its first value, but the code before an inner loop may have assigned that since."""
         moved = [name for name in variables.live(self.outermost).keys() & self.entry.keys() if now[name] is not self.entry[name]]

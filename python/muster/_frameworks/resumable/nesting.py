@@ -20,6 +20,7 @@ from ...adapters import Training
 from ...adapters._restarted import Restarted
 from ...adapters._script_objects import InexactError
 from ...adapters._snapshots import Snapshots
+from ..resharding import ReshardingError
 from . import calls
 from .items import Items, range_in
 from .stages import Ended
@@ -216,6 +217,11 @@ class Loops(Training):
         assert self._level.snapshots
         return self._level.snapshots
 
+    @property
+    def is_resized(self) -> bool:
+        """Whether another number of ranks has saved the snapshot that is being loaded."""
+        return bool(self.snapshots.record) and self.snapshots.world_size != self.snapshots.run.world_size
+
     def open(self) -> bool:
         """Returns whether the loop gets snapshots."""
         if self._ended:
@@ -239,6 +245,8 @@ class Loops(Training):
     def _loading(self) -> Iterator[None]:
         try:
             yield
+        except ReshardingError as error:
+            self.snapshots.leave_for_size(str(error))
         except Exception as error:  # noqa: BLE001 - it is raised again
             self._fail(error)
 
@@ -251,12 +259,15 @@ class Loops(Training):
             return
         if any(gather(self._has_resumed_itself(snapshots.record))):
             snapshots.script_has_resumed(self._is_further(snapshots.record))
-        if snapshots.record and self._has_loaded() and snapshots.is_same_job():
+        if snapshots.record and self._has_loaded() and not snapshots.is_edited:
             self._begin_as_before(snapshots.record)
         for depth, passes in snapshots.record.get("passes", {}).items():
             self._add_position(depth)
             self._passes[depth] = passes
-            snapshots.resume_position(f"loop {depth}")
+            if self.is_resized:
+                self._positions[depth].borrow(snapshots.record["positions"][f"loop {depth}"])
+            else:
+                snapshots.resume_position(f"loop {depth}")
 
     def save(self, folder: Path) -> dict[str, Any]:
         levels = [(level.epoch, level.done, self._numbers(level)) for level in self.levels]
@@ -330,7 +341,8 @@ class Loops(Training):
         """Returns `Level.random` and `Level.objects`. The code before an inner loop may shuffle its data, or size it by a counter."""
         generators, record = Defaults(self.device), self.snapshots.record
         for defaults, carried in filter(None, record.get("turns", ())[depth : depth + 1]):
-            generators.load_state_dict(defaults)
+            if self.snapshots.run.rank < self.snapshots.world_size:  # a further rank must not repeat another one's numbers
+                generators.load_state_dict(defaults)
             self._carry_on(carried)
         if record:
             objects = next(iter(record.get("begun", ())[depth:]), None)

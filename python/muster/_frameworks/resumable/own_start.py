@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from typing import Any, cast
 
+from ..._state.hyperparameters import is_clock
 from ..._step_counting import origin
 from . import variables
 from .frames import Frames
@@ -52,7 +53,12 @@ class OwnStart:
             "reached": {name: changed[name] for name in counts if type(changed[name]) is int},
             "constants": {name: self._entry[name] for name in between if type(self._entry.get(name)) is int},
             "has_optimizer_state": self._has_optimizer_state(),
+            "firsts": self.firsts(changed),
         }
+
+    def firsts(self, names: Collection[str]) -> dict[tuple[str, str], float]:
+        """Returns the real numbers with which these variables began, as `edited.first_values` does for objects."""
+        return {("", name): self._entry[name] for name in names if type(self._entry.get(name)) is float and not is_clock(self._entry[name])}
 
     def differs(self, record: Mapping[str, Any]) -> bool:
         """Whether the script has begun elsewhere in the process that took this snapshot."""

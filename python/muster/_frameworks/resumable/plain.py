@@ -13,20 +13,22 @@ import torch
 from torch.utils.data import DataLoader
 
 from ..._groups.spread import gather
-from ..._objects import ownership
+from ..._objects import edited, ownership
 from ..._objects.graph import Roots
 from ..._patching import Patches
 from ..._position import positions
 from ..._private_names import missing
 from ..._private_names.torch import OWN_LOOPS
 from ..._recovery import own_saves, stop
-from ..._state import added_groups
+from ..._state import added_groups, additions
 from ..._state.rng import Defaults, is_generator
 from ..._step_counting import wrapped
 from ...adapters import Obstacle, _resuming
 from ...adapters._script_objects import InexactError, ScriptObjects
+from ...adapters._snapshots import Terms
 from .. import shards
-from . import colossal, rebinding, stages, variables
+from . import colossal, models, rebinding, stages, variables
+from .dealing import Dealing
 from .found import Found
 from .frames import Frames
 from .nesting import Level, Loops
@@ -37,12 +39,14 @@ from .stages import Ended
 from .streams import Streams
 from .tensors import Tensors
 
-SAME_RANKS = "Muster cannot tell how the script divides its batch and its state among another number of ranks"
+SAME_RANKS = "another number of ranks changes the global batch, which only a start without this number in its range does"
 
 
 class PlainLoops(Loops):
     """caller, items: of the outermost loop
     objection: what is wrong with the script's call"""
+
+    _terms = Terms(resizes_on_request=True)
 
     def __init__(self, caller: FrameType, items: Iterable[Any] | None, objection: str | None) -> None:
         ownership.declare_scripts(caller.f_globals.get("__name__", ""))
@@ -57,6 +61,7 @@ class PlainLoops(Loops):
         is_read_again = self._streams or ownership.is_iterator(type(items))  # a resume then makes all passes over their loaders
         self._own_passes = OwnPasses(self._found.loaders, self._has_loop, follows_workers=not is_read_again)
         self._steps, self._patches = wrapped.Steps(), Patches()
+        self._dealing = Dealing(lambda line: self.snapshots.changed(line))
         self._resuming = contextlib.ExitStack()  # until the innermost loop of the snapshot has begun
         self._replaced: list[tuple[Any, Any]] = []  # until then, the objects of variables, each with its successor
         self._left_out: list[torch.Tensor] = []  # the ends of the stages that the script has skipped by itself
@@ -83,8 +88,20 @@ class PlainLoops(Loops):
         return {"model": self._tensors.model}
 
     def _tuned_objects(self) -> dict[str, Any]:
-        tuned = {id(each) for each in self._found.optimizers}
-        return {path: each for path, each in self._found.objects.items() if id(each) in tuned or hasattr(type(each), "get_last_lr")}
+        self._arrange_models()
+        optimizers = {f"optimizer{at or ''}": each for at, each in enumerate(self._found.optimizers)}
+        schedulers = {f"scheduler{at or ''}": each for at, each in enumerate(self._schedulers().values())}
+        return {"model": self._tensors.model, **optimizers, **schedulers}
+
+    def _schedulers(self) -> dict[str, Any]:
+        return {path: each for path, each in self._found.objects.items() if hasattr(type(each), "get_last_lr")}
+
+    def _arrange_models(self) -> None:
+        """Once the snapshot is known, and before anything numbers the models."""
+        found, listed, stage = self._found, self.snapshots.models, len(self.snapshots.stages) - 1
+        listed += [[]] * (stage + 1 - len(listed))
+        found.models[:] = [found.models[at] for at in models.order(listed[stage], models.describe(found))]
+        listed[stage], self._tensors = models.describe(found), Tensors(found)
 
     def _data(self) -> list[Any]:
         return [*self._found.loaders.values(), *([self._items] if isinstance(self._items, DataLoader) else [])]
@@ -95,16 +112,38 @@ class PlainLoops(Loops):
     def _script_objects(self) -> ScriptObjects:
         found = self._found
         restored = [self._items, *self._streams.values(), *found.stateful.values(), *found.sharding, *found.wrappers, self]
-        schedulers = {path: each for path, each in found.objects.items() if hasattr(type(each), "get_last_lr")}
-        held = {**self._frames.reachable(), **schedulers, **found.kept, "<passes>": self._own_passes}
+        held = {**self._frames.reachable(), **self._schedulers(), **found.kept, "<passes>": self._own_passes}
         loop = self._caller.f_globals["__name__"] if variables.is_module(self._caller) else None
         held = {path: held[path] for path in sorted(held) if not path.startswith("~~")}
         loaders = {path: each for path, each in found.loaders.items() if ownership.is_fetched_from(each) and each is not self._items}
         roots = Roots({"": self._frames.holder}, found.models, found.optimizers, restored, loop=loop, held=held, loaders=loaders)
         self._objects = ScriptObjects(roots, is_sharded=True, keeps_results=not shards.has_flat_parameters(self._tensors.model))
         self._objects.collect = self._collect
+        self._objects.lacks = lambda slot: slot[0] == "<>." and bool(self._frames.unknown([slot[1]]))
         self._objects.refer_to_parameters()
         return self._objects
+
+    def resume(self, folder: Path) -> None:
+        snapshots = self.snapshots
+        obstacle = next(filter(None, gather(self._obstacle_to_resizing())), None) if self.is_resized else None
+        if obstacle:
+            snapshots.leave_for_size(obstacle)
+        if self.is_resized:
+            has_loader = any(each[0] for each in snapshots.record.get("shares", {}).values()) or self._found.loaders
+            batch = "" if has_loader else "; the script chooses each rank's samples itself, so its global batch may change"
+            snapshots.changed(f"the run continues with {snapshots.run.world_size} ranks instead of {snapshots.world_size}{batch}")
+        super().resume(folder)
+        if snapshots.is_edited and snapshots.record and not (self._is_skipped() or self._has_loaded()):
+            for line in edited.overruled(snapshots.record.get("firsts", {}), self._start.firsts(self._entry)):
+                snapshots.changed(line)
+
+    def _obstacle_to_resizing(self) -> str | None:
+        record = self.snapshots.record
+        if self._streams or any(record.get("streams", {}).values()) or record.get("queues") or self._found.queues:
+            return "each rank fetches from an iterator of its own, whose remaining samples Muster cannot deal among other ranks"
+        if self._tensors.is_sharded() and (record.get("ended") or (self._objects and self._objects.has_tensors(record["objects"]))):
+            return "the script's own objects or its earlier stages hold tensors, which may be shards of that many ranks"
+        return self._tensors.obstacle_to_resizing()
 
     def open(self) -> bool:
         has_trained = _resuming.host_notes().has(_resuming.HAS_TRAINED)
@@ -144,11 +183,18 @@ class PlainLoops(Loops):
 
     def _turns(self, level: Level, depth: int) -> Iterator[Any]:
         self._start.loop_begins(depth)
+        record = self.snapshots.record
+        if record:
+            saved = record.get("shares", {}).get(depth)
+            level.done = self._dealing.resumes(depth, level.items, self._positions[depth], level.done, saved, self.is_resized)
+        else:
+            self._dealing.begins(depth, level.items)
         return self._followed.watching(depth, functools.partial(super()._turns, level, depth))
 
     def _ends(self) -> None:
         self._steps.end()
         self._patches.close()
+        self._dealing.close()
         self._resuming.close()
         self._objects = None
 
@@ -193,8 +239,18 @@ class PlainLoops(Loops):
             "persistent": self._own_passes.passes,
             "streams": self._followed.state([depth for depth, reader in enumerate(readers) if not (reader and reader.skips_indices)]),
             "queues": self._queues.read,
+            "shares": self._dealing.state(),
+            "plain": self._plain_states(),
             "ended": self._ended_states(),
         }
+
+    def _plain_states(self) -> dict[str, Any]:
+        """Returns what a checkpoint of the script's own would have beside its models, for `muster checkpoints export`."""
+        found = self._found
+        stock = {path: each for path, each in self._schedulers().items() if type(each).__module__.startswith("torch.optim.")}
+        states = {path: {key: value for key, value in vars(each).items() if _is_plain(value)} for path, each in stock.items()}
+        numbers = {name: each for name, each in vars(self._frames.holder).items() if type(each) in (int, float)}
+        return {"optimizers": [found.paths[id(each)] for each in found.optimizers], "schedulers": states, "numbers": numbers}
 
     def _require_known_optimizers(self) -> None:
         unknown = next((each for each in self._steps.optimizers if not self._tensors.knows(each)), None)
@@ -213,7 +269,10 @@ class PlainLoops(Loops):
         """The code between two loops gets the objects as they were when it first ran. Data is read again with its own first state,
         and with the snapshot's state of all else, which a generator may want to log."""
         items, depth = self.levels[-1].items, len(self.levels) - 1
-        self._tensors.load(self.snapshots.folder, record["tensors"])
+        added = self._tensors.load(self.snapshots.folder, record["tensors"], self.snapshots.world_size if self.is_resized else None)
+        if added and not depth:
+            paths = [each.path for each in self.snapshots.models[-1]]
+            self.snapshots.changed(additions.fresh([f"{paths[int(at)]}.{key}" for at, _, key in (name.partition(".") for name in added)]))
         if len(record["levels"]) == 1 and not ownership.is_iterator(type(self._items)):  # which reads its loader again
             self._carry_on(record["loaders"])
         last = (record["objects"] or {}).get("entries", {})
@@ -280,7 +339,8 @@ class PlainLoops(Loops):
             raise InexactError(stages.TOO_LARGE)
         self._require_known_optimizers()
         self._collect()
-        state = {"tensors": self._tensors.state_alone(self._steps.has_used_gradients), "objects": objects.state()}
+        state: dict[str, Any] = {"tensors": self._tensors.state_alone(self._steps.has_used_gradients), "objects": objects.state()}
+        state["settings"] = self.snapshots.constructed()
         return stages.packed({**state, "random": Defaults(self.device).state_dict(), "loaders": self._carried()})
 
     def _skip_stage(self) -> Ended:
@@ -291,8 +351,14 @@ class PlainLoops(Loops):
         state = stages.unpacked(states[-1], snapshots)
         self._tensors.load_alone(state["tensors"])
         self._objects.load(state["objects"])
+        snapshots.override_settings(state.get("settings"))
         self._frames.assign(self._caller)
         self._carry_on(state["loaders"])
         Defaults(self.device).load_state_dict(state["random"])
         snapshots.skips_stage()
         return Ended(snapshots, snapshots.step, states, self._found.optimizers)
+
+
+def _is_plain(value: Any) -> bool:
+    parts = value if type(value) in (list, tuple) else [*value, *value.values()] if isinstance(value, dict) else [value]
+    return all(type(each) in ownership.PLAIN for each in parts)

@@ -4,21 +4,24 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable
 from pathlib import Path
-from typing import Any
+from typing import Any, TypeVar
 
 import torch
 import torch.distributed as dist
 from torch.nn.parallel import DistributedDataParallel
 
 from ..._snapshots.folder import Folder
+from ..._state import additions
 from ..._state.added_groups import AddedGroups
 from ..._tensors.memory import size_of
-from ..._tensors.parts import stored
+from ..._tensors.parts import DTensor, stored
 from ..._tensors.skeleton import leaves
 from ...adapters._script_objects import InexactError
-from .. import shards
+from .. import resharding, shards
 from .colossal import Boosted
 from .found import Found
+
+_T = TypeVar("_T")
 
 
 class Tensors:
@@ -50,6 +53,14 @@ class Tensors:
         if any(state is not None and not isinstance(state, dist.ProcessGroup) for _, state in hooks):
             return "DDP's communication hook has a state"
         return self._boosted.obstacle()
+
+    def obstacle_to_resizing(self) -> str | None:
+        if self._found.sharding or self._found.boosted:
+            return "the optimizer divides its state among that many ranks"
+        return resharding.obstacle(self.model, self._found.optimizers)
+
+    def is_sharded(self) -> bool:
+        return any(isinstance(each, DTensor) for each in self.model.parameters())
 
     def knows(self, optimizer: Any) -> bool:
         return any(optimizer is each for each in (*self._found.optimizers, *self._found.sharding, *self._found.wrappers))
@@ -92,44 +103,51 @@ class Tensors:
             "loose": [stored(each).detach() for each in self._loose],
             "chunks": self._boosted.shards(),
             "gradients": {at: stored(each).detach() for at, each in unused.items() if each is not None},
+            "optimized": len(self._trained(self._found.optimizers)),
             "groups": [{key: value for key, value in group.items() if key != "params"} for group in groups],
             "modes": [layer.training for layer in self.model.modules()],
             "trainable": [each.requires_grad for each in self.model.parameters()],
             "stateful": {path: each.state_dict() for path, each in self._found.stateful.items()},
         }
 
-    def load(self, folder: Folder, rest: dict[str, Any]) -> None:
-        self._load(rest, lambda: shards.load(self.model, self._found.optimizers, folder, self._chunked))
+    def load(self, folder: Folder, rest: dict[str, Any], former_size: int | None = None) -> list[str]:
+        """Returns the names of the frozen parameters that the script has added since.
+
+        former_size: of the ranks that have saved the snapshot, if that is another number"""
+        model, optimizers = self.model, self._found.optimizers
+        if former_size:  # a shard's unused gradient fits no other shard
+            rest = {**rest, "gradients": {} if self.is_sharded() else rest["gradients"]}
+            return self._load(rest, lambda: resharding.load(model, optimizers, folder, former_size))
+        return self._load(rest, lambda: shards.load(model, optimizers, folder, self._chunked))
 
     def load_alone(self, state: dict[str, Any]) -> None:
         self._load(state, lambda: shards.load_alone(self.model, self._found.optimizers, state["shards"], self._chunked))
 
-    def _load(self, rest: dict[str, Any], load_shards: Callable[[], None]) -> None:
+    def _load(self, rest: dict[str, Any], load_shards: Callable[[], _T]) -> _T:
         """An optimizer's load makes new dicts for its parameter groups, but the script may set a rate through the former ones."""
         self._groups.follow(rest.get("added", {}))
         self._boosted.load(rest.get("chunks", ()))
         former = [(each, each.param_groups) for each in self._found.optimizers if "param_groups" in vars(each)]
-        load_shards()
+        result = load_shards()
         for optimizer, groups in former:
             for group, loaded in zip(groups, optimizer.param_groups):
                 group.update(loaded)
             optimizer.param_groups = groups
         self._load_rest(rest)
+        return result
 
     @torch.no_grad()
     def _load_rest(self, rest: dict[str, Any]) -> None:
         for parameter, saved in zip(self._loose, rest["loose"]):
             stored(parameter).copy_(saved)
         trained = self._trained(self._found.optimizers)
+        trained = list(additions.former(trained, rest.get("optimized", len(trained))))
         for at, saved in rest["gradients"].items():
             trained[at].grad = torch.zeros_like(trained[at])
             stored(trained[at].grad).copy_(saved)
         for group, saved in zip((group for each in self._found.sharding for group in each.param_groups), rest["groups"]):
             group.update(saved)
-        for layer, mode in zip(self.model.modules(), rest["modes"]):
-            layer.training = mode
-        for parameter, flag in zip(self.model.parameters(), rest["trainable"]):
-            if parameter.requires_grad != flag:
-                parameter.requires_grad_(flag)
+        additions.load_modes(list(self.model.modules()), rest["modes"])
+        additions.load_trainable(list(self.model.parameters()), rest["trainable"])
         for path, state in rest["stateful"].items():
             self._found.stateful[path].load_state_dict(state)

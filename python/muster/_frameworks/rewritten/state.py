@@ -18,7 +18,7 @@ from ..._objects.graph import Roots
 from ..._objects.script_state import ScriptState
 from ..._objects.whole import UnkeepableError
 from ..._patching import Patches
-from ..._recovery import own_saves
+from ..._recovery import ending, own_saves
 from ..._state.perrank import Early, PerRank, _is_metric, _Metric
 from ..._state.plain import PlainState
 from ..._state.validation import StateError
@@ -36,6 +36,10 @@ from .variables import Recorder, settings
 
 BYTES_MAX = 4 << 20  # of a record; it is written three times in each step
 FABRICS = ("lightning.fabric", "lightning_fabric")
+
+
+class OtherSizeError(UnkeepableError):
+    """All ranks raise it."""
 
 
 class Origin(NamedTuple):
@@ -177,9 +181,10 @@ class LoopState:
         except UnkeepableError as problem:
             if run.world_size == adapters.first_world_size() and self.can_step_down(run):
                 run.step_down(f"the loop in {self._plan.where} cannot continue from step {run.step}: {problem}")
-            raise StateError(
-                f"the loop in {self._plan.where} cannot continue from step {run.step}, because {problem}. The run stops and its checkpoints are kept"
-            ) from None
+            text = f"the loop in {self._plan.where} cannot continue from step {run.step}, because {problem}. The run stops and its checkpoints are kept"
+            if isinstance(problem, OtherSizeError) and run.is_new_start:
+                ending.refuse(text, run.step)
+            raise StateError(text) from None
         self._script.load()
         return values
 
@@ -238,7 +243,7 @@ class LoopState:
     def _check_world_size(self, run: Run, origin: Origin) -> None:
         """The script's own counters and schedules count the batches of one rank."""
         if run.world_size != origin.world_size:
-            raise UnkeepableError(f"with {run.world_size} ranks instead of {origin.world_size} its global batch would change")
+            raise OtherSizeError(f"with {run.world_size} ranks instead of {origin.world_size} its global batch would change")
 
     def release(self) -> None:
         """The loop has ended, and the script may delete its model."""

@@ -48,7 +48,8 @@ class TitanState:
     @torch.no_grad()
     def load(self, folder: Path) -> None:
         states = self._state_dicts()
-        rest = self._pieces.load(dict(_boxes(states)), folder)
+        frozen = {name: each for name, each in self._parameters.items() if not each.requires_grad}
+        rest = self._pieces.load(dict(_boxes(states)), folder, dict(_boxes({MODEL: {"tensors": frozen}})))
         if pieces.is_resized(folder):
             rest["states"][LOADER] = {key: value for each in pieces.rests(folder) for key, value in each["states"][LOADER].items()}
         self.streams, self.accumulation = rest["first"]

@@ -17,6 +17,7 @@ from ..._patching import Patches
 from ..._recovery import own_saves
 from ...adapters import Obstacle, Training
 from ...adapters._script_objects import ScriptObjects
+from ...adapters._snapshots import Terms
 from . import data
 from .state import TitanState
 
@@ -24,6 +25,8 @@ MESH_AXES = ("dp_replicate", "cp", "tp", "pp", "ep")
 
 
 class TitanTraining(Training):
+    _terms = Terms(is_bound_to_name=True)
+
     def __init__(self, trainer: Any) -> None:
         super().__init__(_name(trainer), trainer.engine.device, trainer.config.dump_folder)
         self._trainer, self._engine = trainer, trainer.engine
@@ -44,6 +47,11 @@ class TitanTraining(Training):
 
     def objects(self) -> dict[str, Any]:
         return {"model": self._state.model}
+
+    def _tuned_objects(self) -> dict[str, Any]:
+        optim = self._engine.optim
+        optimizers = {f"optimizer{at or ''}": each for at, each in enumerate(optim.optimizers)}
+        return {**optimizers, **{f"scheduler{at or ''}": each for at, each in enumerate(optim.lr_schedulers)}}
 
     def _script_objects(self) -> ScriptObjects:
         ownership.declare_framework("torchtitan")

@@ -7,6 +7,7 @@ from typing import Any, NamedTuple
 
 import torch
 
+from ..._state import additions
 from ..._state.layers import trainable
 from ..._tensors.parts import DTensor
 
@@ -81,8 +82,7 @@ class Progress:
         vars(control).update(saved["control"])
         vars(trainer).update({name: saved["sums"][name] for name in SUMS})
         trainer.model.train(saved["training"])  # TRL logs the metrics of the mode that the model is in
-        for parameter, requires_grad in zip(self._parameters, saved["requires_grad"]):
-            parameter.requires_grad_(bool(requires_grad))
+        additions.load_trainable(self._parameters, saved["requires_grad"])
         if state.global_step >= state.max_steps:
             control.should_training_stop = True
         elif state.global_step >= saved["state"]["max_steps"]:  # a finished run is resumed with more steps

@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
+import transformers.trainer
 from transformers import TrainerState
 
 from ..._patching import Patches
@@ -49,6 +50,18 @@ class TrainerSnapshots(LoopHooks):
         self._loss: Any = 0.0  # since the last log line
         self._lacking_loss = 0.0  # in Trainer's sum
         self._install()
+        self._has_settings = False
+        patches.wrap(transformers.trainer, "deepspeed_load_checkpoint", self._before_load)
+
+    def _before_load(self, plain: Method, *arguments: Any, **named: Any) -> Any:
+        self._note_settings()
+        return plain(*arguments, **named)
+
+    def _note_settings(self) -> None:
+        """Trainer makes its optimizer and its scheduler only within `train()`."""
+        trainer, has_settings, self._has_settings = self._trainer, self._has_settings, True
+        if not has_settings:
+            self.snapshots.note_settings({"model": trainer.model, "optimizer": trainer.optimizer, "scheduler": trainer.lr_scheduler})
 
     # ---- resuming
 
@@ -59,6 +72,7 @@ class TrainerSnapshots(LoopHooks):
         is_resized = snapshots.world_size != trainer.args.world_size
         snapshots.prefer_newer(own_step, reshards=is_resized and self._can_convert())
         if not snapshots.step:
+            self._patches.wrap(trainer, "_load_optimizer_and_scheduler", self._before_load)
             return None
         chosen, folder = snapshots.output, snapshots.unpack()
         record = snapshots.record
@@ -76,6 +90,7 @@ class TrainerSnapshots(LoopHooks):
         snapshots.resume_position("data")
         own_skip.follow(self._position, trainer, snapshots.step)
         snapshot_files.read_at_resume(trainer, folder, resuming)
+        resuming.wrap(trainer, "_load_optimizer_and_scheduler", self._before_load)
         resuming.wrap(TrainerState, "load_from_json", self._load_state)
         for option in ("restore_callback_states_from_checkpoint", "eval_on_start"):
             resuming.set(trainer.args, option, False)
@@ -142,8 +157,10 @@ class TrainerSnapshots(LoopHooks):
         if snapshots.step:  # to the script this is still its first call
             vars(trainer).update({name: self._origin.step for name, value in vars(trainer).items() if isinstance(value, GlobalStep)})
             state.global_step = snapshots.step
+            state.compute_steps(args, state.max_steps)  # the intervals of logs, evaluations and saves are the script's
         else:
             self._origin, self._epoch = Origin(state.global_step), state.global_step // self._plan[1]
+        self._note_settings()
         snapshots.watch(self._objects)
         control = plain(args, state, control)
         snapshots.hooks_are_set()
