@@ -6,11 +6,14 @@ import dev.muster.protocol.job.JobSpecException;
 import dev.muster.protocol.run.RunFolder;
 import dev.muster.protocol.run.StoredJob;
 import dev.muster.state.storage.Catalog;
+import dev.muster.state.storage.ChangeLog;
 import dev.muster.state.storage.CheckpointStorage;
+import dev.muster.state.storage.Retention;
 import dev.muster.state.storage.Storages;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.Comparator;
 import java.util.List;
 import java.util.Optional;
 
@@ -26,19 +29,25 @@ record CheckpointFolder(String place, CheckpointStorage storage, Optional<RunFol
    * @throws UserError there is no such folder or no such storage, or nothing was ever written there
    */
   static CheckpointFolder find(String name) {
+    var found = of(name);
+    if (!Storages.remote(found.place) && !Files.isDirectory(Path.of(found.place))) {
+      throw UserError.failed(
+          "no checkpoints: run="
+              + RunsDirectory.nameOf(found.run.orElseThrow())
+              + " folder="
+              + found.place
+              + " does not exist; a run writes them when muster.checkpoint.persist is not 0s");
+    }
+    return found;
+  }
+
+  /** As {@link #find}, but the checkpoints' folder need not exist. */
+  static CheckpointFolder of(String name) {
     if (name != null && Storages.remote(name)) {
       return open(name, null);
     }
     var found = RunsDirectory.standard().find(name);
     var place = Files.exists(found.job()) ? ofRun(found) : placeAt(found.root());
-    if (!Storages.remote(place) && !Files.isDirectory(Path.of(place))) {
-      throw UserError.failed(
-          "no checkpoints: run="
-              + RunsDirectory.nameOf(found)
-              + " folder="
-              + place
-              + " does not exist; a run writes them when muster.checkpoint.persist is not 0s");
-    }
     var above = found.root().getParent();
     boolean isDefault = above != null && new RunFolder(above).checkpoints().equals(found.root());
     return open(place, isDefault ? new RunFolder(above) : found);
@@ -73,6 +82,26 @@ record CheckpointFolder(String place, CheckpointStorage storage, Optional<RunFol
               + " reason="
               + e.getMessage());
     }
+  }
+
+  /** Returns the log of the run's changes; nothing if this host cannot decrypt it. */
+  Optional<ChangeLog> history() throws IOException {
+    var unnamed =
+        run.filter(folder -> Files.exists(folder.job()) && Files.notExists(folder.runId()));
+    var files = Storages.smallFiles(unnamed.map(folder -> folder.root().toString()).orElse(place));
+    return CheckpointTrust.secretOf(this).map(secret -> new ChangeLog(files, secret));
+  }
+
+  /** Returns the retention of the run's last start; nothing if this host has not seen that job. */
+  Optional<Retention> retention() throws IOException {
+    var root = run.map(RunFolder::root).orElse(null);
+    var pointer = root == null ? Optional.<RunPointer>empty() : RunPointer.read(root);
+    var folders = pointer.isPresent() ? pointer.get().nodeFolders(root).stream() : run.stream();
+    return folders
+        .filter(folder -> Files.exists(folder.job()))
+        .max(Comparator.comparingLong(folder -> folder.job().toFile().lastModified()))
+        .map(folder -> JobFile.started(folder).spec().checkpoint())
+        .map(settings -> new Retention(settings.keepLast(), settings.keepEvery()));
   }
 
   /**

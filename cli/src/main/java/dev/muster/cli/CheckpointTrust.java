@@ -7,6 +7,7 @@ import dev.muster.protocol.run.RunFolder;
 import dev.muster.protocol.wire.Secret;
 import dev.muster.state.storage.Adoption;
 import dev.muster.state.storage.CheckpointKey;
+import dev.muster.state.storage.Manifest;
 import dev.muster.state.storage.Storages;
 import java.io.IOException;
 import java.nio.file.AccessDeniedException;
@@ -40,9 +41,26 @@ final class CheckpointTrust {
    * Returns the key that must have signed the checkpoints, if the run signs and this host has it.
    */
   static Optional<CheckpointKey> keyOf(CheckpointFolder checkpoints) throws IOException {
+    return secretOf(checkpoints).map(CheckpointKey::new);
+  }
+
+  /** Refuses a checkpoint with pickles that its run has not signed, if this host can tell. */
+  static void requireSigned(CheckpointFolder folder, Manifest manifest) throws IOException {
+    var objection = keyOf(folder).flatMap(key -> key.objection(manifest));
+    if (objection.isPresent()) {
+      throw UserError.failed(
+          ("the files of step %d could run code, and %s; choose another step, or accept"
+                      + " this one with")
+                  .formatted(manifest.step(), objection.get())
+              + " muster checkpoints sign");
+    }
+  }
+
+  /** Returns the secret from which {@link #keyOf} derives the key. */
+  static Optional<Secret> secretOf(CheckpointFolder checkpoints) throws IOException {
     var run = checkpoints.run().filter(folder -> Files.isReadable(folder.secret()));
     if (run.isPresent() && Files.exists(run.get().signed())) {
-      return Optional.of(new CheckpointKey(Secret.read(run.get().secret())));
+      return Optional.of(Secret.read(run.get().secret()));
     }
     try {
       var store = RendezvousStore.at(Storages.absolute(checkpoints.place()));
@@ -53,8 +71,7 @@ final class CheckpointTrust {
       if (store.isEmpty() || !store.signsCheckpoints()) {
         return Optional.empty();
       }
-      return RunToken.known(store, home)
-          .map(token -> new CheckpointKey(token.secretOfRun().orElseThrow()));
+      return RunToken.known(store, home).map(token -> token.secretOfRun().orElseThrow());
     } catch (AccessDeniedException ofAnotherUser) {
       return Optional.empty();
     }

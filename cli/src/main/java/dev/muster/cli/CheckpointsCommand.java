@@ -8,7 +8,7 @@ import picocli.CommandLine.Spec;
 /** {@code muster checkpoints}; its subcommands are classes of their own. */
 @Command(
     name = "checkpoints",
-    description = "List, verify, export, request or rewind checkpoints.",
+    description = "List, export, keep, rewind or delete checkpoints.",
     synopsisSubcommandLabel = "COMMAND",
     footer = {
       "",
@@ -24,6 +24,7 @@ import picocli.CommandLine.Spec;
       CheckpointsNowCommand.class,
       CheckpointsVerifyCommand.class,
       CheckpointsExportCommand.class,
+      CheckpointsKeepCommand.class,
       CheckpointsRewindCommand.class,
       CheckpointsPruneCommand.class,
       CheckpointsSignCommand.class

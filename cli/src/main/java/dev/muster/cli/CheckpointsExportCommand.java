@@ -4,15 +4,18 @@ import dev.muster.cli.console.CheckpointTable;
 import dev.muster.state.model.Models;
 import dev.muster.state.storage.Catalog;
 import dev.muster.state.storage.CheckpointReader;
+import dev.muster.state.storage.DamagedCheckpointException;
 import dev.muster.state.storage.Export;
 import dev.muster.state.storage.SavedFiles;
-import dev.muster.state.storage.Verification;
 import dev.muster.state.storage.Verification.Depth;
 import dev.muster.trainer.gpt.GptShapes;
 import java.io.IOException;
 import java.nio.file.Files;
+import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
+import java.util.HashSet;
 import java.util.List;
+import java.util.Set;
 import java.util.concurrent.Callable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
@@ -23,20 +26,20 @@ import picocli.CommandLine.Spec;
 /** {@code muster checkpoints export}. */
 @Command(
     name = "export",
-    description = "Merge a checkpoint's shards into one safetensors file, or into a folder.",
+    description =
+        "Write a model's weights as one safetensors file, or the framework's own checkpoint.",
     footer = {
       "",
-      "The whole checkpoint is verified first. An earlier export is replaced only"
-          + " once the new one",
-      "is complete. Replacing any other file requires --force.",
+      "Every exported byte is verified. An earlier export is replaced only once the new",
+      "one is complete. Replacing any other file requires --force.",
       "",
-      "A script that is restarted as a whole saves its framework's files. They are",
-      "written to a folder, which must be new or empty.",
+      "Without --model-only, --model or --framework, this writes the whole state as",
+      "Muster has stored it: one file, or a folder for a script that resumes from memory.",
       "",
       "Examples:",
       "  muster checkpoints export --model-only --to model.safetensors",
       "  muster checkpoints export r1 --model ema --to ema.safetensors",
-      "  muster checkpoints export /models/gpt --step 300 --to state.safetensors"
+      "  muster checkpoints export /models/gpt --step 300 --framework --to checkpoint-300"
     })
 final class CheckpointsExportCommand implements Callable<Integer> {
   @Mixin private HelpOption help;
@@ -73,59 +76,116 @@ final class CheckpointsExportCommand implements Callable<Integer> {
       paramLabel = "NAME",
       split = ",",
       description =
-          "Model to export, by its name in run.restore or checkpoint.save; implies"
+          "Model to export, by its variable or its name in run.restore; implies"
               + " --model-only. NAME.PATH selects a submodule; several names, such as"
               + " pipeline stages, are merged. Default: the one named model, or the only one.")
   private List<String> names = List.of();
 
+  @Option(
+      names = "--framework",
+      description =
+          "Write the checkpoint from which the framework resumes without Muster into the new folder"
+              + " FILE. Needs $PYTHON_EXEC with PyTorch.")
+  private boolean framework;
+
   @Override
-  public Integer call() throws IOException {
+  public Integer call() throws IOException, InterruptedException {
+    if (framework && wantsModel()) {
+      throw UserError.usage(
+          "--framework writes the whole training state, so omit --model and --model-only");
+    }
     requireParent();
     var folder = where.folder();
-    long chosen = step == null ? newest(folder) : asked(folder);
+    if (step != null) {
+      folder.requireComplete(step);
+    }
+    var skipped = new HashSet<Long>();
+    while (true) {
+      long chosen = step == null ? newest(folder, skipped) : step;
+      try {
+        export(folder, chosen);
+        return ExitCodes.SUCCESS;
+      } catch (DamagedCheckpointException | NoSuchFileException e) {
+        var found = new Catalog(folder.storage()).verify(chosen, Depth.BYTES);
+        if (found.valid()) {
+          throw cannotExport(chosen, e);
+        }
+        if (step != null) {
+          throw UserError.failed(
+              "the checkpoint is damaged: step=" + step + " reason=" + found.reason());
+        }
+        spec.commandLine().getErr().println("skipped step " + chosen + ": " + found.reason());
+        skipped.add(chosen);
+      } catch (IOException e) {
+        throw cannotExport(chosen, e);
+      }
+    }
+  }
+
+  private static UserError cannotExport(long chosen, IOException cause) {
+    return UserError.failed("cannot export: step=" + chosen + " reason=" + cause.getMessage());
+  }
+
+  private boolean wantsModel() {
+    return modelOnly || !names.isEmpty();
+  }
+
+  /** The run may be training, so each attempt lists the steps again. */
+  private static long newest(CheckpointFolder folder, Set<Long> skipped) {
+    return folder.entries().stream()
+        .filter(entry -> entry.complete() && !skipped.contains(entry.step()))
+        .mapToLong(Catalog.Entry::step)
+        .max()
+        .orElseThrow(() -> UserError.failed("no valid checkpoint: folder=" + folder.place()));
+  }
+
+  private void export(CheckpointFolder folder, long chosen)
+      throws IOException, InterruptedException {
+    requireValid(folder, chosen, Depth.SIZES);
     try (var reader = CheckpointReader.open(folder.storage(), chosen)) {
-      if (SavedFiles.areIn(reader)) {
-        requireSigned(folder, reader);
-        exportFiles(reader);
-      } else if (modelOnly || !names.isEmpty()) {
+      if (framework) {
+        FrameworkExport.requireConvertible(reader);
+      }
+      boolean hasPickles = framework || SavedFiles.areIn(reader) && !wantsModel();
+      if (hasPickles) {
+        CheckpointTrust.requireSigned(folder, reader.manifest());
+      }
+      if (hasPickles || !reader.checking()) { // only that compares the signed digests
+        requireValid(folder, chosen, Depth.BYTES);
+      }
+      if (hasPickles) {
+        exportFolder(reader);
+      } else if (wantsModel()) {
         exportModel(reader);
       } else {
         exportState(reader);
       }
-      return ExitCodes.SUCCESS;
-    } catch (IOException e) {
-      throw UserError.failed("cannot export: step=" + chosen + " reason=" + e.getMessage());
     }
   }
 
-  /** The other exports are safetensors, but a framework unpickles its own files. */
-  private static void requireSigned(CheckpointFolder folder, CheckpointReader reader)
+  private static void requireValid(CheckpointFolder folder, long chosen, Depth depth)
       throws IOException {
-    var objection = CheckpointTrust.keyOf(folder).flatMap(key -> key.objection(reader.manifest()));
-    if (objection.isPresent()) {
-      throw new IOException(
-          "the checkpoint's files could run code, and %s; choose another --step, or accept it with"
-                  .formatted(objection.get())
-              + " muster checkpoints sign");
+    var found = new Catalog(folder.storage()).verify(chosen, depth);
+    if (!found.valid()) {
+      throw new DamagedCheckpointException(found.reason());
     }
   }
 
-  private void exportFiles(CheckpointReader reader) throws IOException {
-    if (modelOnly || !names.isEmpty()) {
-      throw UserError.failed(
-          "this checkpoint consists of a framework's own files, from which Muster cannot take a"
-              + " model; export all of them with --to FOLDER");
-    }
+  private void exportFolder(CheckpointReader reader) throws IOException, InterruptedException {
     var entries = to.toFile().list();
     if (Files.exists(to) && (entries == null || entries.length > 0)) {
       throw UserError.failed(
-          "this checkpoint consists of a framework's own files, and needs a new or empty folder: "
-              + to);
+          "this export consists of a framework's files, and needs a new or empty folder: " + to);
+    }
+    long exported = reader.manifest().step();
+    if (framework) {
+      print(
+          "Exported step %d to %s. %s".formatted(exported, to, FrameworkExport.write(reader, to)));
+      return;
     }
     var files = new SavedFiles(reader);
     files.export(to);
-    print(
-        "Exported step %d: %d files in %s".formatted(reader.manifest().step(), files.count(), to));
+    print("Exported step %d: %d files in %s".formatted(exported, files.count(), to));
   }
 
   private void exportState(CheckpointReader reader) throws IOException {
@@ -160,7 +220,9 @@ final class CheckpointsExportCommand implements Callable<Integer> {
       return tensors;
     }
     return tensors.stream()
-        .map(t -> new Export.Tensor(t.name(), t.stored(), GptShapes.unsharded(t.name(), t.shape())))
+        .map(t ->
+            new Export.Tensor(
+                t.name(), t.stored(), GptShapes.unsharded(t.name(), t.shape()), t.strides()))
         .toList();
   }
 
@@ -194,28 +256,5 @@ final class CheckpointsExportCommand implements Callable<Integer> {
               + to
               + "; choose another name, or overwrite it with --force");
     }
-  }
-
-  private long newest(CheckpointFolder folder) throws IOException {
-    folder.entries();
-    var choice = new Catalog(folder.storage()).newestValid(Long.MAX_VALUE, Depth.BYTES);
-    choice.skipped().forEach(this::skipped);
-    return choice
-        .step()
-        .orElseThrow(() -> UserError.failed("no valid checkpoint: folder=" + folder.place()));
-  }
-
-  private void skipped(Verification found) {
-    spec.commandLine().getErr().println("skipped step " + found.step() + ": " + found.reason());
-  }
-
-  private long asked(CheckpointFolder folder) throws IOException {
-    folder.requireComplete(step);
-    var found = new Catalog(folder.storage()).verify(step, Depth.BYTES);
-    if (!found.valid()) {
-      throw UserError.failed(
-          "the checkpoint is damaged: step=" + step + " reason=" + found.reason());
-    }
-    return step;
   }
 }

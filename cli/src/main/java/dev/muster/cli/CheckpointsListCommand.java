@@ -2,14 +2,19 @@ package dev.muster.cli;
 
 import dev.muster.cli.console.CheckpointTable;
 import dev.muster.state.storage.Catalog;
+import dev.muster.state.storage.ChangeLog;
 import dev.muster.state.storage.CheckpointReader;
 import dev.muster.state.storage.CheckpointStorage;
 import dev.muster.state.storage.Manifest;
+import dev.muster.state.storage.Mark;
+import dev.muster.state.storage.Retention;
 import dev.muster.state.storage.SetAside;
 import java.io.IOException;
 import java.nio.file.NoSuchFileException;
 import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.OptionalInt;
 import java.util.concurrent.Callable;
 import java.util.stream.Collectors;
@@ -22,7 +27,7 @@ import picocli.CommandLine.Spec;
 @Command(
     name = "list",
     description =
-        "List checkpoints, those that were set aside, and the leftovers of unfinished ones.",
+        "List checkpoints and why they are kept, those that were set aside, and the run's changes.",
     footer = {
       "",
       "Examples:",
@@ -40,8 +45,10 @@ final class CheckpointsListCommand implements Callable<Integer> {
     var rows = new ArrayList<CheckpointTable.Row>();
     var catalog = new Catalog(folder.storage());
     var setAside = setAside(catalog);
-    for (var entry : setAside.isEmpty() ? folder.entries() : catalog.list()) {
-      rows.add(row(folder, entry));
+    var entries = setAside.isEmpty() ? folder.entries() : catalog.list();
+    var reasons = reasons(folder, entries);
+    for (var entry : entries) {
+      rows.add(row(folder, entry, reasons.getOrDefault(entry.step(), "")));
     }
     for (var each : setAside) {
       rows.add(
@@ -50,10 +57,34 @@ final class CheckpointsListCommand implements Callable<Integer> {
               each.modifiedMs(),
               each.sizeBytes(),
               OptionalInt.empty(),
-              CheckpointTable.SET_ASIDE));
+              CheckpointTable.SET_ASIDE,
+              each.mark() == Mark.USER ? Retention.MARKED : ""));
     }
-    CheckpointTable.lines(rows, folder.place()).forEach(spec.commandLine().getOut()::println);
+    CheckpointTable.lines(rows, changes(folder), folder.place(), System.currentTimeMillis())
+        .forEach(spec.commandLine().getOut()::println);
     return ExitCodes.SUCCESS;
+  }
+
+  /** Without the run's job, only the reasons that hold under any retention are known. */
+  private static Map<Long, String> reasons(CheckpointFolder folder, List<Catalog.Entry> entries)
+      throws IOException {
+    var known = folder.retention();
+    long newestValid = new Catalog(folder.storage()).newestValid(entries);
+    var reasons = new HashMap<Long, String>();
+    for (var each : known.orElse(new Retention(1, 0)).decide(entries, newestValid, 0)) {
+      var otherwise =
+          known.isPresent() ? "until the next checkpoint" : "by the run's keep-last or keep-every";
+      reasons.put(each.step(), each.keep() ? each.reason() : otherwise);
+    }
+    return reasons;
+  }
+
+  private static List<CheckpointTable.Change> changes(CheckpointFolder folder) throws IOException {
+    var history = folder.history();
+    var changes = history.isEmpty() ? List.<ChangeLog.Change>of() : history.get().list();
+    return changes.stream()
+        .map(each -> new CheckpointTable.Change(each.atMs(), each.step(), each.text()))
+        .toList();
   }
 
   private static List<SetAside> setAside(Catalog catalog) {
@@ -64,21 +95,26 @@ final class CheckpointsListCommand implements Callable<Integer> {
     }
   }
 
-  private static CheckpointTable.Row row(CheckpointFolder folder, Catalog.Entry entry) {
+  private static CheckpointTable.Row row(
+      CheckpointFolder folder, Catalog.Entry entry, String whyKept) {
     if (!entry.complete()) {
-      return row(entry, entry.modifiedMs(), OptionalInt.empty(), "leftover");
+      return row(entry, "leftover");
     }
     try {
       var manifest = CheckpointReader.manifest(folder.storage(), entry.step());
-      return row(
-          entry,
+      var state = state(manifest, folder.storage().files(entry.step()));
+      var shards = OptionalInt.of(manifest.shards().size());
+      return new CheckpointTable.Row(
+          entry.step(),
           manifest.createdMs(),
-          OptionalInt.of(manifest.shards().size()),
-          state(manifest, folder.storage().files(entry.step())));
+          entry.sizeBytes(),
+          shards,
+          state,
+          state.equals("complete") ? whyKept : "");
     } catch (NoSuchFileException gone) {
-      return row(entry, entry.modifiedMs(), OptionalInt.empty(), "deleted meanwhile");
+      return row(entry, "deleted meanwhile");
     } catch (IOException e) {
-      return row(entry, entry.modifiedMs(), OptionalInt.empty(), "damaged: " + e.getMessage());
+      return row(entry, "damaged: " + e.getMessage());
     }
   }
 
@@ -98,8 +134,8 @@ final class CheckpointsListCommand implements Callable<Integer> {
         : "damaged: shards missing or of the wrong size: " + wrong + "; verify lists them";
   }
 
-  private static CheckpointTable.Row row(
-      Catalog.Entry entry, long timeMs, OptionalInt shards, String state) {
-    return new CheckpointTable.Row(entry.step(), timeMs, entry.sizeBytes(), shards, state);
+  private static CheckpointTable.Row row(Catalog.Entry entry, String state) {
+    return new CheckpointTable.Row(
+        entry.step(), entry.modifiedMs(), entry.sizeBytes(), OptionalInt.empty(), state, "");
   }
 }

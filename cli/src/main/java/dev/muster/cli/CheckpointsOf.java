@@ -12,6 +12,15 @@ final class CheckpointsOf {
               + " newest run.")
   private String where;
 
+  boolean isGiven() {
+    return where != null;
+  }
+
+  /** The same as {@link #folder}, also for a run that has never written a checkpoint. */
+  CheckpointFolder folderOrNothing() {
+    return CheckpointFolder.of(where);
+  }
+
   CheckpointFolder folder() {
     return CheckpointFolder.find(where);
   }

@@ -2,6 +2,7 @@ package dev.muster.cli;
 
 import dev.muster.protocol.job.ShellLine;
 import dev.muster.state.storage.Catalog;
+import dev.muster.state.storage.ChangeLog;
 import dev.muster.state.storage.SetAside;
 import dev.muster.state.storage.Storages;
 import dev.muster.state.storage.Verification;
@@ -70,6 +71,10 @@ final class CheckpointsRewindCommand implements Callable<Integer> {
         requireWhole(catalog);
       }
       report(run, run.rewind(new Rewind(run.place(), step, returning)));
+      var history = step == 0 ? Optional.<ChangeLog>empty() : CheckpointFolder.find(name).history();
+      if (history.isPresent()) {
+        history.get().add(step, "rewound");
+      }
       return ExitCodes.SUCCESS;
     } catch (IOException e) {
       throw UserError.failed(

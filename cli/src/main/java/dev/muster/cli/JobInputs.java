@@ -5,6 +5,7 @@ import static java.nio.charset.StandardCharsets.US_ASCII;
 import com.fasterxml.jackson.databind.ObjectMapper;
 import dev.muster.cli.rendezvous.RendezvousStore;
 import dev.muster.cli.torchrun.PythonClient;
+import dev.muster.protocol.job.ShellLine;
 import dev.muster.protocol.run.RunFiles;
 import dev.muster.protocol.run.RunFolder;
 import dev.muster.protocol.wire.Secret;
@@ -34,8 +35,9 @@ final class JobInputs {
   @Option(
       names = "--accept-changes",
       description =
-          "Continue the run although its data, initial weights or configuration files have"
-              + " changed. If it stays in the line, each further change is refused once.")
+          "Continue the run although its data, initial weights or program have changed, or although"
+              + " it has succeeded with another job. If it stays in the line, each further change"
+              + " is refused once.")
   private boolean accepts;
 
   boolean accepts() {
@@ -131,6 +133,15 @@ final class JobInputs {
         .filter(program -> program.matches("(.*/)?python[0-9.]*"))
         .findFirst()
         .orElseGet(() -> PythonClient.interpreter(System.getenv()));
+  }
+
+  /** Returns the {@link #refusal} for a named run. */
+  static UserError refusalOfNamed(String run, String changes) {
+    return refusal(
+        run,
+        changes,
+        "To continue with the change, add --accept-changes to muster run; to start over, use "
+            + ShellLine.muster("checkpoints", "rewind", run, "--to", "0"));
   }
 
   /** Returns the refusal of a changed job whose run has succeeded. */

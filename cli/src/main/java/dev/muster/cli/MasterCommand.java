@@ -250,7 +250,7 @@ final class MasterCommand implements Callable<Integer> {
     return MasterAddressList.create(runDir, job, Tokens.given());
   }
 
-  private RunFolder former(Map<String, String> overrides) throws IOException {
+  private RunFolder former(Map<String, String> overrides) throws IOException, InterruptedException {
     var folder = new RunFolder(runDir);
     for (var needed : new Path[] {folder.job(), folder.secret()}) {
       if (!Files.isReadable(needed)) {
@@ -271,7 +271,7 @@ final class MasterCommand implements Callable<Integer> {
     if (ended.isPresent() && (masters.isEmpty() || ended.get().state() == RunState.SUCCEEDED)) {
       throw UserError.usage("the run has ended: folder=" + folder.root() + "; name a new folder");
     }
-    UnfinishedRewind.requireNone(folder);
+    StoppedRun.Unnamed.completeRewind(folder, System.err::println);
     Preflight.noLivingMaster(folder);
     CheckpointTrust.upgrade(folder);
     if (ended.isPresent()) {

@@ -73,6 +73,19 @@ final class NameFlags {
         new Named(name, has("--standalone") ? Optional.empty() : Allocation.of(environment)));
   }
 
+  /**
+   * Gives a line with {@code --from} a name, because only a named run finds a checkpoint that was
+   * there before its start.
+   */
+  void requireOne(Map<String, String> environment, boolean several, String generated) {
+    if (named(environment, several).isEmpty()) {
+      if (several || CONTRADICTING.stream().anyMatch(this::has)) {
+        throw UserError.usage("--from begins a new run, which needs a --name here");
+      }
+      name = generated;
+    }
+  }
+
   /** Takes the name of the run that {@code --resume} has found. */
   void resume(String run) {
     name = run;

@@ -21,13 +21,13 @@ import dev.muster.cli.rendezvous.RunRecord;
 import dev.muster.cli.rendezvous.UnrecordedSuccess;
 import dev.muster.cli.torchrun.TorchrunFlags;
 import dev.muster.protocol.NodeId;
-import dev.muster.protocol.job.ShellLine;
 import dev.muster.protocol.run.RunFolder;
 import dev.muster.state.storage.Catalog;
 import dev.muster.state.storage.Storages;
 import dev.muster.worker.host.DeletedRun;
 import dev.muster.worker.preload.Preload;
 import java.io.IOException;
+import java.io.UncheckedIOException;
 import java.nio.file.AccessDeniedException;
 import java.nio.file.Files;
 import java.nio.file.NotDirectoryException;
@@ -54,6 +54,7 @@ record NamedRun(
     NodeSetting setting,
     TorchrunFlags torchrun,
     JobInputs inputs,
+    Branch branch,
     int restarts,
     Screen screen) {
 
@@ -72,7 +73,8 @@ record NamedRun(
     }
     Optional<RunRecord> record;
     try {
-      new UnfinishedRewind(pointer.place()).requireNone();
+      boolean isHome = RunPointer.read(home).filter(pointer::equals).isPresent();
+      new StoppedRun.Named(pointer.place(), isHome ? home : null).completeRewind(screen::line);
       new AbsentLocation(pointer, home).await(screen::line);
       store.recall(home);
       record = store.isEmpty() ? Optional.empty() : token(store).record(store, name);
@@ -90,6 +92,9 @@ record NamedRun(
     var folder = new AtomicReference<RunFolder>();
     NodeSupervisor supervisor;
     try {
+      if (!branch.isNeeded(pointer, store) && record.isPresent()) {
+        record = Optional.of(withThisJob(record.get(), store));
+      }
       requireOwn(pointer, record);
       var outcome = record.map(RunRecord::outcome).filter(ended -> ended.succeeded());
       if (outcome.isPresent() && !reopens(store, record.get())) {
@@ -102,7 +107,12 @@ record NamedRun(
       if (record.isPresent()) {
         awaitRoom(pointer);
       }
-      supervisor = arrive(pointer, store, data, joined.andThen(this::prepare).andThen(folder::set));
+      supervisor =
+          arrive(
+              pointer,
+              store,
+              data,
+              joined.andThen(found -> prepare(found, store)).andThen(folder::set));
     } catch (IOException e) {
       throw unusable(
           store, e, record.isPresent() || Storages.remote(store.place()) && !isDefinite(e));
@@ -118,8 +128,24 @@ record NamedRun(
     return exitCode;
   }
 
-  private void prepare(RunFolder folder) {
+  private RunRecord withThisJob(RunRecord record, RendezvousStore store)
+      throws IOException, InterruptedException {
+    if (JobIdentity.change(record.job(), job.spec()).isEmpty()) {
+      return record;
+    }
+    var credential = token(store);
+    var secret = credential.token().secretOfRun().orElseThrow();
+    return new ChangedLine(inputs, screen::line)
+        .take(record, job.spec(), credential.signing(store, name), secret);
+  }
+
+  private void prepare(RunFolder folder, RendezvousStore store) {
     inputs.prepare(folder);
+    try {
+      Branch.tellRanks(folder, store);
+    } catch (IOException e) {
+      throw new UncheckedIOException(e);
+    }
     try {
       RecordedLine.write(folder, job, setting);
     } catch (IOException e) {
@@ -152,11 +178,7 @@ record NamedRun(
       return false;
     }
     if (!inputs.accepts()) {
-      throw JobInputs.refusal(
-          name,
-          changes.get(),
-          "To continue with the change, add --accept-changes to muster run; to start over, use "
-              + ShellLine.muster("checkpoints", "rewind", name, "--to", "0"));
+      throw JobInputs.refusalOfNamed(name, changes.get());
     }
     screen.line(
         "the run %s has succeeded, and continues with these changes: %s"
@@ -170,14 +192,25 @@ record NamedRun(
     var pointer = new RunPointer(name, Storages.absolute(job.spec().checkpoint().folder()));
     var store = pointer.open();
     try {
-      new UnfinishedRewind(pointer.place()).requireNone();
+      if (new UnfinishedRewind(pointer.place()).exists()) {
+        return "would complete the interrupted rewind of %s, and resume it".formatted(name);
+      }
       var location = new AbsentLocation(pointer, home);
       if (location.isAbsent()) {
         throw location.refusal();
       }
       var token = RunToken.peek(store, setting.expected().several() ? null : home);
       var record = Optional.ofNullable(store.isEmpty() ? null : token.peekRecord(store, name));
-      withMeshOf(record).requireOwn(pointer, record);
+      var own = withMeshOf(record);
+      if (branch.isNeeded(pointer, store)) {
+        own.requireOwn(pointer, record);
+        return "would begin %s after step %d".formatted(name, branch.origin().manifest().step());
+      }
+      var change = record.flatMap(run -> JobIdentity.change(run.job(), own.job.spec()));
+      if (change.filter(found -> found.isOfArguments() || inputs.accepts()).isPresent()) {
+        return "would resume %s with a change: %s".formatted(name, change.get().text());
+      }
+      own.requireOwn(pointer, record);
       return record.map(RunRecord::outcome).filter(ended -> ended.succeeded()).isPresent()
           ? name
               + " has already succeeded, so the line would start nothing unless the job has changed"
@@ -189,7 +222,7 @@ record NamedRun(
 
   private NamedRun withMeshOf(Optional<RunRecord> record) {
     var own = record.map(run -> MeshSetting.asIn(run.job().get(MeshSetting.KEY), job)).orElse(job);
-    return new NamedRun(name, home, own, setting, torchrun, inputs, restarts, screen);
+    return new NamedRun(name, home, own, setting, torchrun, inputs, branch, restarts, screen);
   }
 
   private static boolean isDefinite(IOException e) {
@@ -212,12 +245,12 @@ record NamedRun(
     if (record.isPresent()) {
       JobIdentity.refusal(record.get(), name, JobIdentity.of(job.spec()))
           .ifPresent(reason -> {
-            throw UserError.usage(reason);
+            throw UserError.usage(reason + hintAtChange(record.get()));
           });
       return;
     }
     var former = RunPointer.read(home).filter(found -> !found.equals(pointer));
-    if (former.isPresent() && hasRun(former.get())) {
+    if (former.isPresent() && hasRun(former.get()) && !branch.isGiven()) {
       throw UserError.usage(
           "the run %s keeps its checkpoints elsewhere: expected=%s actual=%s; pass that location,"
                   .formatted(name, former.get().place(), pointer.place())
@@ -229,10 +262,19 @@ record NamedRun(
         throw UserError.usage(
             "checkpoints of another run are here: place=%s newestStep=%d; choose an empty location,"
                     .formatted(pointer.place(), newest.step())
-                + " or resume from them with --name "
+                + " and begin from one of them with --from, or resume them with --name "
                 + newest.run());
       }
     }
+  }
+
+  private String hintAtChange(RunRecord record) {
+    return JobIdentity.change(record.job(), job.spec())
+        .map(change ->
+            change.isOfArguments() || inputs.accepts()
+                ? "\nIt is running; to change it, use muster reload, or stop it first."
+                : "\nTo continue it with this job, stop it and add --accept-changes.")
+        .orElse("");
   }
 
   /**
@@ -266,8 +308,9 @@ record NamedRun(
             new HostPort(address.getHostAddress(), setting.port()),
             job,
             data);
-    pointer.write(home);
     var token = credential.token();
+    branch.begin(pointer, unverified, token.secretOfRun().orElseThrow(), screen::line);
+    pointer.write(home);
     var store = credential.signing(unverified, name);
     var probe = NodeProbe.open(address, setting.port());
     var node =

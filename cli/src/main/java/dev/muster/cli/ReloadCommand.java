@@ -155,7 +155,7 @@ final class ReloadCommand implements Callable<Integer> {
   private boolean follow(List<Event> events) {
     for (var event : events.stream().filter(seen::add).toList()) {
       begun |= event.topic().equals("reload.requested");
-      if (begun && event.topic().equals("worker.tuned")) {
+      if (begun && event.topic().matches("worker\\.tuned|job\\.changed")) {
         say(event.text());
       } else if (begun && event.topic().equals("reload.error")) {
         spec.commandLine().getErr().println(event.fields().get("trace").toString().strip());

@@ -46,6 +46,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.Callable;
+import java.util.stream.Stream;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Model.CommandSpec;
@@ -91,6 +92,7 @@ final class RunCommand implements Callable<Integer> {
   @Mixin private AutoFlag auto = new AutoFlag();
   @Mixin private HealthFlags health = new HealthFlags();
   @Mixin private JobInputs inputs = new JobInputs();
+  @Mixin private Branch branch = new Branch();
   @Mixin private SshFlags ssh = new SshFlags();
   @Spec private CommandSpec spec;
 
@@ -154,6 +156,7 @@ final class RunCommand implements Callable<Integer> {
 
   private final Screen screen = Screen.standard();
   private final RunsDirectory runs = RunsDirectory.standard();
+  private List<String> heldArguments; // null unless the line resumes a run without a name
   private RecordedLine recorded; // null unless --resume has found a run with a --name
 
   @Override
@@ -197,6 +200,10 @@ final class RunCommand implements Callable<Integer> {
     if (resume != null && !name.has("--name")) {
       RecordedLine.find(runs.pathOf(resume), torchrun.nodeRank()).ifPresent(this::continueWith);
     }
+    if (branch.isGiven()) {
+      name.requireOne(
+          System.getenv(), torchrun.severalNodes(), "" + runs.fresh(Instant.now()).getFileName());
+    }
     var named = name.named(System.getenv(), torchrun.severalNodes());
     if (named.isEmpty() || !name.has("--name")) {
       return named;
@@ -204,6 +211,9 @@ final class RunCommand implements Callable<Integer> {
     var folder = new RunFolder(runDir == null ? runs.path().resolve(named.get().name()) : runDir);
     if (!Files.exists(folder.job()) || !folder.root().endsWith(named.get().name())) {
       return named;
+    }
+    if (branch.isGiven()) {
+      throw UserError.usage("the run %s exists; --from needs a new --name".formatted(folder.run()));
     }
     runDir = folder.root();
     return Optional.empty();
@@ -262,6 +272,8 @@ final class RunCommand implements Callable<Integer> {
 
   /** A scheduler that requeues a job runs the line that made this folder again. */
   private int repeat(RunFolder folder) throws IOException, InterruptedException {
+    StoppedRun.Unnamed.completeRewind(folder, screen::line);
+    holdArguments(folder);
     var job = job();
     if (!Resizing.describes(job, folder)) {
       var stored = JobIdentity.of(JobFile.started(folder).spec());
@@ -271,7 +283,6 @@ final class RunCommand implements Callable<Integer> {
               + " that run with --resume"
               + JobIdentity.difference(stored, JobIdentity.of(job.spec())));
     }
-    UnfinishedRewind.requireNone(folder);
     var result = RunFiles.read(folder.result(), Result.class);
     if (result.isPresent() && result.get().state() == RunState.SUCCEEDED) {
       var changes = JobInputs.changes(JobInputs.left(folder), Secret.read(folder.secret()), job);
@@ -285,6 +296,26 @@ final class RunCommand implements Callable<Integer> {
     }
     resume = folder.root().toString();
     return resume();
+  }
+
+  /**
+   * Replaces the script's arguments by those that a stopped run without a name began with, so that
+   * the rest of the line can be compared with that run's job.
+   */
+  private void holdArguments(RunFolder folder) throws IOException {
+    var result = RunFiles.read(folder.result(), Result.class);
+    if (heldArguments != null
+        || command.isEmpty()
+        || result.filter(end -> end.state() == RunState.SUCCEEDED).isPresent()) {
+      return;
+    }
+    var given = ChangedLine.argumentsOf(job().spec());
+    int first = command.size() - given.size();
+    if (first >= 0 && command.subList(first, command.size()).equals(given)) {
+      heldArguments = given;
+      var started = ChangedLine.argumentsOf(JobFile.started(folder).spec());
+      command = Stream.concat(command.stream().limit(first), started.stream()).toList();
+    }
   }
 
   /** The effective configuration of these flags. */
@@ -301,7 +332,7 @@ final class RunCommand implements Callable<Integer> {
     boolean alone = name.has("--standalone") || name.has("--nnodes") || !mayGrow;
     var setting =
         new NodeSetting(allocation, System.getenv(), torchrun, job.settings(), listen, alone);
-    return new NamedRun(run, home, job, setting, torchrun, inputs, serviceRestarts, screen);
+    return new NamedRun(run, home, job, setting, torchrun, inputs, branch, serviceRestarts, screen);
   }
 
   private JobFile namedJob(Path home, Optional<Allocation> allocation) {
@@ -415,6 +446,8 @@ final class RunCommand implements Callable<Integer> {
 
   private int resume() throws IOException, InterruptedException {
     var folder = runs.findWithMaster(resume);
+    StoppedRun.Unnamed.completeRewind(folder, screen::line);
+    holdArguments(folder);
     if (config != null && !Resizing.describes(job(), folder)
         || runDir != null && !new RunFolder(runDir).equals(folder)) {
       throw keepsItsFiles(folder.job());
@@ -424,7 +457,6 @@ final class RunCommand implements Callable<Integer> {
           "the run has several masters: to resume it, run the same muster master"
               + " command again on their hosts");
     }
-    UnfinishedRewind.requireNone(folder);
     var changes = overrides();
     var job = Resizing.job(folder, changes);
     var ended = RunFiles.read(folder.result(), Result.class);
@@ -432,6 +464,9 @@ final class RunCommand implements Callable<Integer> {
     Preflight.noLivingMaster(folder);
     Preflight.diskRoomToResume(folder.root());
     CheckpointTrust.upgrade(folder);
+    if (heldArguments != null) {
+      new ChangedLine(inputs, screen::line).take(folder, heldArguments);
+    }
     if (!job.equals(JobFile.read(folder, Map.of()))) {
       Resizing.write(folder, job);
     }

@@ -6,6 +6,7 @@ import dev.muster.cli.rendezvous.NamedRewind;
 import dev.muster.cli.rendezvous.RendezvousStore;
 import dev.muster.cli.rendezvous.RunPointer;
 import dev.muster.cli.rendezvous.RunRecord;
+import dev.muster.cli.rendezvous.SoleNode;
 import dev.muster.protocol.job.ShellLine;
 import dev.muster.protocol.run.RunFolder;
 import dev.muster.state.storage.Storages;
@@ -15,9 +16,12 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
+import java.util.Optional;
 import java.util.Set;
+import java.util.function.Consumer;
+import java.util.stream.Stream;
 
-/** A run that a user wants to rewind. */
+/** A run that a user wants to rewind or to clean up. */
 sealed interface StoppedRun {
   /** Returns the folder or URI of its checkpoints, which need not exist. */
   String place();
@@ -31,6 +35,50 @@ sealed interface StoppedRun {
    * @throws UserError the run has not stopped; nothing was changed
    */
   List<Long> rewind(Rewind rewind) throws IOException, InterruptedException;
+
+  /** Throws a {@link UserError} if the run is running or suspended. */
+  void requireStopped() throws IOException, InterruptedException;
+
+  /** Returns the file that tells of an interrupted rewind. */
+  UnfinishedRewind unfinished();
+
+  /** Completes a rewind that was interrupted, before the run starts. */
+  default void completeRewind(Consumer<String> say) throws IOException, InterruptedException {
+    var rest = unfinished().rest(place());
+    if (rest.isPresent()) {
+      say.accept("completing the interrupted rewind to step " + rest.get().step());
+      complete(rest.get());
+    }
+  }
+
+  /** As {@link #rewind}, for a rewind that another node may be completing too. */
+  default void complete(Rewind rest) throws IOException, InterruptedException {
+    rewind(rest);
+  }
+
+  /** Returns the run that these checkpoints belong to; nothing if this host knows none. */
+  static Optional<StoppedRun> of(CheckpointFolder checkpoints) throws IOException {
+    var place = checkpoints.place();
+    var given = checkpoints.run().map(run -> RunPointer.wholeRun(run.root()));
+    if (given.isPresent() && Files.exists(RunPointer.file(given.get()))) {
+      return Optional.of(new Named(place, given.get()));
+    }
+    if (!RendezvousStore.at(place).isEmpty()) {
+      return Optional.of(Named.at(place));
+    }
+    return Stream.concat(checkpoints.run().stream(), RunsDirectory.standard().all().stream())
+        .filter(run -> Files.exists(run.job()) && keepsCheckpointsIn(run, place))
+        .findFirst()
+        .map(run -> new Unnamed(place, run));
+  }
+
+  private static boolean keepsCheckpointsIn(RunFolder run, String place) {
+    try {
+      return CheckpointFolder.ofRun(run).equals(place);
+    } catch (UserError unreadableJob) {
+      return false;
+    }
+  }
 
   /** Finds a run by its name, its folder or, if it has a name, its checkpoint location. */
   static StoppedRun find(String name) throws IOException {
@@ -56,6 +104,27 @@ sealed interface StoppedRun {
 
   /** A run whose master keeps its journal in the run folder. */
   record Unnamed(String place, RunFolder folder) implements StoppedRun {
+    /** Completes an interrupted rewind of the run in this folder. */
+    static void completeRewind(RunFolder folder, Consumer<String> say)
+        throws IOException, InterruptedException {
+      if (new UnfinishedRewind(folder.root().toString()).exists()) {
+        new Unnamed(CheckpointFolder.ofRun(folder), folder).completeRewind(say);
+      }
+    }
+
+    @Override
+    public UnfinishedRewind unfinished() {
+      return new UnfinishedRewind(folder.root().toString());
+    }
+
+    @Override
+    public void requireStopped() throws IOException {
+      Preflight.noLivingMaster(folder);
+      if (DeletedRun.hasAgent(folder)) {
+        throw running(RunsDirectory.nameOf(folder));
+      }
+    }
+
     @Override
     public String resumedBy() {
       return ShellLine.muster("run", "--resume", RunsDirectory.nameOf(folder));
@@ -73,14 +142,10 @@ sealed interface StoppedRun {
             "nothing was changed, because %s is missing; begin a new run, or resume this one first"
                 .formatted(folder.progress()));
       }
-      Preflight.noLivingMaster(folder);
-      if (DeletedRun.hasAgent(folder)) {
-        throw running(RunsDirectory.nameOf(folder));
-      }
-      var unfinished = new UnfinishedRewind(folder.root().toString());
-      unfinished.begin(rewind.step());
+      requireStopped();
+      unfinished().begin(rewind);
       var steps = FolderRewind.apply(folder, rewind);
-      unfinished.end();
+      unfinished().end();
       return steps;
     }
   }
@@ -113,19 +178,50 @@ sealed interface StoppedRun {
     }
 
     @Override
-    public List<Long> rewind(Rewind rewind) throws IOException, InterruptedException {
+    public UnfinishedRewind unfinished() {
+      return new UnfinishedRewind(place);
+    }
+
+    @Override
+    public void requireStopped() throws IOException, InterruptedException {
       requireNoAgent();
       var store = RendezvousStore.at(place);
       var found = store.record().orElse(null);
-      var signed = found == null ? null : signed(store, found.name(), rewind.step() > 0);
+      var signed = found == null ? null : signed(store, found.name(), false);
       RunRecord record = signed == null ? found : signed.record().orElseThrow();
       if (record != null
           && NamedRewind.isRunning(signed == null ? store : signed, record, signed != null)) {
         throw running(record.name());
       }
-      var unfinished = new UnfinishedRewind(place);
+    }
+
+    @Override
+    public List<Long> rewind(Rewind rewind) throws IOException, InterruptedException {
+      requireStopped();
+      return new SoleNode(Storages.smallFiles(place)).run(() -> apply(rewind));
+    }
+
+    @Override
+    public void complete(Rewind rest) throws IOException, InterruptedException {
+      new SoleNode(Storages.smallFiles(place))
+          .run(() -> {
+            var left = unfinished().rest(place);
+            if (left.isEmpty()) {
+              return List.of();
+            }
+            requireStopped();
+            return apply(left.get());
+          });
+    }
+
+    private List<Long> apply(Rewind rewind) throws IOException, InterruptedException {
+      var store = RendezvousStore.at(place);
+      var found = store.record().orElse(null);
+      var signed = found == null ? null : signed(store, found.name(), rewind.step() > 0);
+      RunRecord record = signed == null ? found : signed.record().orElseThrow();
+      var unfinished = unfinished();
       boolean isRepeated = unfinished.exists();
-      unfinished.begin(rewind.step());
+      unfinished.begin(rewind);
       if (signed != null && !NamedRewind.renew(signed, record, rewind)) {
         if (!isRepeated) {
           unfinished.end();
@@ -134,7 +230,7 @@ sealed interface StoppedRun {
       }
       final var steps = rewind.apply(0, List.of());
       if (rewind.step() == 0) {
-        NamedRewind.forget(place, Set.of(UnfinishedRewind.FILE, Rewind.DONE));
+        NamedRewind.forget(place, Set.of(UnfinishedRewind.FILE, Rewind.DONE, SoleNode.FOLDER));
       }
       if (home != null) {
         Files.deleteIfExists(new RunFolder(home).result());

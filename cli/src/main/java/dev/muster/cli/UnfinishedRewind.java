@@ -1,21 +1,28 @@
 package dev.muster.cli;
 
-import dev.muster.protocol.run.RunFolder;
+import dev.muster.state.storage.Catalog;
 import dev.muster.state.storage.Storages;
+import dev.muster.worker.host.Rewind;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
+import java.util.Optional;
+import java.util.regex.Pattern;
 
 /**
- * The file that exists while a rewind changes a run. It keeps the run from starting, because half a
- * rewind would resume from a step that the user has not chosen.
+ * The file that exists while a rewind changes a run. The next start completes that rewind, because
+ * half a rewind would resume from a step that the user has not chosen.
  *
  * @param place the checkpoint location of a named run, and the run folder of any other
  */
 record UnfinishedRewind(String place) {
   static final String FILE = "rewinding";
 
-  void begin(long step) throws IOException {
-    Storages.smallFiles(place).write(FILE, ("" + step).getBytes(StandardCharsets.UTF_8));
+  /** The step, and the series of a checkpoint that returns. */
+  private static final Pattern CONTENT = Pattern.compile("([0-9]{1,18})(?: (\\S+))?");
+
+  void begin(Rewind rewind) throws IOException {
+    var text = rewind.step() + rewind.returning().map(each -> " " + each.series()).orElse("");
+    Storages.smallFiles(place).write(FILE, text.getBytes(StandardCharsets.UTF_8));
   }
 
   void end() throws IOException {
@@ -26,19 +33,29 @@ record UnfinishedRewind(String place) {
     return Storages.smallFiles(place).read(FILE).isPresent();
   }
 
-  /** Refuses to resume a run without a name while its file exists. */
-  static void requireNone(RunFolder folder) throws IOException {
-    new UnfinishedRewind(folder.root().toString()).requireNone();
-  }
-
-  /** Refuses a start while the file exists. */
-  void requireNone() throws IOException {
-    var step = Storages.smallFiles(place).read(FILE);
-    if (step.isPresent()) {
-      var to = new String(step.get(), StandardCharsets.UTF_8).replaceAll("[^0-9]", "");
-      throw UserError.usage(
-          "nothing was started, because a rewind of the run has not finished; complete it with: "
-              + CheckpointsRewindCommand.line(place, to));
+  /**
+   * Returns what is left of the rewind; nothing if the rewind has finished.
+   *
+   * @param checkpoints their folder or URI
+   */
+  Optional<Rewind> rest(String checkpoints) throws IOException {
+    var content = Storages.smallFiles(place).read(FILE);
+    if (content.isEmpty()) {
+      return Optional.empty();
     }
+    var found = CONTENT.matcher(new String(content.get(), StandardCharsets.UTF_8));
+    if (!found.matches()) {
+      throw UserError.usage(
+          "nothing was started, because a rewind of the run has not finished, and names no step;"
+              + " repeat it: "
+              + CheckpointsRewindCommand.line(place, "STEP"));
+    }
+    long step = Long.parseLong(found.group(1));
+    var returning =
+        new Catalog(Storages.open(checkpoints))
+            .listSetAside().stream()
+                .filter(each -> each.step() == step && each.series().equals(found.group(2)))
+                .findFirst();
+    return Optional.of(new Rewind(checkpoints, step, returning));
   }
 }

@@ -108,10 +108,14 @@ class CheckpointsCommandTest {
     assertThat(out.toString().lines().map(String::strip).toList())
         .hasSize(5)
         .satisfiesExactly(
-            line -> assertThat(line).matches("step +time +size +shards +state"),
-            line -> assertThat(line).matches("100  20\\d\\d-.*Z +1\\.0 KiB +2  complete"),
-            line -> assertThat(line).matches("200  20\\d\\d-.*Z +1\\.0 KiB +2  complete"),
-            line -> assertThat(line).matches("300  20\\d\\d-.*Z +\\d+ B +-  leftover"),
+            line -> assertThat(line).matches("step +time +age +size +shards +history +state"),
+            line ->
+                assertThat(line)
+                    .matches("100  20.*Z +\\d+ s +1\\.0 KiB +2  - +complete: one of the last.*"),
+            line ->
+                assertThat(line)
+                    .matches("200  20.*Z +\\d+ s +1\\.0 KiB +2  - +complete: the newest"),
+            line -> assertThat(line).matches("300  20\\d\\d-.*Z +\\d+ s +\\d+ B +-  - +leftover"),
             line -> assertThat(line).isEqualTo("2 checkpoints, 1 other in " + run.checkpoints()));
   }
 
@@ -120,7 +124,7 @@ class CheckpointsCommandTest {
     assertThat(execute("list", run.checkpoints().toString())).isZero();
     Files.writeString(run.checkpoints().resolve("step-100/manifest.json"), "{");
     assertThat(execute("list", run.checkpoints().toString())).isZero();
-    assertThat(out.toString()).contains("-  damaged: not a manifest: file=", "1 checkpoint, 2 ");
+    assertThat(out.toString()).contains("  damaged: not a manifest: file=", "1 checkpoint, 2 ");
   }
 
   @Test
@@ -165,7 +169,7 @@ class CheckpointsCommandTest {
     Files.writeString(shard(200, 0).resolveSibling("notes.txt"), "mine");
     assertThat(execute("list", run())).isZero();
     assertThat(out.toString())
-        .contains("2  damaged: shards missing or of the wrong size: 1; verify");
+        .contains("  damaged: shards missing or of the wrong size: 1; verify");
     assertThat(execute("verify", run(), "--step", "200")).isEqualTo(ExitCodes.FAILED);
     assertThat(out.toString())
         .contains("  kind=MISSING file=shard-0.g1.safetensors (expectedBytes=")

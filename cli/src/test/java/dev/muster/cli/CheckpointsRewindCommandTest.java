@@ -116,16 +116,43 @@ class CheckpointsRewindCommandTest {
   }
 
   @Test
-  void givenRewindThatFailsHalfway_thenTheRunIsRefusedUntilItIsRepeated() throws IOException {
+  void givenRewindThatFailsHalfway_thenTheNextStartCompletesIt() throws Exception {
     var obstacle = Files.createDirectories(run.checkpoints().resolve(".muster/generations/x"));
     assertThat(execute("rewind", run.root(), "--to=100")).isEqualTo(1);
-    assertThatThrownBy(() -> UnfinishedRewind.requireNone(run)).hasMessageContaining("--to 100");
+    assertThatThrownBy(() -> StoppedRun.Unnamed.completeRewind(run, said::write))
+        .isInstanceOf(IOException.class);
 
     Files.delete(obstacle);
     Files.delete(obstacle.getParent());
-    assertThat(execute("rewind", run.root(), "--to=100")).isZero();
-    UnfinishedRewind.requireNone(run);
+    StoppedRun.Unnamed.completeRewind(run, said::write);
+    assertThat(said.toString()).contains("completing the interrupted rewind to step 100");
+    assertThat(new UnfinishedRewind("" + run.root()).exists()).isFalse();
     assertThat(setAside()).containsExactly(200L, 300L);
+  }
+
+  @Test
+  void givenMark_whenThinnedOut_thenItStaysUntilItIsUndone() throws IOException {
+    assertThat(execute("keep", run.root(), "--step=100")).isZero();
+    assertThat(execute("keep", run.root(), "--step=150")).isNotZero();
+    assertThat(execute("prune", run.root(), "--keep-last=1")).isZero();
+    assertThat(said.toString())
+        .contains("steps [200]", "kept: steps [100, 300]", "nothing was deleted");
+    assertThat(execute("prune", run.root(), "--keep-last=1", "--yes")).isZero();
+    assertThat(steps()).containsExactly(100L, 300L);
+
+    assertThat(execute("keep", run.root(), "--step=100", "--undo")).isZero();
+    assertThat(execute("prune", run.root(), "--keep-last=1", "--yes")).isZero();
+    assertThat(storage.steps()).containsExactly(300L);
+  }
+
+  @Test
+  void givenFileOfTheScript_whenTheRunIsRemoved_thenOnlyThatFileStays() throws IOException {
+    var own = Files.writeString(run.checkpoints().resolve("model.pt"), "weights");
+    assertThat(execute("prune", run.root(), "--all", "--yes")).isZero();
+    try (var files = Files.walk(run.root())) {
+      assertThat(files.filter(file -> Files.isRegularFile(file) && !file.endsWith(".gitignore")))
+          .containsExactly(own);
+    }
   }
 
   @Test

@@ -6,6 +6,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import dev.muster.protocol.job.JobSpec;
 import dev.muster.protocol.job.UserPath;
 import dev.muster.protocol.run.RunFolder;
+import dev.muster.state.storage.Storages;
 import dev.muster.worker.preload.Preload;
 import java.io.PrintWriter;
 import java.io.StringWriter;
@@ -54,10 +55,10 @@ class MusterCommandTest {
   }
 
   @Test
-  void givenHalfOfRewind_whenItsMasterIsStartedByHand_thenItIsRefused() throws Exception {
-    Files.createFile(new RunFolder(temp).job());
+  void givenRewindToUnknownStep_whenItsMasterIsStartedByHand_thenItIsRefused() throws Exception {
+    Files.writeString(new RunFolder(temp).job(), "muster.job.workers = 1");
     Files.createFile(new RunFolder(temp).secret());
-    new UnfinishedRewind(temp.toString()).begin(5);
+    Storages.smallFiles(temp.toString()).write(UnfinishedRewind.FILE, new byte[0]);
     assertThat(execute("master", "--run-dir", temp.toString())).isEqualTo(2);
     assertThat(err.toString()).contains("a rewind of the run has not finished");
   }

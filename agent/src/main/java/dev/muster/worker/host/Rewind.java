@@ -9,6 +9,7 @@ import dev.muster.state.storage.SmallFiles;
 import dev.muster.state.storage.Storages;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
+import java.nio.file.AccessDeniedException;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
@@ -57,6 +58,21 @@ public record Rewind(String place, long step, Optional<SetAside> returning) {
     write(files, DOUBTS, left.distinct().toList());
     write(files, DONE, List.of("" + step));
     return steps;
+  }
+
+  /**
+   * For a location with a copy of another run's checkpoint: takes over that run's doubts about the
+   * step, and the batches that it skips.
+   */
+  public void inherit(String source) throws IOException {
+    for (var name : List.of(STARTS, DOUBTS)) {
+      try {
+        write(Storages.smallFiles(place), name, read(Storages.smallFiles(source), name));
+      } catch (AccessDeniedException ofAnotherUser) {
+        // The checkpoint alone is enough to train on.
+      }
+    }
+    apply(0, List.of());
   }
 
   /**

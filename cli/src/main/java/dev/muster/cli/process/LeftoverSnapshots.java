@@ -26,7 +26,7 @@ import java.util.function.Predicate;
  * folder, where a resumed run finds it, and memory is free again; what is too large for that, or
  * finds no room, stays where it is.
  */
-final class LeftoverSnapshots {
+public final class LeftoverSnapshots {
   /** The most that is moved: it takes a second or two, and a user who kills a run is waiting. */
   private static final long SOON_BYTES = 2L << 30;
 
@@ -85,7 +85,8 @@ final class LeftoverSnapshots {
     return marked != null && marked.length > 0;
   }
 
-  static void delete(Path folder, Predicate<Path> goes) throws IOException {
+  /** Deletes what the predicate chooses of a folder's tree, which need not exist. */
+  public static void delete(Path folder, Predicate<Path> goes) throws IOException {
     if (!Files.isDirectory(folder)) {
       return;
     }

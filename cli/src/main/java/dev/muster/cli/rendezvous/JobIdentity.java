@@ -2,6 +2,7 @@ package dev.muster.cli.rendezvous;
 
 import dev.muster.protocol.job.JavaClass;
 import dev.muster.protocol.job.JobSpec;
+import dev.muster.protocol.job.Revision;
 import dev.muster.protocol.job.ScriptStart;
 import dev.muster.protocol.job.ShellLine;
 import dev.muster.protocol.topology.SmallerMeshes;
@@ -26,6 +27,11 @@ public final class JobIdentity {
           ScriptStart.VIRTUAL_LOCAL_RANK,
           SmallerMeshes.SETTING);
 
+  private static final String COMMAND = "command";
+  private static final String SETTINGS = "muster.worker.settings.";
+  private static final String UNSET = "(not set)";
+  private static final String OPTION = " (?='?--?[A-Za-z]|[^ =]+=)";
+
   private JobIdentity() {}
 
   /** Returns the identity of a job, by the names that a user knows its settings by. */
@@ -36,10 +42,10 @@ public final class JobIdentity {
         .settings()
         .forEach((key, value) -> {
           if (!OF_THE_LAUNCH.contains(key)) {
-            identity.put("muster.worker.settings." + key, value);
+            identity.put(SETTINGS + key, value);
           }
         });
-    identity.put("command", command(worker.command()));
+    identity.put(COMMAND, command(worker.command()));
     identity.put("mode", !worker.managed() ? "plain" : worker.ownGroups() ? "elastic" : "managed");
     identity.put("seed", "" + job.seed());
     identity.put("steps", "" + job.steps());
@@ -63,18 +69,81 @@ public final class JobIdentity {
 
   /** Returns an indented pair of lines for each setting that differs; empty for the same job. */
   public static String difference(Map<String, String> stored, Map<String, String> given) {
+    return differing(stored, given).stream()
+        .map(key ->
+            "\n  %s\n    the run:   %s\n    this line: %s"
+                .formatted(key, stored.getOrDefault(key, UNSET), given.getOrDefault(key, UNSET)))
+        .collect(Collectors.joining());
+  }
+
+  /**
+   * How a line's job differs from that of its run.
+   *
+   * @param text in words
+   * @param isOfArguments the program is the same, and gets other arguments
+   */
+  public record Change(String text, boolean isOfArguments) {}
+
+  /**
+   * Returns the change, if the run could continue with it; nothing for the same job, and for one
+   * with another seed, mode, mesh or order of the data.
+   */
+  public static Optional<Change> change(Map<String, String> stored, JobSpec line) {
+    var given = of(line);
+    var keys = differing(stored, given);
+    if (keys.isEmpty() || !keys.stream().allMatch(JobIdentity::mayChange)) {
+      return Optional.empty();
+    }
+    var words = line.worker().command();
+    int first = Revision.firstArgument(words);
+    var program = first < 0 ? null : command(words.subList(0, first));
+    var former = stored.getOrDefault(COMMAND, "");
+    if (keys.equals(Set.of(COMMAND))
+        && program != null
+        && (former + " ").startsWith(program + " ")) {
+      var text =
+          ofArguments(
+              former.substring(program.length()), given.get(COMMAND).substring(program.length()));
+      return Optional.of(new Change(text, true));
+    }
+    var each =
+        keys.stream()
+            .map(key ->
+                "%s changes from %s to %s"
+                    .formatted(
+                        key, stored.getOrDefault(key, UNSET), given.getOrDefault(key, UNSET)));
+    return Optional.of(new Change(each.collect(Collectors.joining("; ")), false));
+  }
+
+  private static boolean mayChange(String key) {
+    return key.equals(COMMAND)
+        || key.equals("steps")
+        || key.startsWith(SETTINGS) && !Revision.FIXED.contains(key.substring(SETTINGS.length()));
+  }
+
+  /** Returns the change of a program's arguments in words, without the options that both have. */
+  public static String ofArguments(String former, String now) {
+    var gone = new ArrayList<>(List.of(former.strip().split(OPTION)));
+    var added = new ArrayList<>(List.of(now.strip().split(OPTION)));
+    List.copyOf(added).stream().filter(gone::remove).forEach(added::remove);
+    var before = String.join(" ", gone).strip();
+    var after = String.join(" ", added).strip();
+    if (before.isEmpty() || after.isEmpty()) {
+      return !after.isEmpty()
+          ? "the arguments now have " + after
+          : !before.isEmpty()
+              ? "the arguments no longer have " + before
+              : "the arguments are in another order";
+    }
+    return "the arguments change from %s to %s".formatted(before, after);
+  }
+
+  private static Set<String> differing(Map<String, String> stored, Map<String, String> given) {
     var keys = new TreeSet<>(stored.keySet());
     keys.addAll(given.keySet());
     keys.removeIf(
         key -> stored.containsKey(key) && SealedRecord.matches(stored.get(key), given.get(key)));
-    return keys.stream()
-        .map(key ->
-            "\n  %s\n    the run:   %s\n    this line: %s"
-                .formatted(
-                    key,
-                    stored.getOrDefault(key, "(not set)"),
-                    given.getOrDefault(key, "(not set)")))
-        .collect(Collectors.joining());
+    return keys;
   }
 
   /** Returns why a line with this name and job does not belong to the recorded run. */
@@ -83,7 +152,7 @@ public final class JobIdentity {
       return Optional.of(
           "the checkpoint location belongs to the run %s; use --name %1$s to resume it, or choose"
                   .formatted(record.name())
-              + " other --checkpoints");
+              + " other --checkpoints; --from begins a new run with one of its checkpoints");
     }
     return Optional.of(difference(record.job(), job))
         .filter(difference -> !difference.isEmpty())

@@ -61,12 +61,7 @@ public final class NamedRewind {
       throws IOException {
     var id = UUID.randomUUID().toString();
     rewind.carryNotes(record.id(), id);
-    var revision =
-        signed
-            .revision(record)
-            .read()
-            .filter(stored -> stored.number() > record.revision().number())
-            .orElse(record.revision());
+    var revision = signed.newestRevision(record);
     long number = record.round().number() + 1;
     var vacant = new Round(number, 1, Map.of(), "the run is rewound", number);
     var next = record.next(record.attempt(), vacant, null).renewed(id, revision);
@@ -86,6 +81,14 @@ public final class NamedRewind {
       if (!KEYS.contains(name) && !kept.contains(name)) {
         delete(files, name);
       }
+    }
+  }
+
+  /** Deletes all that a location knows of its run. The record goes before the keys that open it. */
+  public static void erase(String place) throws IOException {
+    forget(place, Set.of());
+    for (var name : KEYS) {
+      delete(Storages.smallFiles(place), name);
     }
   }
 

@@ -7,6 +7,7 @@ import static dev.muster.state.storage.VersionedFiles.versions;
 import com.fasterxml.jackson.core.JacksonException;
 import dev.muster.cli.FilePrivacy;
 import dev.muster.master.wiring.SignedRevision;
+import dev.muster.protocol.job.Revision;
 import dev.muster.protocol.run.RunFolder;
 import dev.muster.protocol.run.RunJson;
 import dev.muster.protocol.tls.StorageKey;
@@ -39,6 +40,9 @@ import java.util.Set;
  * result.json, events.jsonl, report.html   of the attempt that ended last
  * began                   with --resume-args: when the run began, in epoch milliseconds
  * revision.json           the last reload, as a {@link SignedRevision}
+ * changes/                what the user has changed, as a {@code ChangeLog}
+ * origin                  with --from: the step, and the checkpoint that was copied
+ * claims/                 while a {@link SoleNode} copies a checkpoint or rewinds the run
  * </pre>
  *
  * <p>A store with a key signs records, announcements and names, and ignores those that it cannot
@@ -208,6 +212,12 @@ public final class RendezvousStore {
 
   SignedRevision revision(RunRecord of) {
     return new SignedRevision(files, key, of.id());
+  }
+
+  /** The record lacks a reload if all nodes were lost soon after it. */
+  Revision newestRevision(RunRecord of) throws IOException {
+    var stored = revision(of).read();
+    return stored.filter(each -> each.number() > of.revision().number()).orElse(of.revision());
   }
 
   /** Writes the next version unless it exists. Only a later read tells whether it counts. */
@@ -381,6 +391,15 @@ public final class RendezvousStore {
     long version = versions(files, NAMES + "/" + name).stream().findFirst().orElse(0L);
     return new NameClaim(
         version, read(file(NAMES + "/" + name, version), NodeAddress.class).orElse(null));
+  }
+
+  /** Returns the process that has had each node's name last. */
+  public List<NodeAddress> everyNode() throws IOException {
+    var nodes = new ArrayList<NodeAddress>();
+    for (var name : files.list(NAMES)) {
+      Optional.ofNullable(claimOf(name).node()).ifPresent(nodes::add);
+    }
+    return nodes;
   }
 
   /** Takes a name from the process that had it; false if another was faster. */

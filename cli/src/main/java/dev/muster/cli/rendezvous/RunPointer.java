@@ -5,6 +5,8 @@ import dev.muster.protocol.run.GitIgnore;
 import dev.muster.protocol.run.RunFiles;
 import dev.muster.protocol.run.RunFolder;
 import dev.muster.protocol.run.RunJson;
+import dev.muster.state.storage.SmallFiles;
+import dev.muster.state.storage.Storages;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -24,7 +26,26 @@ public record RunPointer(String name, String place) {
 
   /** Reads the pointer in {@code runs/NAME}; there is none in the folder of an unnamed run. */
   public static Optional<RunPointer> read(Path folder) throws IOException {
-    return RunFiles.read(folder.resolve(FILE), RunPointer.class);
+    return RunFiles.read(folder.resolve(FILE), RunPointer.class).map(found -> found.in(folder));
+  }
+
+  /** A folder that was copied or moved with its checkpoints must not lead to the former place. */
+  private RunPointer in(Path folder) {
+    var own = new RunFolder(folder).checkpoints();
+    boolean hasMoved =
+        !Storages.remote(place)
+            && Path.of(place).endsWith(Path.of(name, "" + own.getFileName()))
+            && Files.isDirectory(own.resolve(SmallFiles.FOLDER))
+            && !isSameFolder(own, Path.of(place));
+    return hasMoved ? new RunPointer(name, Storages.absolute(own.toString())) : this;
+  }
+
+  private static boolean isSameFolder(Path one, Path other) {
+    try {
+      return Files.isSameFile(one, other);
+    } catch (IOException absent) {
+      return false;
+    }
   }
 
   /** Returns the pointer's file in {@code runs/NAME}, which need not exist. */

@@ -45,6 +45,12 @@ public record RunRecord(
     return new RunRecord(version, name, newId, job, firstWorkers, attempt, round, outcome, newest);
   }
 
+  /** Returns the next version, in which the user has changed the job. */
+  RunRecord changed(Map<String, String> newJob, Revision newest) {
+    return new RunRecord(
+        version + 1, name, id, newJob, firstWorkers, attempt, round, outcome, newest);
+  }
+
   RunRecord next(Attempt nextAttempt, Round nextRound, Outcome nextOutcome) {
     return new RunRecord(
         version + 1, name, id, job, firstWorkers, nextAttempt, nextRound, nextOutcome, revision);

@@ -2,6 +2,7 @@ package dev.muster.cli.rendezvous;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.muster.protocol.job.JobSpec;
 import dev.muster.protocol.job.JobSpecException;
 import dev.muster.protocol.job.JobSpecReader;
 import java.util.HashMap;
@@ -12,9 +13,28 @@ import org.junit.jupiter.api.Test;
 class JobIdentityTest {
   private static Map<String, String> identity(Map<String, String> keys, String... command)
       throws JobSpecException {
+    return JobIdentity.of(job(keys, command));
+  }
+
+  private static JobSpec job(Map<String, String> keys, String... command) throws JobSpecException {
     var all = new HashMap<>(keys);
     all.put("muster.worker.command", JobSpecReader.list(List.of(command)));
-    return JobIdentity.of(JobSpecReader.read(List.of(), all).job());
+    return JobSpecReader.read(List.of(), all).job();
+  }
+
+  @Test
+  void givenAnotherLine_thenOnlyOtherArgumentsNeedNoConsent() throws JobSpecException {
+    var stored = identity(Map.of(), "python3", "train.py", "--lr", "1", "--fast");
+
+    assertThat(
+            JobIdentity.change(stored, job(Map.of(), "python3", "train.py", "--fast", "--lr", "2")))
+        .contains(new JobIdentity.Change("the arguments change from --lr 1 to --lr 2", true));
+    assertThat(JobIdentity.change(stored, job(Map.of(), "python3", "train.py2", "--lr", "1")))
+        .map(JobIdentity.Change::isOfArguments)
+        .contains(false);
+    assertThat(
+            JobIdentity.change(stored, job(Map.of("muster.job.seed", "9"), "python3", "train.py")))
+        .isEmpty();
   }
 
   @Test
