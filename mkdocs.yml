@@ -79,7 +79,6 @@ nav:
       - docs/guides/checkpoints.md
       - docs/guides/fault-tolerance.md
       - docs/guides/draining.md
-      - docs/guides/reload.md
       - docs/guides/silent-failures.md
       - docs/guides/overhead.md
       - docs/guides/autopilot.md

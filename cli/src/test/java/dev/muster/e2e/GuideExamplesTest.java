@@ -28,7 +28,6 @@ class GuideExamplesTest {
   /** The reader's {@code train.py} is a script of Getting started: 1 is plain, 2 is elastic. */
   @ParameterizedTest
   @CsvSource({
-    "checkpoints, 2, model.safetensors",
     "fault-tolerance, 2, training resumes from step",
     "elastic-training, 2, each used exactly once",
     "torchrun, 1, all 2 ranks exited with 0"

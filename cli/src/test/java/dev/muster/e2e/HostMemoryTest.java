@@ -16,7 +16,9 @@ import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** What a large state takes of the host's memory, as docs/guides/checkpoints.md calculates it. */
+/**
+ * What a large state takes of the host's memory, as docs/reference/saved-state.md calculates it.
+ */
 @Timeout(Await.TEST_SECONDS)
 @Tag("scripts")
 class HostMemoryTest {
