@@ -48,6 +48,16 @@ def loss_of(losses):
     return total, count, {"lm loss": torch.stack([total.detach(), count])}
 
 
+def compare_with_export(model):
+    from megatron.core.utils import unwrap_model
+    from safetensors.torch import load_file
+
+    own = {name: each.cpu() for name, each in unwrap_model(model).state_dict().items() if torch.is_tensor(each) and each.numel()}
+    exported = load_file("model.safetensors")
+    is_same = own.keys() == exported.keys() and all(torch.equal(own[name], exported[name]) for name in own)
+    say(f"the export of model is {'the same' if is_same else f'different: {own.keys() ^ exported.keys()}'}")
+
+
 def forward(batches, model):
     global begun
     batch = next(batches)
@@ -59,6 +69,8 @@ def forward(batches, model):
     if model.training and step != begun:
         if not begun:
             say(f"device: {torch.cuda.get_device_name()}")
+            if Path("model.safetensors").exists():
+                compare_with_export(model)
         begun = step
         state = [*model.parameters(), *(each for name, each in model.module.named_buffers() if "expert_bias" in name)]
         digest = hashlib.sha256(b"".join(each.detach().float().cpu().numpy().tobytes() for each in state))

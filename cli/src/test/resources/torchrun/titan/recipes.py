@@ -105,3 +105,30 @@ def with_checkpointer() -> Any:
     config.optim.ema = EMA.Config(decays=[0.9])
     config.checkpointer = CheckpointManager.Config(interval=5, keep_latest_k=2, last_save_model_only=False)
     return config
+
+
+def for_tasks() -> Any:
+    """Takes its rate from $RATE, has its own checkpoints if $OWN is set, and compares its first weights with an export."""
+    plain = Trainer.train_step
+
+    def comparing(trainer: Any, *arguments: Any, **named: Any) -> Any:
+        from safetensors.torch import load_file
+
+        if Path("model.safetensors").exists() and trainer.engine.num_completed_steps == int(os.environ["OWN"]):
+            own = {name: each.full_tensor().cpu() for name, each in trainer.engine.model_parts[0].state_dict().items()}
+            exported = load_file("model.safetensors")
+            is_same = own.keys() == exported.keys() and all(torch.equal(own[name], exported[name]) for name in own)
+            print(f"the export of model is {'the same' if is_same else f'different: {own.keys() ^ exported.keys()}'}", flush=True)
+            for optimizer, scheduler in zip(trainer.engine.optim.optimizers, trainer.engine.optim.lr_schedulers):
+                for group, rate in zip(optimizer.param_groups, scheduler.get_lr()):  # torchtitan has loaded the former rate
+                    group["lr"] = rate
+        return plain(trainer, *arguments, **named)
+
+    global dropout
+    dropout, updates["count"], Trainer.train_step = 0.0, 10, comparing
+    config = recipe()
+    config.optim.optimizer.optimizers[0].lr = float(os.environ["RATE"])
+    config.optim.ema = EMA.Config(decays=[0.9])
+    if os.environ.get("OWN"):
+        config.checkpointer = CheckpointManager.Config(interval=1, keep_latest_k=0, load_step=int(os.environ["OWN"]))
+    return config

@@ -26,12 +26,7 @@ class BareFileSystemTest {
 
   @BeforeEach
   void mount() throws Exception {
-    var source = Path.of(getClass().getResource("/storage/bare_file_system.c").toURI());
-    var library = muster.directory().resolve("bare.so").toString();
-    var gcc =
-        new ProcessBuilder("gcc", "-shared", "-fPIC", "-o", library, source.toString(), "-ldl");
-    assertThat(gcc.redirectError(ProcessBuilder.Redirect.INHERIT).start().waitFor()).isZero();
-    muster.environment("LD_PRELOAD", library);
+    muster.environment("LD_PRELOAD", CompiledLibrary.of("bare_file_system", muster.directory()));
     muster.environment("BARE_FOLDER", muster.directory().toRealPath().toString());
   }
 

@@ -91,7 +91,7 @@ class InstalledTest {
       assertThat(
               Installation.output(
                   folder, Map.of(), typed(folder, store.serviceAccount(folder), list)))
-          .containsPattern("(?m)^ *" + saved.group(1) + " .* complete$");
+          .containsPattern("(?m)^ *" + saved.group(1) + " .* complete(: .*)?$");
     }
   }
 
