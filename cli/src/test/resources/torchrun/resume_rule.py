@@ -68,7 +68,9 @@ def loop(kind):
     net = torch.nn.Linear(8, 8)
     model = torch.nn.parallel.DistributedDataParallel(net)
     optimizer = torch.optim.SGD(model.parameters(), 0.1) if "sgd" in kind else torch.optim.AdamW(model.parameters())
-    helper = torch.nn.LayerNorm(8).requires_grad_(False) if happens("added-module") else None  # noqa: F841
+    helper = torch.nn.LayerNorm(8).requires_grad_(False) if happens("added-module") else None
+    if happens("added-module"):  # a frozen one alone would be accepted
+        optimizer.param_groups[0]["params"].append(helper.weight.requires_grad_())
     loader = torch.utils.data.DataLoader(torch.randn(4 * EPOCH, 8), batch_size=4)
     done, mark = 0, Mark(0)
     own = sorted(name for name in os.listdir() if name.startswith("epoch-"))
