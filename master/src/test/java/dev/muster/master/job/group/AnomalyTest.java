@@ -507,6 +507,23 @@ class AnomalyTest {
   }
 
   @Test
+  void givenDataThatNeedsMoreRanks_whenItsGroupHasEnded_thenNoSmallerOneIsFormed() {
+    job = new DrivenJob(DrivenJob.config(4, 3, 1, savingLocally(8, 0, 3, 0, ""))).withSlots(3);
+    job.registers(A, 1);
+    startLaunched();
+    job.passes(60 * DrivenJob.SECOND);
+    job.trains(50);
+    var evidence = Map.of("worldSize", "4");
+    job.says(
+        A,
+        new ToMaster.Anomaly(
+            rank(0), generation(), 50, Anomaly.WRONG_SIZE, List.of(), 50, "of its data", evidence));
+    leavesWith(50);
+    assertThat(job.groups()).isEqualTo(1);
+    assertThat(job.notes()).contains("only at a world size of 4").doesNotContain("failed: ");
+  }
+
+  @Test
   void givenDataThatNeedsMoreRanksThanTheJobMayHave_thenItEndsInsteadOfWaiting() {
     trains(false, 50);
     var evidence = Map.of("worldSize", "4");
