@@ -7,7 +7,7 @@ import dev.muster.state.storage.Catalog;
 import dev.muster.state.storage.ChangeLog;
 import dev.muster.state.storage.Storages;
 import java.io.IOException;
-import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Executor;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -16,13 +16,14 @@ import org.slf4j.LoggerFactory;
  *
  * @param logPlace the checkpoint location of a named run; the run folder of any other
  * @param checkpoints their folder or URI; empty: in the run folder
+ * @param writer has one thread, and is awaited before the master ends
  */
-record KeptChanges(RunFolder folder, String logPlace, String checkpoints) {
+record KeptChanges(RunFolder folder, String logPlace, String checkpoints, Executor writer) {
   private static final Logger LOG = LoggerFactory.getLogger(KeptChanges.class);
 
   /** Returns at once, since an object store may take seconds. */
   void add(JobAction.KeepChange change) {
-    var _ = CompletableFuture.runAsync(() -> write(change));
+    writer.execute(() -> write(change));
   }
 
   private void write(JobAction.KeepChange change) {

@@ -88,6 +88,8 @@ public final class RunningMaster {
   private final SchedulerDesk scheduler;
   private final SharedTokens tokens; // null if this master is alone
   private final MasterMismatch mismatch;
+  private final ExecutorService history =
+      Executors.newSingleThreadExecutor(Thread.ofPlatform().daemon().name("history").factory());
   private final JournalCount entries = new JournalCount();
   private final CompletableFuture<Result> result = new CompletableFuture<>();
   private final long startedNs = System.nanoTime();
@@ -369,7 +371,8 @@ public final class RunningMaster {
             answers::told,
             seat == null || term.entries().isEmpty() ? revisions.read() : Revision.NONE,
             revisions::write,
-            new KeptChanges(folder, revisions.place(), config.job().checkpoint().folder())::add,
+            new KeptChanges(folder, revisions.place(), config.job().checkpoint().folder(), history)
+                ::add,
             scheduler,
             fatal);
     var ifEmpty =
@@ -459,5 +462,6 @@ public final class RunningMaster {
     system.terminate();
     system.getWhenTerminated().toCompletableFuture().join();
     report.close();
+    history.close();
   }
 }
