@@ -32,14 +32,18 @@ import java.util.stream.Gatherers;
 record RunRemoval(CheckpointFolder checkpoints, Optional<StoppedRun> run) {
   private static final String OF_ANY =
       "\\.muster(-loggers)?|result\\.json|events\\.jsonl|report\\.html|signed";
-  private static final String OF_NAMED = OF_ANY + "|nodes|named\\.json";
+  private static final String OF_NAMED = OF_ANY + "|named\\.json";
   private static final String OF_UNNAMED =
       OF_ANY
-          + "|agents|journal|logs|restart|samples|snapshots|kept|before-rewind-[0-9]+"
+          + "|agents|journal|logs|restart|samples|snapshots|before-rewind-[0-9]+"
           + "|\\.compiler-directives|history\\.jsonl|master\\.log.*"
           + "|authority|secret|masters|run-id|remote-console|(job|resized)\\.conf"
           + "|jmx\\.(json|key|p12)|(console|endpoint|master|master-addresses|predicted"
           + "|progress|seat|tokens|result-[0-9]+)\\.json";
+
+  /** The folder of a run folder that has the script's files of earlier attempts. */
+  private static final String KEPT = "kept";
+
   private static final int HOSTS_AT_ONCE = 32;
 
   /** Returns the deletions in an order in which an interrupted removal can be repeated. */
@@ -52,7 +56,7 @@ record RunRemoval(CheckpointFolder checkpoints, Optional<StoppedRun> run) {
         }
         all.add(new Deletion("the run's record and history in " + place, _ -> clearLocation()));
         if (home != null) {
-          all.add(new Deletion("Muster's files in " + home, say -> clear(home, OF_NAMED, say)));
+          all.add(new Deletion("Muster's files in " + home, say -> clearHome(home, say)));
         }
       }
       case StoppedRun.Unnamed(var _, var folder) -> {
@@ -115,9 +119,9 @@ record RunRemoval(CheckpointFolder checkpoints, Optional<StoppedRun> run) {
   /** Returns a line for the user if the node cannot be reached. */
   private static Optional<String> clearOther(NodeAddress node, RunFolder folder) {
     var command =
-        "rm -rf -- %s %s"
+        "rm -rf -- %s; [ ! -d %s ] || find %2$s -mindepth 1 -maxdepth 1 ! -name %s -exec rm -rf {} +"
             .formatted(
-                ShellLine.quoted("" + folder.shared()), ShellLine.quoted("" + folder.root()));
+                ShellLine.quoted("" + folder.shared()), ShellLine.quoted("" + folder.root()), KEPT);
     var ssh =
         List.of(
             "ssh",
@@ -134,6 +138,18 @@ record RunRemoval(CheckpointFolder checkpoints, Optional<StoppedRun> run) {
         : Optional.of(
             "ssh has failed, so run this on %s (%s): %s"
                 .formatted(node.name(), node.host(), command));
+  }
+
+  private static void clearHome(Path home, Consumer<String> say) throws IOException {
+    var kept =
+        RunPointer.read(home).orElseThrow().nodeFolders(home).stream()
+            .map(node -> node.root().resolve(KEPT))
+            .filter(Files::exists)
+            .toList();
+    var nodes = home.toAbsolutePath().normalize().resolve("nodes");
+    LeftoverSnapshots.delete(nodes, path -> kept.stream().noneMatch(path::startsWith));
+    kept.forEach(folder -> say.accept(folder + " stays, because it has the script's files"));
+    clear(home, OF_NAMED, kept.isEmpty() ? say : _ -> {});
   }
 
   private void clearLocation() throws IOException {

@@ -25,6 +25,8 @@ import java.util.stream.Stream;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** {@code rewind} and {@code prune} on the files of a run with the steps 100, 200 and 300. */
 class CheckpointsRewindCommandTest {
@@ -152,6 +154,28 @@ class CheckpointsRewindCommandTest {
     try (var files = Files.walk(run.root())) {
       assertThat(files.filter(file -> Files.isRegularFile(file) && !file.endsWith(".gitignore")))
           .containsExactly(own);
+    }
+  }
+
+  @ParameterizedTest
+  @ValueSource(booleans = {true, false})
+  void givenKeptFileOfAnEarlierAttempt_whenTheRunIsRemoved_thenItStays(boolean isNamed)
+      throws IOException {
+    var home = isNamed ? directory.resolve("llama") : run.root();
+    var folder = run;
+    if (isNamed) {
+      var pointer = new RunPointer("llama", "" + Files.createDirectory(directory.resolve("saved")));
+      pointer.write(home);
+      folder = RunFolder.create(pointer.nodeFolder(home, new NodeId("n0")).root());
+      Files.writeString(folder.events(), "");
+    }
+    var kept = Files.createDirectories(folder.root().resolve("kept/before-generation-2"));
+    var best = Files.writeString(kept.resolve("best.pt"), "weights");
+    assertThat(execute("prune", home, "--all", "--yes")).as("" + said).isZero();
+    assertThat("" + said).contains("kept", " stays, because ");
+    try (var files = Files.walk(home)) {
+      assertThat(files.filter(file -> Files.isRegularFile(file) && !file.endsWith(".gitignore")))
+          .containsExactly(best);
     }
   }
 
