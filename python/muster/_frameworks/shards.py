@@ -27,6 +27,14 @@ Ranks = Sequence[int]
 TENSOR = "muster.tensor"  # begins the tuple that stands for a tensor in an optimizer's state
 
 
+class OtherTensorsError(RuntimeError):
+    """differences: each begins with the name of a parameter"""
+
+    def __init__(self, differences: list[str]) -> None:
+        super().__init__(f"the model or its sharding has changed: {additions.in_words(differences)}")
+        self.differences = differences
+
+
 def obstacle() -> str | None:
     return missing("torch", FLAT_PARAMETERS)
 
@@ -121,9 +129,13 @@ def put(model: torch.nn.Module, optimizers: Sequence[Any], files: dict[int, Any]
 def _admit(model: torch.nn.Module, optimizers: Sequence[Any], names: list[str]) -> list[str]:
     """Returns these parameters if training does not change any of them, and none otherwise."""
     held = {id(each) for optimizer in optimizers for group in optimizer.param_groups for each in group["params"]} if names else set()
-    layers = {name.rpartition(".")[0] for name in names}
-    buffers = [name for name, _ in model.named_buffers() if any(name.startswith(f"{each}.") for each in layers)]
-    return names if additions.admit(model, [*names, *buffers], lambda each: each.requires_grad and id(each) in held) else []
+    added = {id(model.get_submodule(name.rpartition(".")[0])) for name in names}
+    # A loop's variables may lead to a layer twice, as to a model and to its DDP wrapper.
+    layers = [(path, layer) for path, layer in model.named_modules(remove_duplicate=False) if id(layer) in added]
+    new = {id(each) for name, each in model.named_parameters() if name in names}
+    aliases = [name for path, layer in layers for name, each in layer.named_parameters(path, recurse=False) if id(each) in new]
+    buffers = [name for path, layer in layers if path for name, _ in layer.named_buffers(path)]
+    return names if additions.admit(model, {*names, *aliases, *buffers}, lambda each: each.requires_grad and id(each) in held) else []
 
 
 def is_adapted(model: Any, name: str, parameter: torch.Tensor) -> bool:
@@ -150,8 +162,7 @@ def _check(saved: dict[str, Any], wanted: dict[str, Any]) -> None:
 
     differing = [name for name in {**saved, **wanted} if saved.get(name) != wanted.get(name)]
     if differing:
-        shards = [f"{name} (was {shape(saved, name)}, is {shape(wanted, name)})" for name in differing]
-        raise RuntimeError(f"the model or its sharding has changed: {additions.in_words(shards)}")
+        raise OtherTensorsError([f"{name} (was {shape(saved, name)}, is {shape(wanted, name)})" for name in differing])
 
 
 # ---- the model

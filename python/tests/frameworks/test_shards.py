@@ -99,10 +99,23 @@ def test_shards_of_another_model_are_refused(tmp_path: Path) -> None:
     def work(_: int) -> None:
         folder = on_own_host(tmp_path, saved(*sharded("fsdp2", seed=1), tmp_path))
         model, optimizer = sharded("fsdp2", seed=1, width=4)
-        with pytest.raises(RuntimeError, match=r"its sharding has changed: the shard of 0.weight was \[3., 127\], and is \[1, 4\] now"):
+        with pytest.raises(RuntimeError, match=r"its sharding has changed: .*0.weight \(was \[3., 127\], is \[1, 4\]\)"):
             shards.load(model, [optimizer], folder)
 
     assert ranks(4, work) == [0] * 4
+
+
+def test_an_added_frozen_layer_loads_if_the_model_is_also_reached_through_its_wrapper(tmp_path: Path) -> None:
+    def both(*layers: nn.Module) -> tuple[nn.Module, torch.optim.Optimizer]:
+        net = nn.Sequential(*layers)
+        return nn.ModuleList([net, nn.parallel.DistributedDataParallel(net)]), torch.optim.AdamW(net.parameters())
+
+    def work(_: int) -> None:
+        folder = on_own_host(tmp_path, saved(*both(nn.Linear(2, 2)), tmp_path))
+        model, optimizer = both(nn.Linear(2, 2), nn.Linear(2, 2).requires_grad_(False))
+        assert shards.load(model, [optimizer], folder) == ["0.1.weight", "0.1.bias"]
+
+    assert ranks(1, work) == [0]
 
 
 class Allocations(TorchDispatchMode):

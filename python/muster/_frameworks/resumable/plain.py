@@ -269,10 +269,12 @@ class PlainLoops(Loops):
         """The code between two loops gets the objects as they were when it first ran. Data is read again with its own first state,
         and with the snapshot's state of all else, which a generator may want to log."""
         items, depth = self.levels[-1].items, len(self.levels) - 1
-        added = self._tensors.load(self.snapshots.folder, record["tensors"], self.snapshots.world_size if self.is_resized else None)
+        try:
+            added = self._tensors.load(self.snapshots.folder, record["tensors"], self.snapshots.world_size if self.is_resized else None)
+        except shards.OtherTensorsError as error:
+            raise shards.OtherTensorsError(self._by_variables(error.differences)) from None
         if added and not depth:
-            paths = [each.path for each in self.snapshots.models[-1]]
-            self.snapshots.changed(additions.fresh([f"{paths[int(at)]}.{key}" for at, _, key in (name.partition(".") for name in added)]))
+            self.snapshots.changed(additions.fresh(self._by_variables(added)))
         if len(record["levels"]) == 1 and not ownership.is_iterator(type(self._items)):  # which reads its loader again
             self._carry_on(record["loaders"])
         last = (record["objects"] or {}).get("entries", {})
@@ -282,6 +284,11 @@ class PlainLoops(Loops):
             self._resuming.enter_context(added_groups.repeated())
         elif not (items is None or type(items) in (range, list, tuple, DataLoader)):
             self._restore(last, items, is_read_again=True)
+
+    def _by_variables(self, names: list[str]) -> list[str]:
+        """Replaces the model's number, with which the name of a tensor begins, by the script's variable."""
+        paths = {str(at): each.path for at, each in enumerate(self.snapshots.models[-1])}
+        return [f"{paths.get(at, at)}.{key}" for at, _, key in (name.partition(".") for name in names)]
 
     def _restore(self, entries: Any, items: Any, is_read_again: bool = False) -> None:
         self._frames.clear()

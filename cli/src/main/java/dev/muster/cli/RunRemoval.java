@@ -119,7 +119,8 @@ record RunRemoval(CheckpointFolder checkpoints, Optional<StoppedRun> run) {
   /** Returns a line for the user if the node cannot be reached. */
   private static Optional<String> clearOther(NodeAddress node, RunFolder folder) {
     var command =
-        "rm -rf -- %s; [ ! -d %s ] || find %2$s -mindepth 1 -maxdepth 1 ! -name %s -exec rm -rf {} +"
+        ("rm -rf -- %s; [ ! -d %s ] ||"
+                + " find %2$s -mindepth 1 -maxdepth 1 ! -name %s -exec rm -rf {} +")
             .formatted(
                 ShellLine.quoted("" + folder.shared()), ShellLine.quoted("" + folder.root()), KEPT);
     var ssh =

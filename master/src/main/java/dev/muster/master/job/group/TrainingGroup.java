@@ -472,6 +472,8 @@ public final class TrainingGroup {
   public void restoreFailed(ToMaster.RestoreFailed failed, Effects<JobEvent> fx) {
     if (state.grouped() && state.isNewest(failed.generation())) {
       long step = state.startStep();
+      // The processes of stand-ins ask for their state after the group has begun at step 0.
+      var what = step == 0 ? "the saved state" : "the state of step " + step;
       String text =
           RestoreProblem.INCOMPLETE
               .causeIn(failed.problem())
@@ -479,8 +481,8 @@ public final class TrainingGroup {
               .orElse(
                   LoadReport.isOfScript(failed.problem())
                       ? LoadReport.text(failed.problem())
-                      : "node %s cannot read the state of step %d: %s"
-                          .formatted(failed.node(), step, failed.problem()));
+                      : "node %s cannot read %s: %s"
+                          .formatted(failed.node(), what, failed.problem()));
       if (!LoadReport.isRefusal(failed.problem())) {
         fx.note("restore.failed", text);
       }
