@@ -361,10 +361,11 @@ class Snapshots:
         """Called by one rank. After an error in a load, the rule for resuming decides what the next start loads."""
         if self._is_loading and isinstance(error, Exception) and not _is_lost_peer(error):
             traceback.print_exception(type(error), error, error.__traceback__)
-            if _is_misfit(error):
+            if isinstance(error, MisfitError) or any(sign in str(error) for sign in OF_A_MISFIT):
                 self._fail_load(MISMATCH, f"{MISFIT}: {' '.join(str(error).split())[:1000].rstrip('.')}")
             self._fail_load(OUTAGE if _is_outage(error) else RAISED, f"loading step {self.step} has raised {own_errors.summary(error)}")
-        if self._follows_misfit and _is_misfit(error):  # no restart would load either state
+        # A framework's own load fails on other shapes with all kinds of errors, and no restart would load either state.
+        if self._follows_misfit and isinstance(error, Exception) and not (_is_lost_peer(error) or _is_outage(error)):
             traceback.print_exception(type(error), error, error.__traceback__)
             raise SystemExit(ending.NEVER_RESTART) from error
         self.give_up("its training has failed")
@@ -603,10 +604,6 @@ def _record_of(number: int) -> str:
 
 def _is_lost_peer(error: Exception) -> bool:
     return bool(_mentions(error, PEER_LOST + TRANSPORT))
-
-
-def _is_misfit(error: BaseException) -> bool:
-    return isinstance(error, MisfitError) or any(sign in str(error) for sign in OF_A_MISFIT)
 
 
 def _is_outage(error: Exception) -> bool:
