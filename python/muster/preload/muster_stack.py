@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import _signal  # `signal` itself takes a moment to import, which scripts that do without it need not spend
 import faulthandler
+import os
 
 SIGNAL = 40  # a real-time signal with no other known use; the agent first checks that it is handled
 STDERR = 2  # a file of the agent; one more would be seen by scripts that look at what is open
@@ -13,3 +14,9 @@ def begin() -> None:
     """From now on the signal has all threads written to standard error, as SIGQUIT has those of a JVM."""
     if _signal.getsignal(SIGNAL) == _signal.SIG_DFL:  # else the script has a use for it
         faulthandler.register(SIGNAL, file=STDERR, all_threads=True)
+
+
+def begin_apart() -> None:
+    """For a rank that has the agent's socket open anyway: the stacks go to a file in memory instead of the rank's log."""
+    if _signal.getsignal(SIGNAL) == _signal.SIG_DFL and hasattr(os, "memfd_create"):
+        faulthandler.register(SIGNAL, file=os.memfd_create("muster-stack"), all_threads=True)

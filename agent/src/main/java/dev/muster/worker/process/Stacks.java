@@ -16,13 +16,13 @@ import java.util.concurrent.TimeUnit;
 /**
  * Where the threads of a process are, as its own runtime tells it: a JVM by the JDK's {@code jcmd},
  * a Python interpreter by its {@code faulthandler}, which needs no lock of the interpreter and so
- * answers for one that hangs, too, and writes to its standard error. The process goes on as if
- * nothing had happened.
+ * answers for one that hangs, too. The process goes on as if nothing had happened.
  */
 public final class Stacks {
   /** The same number as in {@code muster_stack.py}; it kills a process that has no handler. */
   static final int SIGNAL = 40;
 
+  private static final String OWN_FILE = "/memfd:muster-stack";
   private static final int BYTES_MAX = 1 << 18;
   private static final int PROCESSES_MAX = 8;
   private static final long PATIENCE_MS = 2000;
@@ -82,7 +82,7 @@ public final class Stacks {
 
   // ---- Python
 
-  /** The file that it writes into: its standard error, if it hears the signal. */
+  /** The file that it writes into: its own or its standard error, if it hears the signal. */
   private static Optional<Path> ofPython(long pid) {
     try {
       boolean python =
@@ -91,11 +91,26 @@ public final class Stacks {
               .toString()
               .startsWith("python");
       var errors = Path.of("/proc/" + pid + "/fd/2");
-      return python && hears(pid) && Files.isRegularFile(errors)
-          ? Optional.of(errors)
+      return python && hears(pid)
+          ? ownFile(pid).or(() -> Optional.of(errors).filter(Files::isRegularFile))
           : Optional.empty();
     } catch (IOException gone) {
       return Optional.empty();
+    }
+  }
+
+  /** A rank that has connected to its agent keeps its stacks out of its log. */
+  private static Optional<Path> ownFile(long pid) throws IOException {
+    try (var descriptors = Files.list(Path.of("/proc/" + pid + "/fd"))) {
+      return descriptors.filter(Stacks::isOwnFile).findAny();
+    }
+  }
+
+  private static boolean isOwnFile(Path descriptor) {
+    try {
+      return Files.readSymbolicLink(descriptor).toString().startsWith(OWN_FILE);
+    } catch (IOException closed) {
+      return false;
     }
   }
 
@@ -124,7 +139,9 @@ public final class Stacks {
         throw new IOException(
             "process %d does not answer: it is stopped, or gets no processor".formatted(pid));
       }
-      return new String(text.array(), 0, text.position(), StandardCharsets.UTF_8);
+      var threads = new String(text.array(), 0, text.position(), StandardCharsets.UTF_8).strip();
+      // Python lists the newest thread first, and so the script's own thread last.
+      return String.join("\n\n", List.of(threads.split("\n\n")).reversed()) + "\n";
     }
   }
 
