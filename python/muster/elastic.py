@@ -25,7 +25,7 @@ from ._before_script import muster_attempts, muster_hooks
 from ._checks.collective_watch import CollectiveWatch, Membership
 from ._data import loader_tuning
 from ._data.micro_batch import TooLargeError
-from ._groups import completion, graphs
+from ._groups import completion, graphs, rank_prefix
 from ._groups.compile_caches import CompileCaches
 from ._groups.graphs import GRAPHS
 from ._groups.groups import ProcessGroup, default_backend, forget_meshes
@@ -140,7 +140,8 @@ def _once(train, backend, sharded):
     if run.device.type == "cuda":
         torch.cuda.set_device(run.device)
     alone = dict(store=dist.HashStore(), rank=0, world_size=1) if run.world_size == 1 else {}
-    dist.init_process_group(backend, **alone)
+    with rank_prefix.once():
+        dist.init_process_group(backend, **alone)
     train(run)
     dist.destroy_process_group()
 

@@ -49,7 +49,7 @@ class Agent:
         floor = float(self.checks.get("hang-floor", 0))
         self._phases = PhaseWatch(self.page, threading.get_ident(), threading.get_native_id(), floor, self.is_leaving)
         muster_ending.begin()
-        muster_stack.begin()
+        muster_stack.begin_apart()
         for work in (self._read, self._watch):
             threading.Thread(target=work, daemon=True, name="muster-" + work.__name__).start()
 

@@ -38,7 +38,7 @@ class Script:
         self._orders: queue.SimpleQueue[Any] = queue.SimpleQueue()
         self._is_read = False
         muster_ending.begin()
-        muster_stack.begin()
+        muster_stack.begin_apart()
 
     def listen(self, told: Callable[[str], Any]) -> None:
         """From now on a thread calls `told` with `halt` or `revoke` when the agent has sent that."""

@@ -18,6 +18,10 @@ class Rate:
     """The first call only starts the clock, so that a process's start does not count."""
 
     def __init__(self) -> None:
+        self.restart()
+
+    def restart(self) -> None:
+        """A group begins, and the time since the last one is no training."""
         self._since: float | None = None
         self._seconds = FIRST_SECONDS
         self._tokens = self._flops = 0.0

@@ -8,6 +8,7 @@ import torch
 import torch.distributed as dist
 
 from .._groups.reductions import ABSENT, PRIME, checksum, hashed, weight
+from .._overhead.budget import budget
 from .._tensors import readback
 from .digests import Name, Piece
 from .peers import Peers
@@ -80,7 +81,8 @@ class Exchange:
         """For a collective on the CPU."""
         work, self._work = self._work, None
         if work is not None:
-            work.wait()
+            with budget.awaiting_peers():
+                work.wait()
 
     def result(self) -> tuple[Pace, bool]:
         """Once the collective has arrived. The flag says that all peers agree, and that no rank has a new tensor."""

@@ -15,7 +15,7 @@ import torch
 import torch.distributed as dist
 
 from .._agent import nccl, nccl2, pending
-from . import completion, connecting, store_client
+from . import completion, connecting, rank_prefix, store_client
 from .graphs import GRAPHS
 from .sockets import Sockets
 
@@ -65,7 +65,8 @@ class ProcessGroup:
         torch.cuda.empty_cache()  # NCCL allocates outside that cache, which the former group's steps have filled
         if nccl2.can_defer(backend):
             options.update(pg_options=nccl2.deferred(options.get("pg_options")), device_id=nccl2.current_device())
-        dist.init_process_group(backend, store=store, rank=rank, world_size=size, **options)
+        with rank_prefix.once():
+            dist.init_process_group(backend, store=store, rank=rank, world_size=size, **options)
         connecting.begin(self.life)
 
     @property

@@ -7,6 +7,7 @@ from typing import Any
 
 from .._agent.agent import Agent
 from .._agent.page import Phase
+from .._agent.utilization import RATE
 from .._data.nonfinite_loss import LossWatch
 from .._data.run_view import RunView
 from .._overhead.budget import DEFAULT, budget
@@ -24,6 +25,7 @@ class Reporter:
     def __init__(self, run: RunView, agent: Agent) -> None:
         self._run, self._agent = run, agent
         budget.restart(float(dict(agent.checks).get("budget", DEFAULT)) if agent else DEFAULT, run.sharded)
+        RATE.restart()
         self._losses = LossWatch()
         self._reached: set[str] = set()
         self.samples: Any = None

@@ -20,6 +20,7 @@ import torch.distributed as dist
 from .._agent import torchrun
 from .._before_script import muster_launchers
 from .._before_script.muster_hooks import when_imported
+from .._groups import rank_prefix
 from .._groups.groups import forget_groups
 from .._groups.spread import gather
 from .._recovery import run_note
@@ -164,7 +165,7 @@ class Start:
         place = self.prelude.place
         if self._worker.stands_in:
             can_stand_in()
-            with self._worker.own_calls():
+            with self._worker.own_calls(), rank_prefix.once():
                 dist.init_process_group("fake", store=dist.HashStore(), rank=place.rank, world_size=place.size)
         else:
             self.uncounted(self._worker.connect)

@@ -8,9 +8,11 @@ processes, and the caches that its code displaces.
 from __future__ import annotations
 
 import collections
+import contextlib
 import functools
+import sys
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from typing import Any, TypeVar
 
 DEFAULT = 0.01
@@ -44,6 +46,7 @@ class Budget:
         self._fraction = fraction * (BESIDE_SHARDED_SNAPSHOTS if is_sharded else BESIDE_SNAPSHOTS)
         self._steps_ns: collections.deque[int] = collections.deque(maxlen=RECENT_STEPS)
         self._bookkeeping_ns: collections.deque[int] = collections.deque(maxlen=RECENT_STEPS)
+        self._wait_ns = sys.maxsize  # the shortest of `awaiting_peers`
         self._at_commit: tuple[int, int] | None = None
 
     def switch(self, account: int) -> int:
@@ -52,6 +55,19 @@ class Budget:
         self.spent_ns[former] += now_ns - self._since_ns
         self._account, self._since_ns = account, now_ns
         return former
+
+    @contextlib.contextmanager
+    def awaiting_peers(self) -> Iterator[None]:
+        """Around the wait for a small collective. Only its shortest time is its cost, and the rest is another rank's own work."""
+        former, began_ns = self.switch(TRAINING), self._since_ns
+        try:
+            yield
+        finally:
+            self.switch(former)
+            self._wait_ns = min(self._wait_ns, self._since_ns - began_ns)
+            own_ns = min(self._wait_ns, self.step_ns)
+            self.spent_ns[TRAINING] -= own_ns
+            self.spent_ns[former] += own_ns
 
     def read_on_device(self, size_bytes: int) -> None:
         """Charges the kernels of a check."""

@@ -20,7 +20,7 @@ from .._snapshots.hoststates import HostStates
 from . import loops, origin, wrapped
 
 ADVICE = "the script has loaded no checkpoint; with `for batch in muster.resumable(loader)` it resumes from memory"
-WRAPPED_ADVICE = "no snapshot was left, and the script has loaded no checkpoint"
+WRAPPED_ADVICE = "no snapshot could be used, and the script has loaded no checkpoint"
 PREPARERS = ("/torch/distributed/checkpoint/", "/deepspeed/runtime/")  # they step an optimizer to make it allocate its state
 FIRST_STEP_SECONDS = 2.0  # for rank 0, which may have no optimizer
 

@@ -43,7 +43,7 @@ class Training:
 
     tracks_script = True
     reshards = False
-    resume_advice = "no snapshot was left, and the framework has loaded no checkpoint"
+    resume_advice = "no snapshot could be used, and the framework has loaded no checkpoint"
     _reports_steps = True  # else it is a script's own loop, whose steps the hooks on its optimizers report
     _terms = USUAL_TERMS
     _stops_itself = False  # the adapter ends a stopped run, at a checkpoint of the framework

@@ -32,7 +32,7 @@ class BridgeTraining(CoreTraining):
     """state: Bridge's `GlobalState`, whose `train_state` a load replaces
     callbacks: a `CallbackManager`, or None"""
 
-    resume_advice = "no snapshot was left, and Megatron Bridge has found no checkpoint under checkpoint.load"
+    resume_advice = "no snapshot could be used, and Megatron Bridge has found no checkpoint under checkpoint.load"
     _load_setting = "checkpoint.load"
 
     def __init__(self, state: Any, forward_step: Any, callbacks: Any) -> None:

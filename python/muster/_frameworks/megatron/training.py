@@ -29,7 +29,7 @@ class MegatronTraining(CoreTraining):
     """module: `megatron.training.training`
     named: the keyword arguments of `pretrain`"""
 
-    resume_advice = "no snapshot was left, and Megatron has found no checkpoint under --load"
+    resume_advice = "no snapshot could be used, and Megatron has found no checkpoint under --load"
     _load_setting = "--load"
 
     def __init__(self, module: ModuleType, named: Mapping[str, Any]) -> None:
